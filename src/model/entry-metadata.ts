@@ -6,6 +6,9 @@ export type VersionRef = readonly [stamp: string, writerId: WriterId, seq: numbe
 /** The owner of an ephemeral value: the id of its host, and a number that is unique within that host. */
 export type Owner = readonly [host: string, number: number];
 
+/** Writes of the same bucket, as intervals of sequence numbers. */
+export type Dependencies = readonly (readonly [writerId: WriterId, lo: number, hi: number])[];
+
 /**
  * The metadata of an entry: everything in a write other than its key, value and causal context.
  *
@@ -23,6 +26,8 @@ export interface EntryMeta {
   readonly amends?: VersionRef;
   /** Marks an ephemeral value, or the release of one. See `ephemeral-keys.ts`. */
   readonly owner?: Owner;
+  /** The writes that a session must see once it has read this one. See `causal-dependencies.ts`. */
+  readonly after?: Dependencies;
 }
 
 /** The limit for the metadata of one entry, in UTF-16 code units of its JSON text. */

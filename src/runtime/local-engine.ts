@@ -4,6 +4,7 @@ import { isLive } from '../model/cell.js';
 import type { LeaderCommand } from '../model/consensus/leader-command-types.js';
 import { toRecordId } from '../model/idempotency-record-keys.js';
 import { hasValue } from '../model/ttl.js';
+import type { Dependencies } from '../model/entry-metadata.js';
 import type { LocalOp } from '../model/write-op.js';
 import type { BucketState } from '../replica/core/bucket-state.js';
 import { getClockOffset } from '../replica/core/clock-offset.js';
@@ -31,6 +32,7 @@ export class LocalEngine implements Engine {
   closedError: RumeurError | undefined;
   readonly #options: EngineOptions;
   readonly #listeners: EngineListener[] = [];
+  readonly #dependencies = new Map<BucketName, Dependencies>();
   #offset = { wall: NaN, now: NaN, ms: 0 };
   #state: { readonly incarnation: Incarnation; readonly state: ReadableState } | undefined;
 
@@ -120,7 +122,14 @@ export class LocalEngine implements Engine {
     map: (results: readonly OpResult[]) => T,
   ): Promise<T> {
     const { loop } = this.supervisor.incarnation;
-    return loop ? loop.writeAndMap(bucket, ops, map) : Promise.reject(this.failure ?? closedError());
+    if (!loop) return Promise.reject(this.failure ?? closedError());
+    const after = this.#dependencies.size > 0 ? this.#dependencies.get(bucket) : undefined;
+    return loop.writeAndMap(bucket, after ? ops.map((op) => Object.assign({}, op, { after })) : ops, map);
+  }
+
+  setWriteDependencies(bucket: BucketName, after: Dependencies | undefined): void {
+    if (after) this.#dependencies.set(bucket, after);
+    else this.#dependencies.delete(bucket);
   }
 
   whenApplied(): Promise<void> | undefined {

@@ -10,6 +10,7 @@
 import type { RumeurError } from '../model/base/errors.js';
 import type { BucketName, PeerId } from '../model/base/ids.js';
 import type { LeaderCommand } from '../model/consensus/leader-command-types.js';
+import type { Dependencies } from '../model/entry-metadata.js';
 import type { LocalOp } from '../model/write-op.js';
 import type { BucketState } from '../replica/core/bucket-state.js';
 import type { ChangeList, Delivery, ReplicaInput, OpResult } from '../replica/core/inputs-and-effects.js';
@@ -56,6 +57,8 @@ export interface Engine {
    * @param map converts the results, so that the caller does not need to chain a second promise
    */
   write<T>(bucket: BucketName, ops: readonly LocalOp[], map: (results: readonly OpResult[]) => T): Promise<T>;
+  /** Sets the causal dependencies that all later calls of `write` record in a bucket. */
+  setWriteDependencies(bucket: BucketName, after: Dependencies | undefined): void;
   /** Resolves when all queued writes are readable or have failed. Returns `undefined` if none is queued. */
   whenApplied(): Promise<void> | undefined;
   /** Submits a command to the leader of a bucket. @throws the error in `failure`, if it is set */

@@ -1,4 +1,6 @@
 import { isId } from '../../model/base/ids.js';
+import { isIntervals } from '../../model/base/intervals.js';
+import { MAX_DEPENDENCIES } from '../../model/causal-dependencies.js';
 import { type EntryMeta, formatMeta, MAX_META_LENGTH } from '../../model/entry-metadata.js';
 import { stampFromText } from '../../model/timestamp.js';
 import { malformed } from './layout.js';
@@ -24,6 +26,7 @@ const VALIDATORS: { readonly [Field in keyof EntryMeta]-?: (value: unknown) => b
   tags: (value) => Array.isArray(value) && value.length > 0 && value.every((tag) => typeof tag === 'string'),
   amends: isVersionRef,
   owner: isOwner,
+  after: (value) => Array.isArray(value) && value.length <= MAX_DEPENDENCIES && value.every(isDependency),
 };
 const FIELDS = Object.entries(VALIDATORS);
 
@@ -85,6 +88,12 @@ function isOwner(value: unknown): boolean {
   if (!Array.isArray(value) || value.length !== 2) return false;
   const [host, number] = value as unknown[];
   return typeof host === 'string' && host.length <= MAX_HOST_LENGTH && Number.isSafeInteger(number);
+}
+
+function isDependency(value: unknown): boolean {
+  if (!Array.isArray(value) || value.length !== 3) return false;
+  const [writerId, ...bounds] = value as unknown[];
+  return isId(writerId) && isIntervals(bounds);
 }
 
 function isVersionRef(value: unknown): boolean {

@@ -51,11 +51,13 @@ export const fingerprintRequest = (ops: readonly (LocalOp | LeaderOp)[]): string
 
 /**
  * Lists the fields of an op for the fingerprint. It leaves out `expiresAt` if this peer computed it from a
- * TTL, because that value differs between retries.
+ * TTL, and the causal dependencies, because those values differ between retries.
  */
 const listFields = (op: LocalOp | LeaderOp): unknown[] =>
   Object.entries(op)
-    .filter(([name, value]) => value !== undefined && !(name === 'expiresAt' && 'ttlMs' in op))
+    .filter(
+      ([name, value]) => value !== undefined && name !== 'after' && !(name === 'expiresAt' && 'ttlMs' in op),
+    )
     .sort(([a], [b]) => (a < b ? -1 : 1));
 
 function encodeField(_name: string, value: unknown): unknown {

@@ -47,7 +47,9 @@ export function writeBlind(core: ReplicaCore, turn: Turn, writes: readonly Local
   return outcomes;
 }
 
-const isBlind = (op: LocalOp): op is PutOp =>
+type BlindOp = PutOp & Pick<LocalOp, 'after'>;
+
+const isBlind = (op: LocalOp): op is BlindOp =>
   'value' in op &&
   op.ifVersion === undefined &&
   op.context === undefined &&
@@ -88,7 +90,7 @@ class FrameDraft {
   }
 
   /** Adds a write. Returns `false` if the write must take the general path of `LocalWriter`. */
-  add(op: PutOp): boolean {
+  add(op: BlindOp): boolean {
     const { key, value } = op;
     const cell = this.#turn.get(this.bucket, key);
     // The new write gets the next timestamp of the clock, which must be later than what the write replaces.
@@ -117,10 +119,12 @@ class FrameDraft {
   }
 
   /** Reuses the metadata of the previous write if it is equal, so that it is serialised only once. */
-  #buildMeta({ expiresAt, tags }: PutOp): EntryMeta | undefined {
-    const meta = buildMeta(expiresAt, tags);
+  #buildMeta({ expiresAt, tags, after }: BlindOp): EntryMeta | undefined {
+    const meta = after ? { ...buildMeta(expiresAt, tags), after } : buildMeta(expiresAt, tags);
     const last = meta && this.#metas.at(-1);
-    return last && last.expiresAt === meta.expiresAt && last.tags === meta.tags ? last : meta;
+    const isSame =
+      last && last.expiresAt === meta.expiresAt && last.tags === meta.tags && last.after === after;
+    return isSame ? last : meta;
   }
 
   /** Assigns versions and timestamps, then applies and broadcasts the frame. */

@@ -2,6 +2,8 @@ import { splitIntoBatches } from '../../model/atomic-batch.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { type WriterId, isSystemBucket } from '../../model/base/ids.js';
+import { inheritDependencies } from '../../model/causal-dependencies.js';
+import type { Dependencies } from '../../model/entry-metadata.js';
 import { type Cell, EMPTY_CELL } from '../../model/cell.js';
 import { checkPrecondition, type LocalOp } from '../../model/write-op.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
@@ -253,7 +255,12 @@ export class LocalWriter {
     if ('touch' in op && !found) return { cell, found, content: undefined };
     if (typeof content?.value === 'string' && !isSystemBucket(bucket.name))
       checkMemory(this.#core.memory, cell);
-    return { cell, found, content };
+    const after = findDependencies(op, visible, bucket, this.#core.writerId);
+    return {
+      cell,
+      found,
+      content: content && after ? { ...content, meta: { ...content.meta, after } } : content,
+    };
   }
 
   #filterVisible(turn: Turn, cell: Cell): Cell {
@@ -450,4 +457,20 @@ function findGreatestAbove(writes: readonly { readonly above?: Stamp | undefined
   for (const { above } of writes)
     if (above !== undefined && (greatest === undefined || above > greatest)) greatest = above;
   return greatest;
+}
+
+/** A renewal builds on the visible value, and an increment on this writer's total. */
+function findDependencies(
+  op: LocalOp,
+  visible: Cell,
+  { vector }: BucketState,
+  writerId: WriterId,
+): Dependencies | undefined {
+  if (!('touch' in op || 'increment' in op)) return op.after;
+  const earlier = 'touch' in op ? visible : visible.filter((entry) => entry.writerId === writerId);
+  return inheritDependencies(
+    op.after,
+    earlier.map(({ meta }) => meta?.after),
+    vector,
+  );
 }

@@ -147,16 +147,21 @@ export class ReplicaInspector {
   }
 
   /** Returns the writes that every member has announced and that every neighbour has. */
-  findStableWrites({ name, vector }: BucketState): VersionVector {
-    const links = this.#links.filter(({ refused }) => !refused.has(name));
-    const vectors = [
-      ...Array.from(this.#replica.members.listAnnouncedVectors(name), ([, announced]) => announced),
-      ...links.map((link) => link.vectors.get(name) ?? new VersionVector()),
-    ];
+  findStableWrites(bucket: BucketState): VersionVector {
+    const vectors = this.listRemoteVectors(bucket);
     // A peer that knows of no member and has no link may be partitioned, so none of its writes is stable.
     return vectors.length === 0
       ? new VersionVector()
-      : vectors.reduce((all, one) => all.intersect(one), vector);
+      : vectors.reduce((all, one) => all.intersect(one), bucket.vector);
+  }
+
+  /** Returns the last known vector of each other member, and of each linked peer that shares the bucket. */
+  listRemoteVectors({ name }: BucketState): VersionVector[] {
+    const links = this.#links.filter(({ refused }) => !refused.has(name));
+    return [
+      ...Array.from(this.#replica.members.listAnnouncedVectors(name), ([, announced]) => announced),
+      ...links.map((link) => link.vectors.get(name) ?? new VersionVector()),
+    ];
   }
 
   /** Whether a peer has ever announced a member record. */

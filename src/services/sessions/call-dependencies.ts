@@ -2,9 +2,9 @@
 import type { OperationSpec, Reply } from '../../contract/operation.js';
 import type { Cell } from '../../model/cell.js';
 import { type Dot, dotFromText } from '../../model/vector/dot.js';
-import { pairs } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
+import type { ReadCauses } from './read-causes.js';
 
 export interface CompletedCall {
   readonly operation: OperationSpec;
@@ -28,38 +28,32 @@ export function listWrittenDots({ value }: Reply): (Dot | undefined)[] {
 /**
  * Returns the writes that a call has made or read in a gossip bucket. The caller must not modify the result.
  *
- * A call that names keys depends on the entries of those keys, including tombstones. A call that covers a
+ * A call that names keys depends on the entries of those keys, including tombstones, and on their
+ * causes. A call that covers a
  * range or a set depends on the whole bucket, because listing its entries would double its cost.
  * @param collected the collected tombstones on which an absent key depends, or `undefined` to omit them
  */
 export function findDependencies(
   { operation, args: [subject], written }: CompletedCall,
-  { policy, vector }: BucketState,
+  bucket: BucketState,
+  causes: ReadCauses,
   readCell: (key: string) => Cell,
   collected: VersionVector | undefined,
 ): VersionVector {
-  if (operation.resource === 'range' || policy.storesMembers) return vector;
+  if (operation.resource === 'range' || bucket.policy.storesMembers) return causes.findAll(bucket);
   const dots = new VersionVector();
   const items = (Array.isArray(subject) ? subject : [subject]) as (string | { readonly key: string })[];
   let hasAbsentKey = false;
   for (const [i, item] of items.entries()) {
     const own = written[i];
-    if (own) addWidened(dots, own, vector);
+    if (own) causes.addWrite(dots, bucket, own);
     if (own && operation.resource !== 'content') continue;
     const cell = readCell(typeof item === 'string' ? item : item.key);
     hasAbsentKey ||= cell.length === 0;
-    for (const entry of cell) if (entry.writerId !== own?.writerId) addWidened(dots, entry, vector);
+    // A later call may already have replaced this call's own entry. The session does not depend on that write.
+    for (const entry of cell)
+      causes.addWrite(dots, bucket, entry.writerId === own?.writerId ? own : entry, entry.meta?.after);
   }
-  if (hasAbsentKey && collected && collected.size > 0) dots.merge(collected.intersect(vector));
+  if (hasAbsentKey && collected && collected.size > 0) dots.merge(collected.intersect(bucket.vector));
   return dots;
-}
-
-/**
- * Adds a write, and the earlier writes of its writer back to the last gap in `vector`. One interval then
- * describes any number of writes, and it never includes a write that this peer lacks.
- */
-function addWidened(dots: VersionVector, { writerId, seq }: Dot, vector: VersionVector): void {
-  let first = seq;
-  for (const [lo, hi] of pairs(vector.get(writerId))) if (lo <= seq && seq <= hi) first = lo;
-  dots.add(writerId, first, seq);
 }

@@ -7,6 +7,7 @@ import type { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { LruMap } from '../../model/base/lru-map.js';
 import type { TableRegistry } from '../../model/base/table-size-metrics.js';
+import type { Cell } from '../../model/cell.js';
 import { type Access, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import type { Dot } from '../../model/vector/dot.js';
 import { highest, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
@@ -26,11 +27,14 @@ import {
 } from '../../model/base/session-token.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
+import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
 import type { ReadContext } from '../kv/reads/reader-provider.js';
 import type { StatusService } from '../status/status-service.js';
 import { type CompletedCall, findDependencies, listWrittenDots } from './call-dependencies.js';
+import { ReadCauses } from './read-causes.js';
 import { MAX_SESSION_WAIT_MS, SessionWaiters } from './session-waiters.js';
+import { WriteCauses } from './write-causes.js';
 
 /** A longer token is pruned. The rest of `MAX_TOKEN_LENGTH` leaves room for the rows of concurrent calls. */
 const MAX_EXACT_LENGTH = 1_200;
@@ -71,6 +75,8 @@ export class SessionService implements EngineListener {
   readonly #status: StatusService;
   readonly #cluster: string;
   readonly #waiters: SessionWaiters;
+  readonly #readCauses: ReadCauses;
+  readonly #writeCauses: WriteCauses;
   readonly #parsed = new LruMap<string, Session>(MAX_CACHED_TOKENS);
   /** For each bucket, the writes that every member has. */
   readonly #stable = new Map<string, { readonly dots: VersionVector; refreshAt: number }>();
@@ -84,6 +90,8 @@ export class SessionService implements EngineListener {
     this.#status = status;
     this.#cluster = hashText(clusterName);
     this.#waiters = new SessionWaiters(tables);
+    this.#readCauses = new ReadCauses(engine);
+    this.#writeCauses = new WriteCauses(engine);
   }
 
   /**
@@ -105,7 +113,8 @@ export class SessionService implements EngineListener {
       return this.#extendReply(reply, session, name, call, caller);
     };
     const execute = (): MaybePromise<Reply> => {
-      const reply = handle(caller, args, options);
+      const call = (): MaybePromise<Reply> => handle(caller, args, options);
+      const reply = isWrite && !policy.usesConsensus ? this.#writeAfter(session, name, call) : call();
       // The changes that a stream delivers do not extend the session.
       if (operation.httpStream) return reply;
       return reply instanceof Promise ? reply.then(extend) : extend(reply);
@@ -130,7 +139,8 @@ export class SessionService implements EngineListener {
     return limitToken(this.#format(addRows(session, rows), () => true));
   }
 
-  onChanges(): void {
+  onChanges(list: ChangeList): void {
+    this.#readCauses.recordChanges(list);
     this.#waiters.notify();
   }
 
@@ -146,6 +156,21 @@ export class SessionService implements EngineListener {
       throw createInvalidSessionError('belongs to a cluster with another name');
     if (token.length <= MAX_TOKEN_LENGTH) this.#parsed.set(token, session);
     return session;
+  }
+
+  /** Runs a write that depends on the session. Readers infer the earlier writes of this peer by themselves. */
+  #writeAfter(session: Session, name: BucketName, write: () => MaybePromise<Reply>): MaybePromise<Reply> {
+    const { writerId } = this.#engine.inspector;
+    const rows = [...session.rows.values()].filter((row) => row.bucket === name && row.writerId !== writerId);
+    if (rows.length === 0) return write();
+    const stable = this.#getStable(this.#engine.bucket(name));
+    // Without members, `stable` also counts the writes that were only sent to the neighbours.
+    const isExact = this.#engine.inspector.members().length > 0;
+    const unstable = rows.filter(
+      (row) => !isExact || subtract(row.seqs, stable.get(row.writerId)).length > 0,
+    );
+    const causes = new VersionVector(unstable.map((row) => [row.writerId, row.seqs]));
+    return causes.size === 0 ? write() : this.#writeCauses.run(name, causes, stable, write);
   }
 
   #whenCaughtUp<T>(
@@ -210,7 +235,8 @@ export class SessionService implements EngineListener {
     // The call has succeeded, so a store that has failed since then must not make it throw.
     if (this.#engine.state.error) return bucket.vector;
     const collected = hasManyWriters(bucket) ? undefined : bucket.gcWatermark;
-    return findDependencies(call, bucket, (key) => this.#reads.reader.cell(bucket, key), collected);
+    const readCell = (key: string): Cell => this.#reads.reader.cell(bucket, key);
+    return findDependencies(call, bucket, this.#readCauses, readCell, collected);
   }
 
   #listRows(bucket: BucketState, dots: VersionVector): SessionRow[] {

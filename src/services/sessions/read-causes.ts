@@ -1,0 +1,117 @@
+import { addDependencies } from '../../model/causal-dependencies.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import type { BucketName, WriterId } from '../../model/base/ids.js';
+import { highest, prefix } from '../../model/base/intervals.js';
+import { LruMap } from '../../model/base/lru-map.js';
+import type { Dependencies } from '../../model/entry-metadata.js';
+import type { Dot } from '../../model/vector/dot.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
+import { FrameUpdate } from '../../replica/core/frame-update.js';
+import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
+import type { Engine } from '../../runtime/replica-engine-interface.js';
+
+/** In a cluster without members, a cause that no neighbour has reported for this long is lost. */
+const LOST_AFTER_MS = 30_000;
+
+/** The causes of a writer's entries up to `seq`, as far as this peer lacked them when the entries arrived. */
+interface EarlyWrites {
+  seq: number;
+  missing: VersionVector;
+}
+
+/**
+ * Finds the writes that a session must see after it has read a write: the earlier writes of the same writer,
+ * and the write's recorded dependencies. This peer may lack some of them, because replication is not causal.
+ */
+export class ReadCauses {
+  readonly #engine: Engine;
+  /** The writes that arrived before their dependencies. Each bucket has at most one row for each writer. */
+  readonly #early = new Map<BucketName, Map<WriterId, EarlyWrites>>();
+  readonly #missingSince = new LruMap<string, number>(128);
+
+  constructor(engine: Engine) {
+    this.#engine = engine;
+  }
+
+  /** Adds a write and its causes to `dots`. */
+  addWrite(dots: VersionVector, bucket: BucketState, write: Dot, after?: Dependencies): void {
+    const { writerId, seq } = write;
+    const { vector } = bucket;
+    if (seq <= prefix(vector.get(writerId)) && !after?.some((row) => isMissing(vector, row))) {
+      addDependencies(dots, after).add(writerId, 1, seq);
+      return;
+    }
+    const causes = addDependencies(new VersionVector([[writerId, [1, seq]]]), after);
+    dots.merge(this.#withoutLost(bucket, write, causes));
+  }
+
+  /** Returns all writes that this peer has in a bucket, and their causes. Do not modify the result. */
+  findAll(bucket: BucketState): VersionVector {
+    const { name, vector } = bucket;
+    const early = this.#early.get(name);
+    if (!early?.size && hasOnlyPrefixes(vector)) return vector;
+    const dots = vector.clone();
+    for (const [writerId, seqs] of vector.entries())
+      this.addWrite(dots, bucket, { writerId, seq: highest(seqs) });
+    for (const [writerId, writes] of early ?? []) {
+      writes.missing = this.#withoutLost(bucket, { writerId, seq: writes.seq }, writes.missing.minus(vector));
+      if (writes.missing.size === 0) early?.delete(writerId);
+      dots.merge(writes.missing);
+    }
+    return dots;
+  }
+
+  /** Must be called after each commit. A scan relies on it, so that it need not read each entry's metadata. */
+  recordChanges(list: ChangeList): void {
+    if (!list.from) return;
+    if (!(list instanceof FrameUpdate))
+      for (const { entry } of list.changes) this.#recordArrival(list.bucket, entry, entry.meta?.after);
+    else if (list.frame.hasMeta)
+      for (let i = list.start; i < list.end; i++) {
+        const after = list.frame.meta(i)?.after;
+        if (after) this.#recordArrival(list.bucket, list.entry(i), after);
+      }
+  }
+
+  #recordArrival(name: BucketName, { writerId, seq }: Dot, after: Dependencies | undefined): void {
+    const vector = after && this.#engine.buckets().find((bucket) => bucket.name === name)?.vector;
+    if (!vector || !after.some((row) => isMissing(vector, row))) return;
+    const early = getOrCreate(this.#early, name, () => new Map<WriterId, EarlyWrites>());
+    const writes = getOrCreate(early, writerId, () => ({ seq, missing: new VersionVector() }));
+    writes.seq = Math.max(writes.seq, seq);
+    writes.missing = addDependencies(writes.missing, after).minus(vector);
+  }
+
+  /**
+   * Removes the causes that no peer has any more. Otherwise one destroyed disk would make every reader of
+   * `write` wait for ever. The writer had the causes before `write`, so once every member reports `write`,
+   * some member also reports each cause that still exists.
+   */
+  #withoutLost(bucket: BucketState, write: Dot, causes: VersionVector): VersionVector {
+    const { inspector } = this.#engine;
+    const others = inspector.listRemoteVectors(bucket);
+    const lost = others.reduce((rest, other) => rest.minus(other), causes.minus(bucket.vector));
+    if (lost.size === 0) return causes;
+    // In-memory peers are not members, and the local copies of their vectors can be seconds behind.
+    const isKnown = inspector.members().length > 0 || this.#hasBeenMissingForLong(bucket, lost);
+    return isKnown && others.every((other) => other.covers(write)) ? causes.minus(lost) : causes;
+  }
+
+  #hasBeenMissingForLong({ name }: BucketState, missing: VersionVector): boolean {
+    const [writerId, [seq] = []] = missing.entries().next().value ?? [];
+    const id = `${name}.${writerId}.${seq}`;
+    const since = this.#missingSince.get(id) ?? performance.now();
+    this.#missingSince.set(id, since);
+    return performance.now() - since > LOST_AFTER_MS;
+  }
+}
+
+/** Errs towards `true` if the local vector has a gap. */
+const isMissing = (vector: VersionVector, [writerId, , hi]: Dependencies[number]): boolean =>
+  hi > prefix(vector.get(writerId));
+
+function hasOnlyPrefixes(vector: VersionVector): boolean {
+  for (const [, seqs] of vector.entries()) if (prefix(seqs) !== highest(seqs)) return false;
+  return true;
+}

@@ -1,0 +1,48 @@
+import { expect, test } from '@jest/globals';
+import type { WriterId } from '../../src/model/base/ids.js';
+import type { Dependencies } from '../../src/model/entry-metadata.js';
+import { VersionVector } from '../../src/model/vector/version-vector.js';
+import type { BucketState } from '../../src/replica/core/bucket-state.js';
+import type { ChangeList } from '../../src/replica/core/inputs-and-effects.js';
+import type { Engine } from '../../src/runtime/replica-engine-interface.js';
+import { ReadCauses } from '../../src/services/sessions/read-causes.js';
+
+type Rows = Record<string, number[]>;
+const toVector = (rows: Rows): VersionVector =>
+  new VersionVector(Object.entries(rows) as [WriterId, number[]][]);
+const toRows = (vector: VersionVector): unknown => Object.fromEntries(vector.entries());
+
+/** The write `b.5`, which depends on the writes 1 to 3 of `a`. */
+const WRITE = { writerId: 'b' as WriterId, seq: 5 };
+const AFTER: Dependencies = [['a' as WriterId, 1, 3]];
+
+function setUp(local: Rows, ...members: Rows[]) {
+  const bucket = { name: 'default', vector: toVector(local) } as BucketState;
+  const inspector = { listRemoteVectors: () => members.map(toVector), members: () => members };
+  const causes = new ReadCauses({ inspector, buckets: () => [bucket] } as unknown as Engine);
+  const changes = [{ entry: { ...WRITE, meta: { after: AFTER } } }];
+  causes.recordChanges({ bucket: 'default', from: {}, changes } as unknown as ChangeList);
+  const read = new VersionVector();
+  causes.addWrite(read, bucket, WRITE, AFTER);
+  return { read: toRows(read), scan: toRows(causes.findAll(bucket)) };
+}
+
+const LOCAL = { a: [1, 1], b: [1, 2, 5, 5] };
+const ALL = { a: [1, 3], b: [1, 5] };
+
+test('a read and a scan depend on causes that this peer lacks and another member has', () => {
+  expect(setUp(LOCAL, ALL)).toEqual({ read: ALL, scan: ALL });
+});
+
+test('they depend on causes that no member has reported, until every member reports the write', () => {
+  expect(setUp(LOCAL, LOCAL, { b: [1, 2] })).toEqual({ read: ALL, scan: ALL });
+});
+
+test('they do not depend on causes that are lost', () => {
+  const surviving = { a: [1, 2], b: [1, 2, 5, 5] };
+  expect(setUp(LOCAL, LOCAL, surviving)).toEqual({ read: surviving, scan: surviving });
+});
+
+test('in a cluster without members, a cause does not count as lost at once', () => {
+  expect(setUp(LOCAL)).toEqual({ read: ALL, scan: ALL });
+});
