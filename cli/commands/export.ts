@@ -1,3 +1,4 @@
+import { AtomicFile } from '../../src/backup/targets/atomic-file.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
 import type { Connection } from '../../src/client/connection.js';
@@ -16,7 +17,7 @@ import {
   readNdjsonPages,
   type ExportSelection,
 } from '../import-export/export-pages.js';
-import { AtomicFile, detectFormat, STDIO, type FileFormat } from '../import-export/files.js';
+import { detectFormat, STDIO, type FileFormat } from '../import-export/files.js';
 import { TransferProgress, formatSeconds } from '../import-export/progress.js';
 
 export const command: CommandModule = {

@@ -1,8 +1,9 @@
-import { createReadStream, createWriteStream, type WriteStream } from 'node:fs';
-import { lstat, mkdtemp, open, realpath, rename, rm, stat } from 'node:fs/promises';
+import { createReadStream, createWriteStream } from 'node:fs';
+import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { basename, dirname, extname, join } from 'node:path';
+import { extname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { fileError } from '../../src/backup/targets/atomic-file.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 
 export const FORMATS = ['ndjson', 'json'] as const;
@@ -91,96 +92,4 @@ export async function spoolToFile(
     throw fileError('cannot copy the input to a temporary file', cause);
   }
   return { file, remove };
-}
-
-/**
- * An output file that is written under a temporary name and renamed when it is complete. If the path is a
- * symbolic link, the link's target is replaced. Pipes and devices are written directly.
- */
-export class AtomicFile {
-  /** The path that the user gave. */
-  readonly #name: string;
-  /** The final path, or `undefined` when writing directly to a pipe or device. */
-  readonly #path: string | undefined;
-  readonly #temporary: string;
-  readonly #stream: WriteStream;
-  #failure: Error | undefined;
-
-  private constructor(name: string, path: string | undefined, temporary: string, stream: WriteStream) {
-    this.#name = name;
-    this.#path = path;
-    this.#temporary = temporary;
-    this.#stream = stream;
-    stream.on('error', (error) => (this.#failure = error));
-  }
-
-  /** @throws RumeurError `ARGUMENT_INVALID` if the directory is not writable */
-  static async create(name: string): Promise<AtomicFile> {
-    try {
-      const { path, mode } = await resolveOutputPath(name);
-      if (path === undefined) {
-        const handle = await open(name, 'w');
-        return new AtomicFile(name, undefined, name, handle.createWriteStream());
-      }
-      const temporary = join(dirname(path), `.${basename(path)}.${process.pid}.tmp`);
-      const handle = await open(temporary, 'wx');
-      if (mode !== undefined) await handle.chmod(mode);
-      return new AtomicFile(name, path, temporary, handle.createWriteStream({ flush: true }));
-    } catch (cause) {
-      throw fileError(`cannot write ${name}`, cause);
-    }
-  }
-
-  /** Resolves when the text is written. @throws RumeurError `DISK_FULL`, `DISK_FAILED` */
-  async write(text: string): Promise<void> {
-    await new Promise<void>((resolve, reject) => {
-      this.#stream.write(text, (error) => (error ? reject(error) : resolve()));
-    }).catch((cause: unknown) => {
-      throw fileError(`cannot write ${this.#name}`, cause);
-    });
-  }
-
-  /** Closes the file and moves it to its final path. @throws the errors of `write` */
-  async finish(): Promise<void> {
-    try {
-      await new Promise<void>((resolve, reject) => {
-        this.#stream.once('close', () => (this.#failure === undefined ? resolve() : reject(this.#failure)));
-        this.#stream.end();
-      });
-      if (this.#path !== undefined) await rename(this.#temporary, this.#path);
-    } catch (cause) {
-      throw fileError(`cannot write ${this.#name}`, cause);
-    }
-  }
-
-  /** Removes the temporary file. Any existing file at the final path is left untouched. */
-  async discard(): Promise<void> {
-    this.#stream.destroy();
-    if (this.#path !== undefined) await rm(this.#temporary, { force: true });
-  }
-}
-
-/**
- * Returns the path of the regular file to create or replace, and its mode if it already exists. Returns no
- * path for other file types, such as pipes.
- */
-async function resolveOutputPath(name: string): Promise<{ path?: string; mode?: number }> {
-  const link = await lstat(name).catch(() => undefined);
-  if (!link) return { path: name };
-  const found = await stat(name).catch(() => undefined);
-  return found?.isFile() === true ? { path: await realpath(name), mode: found.mode & 0o777 } : {};
-}
-
-const REASONS: Readonly<Record<string, string>> = {
-  ENOENT: 'no such file or directory',
-  EACCES: 'permission denied',
-  EISDIR: 'is a directory',
-  ENOSPC: 'the disk is full',
-};
-
-function fileError(what: string, cause: unknown): RumeurError {
-  if (cause instanceof RumeurError) return cause;
-  const { code = '', message } = cause as NodeJS.ErrnoException;
-  const kind = code === 'ENOSPC' ? 'DISK_FULL' : code === 'EIO' ? 'DISK_FAILED' : 'ARGUMENT_INVALID';
-  return new RumeurError(kind, `${what}: ${REASONS[code] ?? message}`, { cause });
 }

@@ -34,8 +34,9 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   contract: ['model'],
   client: ['model', 'contract'],
   integrations: ['model', 'contract'],
+  backup: ['model', 'protocol', 'contract'],
   services: [
-    ...['model', 'protocol', 'config', 'net', 'security', 'contract'],
+    ...['model', 'protocol', 'config', 'net', 'security', 'contract', 'backup'],
     'runtime/replica-engine-interface',
     // The following files contain only data types and pure helpers. None of them gives access to the replica.
     'replica/anti-entropy/delta-source',
@@ -54,7 +55,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'storage/log/file-system',
   ],
   server: ['model', 'net', 'contract', 'services/dispatcher', 'services/auth'],
-  node: [...ENGINE_LAYERS, 'contract', 'client', 'services', 'server'],
+  node: [...ENGINE_LAYERS, 'contract', 'backup', 'client', 'services', 'server'],
 };
 const MAX_FILES_PER_FOLDER = 20;
 /** The pure layers, which must not use I/O, timers, promises, clocks, randomness or the environment. */

@@ -1,0 +1,114 @@
+import { randomBytes } from 'node:crypto';
+import type { WriteStream } from 'node:fs';
+import { lstat, open, realpath, rename, rm, stat } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { RumeurError } from '../../model/base/errors.js';
+
+/** Returns the final name of the file that a temporary file was created for, or `undefined` for other files. */
+export const parseTemporaryName = (name: string): string | undefined =>
+  /^\.(.+)\.[0-9a-f]{8}\.tmp$/.exec(name)?.[1];
+
+/**
+ * An output file that is written under a temporary name and renamed when it is complete. If the path is a
+ * symbolic link, the link's target is replaced. Pipes and devices are written directly.
+ */
+export class AtomicFile {
+  /** The path that the user gave. */
+  readonly #name: string;
+  /** The final path, or `undefined` when writing directly to a pipe or device. */
+  readonly #path: string | undefined;
+  readonly #temporary: string;
+  readonly #stream: WriteStream;
+  #failure: Error | undefined;
+
+  private constructor(name: string, path: string | undefined, temporary: string, stream: WriteStream) {
+    this.#name = name;
+    this.#path = path;
+    this.#temporary = temporary;
+    this.#stream = stream;
+    stream.on('error', (error) => (this.#failure = error));
+  }
+
+  /**
+   * @param newMode the permissions of a new file, before the umask. A replaced file keeps its permissions.
+   * @throws RumeurError `ARGUMENT_INVALID` if the directory is not writable
+   */
+  static async create(name: string, newMode = 0o666): Promise<AtomicFile> {
+    try {
+      const { path, mode } = await resolveOutputPath(name);
+      if (path === undefined) {
+        const handle = await open(name, 'w');
+        return new AtomicFile(name, undefined, name, handle.createWriteStream());
+      }
+      const temporary = join(dirname(path), `.${basename(path)}.${randomBytes(4).toString('hex')}.tmp`);
+      const handle = await open(temporary, 'wx', newMode);
+      if (mode !== undefined) await handle.chmod(mode);
+      return new AtomicFile(name, path, temporary, handle.createWriteStream({ flush: true }));
+    } catch (cause) {
+      throw fileError(`cannot write ${name}`, cause);
+    }
+  }
+
+  /** Resolves when the data is written. @throws RumeurError `DISK_FULL`, `DISK_FAILED` */
+  async write(data: string | Uint8Array): Promise<void> {
+    await new Promise<void>((resolve, reject) => {
+      this.#stream.write(data, (error) => (error ? reject(error) : resolve()));
+    }).catch((cause: unknown) => {
+      throw fileError(`cannot write ${this.#name}`, cause);
+    });
+  }
+
+  /** Flushes the file, moves it to its final path, and flushes the directory. @throws the errors of `write` */
+  async finish(): Promise<void> {
+    try {
+      await new Promise<void>((resolve, reject) => {
+        this.#stream.once('close', () => (this.#failure === undefined ? resolve() : reject(this.#failure)));
+        this.#stream.end();
+      });
+      if (this.#path === undefined) return;
+      await rename(this.#temporary, this.#path);
+      await syncDirectory(dirname(this.#path));
+    } catch (cause) {
+      throw fileError(`cannot write ${this.#name}`, cause);
+    }
+  }
+
+  /** Removes the temporary file. Any existing file at the final path is left untouched. */
+  async discard(): Promise<void> {
+    this.#stream.destroy();
+    if (this.#path !== undefined) await rm(this.#temporary, { force: true });
+  }
+}
+
+/**
+ * Returns the path of the regular file to create or replace, and its mode if it already exists. Returns no
+ * path for other file types, such as pipes.
+ */
+async function resolveOutputPath(name: string): Promise<{ path?: string; mode?: number }> {
+  const link = await lstat(name).catch(() => undefined);
+  if (!link) return { path: name };
+  const found = await stat(name).catch(() => undefined);
+  return found?.isFile() === true ? { path: await realpath(name), mode: found.mode & 0o777 } : {};
+}
+
+/** Makes the entries of a directory durable. Windows cannot open a directory. */
+export async function syncDirectory(path: string): Promise<void> {
+  if (process.platform === 'win32') return;
+  const handle = await open(path, 'r');
+  await handle.sync().finally(() => handle.close());
+}
+
+const REASONS: Readonly<Record<string, string>> = {
+  ENOENT: 'no such file or directory',
+  EACCES: 'permission denied',
+  EISDIR: 'is a directory',
+  ENOSPC: 'the disk is full',
+};
+
+/** Converts a file system error. The message starts with `what`. */
+export function fileError(what: string, cause: unknown): RumeurError {
+  if (cause instanceof RumeurError) return cause;
+  const { code = '', message } = cause as NodeJS.ErrnoException;
+  const kind = code === 'ENOSPC' ? 'DISK_FULL' : code === 'EIO' ? 'DISK_FAILED' : 'ARGUMENT_INVALID';
+  return new RumeurError(kind, `${what}: ${REASONS[code] ?? message}`, { cause });
+}

@@ -1,0 +1,31 @@
+import { randomBytes } from 'node:crypto';
+import { unescape } from 'node:querystring';
+
+export const BACKUP_EXTENSION = '.backup';
+
+/** What the name of a backup in a directory records, so that listing and retention open no file. */
+export interface BackupName {
+  readonly cluster: string;
+  /** When the backup began, in milliseconds since the epoch. */
+  readonly createdAt: number;
+  /** The series of scheduled backups that it belongs to, as 8 hex digits. A manual backup has none. */
+  readonly series?: string;
+}
+
+const NAME =
+  /^(.+)-(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)-(?:scheduled-([0-9a-f]{8})-)?[0-9a-f]{4}\.backup$/;
+
+/** Returns a name such as `shop-2026-01-31T120000.000Z-9c1e.backup`. It ends with random digits. */
+export function createBackupName({ cluster, createdAt, series }: BackupName): string {
+  const time = new Date(createdAt).toISOString().replaceAll(':', '');
+  const kind = series === undefined ? '' : `scheduled-${series}-`;
+  return `${encodeURIComponent(cluster)}-${time}-${kind}${randomBytes(2).toString('hex')}${BACKUP_EXTENSION}`;
+}
+
+/** Returns `undefined` for a name that {@link createBackupName} did not create. */
+export function parseBackupName(name: string): BackupName | undefined {
+  const [, cluster, hour, minute, second, series] = NAME.exec(name) ?? [];
+  const createdAt = Date.parse([hour, minute, second].join(':'));
+  if (cluster === undefined || Number.isNaN(createdAt)) return undefined;
+  return { cluster: unescape(cluster), createdAt, ...(series === undefined ? {} : { series }) };
+}

@@ -1,0 +1,76 @@
+import { createReadStream } from 'node:fs';
+import { mkdir, readdir, rm, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { AtomicFile, fileError, parseTemporaryName, syncDirectory } from './atomic-file.js';
+import type { Target } from './target.js';
+
+/** A backup contains all data, so only its owner may read it. */
+const PRIVATE_FILE = 0o600;
+
+/** Stores files in a local directory, which the first write creates. */
+export class DirectoryTarget implements Target {
+  readonly #path: string;
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  locate(name: string): string {
+    return join(this.#path, name);
+  }
+
+  async list(): ReturnType<Target['list']> {
+    const files = [];
+    for (const name of await this.#listNames()) {
+      // Another process may have removed the file since the directory was read.
+      const info = await stat(this.locate(name)).catch(() => undefined);
+      if (info?.isFile() === true) files.push({ name, size: info.size });
+    }
+    return files;
+  }
+
+  async *read(name: string): AsyncGenerator<Uint8Array> {
+    try {
+      yield* createReadStream(this.locate(name), { highWaterMark: 256 * 1024 });
+    } catch (cause) {
+      throw fileError(`cannot read ${this.locate(name)}`, cause);
+    }
+  }
+
+  async write(name: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
+    try {
+      const created = await mkdir(this.#path, { recursive: true });
+      if (created !== undefined) await syncDirectory(dirname(created));
+    } catch (cause) {
+      throw fileError(`cannot create the directory ${this.#path}`, cause);
+    }
+    const file = await AtomicFile.create(this.locate(name), PRIVATE_FILE);
+    try {
+      for await (const chunk of bytes) await file.write(chunk);
+      await file.finish();
+    } catch (error) {
+      await file.discard();
+      throw error;
+    }
+  }
+
+  async remove(name: string): Promise<void> {
+    await rm(this.locate(name), { force: true }).catch((cause: unknown) => {
+      throw fileError(`cannot remove ${this.locate(name)}`, cause);
+    });
+  }
+
+  async listPartial(): ReturnType<Target['listPartial']> {
+    return (await this.#listNames()).flatMap((temporary) => {
+      const name = parseTemporaryName(temporary);
+      return name === undefined ? [] : { name, remove: () => this.remove(temporary) };
+    });
+  }
+
+  async #listNames(): Promise<string[]> {
+    return readdir(this.#path).catch((cause: unknown) => {
+      if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return [];
+      throw fileError(`cannot list ${this.#path}`, cause);
+    });
+  }
+}

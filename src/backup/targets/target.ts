@@ -1,0 +1,13 @@
+/** A flat set of named files: a directory, or the objects directly under an S3 prefix. */
+export interface Target {
+  /** Returns the path or URL of a file. */
+  locate(name: string): string;
+  /** Lists the files, with their sizes in bytes. A directory that does not exist has no files. */
+  list(): Promise<{ name: string; size: number }[]>;
+  read(name: string): AsyncIterable<Uint8Array>;
+  /** The file appears under its name only when it is complete and durable. A failed write leaves nothing. */
+  write(name: string, bytes: AsyncIterable<Uint8Array>): Promise<void>;
+  remove(name: string): Promise<void>;
+  /** Lists what unfinished writes have stored, with the names that the files would have had. */
+  listPartial(): Promise<{ name: string; remove: () => Promise<void> }[]>;
+}

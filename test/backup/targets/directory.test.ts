@@ -1,0 +1,53 @@
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { createBackupName, parseBackupName } from '../../../src/backup/targets/backup-name.js';
+import { listBackups, openDestination, openSource } from '../../../src/backup/targets/locations.js';
+
+let folder: string;
+beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), 'rumeur-targets-'))));
+afterEach(() => rmSync(folder, { recursive: true }));
+
+const toBytes = (content: string): Readable => Readable.from([Buffer.from(content)]);
+const addBackup = (cluster: string, createdAt: number): void =>
+  writeFileSync(join(folder, createBackupName({ cluster, createdAt })), `${cluster} ${createdAt}`);
+
+test('a backup in a new directory is private, listed, and readable twice', async () => {
+  const directory = join(folder, 'a/b/');
+  const location = await (await openDestination(directory, 'shop')).write(toBytes('data'));
+  expect(statSync(location).mode & 0o777).toBe(0o600);
+  expect(await listBackups(directory)).toMatchObject([{ location, cluster: 'shop', size: 4 }]);
+  const source = await openSource(location);
+  expect([await text(source.read()), await text(source.read())]).toEqual(['data', 'data']);
+});
+
+test('a failed write keeps the existing file and leaves no other', async () => {
+  const file = join(folder, 'nightly');
+  writeFileSync(file, 'old');
+  async function* fail(): AsyncGenerator<Uint8Array> {
+    yield* toBytes('new');
+    throw new Error('the peer stopped');
+  }
+  await expect((await openDestination(file)).write(fail())).rejects.toThrow('the peer stopped');
+  expect(readdirSync(folder)).toEqual(['nightly']);
+  expect(readFileSync(file, 'utf8')).toBe('old');
+});
+
+test('a directory means its newest backup, and never that of an arbitrary cluster', async () => {
+  writeFileSync(join(folder, 'notes.backup'), '');
+  await expect(openSource(folder)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  for (const time of [2000, 3000, 1000]) addBackup('shop', time);
+  expect(await text((await openSource(folder)).read())).toBe('shop 3000');
+  addBackup('blog', 4000);
+  await expect(openSource(folder)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+  expect(await text((await openSource(folder, 'shop')).read())).toBe('shop 3000');
+});
+
+test('a name records any cluster name without leaving the directory', () => {
+  const parts = { cluster: '../é -1', createdAt: 1_798_000_000_123, series: '0123abcd' };
+  expect(createBackupName(parts)).not.toContain('/');
+  expect(parseBackupName(createBackupName(parts))).toEqual(parts);
+});
