@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 
 /**
@@ -19,32 +20,56 @@ export const PACKAGES = {
   prlimit: 'util-linux',
   ps: 'procps',
   unshare: 'util-linux',
+  dnsmasq: 'dnsmasq-base',
+  etcd: 'etcd-server',
+  ip: 'iproute2',
 } as const;
+
+/** The same for programs that come from conda-forge, because Debian has no recent package of them. */
+export const CONDA_PACKAGES = {
+  weed: 'seaweedfs',
+  helm: 'kubernetes-helm',
+  kubectl: 'kubernetes-client',
+  'kube-apiserver': 'kubernetes-server',
+  'kube-controller-manager': 'kubernetes-server',
+  'kube-scheduler': 'kubernetes-server',
+} as const;
+
+/** Where `.ci/install-packages` puts the programs from conda-forge. */
+const CONDA_DIRECTORY = join(
+  process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'),
+  'rumeur-test-programs/bin',
+);
 
 /** Debian installs server programs in these directories, which are only on the `PATH` of root. */
 const ADMIN_DIRECTORIES = ['/usr/sbin', '/sbin'];
 
 /** Returns the absolute path of a program, or `undefined` if the program is not installed. */
 export function findProgram(name: string): string | undefined {
-  const directories = [...(process.env['PATH'] ?? '').split(delimiter), ...ADMIN_DIRECTORIES];
+  const directories = [
+    ...(process.env['PATH'] ?? '').split(delimiter),
+    ...ADMIN_DIRECTORIES,
+    CONDA_DIRECTORY,
+  ];
   return directories.map((directory) => join(directory, name)).find((file) => existsSync(file));
 }
 
 /**
  * Returns the absolute path of a program. Call it only from a `*.system.test.ts` or `*.long.test.ts` file.
  *
- * @throws Error if the program is not installed. The message names the Debian package to install.
+ * @throws Error if the program is not installed. The message names the package to install.
  * @throws Error if called during `npm test`, which must not depend on external programs.
  */
-export function requireProgram(name: keyof typeof PACKAGES): string {
+export function requireProgram(name: keyof typeof PACKAGES | keyof typeof CONDA_PACKAGES): string {
   if (process.env['RUMEUR_TEST'] === 'core')
     throw new Error(
       `npm test must not depend on external programs: move the test that runs ${name} to a *.system.test.ts file`,
     );
   const path = findProgram(name);
   if (path !== undefined) return path;
+  const source = name in PACKAGES ? 'Debian' : 'conda-forge';
   throw new Error(
     `this test needs the program '${name}', which is not on the PATH. ` +
-      `On Debian, run 'apt-get install ${PACKAGES[name]}', or '.ci/install-packages' for all test programs.`,
+      `Install the ${source} package ${{ ...PACKAGES, ...CONDA_PACKAGES }[name]}, or run '.ci/install-packages' for all test programs.`,
   );
 }
