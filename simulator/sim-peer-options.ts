@@ -108,6 +108,6 @@ export function buildReplicaSettings(
     leader: { heartbeatMs: 50, electionTimeoutMs: 200 },
     dialBackoffMs: [200, 5000],
     ...options.settings,
-    durable: options.durable,
+    durable: options.durable && options.settings.temporary !== true,
   };
 }

@@ -279,6 +279,14 @@ export const configSchema = z
         DURABILITIES,
         'When a write is acknowledged. fsync: once it is on disk. buffered: once the operating system has it. memory: immediately. Default: fsync, or memory if storage is memory.',
       ).optional(),
+      temporary: booleanField(
+        'Whether this peer may disappear for good at any time, like a sidecar or a peer in an autoscaled application. Other peers never wait for it, never dial it and never make it a voter. Before it stops, it hands over its writes to a permanent member.',
+      ).default(false),
+      handoverTimeoutMs: integerField(
+        0,
+        HOUR_MS,
+        'How long a temporary peer that is stopping waits until a permanent member has its writes on disk, in milliseconds. After that, it stops with HANDOVER_FAILED.',
+      ).default(20_000),
       buckets: buckets.default({ default: { policy: 'lww' } }),
       gossip: gossip.prefault({}),
       leader: leader.prefault({}),

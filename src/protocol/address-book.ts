@@ -17,6 +17,8 @@ export interface AddressRecord {
   readonly id?: PeerId;
   readonly name?: string;
   readonly removed?: true;
+  /** Set if a temporary peer was last seen at this address. The address is then not shared or reported. */
+  readonly temporary?: true;
   /**
    * Set on a manually added address until the first successful connection. If the peer that answers at that
    * address was manually removed earlier, this flag cancels that removal.
@@ -226,6 +228,16 @@ export class AddressBook {
     known.isVerified = true;
     known.isUnannounced ||= known.record.id === undefined;
     this.#setIdentity(known, id, name);
+  }
+
+  /** Records whether the peer that answered at an address is temporary. */
+  setTemporary(url: string, isTemporary: boolean): void {
+    const known = this.#known.get(url);
+    if (!known) return;
+    const { temporary = false, ...record } = known.record;
+    if (temporary === isTemporary) return;
+    known.record = isTemporary ? { ...record, temporary: true } : record;
+    this.#changed = true;
   }
 
   /** Records that the address belongs to the local peer. */

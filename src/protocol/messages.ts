@@ -190,23 +190,27 @@ export const MESSAGE_TABLE = {
   hello: [
     1,
     withLast(
-      record({
-        protocol: inList(pair(uint, uint)),
-        cluster: text,
-        peer,
-        session,
-        name: text,
-        url: orNull(text),
-        clock: uint,
-        version: text,
-        buckets: eachBucket(record({ bucket, policy: text, vectorHash: hash, stateHash: orNull(hash) })),
-        // These fields are optional so that a protocol version 2 `hello` can still be decoded, and then
-        // rejected with a protocol mismatch error.
-        links: orElse(uint, 0),
-        partialViewPeers: orElse(uint, 0),
-      }),
-      'large',
-      uniqueList(bucket, MAX_BUCKETS, 'a bucket', (name) => name),
+      withLast(
+        record({
+          protocol: inList(pair(uint, uint)),
+          cluster: text,
+          peer,
+          session,
+          name: text,
+          url: orNull(text),
+          clock: uint,
+          version: text,
+          buckets: eachBucket(record({ bucket, policy: text, vectorHash: hash, stateHash: orNull(hash) })),
+          // These fields are optional so that a protocol version 2 `hello` can still be decoded, and then
+          // rejected with a protocol mismatch error.
+          links: orElse(uint, 0),
+          partialViewPeers: orElse(uint, 0),
+        }),
+        'large',
+        uniqueList(bucket, MAX_BUCKETS, 'a bucket', (name) => name),
+      ),
+      'temporary',
+      flag,
     ),
   ],
   goodbye: [2, record({ code: text, reason })],

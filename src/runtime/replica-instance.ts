@@ -66,7 +66,7 @@ export function createReplica(
     cluster: config.cluster.name,
     trustStore,
     version: VERSION,
-    durable: config.storage !== 'memory',
+    durable: config.storage !== 'memory' && !config.temporary,
     // The URL is a getter because a shared HTTP server may start listening later. Links that open after the
     // server has started then advertise its URL.
     get url() {

@@ -40,6 +40,8 @@ export const peerInfo = z.strictObject({
   direction: z.enum(['in', 'out']).nullable(),
   /** How this peer learned the address. `inbound` means that it was seen only on an incoming connection. */
   discoveredVia: z.enum(['config', 'added', 'gossip', 'inbound']),
+  /** Present if the remote peer is temporary. Such a peer has no `url`, and is listed only while it is linked. */
+  temporary: z.literal(true).exactOptional(),
   /**
    * Why the last connection attempt was rejected, for example because a peer's key was evicted from the
    * cluster. Present only in a secure cluster, and only while the peer is disconnected.

@@ -156,6 +156,7 @@ export class Bootstrapper {
   /** Returns the configured voters or, if they cannot be resolved yet, a string that gives the reason. */
   #resolveVoters(): Voter[] | string {
     const { core, options, log, peers } = this.#context;
+    if (core.options.temporary) return 'this peer is temporary, and waits for the voters';
     if (!core.isRecovered) return 'the store is recovering from corruption';
     if (log.bucket.vector.size > 0)
       return (
@@ -169,6 +170,7 @@ export class Bootstrapper {
       const voter = peer && peers.toVoter(peer);
       if (!voter)
         return `all voters must be online to bootstrap, but ${url} is unreachable or does not have the bucket`;
+      if (peers.isTemporary(voter.peer)) return `${voter.name} is temporary, so it cannot be a voter`;
       if (options.hasExplicitVoters && voters.has(voter.peer))
         return `the config lists ${voter.name} as a voter twice`;
       voters.set(voter.peer, voter);

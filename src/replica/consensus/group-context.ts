@@ -72,6 +72,12 @@ export class GroupPeers {
   readonly isConnected = (voter: Voter): boolean =>
     this.isSelf(voter) || this.findVoterLink(voter) !== undefined;
 
+  /** Whether this peer or a neighbour is temporary. Such a peer must never become a voter. */
+  isTemporary(peer: PeerId): boolean {
+    const { self, options } = this.#core;
+    return (peer === self.peer ? options : this.findLink(peer)?.hello)?.temporary === true;
+  }
+
   /** Builds the `Voter` record of this peer or a neighbour from its current identity. */
   toVoter(peer: PeerId): Voter | undefined {
     const { self, options } = this.#core;

@@ -114,6 +114,8 @@ export class QuorumRecovery {
   #findError(hearsLeader: boolean): RumeurError | undefined {
     const { core, log, peers } = this.#context;
     const { bucket, voterSets, hardState } = log;
+    if (core.options.temporary)
+      return createStateError('a temporary peer cannot be a voter', 'run the recovery at a permanent peer');
     // The first election must be unanimous. Later elections need only a majority.
     const canElect =
       log.lastIndex === 0 ? log.voters.every(peers.isConnected) : isMajority(voterSets, peers.isConnected);

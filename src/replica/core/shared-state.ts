@@ -36,10 +36,13 @@ export interface ReplicaOptions {
   readonly deltaChunkBytes: number;
   readonly idempotencyBytes: number;
   /**
-   * Whether the store outlives the process. Only durable peers become members, and tombstone collection waits
-   * only for members (rule "GC consent" in docs/internals/replication.md).
+   * Whether other peers may rely on this peer's store: it outlives the process, and the peer is not temporary.
+   * Only durable peers become members, and tombstone collection waits only for members (rule "GC consent" in
+   * docs/internals/replication.md).
    */
   readonly durable: boolean;
+  /** See "Temporary peers" in docs/internals/replication.md. A temporary peer is never `durable`. */
+  readonly temporary?: boolean;
   /**
    * The membership records of a secure cluster. Code outside the replica may add records between calls to
    * `Replica.handle`.

@@ -1,5 +1,5 @@
 import { createStamp } from '../../model/timestamp.js';
-import { isBanned, type MemberRecord } from '../../protocol/member-records.js';
+import { isBanned, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
 import { getClockOffset } from '../core/clock-offset.js';
 import type { ReplicaCore } from '../core/shared-state.js';
 import {
@@ -56,7 +56,12 @@ export class Membership implements Component {
       flushed: (turn, { mark }) => publisher.onFlushed(turn, mark),
     };
     this.on = {
-      linked: (turn, { link }) => sync.requestSync(turn, link),
+      linked: (turn, { link, hello }) => {
+        // A member that has restarted as a temporary peer makes no further announcements.
+        const record = hello.temporary && members.get(hello.peer);
+        if (record && !isEvicted(record)) members.evict(turn, record);
+        sync.requestSync(turn, link);
+      },
       unlinked: (turn, { link }) => sync.linkDown(turn, link.id),
       membersDiffer: (turn, { link }) => sync.requestSync(turn, link),
       down: (turn, { peer }) => members.markDown(turn, peer),

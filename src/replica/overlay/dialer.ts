@@ -123,12 +123,8 @@ export class Dialer {
     this.#consecutiveFailures++;
     addresses.dialFailed(url, now);
     const known = addresses.get(url);
-    if (
-      known &&
-      this.#core.isPartialView &&
-      known.failures >= (known.isVerified ? MAX_VERIFIED_FAILURES : 1)
-    ) {
-      addresses.forget(url);
-    }
+    if (!known) return;
+    const isUnreachable = known.failures >= (known.isVerified ? MAX_VERIFIED_FAILURES : 1);
+    if (known.record.temporary || (this.#core.isPartialView && isUnreachable)) addresses.forget(url);
   }
 }

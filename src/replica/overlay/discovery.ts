@@ -128,8 +128,8 @@ export function toAddresses(
   return typeof url !== 'string' || id === undefined ? [] : [{ url, id, name: name ?? '' }];
 }
 
-const toPeerAddresses = ({ record: { url, id, name } }: KnownAddress): PeerAddress[] =>
-  toAddresses(url, id, name);
+const toPeerAddresses = ({ record: { url, id, name, temporary } }: KnownAddress): PeerAddress[] =>
+  temporary ? [] : toAddresses(url, id, name);
 
 /**
  * Returns `false` for a loopback address received from another machine, because this peer cannot use such an

@@ -75,7 +75,9 @@ export class HelloValidator {
       buckets: buckets.map((bucket) => ({ ...buildDigest(bucket), policy: bucket.policy.name })),
       links: activeLinks(this.#core).length,
       partialViewPeers: this.#view.advertisedPeerCount,
-      ...(large.length > 0 && { large: large.map(({ name }) => name) }),
+      // Fields are positional, so `temporary` requires the field before it.
+      ...((large.length > 0 || options.temporary) && { large: large.map(({ name }) => name) }),
+      ...(options.temporary && { temporary: true }),
     };
   }
 

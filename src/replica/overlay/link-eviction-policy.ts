@@ -42,10 +42,10 @@ export class LinkEvictionPolicy {
 
   /**
    * Returns the links that count towards the limits. Links that a leader bucket needs (pinned links) are
-   * exempt.
+   * exempt. So are links to temporary peers, which cannot replace a closed link by linking to each other.
    */
   listUnpinned(active: readonly Link[]): Link[] {
-    return active.filter(({ hello }) => !this.#core.addresses.isPinned(hello?.peer));
+    return active.filter(({ hello }) => !hello?.temporary && !this.#core.addresses.isPinned(hello?.peer));
   }
 
   /**

@@ -183,8 +183,9 @@ export class Overlay implements Component {
 
   #onHello(turn: Turn, link: Link, received: Hello): void {
     if (link.hello) throw new MalformedMessage('duplicate hello');
-    // Treat an invalid URL as no URL.
-    const url = received.url ?? link.identity?.url ?? null;
+    // Treat an invalid URL as no URL. Ignore the URL of a temporary peer, so that it is never stored, shared
+    // or offered to clients.
+    const url = received.temporary ? null : (received.url ?? link.identity?.url ?? null);
     const hello = { ...received, url: url !== null && isCanonicalUrl(url) ? url : null };
     const rejection = this.#validator.checkHello(turn, link, hello);
     if (rejection) {
@@ -200,6 +201,7 @@ export class Overlay implements Component {
     this.#validator.reportMismatches(turn, link, hello);
     link.clock = { lead: hello.clock - turn.now, gap: turn.wall - turn.now };
     if (link.url !== undefined) this.#core.addresses.dialSucceeded(link.url, hello.peer, hello.name);
+    if (link.url !== undefined) this.#core.addresses.setTemporary(link.url, hello.temporary === true);
     this.#discovery.onConnected(turn.now, link, hello);
     for (const duplicate of findDuplicateLinks(link, others, this.#core.self.peer)) {
       const isOtherSession = duplicate.hello?.session !== hello.session;
@@ -296,7 +298,8 @@ export class Overlay implements Component {
     if (successor)
       return turn.emit({ kind: 'resumed', link: successor, isOlder: successor.openedAt <= link.openedAt });
     const isUsual = this.#core.isPartialView && PARTIAL_VIEW_GOODBYES.has(link.goodbye ?? '');
-    if (!isUsual) this.lastSeen.set(hello.peer, captureLastSeenState(this.#core, turn, link));
+    if (!isUsual && !hello.temporary)
+      this.lastSeen.set(hello.peer, captureLastSeenState(this.#core, turn, link));
     const refused = link.goodbye !== undefined && !USUAL_GOODBYES.has(link.goodbye);
     this.#core.addresses.onLinkLost(hello.peer, turn.now, refused);
     if (link.goodbye === 'LEAVING') this.failureDetector.onLeave(turn, link);

@@ -12,6 +12,8 @@ import type { Liveness } from './failure-detector.js';
 const HYSTERESIS = 0.8;
 /** The average interval at which surplus links are closed. */
 const TRIM_MS = 1_000;
+/** Temporary peers may use this fraction of `limits.links`. The rest is reserved for permanent peers. */
+const TEMPORARY_LINK_SHARE = 0.75;
 /**
  * Chooses between a full mesh and a partial view, and sets the size of the partial view. A partial view
  * consists of an *active view* of a few links and a *passive view* of spare addresses
@@ -92,7 +94,7 @@ export class PartialView {
    * @returns the time at which the next new inbound link becomes old enough to count
    */
   #update(now: number): number {
-    const links = activeLinks(this.#core);
+    const links = activeLinks(this.#core).filter(({ hello }) => !hello?.temporary);
     const isNewInbound = ({ direction, openedAt }: Link): boolean =>
       direction === 'in' && now - openedAt <= NEW_LINK_MS;
     const settled = links.filter((link) => !isNewInbound(link));
@@ -126,7 +128,7 @@ export class PartialView {
     for (const { hello, url } of links) linkedAt.add(url).add(hello?.url);
     for (const { record, failures } of this.#core.addresses.active()) {
       const { id, url } = record;
-      if (id === undefined && linkedAt.has(url)) continue;
+      if (record.temporary || (id === undefined && linkedAt.has(url))) continue;
       if (failures === 0 && (id === undefined || !this.#liveness.isDown(id))) live.add(id ?? url);
     }
     return live.size;
@@ -140,10 +142,12 @@ export class PartialView {
    */
   findSlot(link: Link, hello: Hello, now: number): boolean | Link {
     const active = activeLinks(this.#core);
-    if (
-      active.length < this.#core.options.links &&
-      this.#evictionPolicy.listUnpinned(active).length < this.maxLinks
-    )
+    const { links } = this.#core.options;
+    if (hello.temporary) {
+      const temporary = active.filter((other) => other.hello?.temporary);
+      return active.length < links && temporary.length < TEMPORARY_LINK_SHARE * links;
+    }
+    if (active.length < links && this.#evictionPolicy.listUnpinned(active).length < this.maxLinks)
       return true;
     return this.#core.isPartialView && (this.#evictionPolicy.pickVictim(link, hello, active, now) ?? false);
   }

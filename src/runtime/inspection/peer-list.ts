@@ -33,7 +33,7 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
   const membersByUrl = new Map(membership.members.listActive().map((member) => [member.url, member]));
   for (const known of addresses) {
     const { url } = known.record;
-    if (known.record.id === undefined && linkedAt.has(url)) continue;
+    if (known.record.temporary || (known.record.id === undefined && linkedAt.has(url))) continue;
     // An address record gets an id only after a successful outgoing connection. Until then, look the peer up
     // by URL in the member table.
     const member = known.record.id === undefined ? membersByUrl.get(url) : undefined;
@@ -121,6 +121,7 @@ const describeInboundLink = (link: Link, membership: MembershipView): PeerInfo =
   rttMs: getRoundTripMs(link),
   direction: link.direction,
   discoveredVia: 'inbound',
+  ...(link.hello?.temporary && { temporary: true }),
 });
 
 /** Lists the cluster members that are disconnected and have no entry in the address book. */

@@ -28,6 +28,8 @@ describe('defaults', () => {
       allowedOrigins: [],
       dataDir: '.rumeur/peer-3001',
       storage: 'disk',
+      temporary: false,
+      handoverTimeoutMs: 20_000,
       durability: 'fsync',
       cluster: { name: 'rumeur' },
       security: { mode: undefined, trustedPeers: [], anonymousGrants: [] },

@@ -125,6 +125,8 @@ export class ProposalHandler {
         hint: 'try again when that change is committed',
       });
     const voters = peers.map((peer) => {
+      if (this.#context.peers.isTemporary(peer))
+        throw new RumeurError('ARGUMENT_INVALID', `peer ${peer} is temporary, so it cannot be a voter`);
       const voter = this.#context.peers.toVoter(peer) ?? current.find((one) => one.peer === peer);
       if (voter) return voter;
       throw new RumeurError(

@@ -1,0 +1,89 @@
+import { beforeEach, expect, test } from '@jest/globals';
+import type { SimPeer } from '../../simulator/sim-peer.js';
+import { World } from '../../simulator/world.js';
+import { activeLinks } from '../../src/replica/core/shared-state.js';
+import { getRaftGroup, LeaderCluster } from './leader/cluster.js';
+
+let world: World;
+let [first, second] = [] as unknown as [SimPeer, SimPeer];
+
+const within = (ms: number, done?: () => boolean): boolean => world.run(world.now + ms, done);
+const addTemporary = (): SimPeer => world.addPeer({ peers: [first.url], settings: { temporary: true } });
+const listAddresses = ({ replica }: SimPeer): string[] =>
+  [...replica.core.addresses.active()].map(({ record }) => record.url);
+const isCollected = (): boolean =>
+  [first, second].every(({ bucket }) => bucket.keys + bucket.tombstones === 0);
+
+beforeEach(() => {
+  world = new World(1);
+  first = world.addPeer({ links: 8 });
+  second = world.addPeer({ peers: [first.url] });
+});
+
+test('a crashed temporary peer leaves no member and no address, and its old disk restores no key', () => {
+  const temporary = addTemporary();
+  temporary.set('own', 'value');
+  first.set('other', 'value');
+  within(10_000);
+  expect(world.isConverged).toBe(true);
+  temporary.crash({ silent: true });
+  first.delete('own');
+  first.delete('other');
+  expect(within(30_000, isCollected)).toBe(true);
+  expect(first.replica.members.size).toBe(2);
+  expect([listAddresses(first), listAddresses(second)]).toEqual([[second.url], [first.url]]);
+  temporary.start();
+  expect(temporary.bucket.keys).toBe(2);
+  expect(within(30_000, () => world.isConverged)).toBe(true);
+  expect(world.peers.map(({ bucket }) => bucket.keys)).toEqual([0, 0, 0]);
+});
+
+test('a member that restarts as a temporary peer stops blocking tombstone collection', () => {
+  const settings = { temporary: false };
+  const third = world.addPeer({ peers: [first.url], settings });
+  first.set('key', 'value');
+  within(10_000);
+  third.leave();
+  settings.temporary = true;
+  third.start();
+  within(5_000);
+  third.crash();
+  first.delete('key');
+  expect(within(60_000, isCollected)).toBe(true);
+});
+
+test('the configured address of a temporary peer is not shared', () => {
+  const temporary = addTemporary();
+  const third = world.addPeer({ peers: [temporary.url] });
+  within(10_000);
+  expect(listAddresses(first).sort()).toEqual([second.url, third.url]);
+});
+
+test('temporary peers cause no partial view, and leave links for permanent peers', () => {
+  for (let i = 0; i < 9; i++) addTemporary();
+  within(10_000);
+  const third = world.addPeer({ peers: [first.url] });
+  third.set('key', 'value');
+  within(10_000);
+  const { core } = first.replica;
+  expect(core.isPartialView).toBe(false);
+  expect(activeLinks(core).filter(({ hello }) => !hello?.temporary)).toHaveLength(2);
+  expect(world.isConverged).toBe(true);
+});
+
+test('a temporary peer becomes a voter neither by the config, nor by a change, nor by a recovery', () => {
+  const settings = { temporary: true };
+  const blocked = new LeaderCluster(1);
+  const listed = [blocked.add([0, 1]), blocked.add([0, 1], { settings })];
+  blocked.within(2_000);
+  for (const peer of listed) expect(getRaftGroup(peer).leadership.warning).toContain('is temporary');
+
+  const cluster = new LeaderCluster(1);
+  const [voter, temporary] = [cluster.add([0]), cluster.add([0], { settings })];
+  cluster.within(2_000);
+  const change = cluster.execute(temporary, { do: 'voters', peers: [temporary.replica.peerId] });
+  expect(change).toMatchObject({ code: 'ARGUMENT_INVALID' });
+  voter.crash();
+  cluster.within(2_000);
+  expect(cluster.recoverQuorum(temporary)).toMatchObject({ message: expect.stringContaining('temporary') });
+});
