@@ -96,7 +96,9 @@ class FrameDraft {
     // The new write gets the next timestamp of the clock, which must be later than what the write replaces.
     const above = cell[0]?.stamp ?? this.bucket.droppedUpTo;
     const { clock } = this.#core;
-    if (cell.length > 1 || above > clock.last || clock.isBeyondHorizon(above, this.#turn.wall)) return false;
+    if (cell.length > 1 || above > clock.last) return false;
+    // If the clock is beyond the horizon, so is an earlier write of the same key in this draft.
+    if (clock.isBeyondHorizon(clock.last, this.#turn.wall)) return false;
     if (value === null) {
       this.#latest ??= new Map(this.#keys.map((earlier, i) => [earlier, this.#values[i]]));
       if (this.#latest.get(key) === '') return false;

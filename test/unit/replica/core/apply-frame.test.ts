@@ -160,6 +160,11 @@ describe('blind local writes', () => {
     /** A large jump backwards restarts the clock, so stored timestamps are then ahead of it. */
     skew: fc.constantFrom(0, 0, 0, 5, -60_500, -70_000),
   });
+  const put = { key: 'a', value: '1' };
+  const twiceAfterClockJump = [
+    { remote: null, ops: [{ ...put, key: 'b' }], skew: 0 as const },
+    { remote: null, ops: [put, put], skew: -60_500 as const },
+  ];
 
   test('have the same effects as writes that the policy prepares', () => {
     fc.assert(
@@ -179,7 +184,7 @@ describe('blind local writes', () => {
         };
         expect(run(true)).toEqual(run(false));
       }),
-      { numRuns: scaleRuns(200) },
+      { numRuns: scaleRuns(200), examples: [[twiceAfterClockJump]] },
     );
   });
 

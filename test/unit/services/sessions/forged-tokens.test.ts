@@ -2,7 +2,7 @@ import { expect, jest, test } from '@jest/globals';
 import type { Database } from '../../../../src/contract/database.js';
 import { sessionFromCookie } from '../../../../src/client/sessions/session-cookie.js';
 import { RumeurError } from '../../../../src/model/base/errors.js';
-import type { WriterId } from '../../../../src/model/base/ids.js';
+import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.js';
 import { addRows, formatSession, hashText, parseSession } from '../../../../src/model/base/session-token.js';
 import { TableRegistry } from '../../../../src/model/base/table-size-metrics.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
@@ -10,6 +10,8 @@ import {
   type SessionDependencies,
   SessionService,
 } from '../../../../src/services/sessions/session-service.js';
+
+const LOCAL_COMMIT = { bucket: DEFAULT_BUCKET, from: undefined, changes: [] };
 
 const listWriters = (count: number): WriterId[] =>
   Array.from({ length: count }, (_, i) => String(i).padStart(21, '0') as WriterId);
@@ -28,11 +30,11 @@ test('a commit does not compare the whole token of each waiting call again', asy
   const service = new SessionService(dependencies as unknown as SessionDependencies);
   const waiting = service.waitFor(forge(writers), 'b', { auth: { isAllowed: () => true } });
   const get = jest.spyOn(vector, 'get');
-  service.onChanges();
+  service.onChanges(LOCAL_COMMIT);
   await Promise.resolve();
   const comparedRows = get.mock.calls.length;
   vector.add(writers.at(-1) as WriterId, 1, 1);
-  service.onChanges();
+  service.onChanges(LOCAL_COMMIT);
   await waiting;
   expect(comparedRows).toBe(0);
 });
