@@ -2,6 +2,7 @@ import type { Config } from '../config/config.js';
 import type { TableRegistry } from '../model/base/table-size-metrics.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';
 import type { Engine } from '../runtime/replica-engine-interface.js';
+import { BackupStreams } from '../services/backup/backup-streams.js';
 import { ClusterService, requireSecurity } from '../services/cluster/cluster-service.js';
 import { ConsensusService } from '../services/consensus/consensus-service.js';
 import { DiagnosticsService } from '../services/diagnostics/diagnostics-service.js';
@@ -55,11 +56,25 @@ export function createServices(environment: ServiceEnvironment): Services {
     status,
     secureChannels: security?.secureChannels,
   });
+  const getTrustStore = () => requireSecurity(security).keyring.trustStore;
+  const backupStreams = new BackupStreams({ ...shared, status, diagnostics, getTrustStore });
 
   // The watch service is added last, because it runs callbacks that expect the other services to be up to
   // date.
   for (const listener of [diagnostics, ttl, ephemeral, kv, pubsub, sessions, watch])
     engine.addListener(listener);
   const tokens: Services['tokens'] = () => requireSecurity(security).tokens;
-  return { kv, ephemeral, watch, sessions, pubsub, consensus, cluster, status, diagnostics, tokens };
+  return {
+    kv,
+    ephemeral,
+    watch,
+    sessions,
+    pubsub,
+    consensus,
+    cluster,
+    status,
+    diagnostics,
+    backupStreams,
+    tokens,
+  };
 }

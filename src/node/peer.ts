@@ -6,7 +6,7 @@ import type { ConfigInput } from '../config/config.js';
 import { loadConfig } from '../config/load-config.js';
 import type { Database, KeyReader } from '../contract/database.js';
 import { pickOptions } from '../contract/shared-options.js';
-import type { AbortOption, OpenOptions } from '../contract/types/options.js';
+import type { AbortOption, BackupOptions, OpenOptions } from '../contract/types/options.js';
 import { toRumeurError } from '../model/base/errors.js';
 import type { PeerId } from '../model/base/ids.js';
 import { validateOptions } from '../services/dispatcher.js';
@@ -55,6 +55,18 @@ export interface Peer extends Database {
    *   `OVERLOADED` once more than 64 MiB of its values have been replaced.
    */
   snapshot(options?: AbortOption): Promise<Snapshot>;
+  /**
+   * Yields the bytes of a backup of all buckets, as `backup create` writes them. The first read catches up
+   * with the other peers and takes the snapshot. Finish or end the iteration, because the peer keeps the log
+   * files of the snapshot until then.
+   *
+   * ```ts
+   * await pipeline(peer.backup(), createWriteStream('today.rumeur'));
+   * ```
+   * @throws `CATCHING_UP` until the peer is ready; `DISK_FAILED`; `OVERLOADED` if four backups are running;
+   *   `SECURITY_DISABLED` for `withKeys` with security off
+   */
+  backup(options?: BackupOptions): AsyncIterable<Uint8Array>;
 }
 
 /** A read-only view of all buckets at one point in time. */
@@ -118,6 +130,7 @@ function createPeer(node: PeerNode): Peer {
       run('whenSynced', ['timeoutMs'], options, () =>
         services.status.whenReady(options?.timeoutMs ?? Infinity),
       ),
+    backup: (options) => services.backupStreams.create(options),
     snapshot: (options) =>
       run('snapshot', [], options, async () => {
         const { reads, end } = await services.kv.snapshot();

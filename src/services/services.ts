@@ -7,6 +7,7 @@
  * also throw synchronously.
  */
 import type { Tokens } from './auth/tokens.js';
+import type { BackupStreams } from './backup/backup-streams.js';
 import type { ClusterService } from './cluster/cluster-service.js';
 import type { ConsensusService } from './consensus/consensus-service.js';
 import type { DiagnosticsService } from './diagnostics/diagnostics-service.js';
@@ -27,6 +28,7 @@ export interface Services {
   readonly cluster: ClusterService;
   readonly status: StatusService;
   readonly diagnostics: DiagnosticsService;
+  readonly backupStreams: BackupStreams;
   /** @throws RumeurError `SECURITY_DISABLED` if security is off */
   tokens(): Tokens;
 }

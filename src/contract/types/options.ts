@@ -333,3 +333,12 @@ export interface KeyExplanation<T = Json> {
   /** Whether a set has more members than `writes` shows. */
   readonly more: boolean;
 }
+
+/** The options of `Peer.backup`. */
+export interface BackupOptions {
+  /**
+   * Includes the signed records of the members and client tokens of a secure cluster. They contain no
+   * private key and no token. Default: `false`
+   */
+  readonly withKeys?: boolean | undefined;
+}

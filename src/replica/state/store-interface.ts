@@ -39,6 +39,18 @@ export interface StoreView {
   cells(bucket: BucketName, range: IndexRange): Iterable<Cell>;
   /** Runs one short step of sorting the bucket's keys for `cells`. Returns whether the order is complete. */
   buildOrder?(bucket: BucketName): boolean;
+  /** Takes a snapshot of all buckets, for a backup. The caller must close it. */
+  openSnapshot?(): StoreSnapshot;
+}
+
+/** The entries of a store at one commit. Later commits and compaction do not change them. */
+export interface StoreSnapshot {
+  /**
+   * Yields the entries of each key, in short steps and in no particular order. A bucket can be read only
+   * once, and only while the store is open. @throws RumeurError `OVERLOADED`
+   */
+  read(bucket: BucketName): Iterable<readonly Cell[]>;
+  close(): void;
 }
 
 /**

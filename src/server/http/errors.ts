@@ -46,6 +46,7 @@ export const HTTP_STATUSES: Readonly<Record<ErrorCode, number>> = {
   TIMEOUT: 504,
   UNAUTHENTICATED: 401,
   FORBIDDEN: 403,
+  BACKUP_INVALID: 400,
   CONFIG_INVALID: 500,
   IN_USE: 503,
   INTERNAL: 500,

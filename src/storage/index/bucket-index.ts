@@ -42,6 +42,11 @@ export class BucketIndex {
     return this.#writerIds.get(writerId);
   }
 
+  /** Returns the current frames of each writer id. Later changes of the index do not affect the lists. */
+  copyFrames(): FrameLocation[][] {
+    return Array.from(this.#writerIds.values(), (frames) => frames.copy());
+  }
+
   add(location: FrameLocation): void {
     const { writerId } = location.frame;
     let frames = this.#writerIds.get(writerId);

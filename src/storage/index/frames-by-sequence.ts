@@ -32,6 +32,10 @@ export class WriterFrames {
     this.#updateMaxSeqs(at);
   }
 
+  copy(): FrameLocation[] {
+    return this.#frames.slice();
+  }
+
   /** Removes the frames of a segment, and returns whether any frames remain. */
   forget(segment: number): boolean {
     const rest = this.#frames.filter((location) => location.segment !== segment);

@@ -6,9 +6,10 @@ import { type Dot, isSameDot } from '../../model/vector/dot.js';
 import { compareEntries, type Entry } from '../../model/entry.js';
 import { type Frame, FrameEntry } from '../../protocol/frame/write-frame.js';
 import type { IndexRange } from '../../model/key-range.js';
-import type { StoreView } from '../../replica/state/store-interface.js';
+import type { StoreSnapshot, StoreView } from '../../replica/state/store-interface.js';
 import { BucketIndex, type Slots } from './bucket-index.js';
 import type { FrameLocation } from './frames-by-sequence.js';
+import { IndexSnapshot } from './index-snapshot.js';
 import { SlotTable } from './slot-table.js';
 
 /**
@@ -40,6 +41,7 @@ export class LogIndex implements StoreView {
   /** The first slot of each frame in `#frames`. A binary search is faster on plain numbers. */
   #bases: number[] = [];
   readonly #slots = new SlotTable();
+  readonly #snapshots = new Set<IndexSnapshot>();
   /** Set during replay. */
   observer: IndexObserver | undefined;
   #liveBytes = 0;
@@ -97,6 +99,7 @@ export class LogIndex implements StoreView {
       this.#slots.push(check, frame.valueEnd(i));
       if (!isValueChecksum(check)) location.tombstones++;
       this.observer?.onWrite(1, frame, i, key, check);
+      if (mode !== 'new') this.#saveKey(frame.bucket, key);
       if (mode === 'new') bucket.insert(key, slot);
       else if (mode === 'replace') this.#replace(bucket, key, slot);
       else this.#addSibling(bucket, key, slot);
@@ -126,6 +129,7 @@ export class LogIndex implements StoreView {
 
   /** Removes the write with this version from the current writes of its key. */
   remove(name: BucketName, key: string, dot: Dot): void {
+    this.#saveKey(name, key);
     const bucket = this.#bucket(name);
     const rest = toSlotList(bucket.slots.get(key)).filter((slot) => !isSameDot(this.#getDot(slot), dot));
     this.#keepOnly(bucket, key, rest);
@@ -152,7 +156,36 @@ export class LogIndex implements StoreView {
 
   /** Whether the write in `slot` is a current write of its key. */
   isCurrent(slot: number): boolean {
-    return this.#slots.isCurrent(slot);
+    return slot >= (this.#bases[0] ?? Infinity) && this.#slots.isCurrent(slot);
+  }
+
+  /** Returns the slots of the current writes of a key, in ascending order. */
+  getSlots(name: BucketName, key: string): readonly number[] {
+    return toSlotList(this.#buckets.get(name)?.slots.get(key));
+  }
+
+  openSnapshot(): StoreSnapshot {
+    const frames = new Map(Array.from(this.#buckets, ([name, bucket]) => [name, bucket.copyFrames()]));
+    const endSlot = this.#slots.end;
+    const extent = {
+      firstSlot: this.#bases[0] ?? endSlot,
+      endSlot,
+      lastSegment: this.#frames.at(-1)?.segment ?? 0,
+    };
+    const snapshot: IndexSnapshot = new IndexSnapshot(this, frames, extent, () =>
+      this.#snapshots.delete(snapshot),
+    );
+    this.#snapshots.add(snapshot);
+    return snapshot;
+  }
+
+  /** Whether an open snapshot may still read a segment. The log must not delete its file. */
+  isPinned(segment: number): boolean {
+    return [...this.#snapshots].some(({ lastSegment }) => segment <= lastSegment);
+  }
+
+  #saveKey(name: BucketName, key: string): void {
+    if (this.#snapshots.size > 0) for (const snapshot of this.#snapshots) snapshot.saveKey(name, key);
   }
 
   /** Yields the frames of a segment. Works only for the oldest segment. */

@@ -45,6 +45,7 @@ export type OnWriteFailed = (error: unknown, isUnreliable: boolean) => void;
 export class LogWriter {
   readonly #fs: FileSystem;
   readonly #corruptionHandler: CorruptionHandler;
+  readonly #index: LogContents['index'];
   readonly #maxWaitingBytes: number;
   readonly #onFailed: OnWriteFailed;
   /** The live segments with their lengths, oldest first. The last is the active segment. */
@@ -75,12 +76,14 @@ export class LogWriter {
       segments,
       quarantined,
       corruptionHandler,
-    }: Pick<LogContents, 'segments' | 'quarantined' | 'corruptionHandler'>,
+      index,
+    }: Pick<LogContents, 'segments' | 'quarantined' | 'corruptionHandler' | 'index'>,
     maxWaitingBytes: number,
     onFailed: OnWriteFailed,
   ) {
     this.#maxWaitingBytes = maxWaitingBytes;
     this.#fs = fs;
+    this.#index = index;
     this.segments = new Map(segments);
     this.#written = this.segments.get(this.current) ?? 0;
     this.quarantined = quarantined;
@@ -284,14 +287,18 @@ export class LogWriter {
     );
   }
 
-  /** Deletes all close markers, and the segments that are neither live nor quarantined. */
+  /** Deletes all close markers, and the segments that are not live, quarantined or pinned by a snapshot. */
   #removeObsoleteFiles(): void {
     const isObsolete = (name: string): boolean => {
       const number = parseSegmentNumber(name);
       if (number === undefined) return false;
       return (
         name === closeMarkerFileName(number) ||
-        !(this.segments.has(number) || this.quarantined.some(([n]) => n === number))
+        !(
+          this.segments.has(number) ||
+          this.#index.isPinned(number) ||
+          this.quarantined.some(([n]) => n === number)
+        )
       );
     };
     const obsolete = this.#fs.list().filter(isObsolete);

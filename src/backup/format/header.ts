@@ -1,0 +1,98 @@
+/* The first block of a backup, which describes its origin and its buckets as JSON. */
+import { Buffer } from 'node:buffer';
+import * as z from 'zod';
+import { type BucketName, isBucketName, isId, isSystemBucket, type WriterId } from '../../model/base/ids.js';
+import { type Intervals, isIntervals } from '../../model/base/intervals.js';
+import { POLICIES, type PolicyName } from '../../model/policies/policy.js';
+import { parseAs } from '../../model/security/trust-statement-schemas.js';
+import { type Stamp, stampFromText, stampToText } from '../../model/timestamp.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
+import { MAX_BUCKETS } from '../../protocol/limits.js';
+import { createInvalidError } from './blocks.js';
+
+/** The state of a user bucket at the time of the snapshot. */
+export interface BackupBucket {
+  readonly name: BucketName;
+  readonly policy: PolicyName;
+  readonly vector: VersionVector;
+  readonly gcWatermark: VersionVector;
+  /** The greatest timestamp of any garbage-collected tombstone. */
+  readonly droppedUpTo: Stamp;
+  /** The commit index of a leader bucket, which no fencing token in the backup exceeds. Otherwise 0. */
+  readonly commitIndex: number;
+  /** The peer's own hash of the bucket, in hex. A reader computes it again from the entries. */
+  readonly hash: string;
+}
+
+export interface BackupHeader {
+  /** A random id of 21 characters. */
+  readonly id: string;
+  /** The time of the snapshot, in milliseconds since 1970. */
+  readonly createdAt: number;
+  /** The name of the cluster. */
+  readonly cluster: string;
+  readonly peer: { readonly id: string; readonly name: string };
+  /** The names of the peers whose latest writes could not be fetched, and so may be missing. */
+  readonly unreachable: readonly string[];
+  /** The leader buckets whose leader did not confirm that the snapshot has all committed writes. */
+  readonly unconfirmed: readonly string[];
+  readonly buckets: readonly BackupBucket[];
+  /** Named texts that the format does not interpret. */
+  readonly sections: Readonly<Record<string, string>>;
+}
+
+/** A list that is rejected at its first invalid item. `z.array` would build an error for each of them. */
+const listOf = <T>(isItem: (item: unknown) => boolean): z.ZodType<T[]> =>
+  z.custom<T[]>((list) => Array.isArray(list) && list.every(isItem));
+
+/** Names are printed to terminals, so they must not contain control characters. */
+const isName = (name: unknown): boolean => typeof name === 'string' && !/\p{Cc}/u.test(name);
+
+const vector = listOf<[WriterId, Intervals]>(
+  (row) => Array.isArray(row) && isId(row[0]) && isIntervals(row[1]),
+).transform((rows) => new VersionVector(rows));
+
+const bucket = z.object({
+  name: z.custom<BucketName>((name) => isBucketName(name) && !isSystemBucket(name)),
+  policy: z.enum(POLICIES),
+  vector,
+  gcWatermark: vector,
+  droppedUpTo: z
+    .string()
+    .transform(stampFromText)
+    .pipe(z.custom<Stamp>((stamp) => stamp !== undefined)),
+  commitIndex: z.int().nonnegative(),
+  hash: z.string().regex(/^[0-9a-f]{32}$/),
+});
+
+const HEADER = z.object({
+  id: z.custom<string>(isId),
+  createdAt: z
+    .int()
+    .min(0)
+    .max(2 ** 48),
+  cluster: z.custom<string>(isName),
+  peer: z.object({ id: z.custom<string>(isId), name: z.custom<string>(isName) }),
+  unreachable: listOf<string>(isName),
+  unconfirmed: listOf<string>(isBucketName),
+  buckets: z
+    .custom((list) => Array.isArray(list) && list.length <= MAX_BUCKETS)
+    .pipe(z.array(bucket))
+    .refine((all) => new Set(all.map(({ name }) => name)).size === all.length),
+  sections: z.record(z.string().regex(/^[a-z-]+$/), z.string()),
+});
+
+export const encodeHeader = (header: BackupHeader): Buffer =>
+  Buffer.from(
+    JSON.stringify(header, (_name, value: unknown) => {
+      if (value instanceof VersionVector) return [...value.entries()];
+      return typeof value === 'bigint' ? stampToText(value as Stamp) : value;
+    }),
+  );
+
+/** @throws RumeurError `BACKUP_INVALID` */
+export function decodeHeader(content: Buffer): BackupHeader {
+  const header = parseAs(HEADER, content.toString());
+  if (!header) throw createInvalidError('corrupt', 'its header is invalid');
+  return header;
+}

@@ -1,0 +1,139 @@
+/**
+ * Reads and validates backups. A defect can be anywhere in the file, and the reader reports it only when it
+ * gets there. A caller that writes the data must therefore run `verifyBackup` first.
+ */
+import type { Buffer } from 'node:buffer';
+import { isIdempotencyRecordKey } from '../../model/base/idempotency-key-prefix.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import { type Cell, getCellKey, isLive } from '../../model/cell.js';
+import { isTombstoneChecksum } from '../../model/entry-checksum.js';
+import { compareEntries, type Entry } from '../../model/entry.js';
+import type { PolicyName } from '../../model/policies/policy.js';
+import { getPolicy } from '../../model/policies/registry.js';
+import { hashWrite, SetHash } from '../../model/state-hash.js';
+import { MalformedMessage } from '../../protocol/codec/fields.js';
+import { malformed, readHeaderSize } from '../../protocol/frame/layout.js';
+import { validateFrame } from '../../protocol/frame/validate.js';
+import { Frame } from '../../protocol/frame/write-frame.js';
+import { MAX_MESSAGE_BYTES, MAX_OPERATIONS } from '../../protocol/limits.js';
+import { type Block, BLOCK_KINDS, createInvalidError, decodeBlocks } from './blocks.js';
+import { type BackupBucket, type BackupHeader, decodeHeader } from './header.js';
+
+/** The maximum number of entries in a block. It limits the memory that decoding allocates. */
+const MAX_BLOCK_ENTRIES = 2 * MAX_OPERATIONS;
+
+/** Some keys of a bucket, each with all of its entries. The keys of a backup are in no particular order. */
+export interface BackupChunk {
+  readonly bucket: BackupBucket;
+  readonly cells: readonly Cell[];
+  /** The same entries as validated frames. */
+  readonly frames: readonly Frame[];
+}
+
+export interface OpenBackup {
+  readonly header: BackupHeader;
+  /** The chunks, bucket by bucket in the order of the header. It can be iterated once. */
+  readonly chunks: AsyncIterable<BackupChunk>;
+  /** Closes the source. Needed only if the caller does not iterate `chunks`. */
+  close(): Promise<unknown>;
+}
+
+export interface BucketSummary {
+  readonly policy: PolicyName;
+  /** The user keys that have a stored value, even an expired one. Each member of a set counts as a key. */
+  keys: number;
+  /** All entries, including tombstones and internal entries. */
+  entries: number;
+}
+
+export interface BackupSummary {
+  readonly header: BackupHeader;
+  /** The size of the backup. */
+  readonly bytes: number;
+  readonly buckets: Readonly<Record<string, Readonly<BucketSummary>>>;
+}
+
+/** @throws RumeurError `BACKUP_INVALID`, here or while the caller iterates `chunks` */
+export async function readBackup(bytes: AsyncIterable<Uint8Array>): Promise<OpenBackup> {
+  const blocks = decodeBlocks(bytes);
+  try {
+    const { value: first } = await blocks.next();
+    if (first?.kind !== BLOCK_KINDS.header) throw createInvalidError('corrupt', 'it has no header');
+    const header = decodeHeader(first.content);
+    return { header, chunks: readChunks(header, blocks), close: () => blocks.return() };
+  } catch (error) {
+    await blocks.return();
+    throw error;
+  }
+}
+
+async function* readChunks(
+  { buckets }: BackupHeader,
+  blocks: AsyncIterable<Block>,
+): AsyncIterable<BackupChunk> {
+  const hashes = buckets.map(() => new SetHash());
+  let index = 0;
+  for await (const block of blocks) {
+    const frames = decodeFrames(block);
+    while (index < buckets.length && buckets[index]?.name !== frames[0]?.bucket) index++;
+    const [bucket, hash] = [buckets[index], hashes[index]];
+    if (!bucket || !hash || frames.some((frame) => frame.bucket !== bucket.name))
+      throw createInvalidError('corrupt', 'its blocks do not match the buckets in its header');
+    const cells = new Map<string, Entry[]>();
+    for (const { entries } of frames)
+      for (const entry of entries) {
+        if (isLive(entry)) hash.add(hashWrite(entry.writerId, entry.seq, entry.key, entry.check));
+        getOrCreate(cells, entry.key, () => []).push(entry);
+      }
+    yield { bucket, frames, cells: Array.from(cells.values(), (cell) => cell.sort(compareEntries)) };
+  }
+  const wrong = buckets.find(({ hash }, i) => hash !== hashes[i]?.toText());
+  if (wrong) throw createInvalidError('corrupt', `the entries of '${wrong.name}' do not match its hash`);
+}
+
+function decodeFrames({ kind, content }: Block): Frame[] {
+  if (kind !== BLOCK_KINDS.entries) throw createInvalidError('corrupt', `unexpected block of kind ${kind}`);
+  const frames: Frame[] = [];
+  try {
+    for (let rest: Buffer = content, entries = 0; rest.length > 0;) {
+      const length = readHeaderSize(rest) === undefined ? Infinity : rest.readUInt32LE(8);
+      if (length > MAX_MESSAGE_BYTES) throw malformed('a wrong length');
+      const frame = Frame.open(rest.subarray(0, length));
+      if ((entries += frame.count) > MAX_BLOCK_ENTRIES) throw malformed('too many writes for its block');
+      validateFrame(frame);
+      frames.push(frame);
+      rest = rest.subarray(length);
+    }
+  } catch (error) {
+    throw error instanceof MalformedMessage ? createInvalidError('corrupt', error.message) : error;
+  }
+  return frames;
+}
+
+/**
+ * Reads a whole backup, and checks every checksum and the hash of each bucket.
+ * @throws RumeurError `BACKUP_INVALID`
+ */
+export async function verifyBackup(source: AsyncIterable<Uint8Array>): Promise<BackupSummary> {
+  let bytes = 0;
+  async function* countBytes(): AsyncIterable<Uint8Array> {
+    for await (const part of source) {
+      bytes += part.length;
+      yield part;
+    }
+  }
+  const { header, chunks } = await readBackup(countBytes());
+  const buckets = Object.fromEntries(
+    header.buckets.map(({ name, policy }) => [name, { policy, keys: 0, entries: 0 }]),
+  );
+  for await (const { bucket, cells } of chunks) {
+    const [summary, policy] = [buckets[bucket.name] as BucketSummary, getPolicy(bucket.policy)];
+    for (const cell of cells) {
+      const key = getCellKey(cell);
+      const isInternal = isIdempotencyRecordKey(key) || policy.isReserved?.(key) === true;
+      if (!isInternal && cell.some(({ check }) => !isTombstoneChecksum(check))) summary.keys++;
+      summary.entries += cell.length;
+    }
+  }
+  return { header, bytes, buckets };
+}

@@ -1,0 +1,26 @@
+import { Buffer } from 'node:buffer';
+import type { BucketName } from '../../model/base/ids.js';
+import type { Entry } from '../../model/entry.js';
+import { buildFrames } from '../../protocol/frame/frame-builder.js';
+import { type Block, BLOCK_KINDS, encodeBlocks } from './blocks.js';
+import { type BackupHeader, encodeHeader } from './header.js';
+
+/** Entries of one bucket. All entries of a key must be in the same group. */
+export interface EntryGroup {
+  readonly bucket: BucketName;
+  readonly entries: readonly Entry[];
+}
+
+/** Encodes a backup, with one block for each group. It takes a group only when the caller needs more bytes. */
+export const writeBackup = (
+  header: BackupHeader,
+  groups: AsyncIterable<EntryGroup> | Iterable<EntryGroup>,
+): AsyncGenerator<Uint8Array, void> => encodeBlocks(buildBlocks(header, groups));
+
+async function* buildBlocks(...[header, groups]: Parameters<typeof writeBackup>): AsyncIterable<Block> {
+  yield { kind: BLOCK_KINDS.header, content: encodeHeader(header) };
+  for await (const { bucket, entries } of groups) {
+    const frames = buildFrames(bucket, entries).map((frame) => frame.withHops(0));
+    if (frames.length > 0) yield { kind: BLOCK_KINDS.entries, content: Buffer.concat(frames) };
+  }
+}

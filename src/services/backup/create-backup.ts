@@ -1,0 +1,98 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { nanoid } from 'nanoid';
+import type { BackupHeader } from '../../backup/format/header.js';
+import { type EntryGroup, writeBackup } from '../../backup/format/write-backup.js';
+import { assert } from '../../model/base/errors.js';
+import { type Entry, sealEntry } from '../../model/entry.js';
+import { estimateSize } from '../../protocol/atomic-batch-size.js';
+import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
+import type { StoreSnapshot } from '../../replica/state/store-interface.js';
+import type { ReadableState } from '../../runtime/replica-engine-interface.js';
+import type { BackupDependencies, BackupOptions } from './backup-streams.js';
+
+/** How long the backup reads before it lets other work run, in milliseconds. */
+const SLICE_MS = 0.25;
+
+/** See `BackupStreams.create`. */
+export async function* createBackup(
+  dependencies: BackupDependencies,
+  { withKeys = false }: BackupOptions,
+): AsyncGenerator<Uint8Array, void> {
+  const { engine, config, consensus } = dependencies;
+  const trustStore = withKeys ? dependencies.getTrustStore() : undefined;
+  const gaps = { unreachable: [], unconfirmed: [] };
+  // The header and the snapshot must describe the same commit, so there is no `await` between them.
+  const { state } = engine;
+  const header: BackupHeader = {
+    id: nanoid(),
+    createdAt: Math.floor(engine.now()),
+    cluster: config.cluster.name,
+    peer: { id: engine.peerId, name: config.name },
+    ...gaps,
+    buckets: engine.buckets().map(({ name, policy, vector, gcWatermark, droppedUpTo, stateHash }) => ({
+      name,
+      policy: policy.name,
+      vector: vector.clone(),
+      gcWatermark: gcWatermark.clone(),
+      droppedUpTo,
+      commitIndex: consensus.buckets.get(name)?.state.position?.seq ?? 0,
+      hash: stateHash.toText(),
+    })),
+    sections: trustStore
+      ? {
+          trust: JSON.stringify({
+            self: trustStore.self,
+            records: trustStore.records.map(({ json }) => json),
+          }),
+        }
+      : {},
+  };
+  const snapshot = state.view.openSnapshot?.();
+  assert(snapshot !== undefined, 'the store must support snapshots');
+  try {
+    yield* writeBackup(header, readGroups(header, snapshot, state));
+  } catch (error) {
+    throw state.error ?? error;
+  } finally {
+    snapshot.close();
+  }
+}
+
+async function* readGroups(
+  { buckets }: BackupHeader,
+  snapshot: StoreSnapshot,
+  state: ReadableState,
+): AsyncIterable<EntryGroup> {
+  let until = 0;
+  const pause = async (): Promise<void> => {
+    await nextTurn();
+    until = performance.now() + SLICE_MS;
+  };
+  for (const { name: bucket } of buckets) {
+    let [entries, bytes]: [Entry[], number] = [[], 0];
+    for (const cells of snapshot.read(bucket)) {
+      if (state.error) throw state.error;
+      for (const cell of cells) {
+        for (const entry of cell.length === 1 ? cell : cell.map(loadEntry)) {
+          entries.push(entry);
+          bytes += estimateSize(entry);
+        }
+        if (cell.length > 1 && performance.now() > until) await pause();
+        if (bytes <= 2 * TARGET_FRAME_BYTES) continue;
+        yield { bucket, entries };
+        [entries, bytes] = [[], 0];
+      }
+      // Prefer to end a group with a stored frame, because the writer can then reuse that frame's bytes.
+      if (bytes >= TARGET_FRAME_BYTES / 2) {
+        yield { bucket, entries };
+        [entries, bytes] = [[], 0];
+      } else if (performance.now() > until) await pause();
+    }
+    yield { bucket, entries };
+  }
+  // A closed store has an empty index, so the snapshot would have skipped its remaining entries.
+  if (state.error) throw state.error;
+}
+
+/** Reads all fields of an entry from the disk at once. The entries of a key are in different frames. */
+const loadEntry = (entry: Entry): Entry => sealEntry(entry);

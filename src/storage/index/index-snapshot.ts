@@ -1,0 +1,104 @@
+import { RumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import type { Cell } from '../../model/cell.js';
+import type { StoreSnapshot } from '../../replica/state/store-interface.js';
+import type { FrameLocation } from './frames-by-sequence.js';
+
+/** The maximum number of saved keys with several entries. Each takes about 400 bytes. */
+const MAX_SAVED_CELLS = 2 ** 18;
+
+/** The states of a slot. `UNCHANGED` means that the live index still has the answer for it. */
+const [UNCHANGED, SAVED, SKIPPED] = [0, 1, 2];
+
+/** The live index from which a snapshot is taken. */
+export interface LiveIndex {
+  isCurrent(slot: number): boolean;
+  getSlots(bucket: BucketName, key: string): readonly number[];
+  get(bucket: BucketName, key: string): Cell;
+}
+
+/**
+ * A snapshot that copies no values. The log is append-only, so replaced values stay in their segment files,
+ * and the log does not delete those files while the snapshot is open. The snapshot only records which writes
+ * were current, in one byte per write.
+ */
+export class IndexSnapshot implements StoreSnapshot {
+  /** Segments up to this number may contain entries of the snapshot. */
+  readonly lastSegment: number;
+  readonly close: () => void;
+  readonly #live: LiveIndex;
+  readonly #frames: ReadonlyMap<BucketName, readonly (readonly FrameLocation[])[]>;
+  readonly #firstSlot: number;
+  readonly #states: Uint8Array;
+  /** The former entries of changed keys that had several, by their first slot. The values are on disk. */
+  readonly #cells = new Map<number, Cell>();
+  #hasOverflowed = false;
+
+  /**
+   * @param frames a copy of the frame lists of each bucket
+   * @param extent the slots (without `endSlot`) and the last segment that the log has now
+   */
+  constructor(
+    live: LiveIndex,
+    frames: ReadonlyMap<BucketName, readonly (readonly FrameLocation[])[]>,
+    extent: { readonly firstSlot: number; readonly endSlot: number; readonly lastSegment: number },
+    close: () => void,
+  ) {
+    this.#live = live;
+    this.#frames = frames;
+    this.#firstSlot = extent.firstSlot;
+    this.#states = new Uint8Array(extent.endSlot - extent.firstSlot);
+    this.lastSegment = extent.lastSegment;
+    this.close = close;
+  }
+
+  /** Must be called before the current writes of a key change, also by compaction. */
+  saveKey(bucket: BucketName, key: string): void {
+    const slots = this.#live.getSlots(bucket, key);
+    const [first] = slots;
+    if (first === undefined || this.#getState(first) !== UNCHANGED) return;
+    this.#setState(slots, SKIPPED);
+    this.#setState([first], SAVED);
+    if (slots.length === 1) return;
+    this.#hasOverflowed ||= this.#cells.size >= MAX_SAVED_CELLS;
+    if (!this.#hasOverflowed) this.#cells.set(first, this.#live.get(bucket, key));
+  }
+
+  *read(bucket: BucketName): Iterable<readonly Cell[]> {
+    for (const frames of this.#frames.get(bucket) ?? [])
+      for (const location of frames) yield this.#readFrame(bucket, location);
+  }
+
+  #readFrame(bucket: BucketName, { frame, base }: FrameLocation): Cell[] {
+    if (this.#hasOverflowed)
+      throw new RumeurError(
+        'OVERLOADED',
+        `more than ${MAX_SAVED_CELLS} keys with several versions have changed since the snapshot was taken`,
+        { hint: 'take a new backup, to a faster destination or at a time with fewer writes' },
+      );
+    const cells: Cell[] = [];
+    let whole: FrameLocation['frame'] | undefined;
+    let keys: readonly string[] | undefined;
+    for (let i = 0, slot = base; i < frame.count; i++, slot++) {
+      const state = this.#getState(slot);
+      if (state === SKIPPED || (state === UNCHANGED && !this.#live.isCurrent(slot))) continue;
+      whole ??= frame.load();
+      const key = (keys ??= whole.keys())[i] as string;
+      const slots = state === SAVED ? [slot] : this.#live.getSlots(bucket, key);
+      const several = slots.length > 1 ? this.#live.get(bucket, key) : this.#cells.get(slot);
+      cells.push(several ?? [whole.entry(i, key)]);
+      this.#cells.delete(slot);
+      this.#setState(slots, SKIPPED);
+    }
+    return cells;
+  }
+
+  /** Returns `undefined` for a write that is newer than the snapshot. */
+  #getState(slot: number): number | undefined {
+    return this.#states[slot - this.#firstSlot];
+  }
+
+  #setState(slots: readonly number[], state: number): void {
+    for (const slot of slots) this.#states[slot - this.#firstSlot] = state;
+  }
+}
