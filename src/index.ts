@@ -19,6 +19,7 @@ export type {
   BucketLag,
   BucketStatus,
   DiskStatus,
+  DnsStatus,
   GcBlocker,
   PeerInfo,
   PeerState,

@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Connection } from '../../src/client/connection.js';
 import type { PeerInfo } from '../../src/contract/schemas/status.js';
 import { isSameAddress } from '../../src/model/base/address-checks.js';
-import { parsePeerUrl } from '../../src/model/base/addresses.js';
+import { parseAddedPeer } from '../../src/config/dns-peers.js';
 import { getArgument, type CommandModule } from '../command.js';
 import { print, printDiagnostic } from '../output.js';
 
@@ -20,7 +20,7 @@ export const command: CommandModule = {
 
   async run(context) {
     const { session } = context;
-    const url = parsePeerUrl(getArgument(context, 0));
+    const url = parseAddedPeer(getArgument(context, 0));
     const client = await session.connect();
     await client.call('addPeer', url, {});
     await print(session.json ? `${JSON.stringify({ url })}\n` : 'OK\n');

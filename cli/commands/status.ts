@@ -58,6 +58,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     ...formatSecurityStatus(status, members, now),
     ...formatDisk(status, now),
     ...formatMemory(status),
+    ...formatDns(status, now),
     ...formatProblems(status),
     formatSyncSummary(status),
   ];
@@ -99,6 +100,16 @@ function formatProblems({ buckets, readOnly, replacedMembers = [] }: Status): st
     ...[...new Set(errors)].map((error) => pc.red(formatName(`writes fail, ${error}`))),
     ...replacedMembers.map((member) => pc.yellow(formatName(describeReplacedMember(member)))),
   ];
+}
+
+/** Returns one line for each DNS entry of `peers`. */
+function formatDns({ dns = [] }: Status, now: number): string[] {
+  return dns.map(({ name, addresses, resolvedAt, error }) => {
+    const count = `${addresses.length} ${addresses.length === 1 ? 'address' : 'addresses'}`;
+    const answer =
+      resolvedAt === null ? 'no answer yet' : `${count}, ${formatDuration(now - resolvedAt)} ago`;
+    return error === undefined ? `${name}: ${answer}` : pc.yellow(formatName(`${name}: ${answer}; ${error}`));
+  });
 }
 
 /** Returns lines about read-only mode, disk usage and recovery from corruption. */

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { isSameAddress } from '../model/base/address-checks.js';
 import { parsePeerUrl } from '../model/base/addresses.js';
 import { SYSTEM_BUCKETS } from '../model/base/ids.js';
+import { parseDnsEntry } from './dns-peers.js';
 import { EnvironmentOverrides } from './environment.js';
 import { configError, toProblems, formatValue, type ConfigProblem } from './config-errors.js';
 import { configSchema } from './schema.js';
@@ -40,7 +41,7 @@ export interface Config extends Omit<Fields, '$schema' | 'peers' | 'buckets' | '
    * with its host and listening port.
    */
   readonly advertise: string | undefined;
-  /** Canonical URLs without duplicates. The peer ignores its own URL if it is listed. */
+  /** Canonical URLs and DNS entries, without duplicates. The peer ignores its own URL if it is listed. */
   readonly peers: readonly string[];
   /**
    * The data directory. Defaults to `.rumeur/<name>`. `loadConfig` resolves it against the config file's
@@ -90,7 +91,7 @@ export function parseConfig(
     cluster: normalizeCluster(fields),
     security: { ...fields.security, mode: resolveSecurityMode(fields) },
     advertise: fields.advertise === undefined ? undefined : parsePeerUrl(fields.advertise),
-    peers: [...new Set(fields.peers.map(parsePeerUrl))],
+    peers: [...new Set(fields.peers.map((one) => parseDnsEntry(one)?.entry ?? parsePeerUrl(one)))],
     dataDir: fields.dataDir ?? `.rumeur/${name}`,
     durability: fields.durability ?? (fields.storage === 'memory' ? 'memory' : 'fsync'),
     buckets: { default: { policy: 'lww' }, ...Object.fromEntries(buckets) },

@@ -9,6 +9,7 @@ import {
   stringField,
   integerField,
 } from './field-builders.js';
+import { isDnsEntry, parseDnsEntry } from './dns-peers.js';
 import { WHOLE_SENTENCE } from './config-errors.js';
 import { MAX_VOTERS } from '../protocol/limits.js';
 import { callerLimits, securityFields } from './security-schema.js';
@@ -38,11 +39,18 @@ function checkUrl(value: string, context: z.core.$RefinementCtx): void {
     context.addIssue({ code: 'custom', message, params: { [WHOLE_SENTENCE]: true } });
 }
 
+function checkSeed(value: string, context: z.core.$RefinementCtx): void {
+  if (!isDnsEntry(value)) checkUrl(value, context);
+  else if (!parseDnsEntry(value))
+    context.addIssue({ code: 'custom', message: '"dns:name:port" or "dns+srv:name"' });
+}
+
 const ADDRESS = 'a URL, "host:port" or the port of a peer on this machine';
-const peerAddress = z.union(
-  [z.string({ error: ADDRESS }).superRefine(checkUrl), integerField(1, 65_535, 'A port of this machine.')],
-  { error: ADDRESS },
-);
+const addressField = (check: typeof checkUrl) =>
+  z.union(
+    [z.string({ error: ADDRESS }).superRefine(check), integerField(1, 65_535, 'A port of this machine.')],
+    { error: ADDRESS },
+  );
 
 const origin = z
   .string({ error: 'an origin such as "https://app.example"' })
@@ -59,7 +67,7 @@ const bucket = section(
       'How concurrent writes to a key are resolved. lww: the last write wins. fww: the first write wins and cannot be replaced. siblings: all values are kept until a write resolves them. counter: increments are summed. set: keys hold sets of strings, and an add wins over a concurrent remove. leader: an elected leader puts all writes in one order.',
     ).default('lww'),
     voters: z
-      .array(peerAddress, { error: VOTERS })
+      .array(addressField(checkUrl), { error: VOTERS })
       .min(1, { error: VOTERS })
       .max(MAX_VOTERS, { error: VOTERS })
       .optional()
@@ -254,10 +262,10 @@ export const configSchema = z
         .optional()
         .describe('The URL at which other peers reach this peer. Default: http:// with host and port.'),
       peers: z
-        .array(peerAddress, { error: 'a list of addresses' })
+        .array(addressField(checkSeed), { error: 'a list of addresses' })
         .default([])
         .describe(
-          'The peers to link to, as URLs, "host:port" or ports on this machine. The peer ignores its own address.',
+          'The peers to link to, as URLs, "host:port" or ports on this machine. "dns:name:port" stands for all A and AAAA records of a name, and "dns+srv:name" for its SRV records. The peer ignores its own address.',
         ),
       allowedHosts: z
         .array(host, { error: 'a list of host names' })

@@ -1,6 +1,7 @@
 import type { Server } from 'node:http';
 import type { Logger } from 'pino';
 import type { Config } from '../config/config.js';
+import { parseDnsEntry } from '../config/dns-peers.js';
 import {
   ConfiguredStoreOpener,
   type InitialStore,
@@ -21,6 +22,7 @@ import { attachSocketIo, type SocketIoServer } from '../server/socketio/attach.j
 import { Dispatcher } from '../services/dispatcher.js';
 import { registerInstance } from './double-open-guard.js';
 import type { FaultInjector } from '../services/diagnostics/demo-fault-interface.js';
+import type { DnsDiscovery } from './dns-discovery.js';
 import type { SecurityModule } from './security-module.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import { allowsUnauthenticated, isSecure } from '../config/security-mode.js';
@@ -54,6 +56,7 @@ interface NodeResources {
   readonly http: HttpMux;
   readonly ownAddress: AdvertisedAddress;
   readonly security: SecurityModule | undefined;
+  readonly dns: DnsDiscovery | undefined;
 }
 
 /** The composition root of a running peer. It opens the components in order, and closes them in reverse. */
@@ -77,7 +80,7 @@ export class PeerNode {
 
   private constructor(
     config: Config,
-    { logger, opener, initialStore, http, ownAddress, security }: NodeResources,
+    { logger, opener, initialStore, http, ownAddress, security, dns }: NodeResources,
     clock: () => number,
     { faultInjector, wrapTransport }: NodeEnvironment,
   ) {
@@ -106,8 +109,10 @@ export class PeerNode {
       wallClock: clock,
       tables,
       security,
+      dns,
       faultInjector,
     });
+    dns?.start(engine);
     security?.keyring.onChange(() => engine.enqueue({ kind: 'wake' }));
     // Serve the node summary to authenticated cluster members. The node summary is the only thing that a
     // member can request without opening a peer link.
@@ -167,6 +172,11 @@ export class PeerNode {
     const security = isSecure(config)
       ? await (await import('./security-module.js')).openSecurityModule(config, ownAddress, { clock, onLog })
       : undefined;
+    const dnsPeers = config.peers.flatMap((address) => parseDnsEntry(address) ?? []);
+    const dns =
+      dnsPeers.length > 0
+        ? new (await import('./dns-discovery.js')).DnsDiscovery(dnsPeers, clock, onLog)
+        : undefined;
     const logThrottle = new LogThrottle();
     const options: StandaloneHttpServerOptions & AttachedHttpServerOptions = {
       ...config,
@@ -187,7 +197,7 @@ export class PeerNode {
       if (provenance !== 'untouched') logger.info({ provenance }, PROVENANCE_MESSAGES[provenance]);
       const node = new PeerNode(
         config,
-        { logger, opener, initialStore, http, ownAddress, security },
+        { logger, opener, initialStore, http, ownAddress, security, dns },
         clock,
         environment,
       );

@@ -17,6 +17,7 @@ import { SessionService } from '../services/sessions/session-service.js';
 import { LatencyTracker } from '../services/status/write-latency-tracker.js';
 import { StatusService } from '../services/status/status-service.js';
 import { WatchService } from '../services/watch/watch-service.js';
+import type { DnsDiscovery } from './dns-discovery.js';
 import type { SecurityModule } from './security-module.js';
 
 /** The dependencies of a peer's services. */
@@ -30,6 +31,8 @@ export interface ServiceEnvironment {
   readonly tables: TableRegistry;
   /** Absent if security is off. */
   readonly security: SecurityModule | undefined;
+  /** Absent if `peers` has no DNS entries. */
+  readonly dns: DnsDiscovery | undefined;
   /** Present only in a demo cluster. */
   readonly faultInjector: FaultInjector | undefined;
 }

@@ -1,10 +1,14 @@
-import type { PeerId } from '../model/base/ids.js';
+import type { PeerId, SessionId } from '../model/base/ids.js';
 import type { Random } from '../model/base/random.js';
 import { isCanonicalUrl } from '../model/base/address-checks.js';
+import type { Link } from './link-state.js';
 import type { Voter } from './raft-bootstrap-config.js';
 
-/** Where an address came from: `peers` in the config, an `addPeer` call, or another peer. */
-export type AddressSource = 'config' | 'added' | 'gossip';
+/** With DNS discovery, an address that another peer announced is dropped after this many failed dials. */
+const MAX_FAILURES_OUTSIDE_DNS = 3;
+
+/** Where an address came from: `peers` in the config, a DNS answer, an `addPeer` call, or another peer. */
+export type AddressSource = 'config' | 'dns' | 'added' | 'gossip';
 
 /**
  * A stored address. If `removed` is set, the address and its peer are blocked until the address is added
@@ -38,6 +42,8 @@ export interface KnownAddress {
   self: boolean;
   /** Whether the local peer has successfully dialled the address since startup. */
   isVerified: boolean;
+  /** The process that answered the last successful dial. */
+  session?: SessionId | undefined;
   /** Whether the address was learned since startup, and has not yet been announced to any neighbour. */
   isUnannounced: boolean;
 }
@@ -56,6 +62,8 @@ export interface AddressBookOptions {
   readonly capacity: number;
   /** The initial and the maximum delay between two attempts, in milliseconds. */
   readonly backoffMs: readonly [first: number, max: number];
+  /** Whether the config has DNS entries. If not, stored addresses from DNS are dropped. */
+  readonly usesDns?: boolean | undefined;
 }
 
 /**
@@ -81,7 +89,8 @@ export class AddressBook {
     for (const record of stored) {
       // Skip stored addresses that came from the config, because the next loop adds the addresses that the
       // config still lists. Records of manual removals are loaded regardless of their source.
-      if (record.source !== 'config' || record.removed) this.#insert(record);
+      const isObsolete = record.source === 'config' || (record.source === 'dns' && !options.usesDns);
+      if (!isObsolete || record.removed) this.#insert(record);
     }
     for (const url of configured) {
       const former = stored.find((record) => record.url === url);
@@ -220,12 +229,13 @@ export class AddressBook {
   }
 
   /** Records that an outgoing link has completed its handshake with the peer `id`. */
-  dialSucceeded(url: string, id: PeerId, name: string): void {
+  dialSucceeded(url: string, id: PeerId, name: string, session?: SessionId): void {
     const known = this.#known.get(url);
     if (!known) return;
     known.dialing = false;
     known.failures = 0;
     known.isVerified = true;
+    known.session = session;
     known.isUnannounced ||= known.record.id === undefined;
     this.#setIdentity(known, id, name);
   }
@@ -309,6 +319,43 @@ export class AddressBook {
     return true;
   }
 
+  /**
+   * Replaces the addresses from DNS with a new answer. Also drops the gossiped addresses that no longer lead
+   * to their peer, because each restart of a peer could otherwise leave one behind. No link is closed.
+   */
+  setResolved(urls: readonly string[], findLink: (id: PeerId) => Link | undefined): void {
+    const answer = new Set(urls);
+    for (const [url, known] of this.#known) {
+      const { record } = known;
+      if (record.source !== 'dns' && record.source !== 'gossip') continue;
+      const link = record.id && findLink(record.id);
+      const next = answer.has(url) ? reviseListed(known, link) : this.#reviseUnlisted(known, link);
+      if (next === record) continue;
+      this.#changed = true;
+      if (next?.url === url) known.record = next;
+      else {
+        this.#known.delete(url);
+        if (next) this.#insert(next);
+      }
+    }
+    for (const url of answer) {
+      if (this.#known.has(url) || this.isFull) continue;
+      this.#insert({ url, source: 'dns' });
+      this.#changed = true;
+    }
+  }
+
+  /** Returns the new record of an address that DNS does not list, or `undefined` to drop the address. */
+  #reviseUnlisted({ record, failures }: KnownAddress, link: Link | undefined): AddressRecord | undefined {
+    const { url, id, source, removed } = record;
+    // Another peer may get this address, so only the id of a removed peer stays blocked.
+    if (removed) return source === 'dns' ? id && { ...record, url: `id:${id}`, source: 'added' } : record;
+    if (link?.url === url || link?.hello?.url === url)
+      return source === 'dns' ? { ...record, source: 'gossip' } : record;
+    const isDead = failures >= MAX_FAILURES_OUTSIDE_DNS && !this.isPinned(id);
+    return source === 'dns' || link || isDead ? undefined : record;
+  }
+
   /** Drops a gossiped address that was unreachable. Configured, added and pinned addresses stay. */
   forget(url: string): void {
     const record = this.#known.get(url)?.record;
@@ -339,4 +386,16 @@ export class AddressBook {
     this.#changed = false;
     return [...this.#known.values()].map((known) => known.record);
   }
+}
+
+/**
+ * Returns the new record of an address that DNS lists. A peer that has restarted may have left its address to
+ * another peer. The record then loses its peer id, so that the address is dialled again.
+ * @param link the link to the peer that the record names
+ */
+function reviseListed({ record, session }: KnownAddress, link: Link | undefined): AddressRecord {
+  if (record.removed) return record;
+  const mayHaveMoved = link?.hello && link.hello.session !== session && link.hello.url !== record.url;
+  if (mayHaveMoved) return { url: record.url, source: 'dns' };
+  return record.source === 'dns' ? record : { ...record, source: 'dns' };
 }

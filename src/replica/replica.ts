@@ -253,7 +253,7 @@ function openCore(
     addresses: new AddressBook(
       [...settings.peers, ...initialVoters, ...(settings.trustStore?.inviters ?? [])],
       stored.addresses,
-      backoff,
+      { ...backoff, usesDns: settings.usesDns },
       random,
     ),
     counters: createCounters(),

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { RumeurError } from '../model/base/errors.js';
 import { WRITERS_BUCKET } from '../model/base/ids.js';
 import type { Config } from '../config/config.js';
+import { isDnsEntry } from '../config/dns-peers.js';
 import type { StoredState, StoreView } from '../replica/state/store-interface.js';
 import { Replica } from '../replica/replica.js';
 import { processHeap } from './js-heap.js';
@@ -64,6 +65,8 @@ export function createReplica(
     // still be room for the records when memory pressure is `critical`.
     idempotencyBytes: Math.min(config.limits.idempotencyBytes, Math.floor(processHeap.maxBytes / 16)),
     cluster: config.cluster.name,
+    peers: config.peers.filter((address) => !isDnsEntry(address)),
+    usesDns: config.peers.some(isDnsEntry),
     trustStore,
     version: VERSION,
     durable: config.storage !== 'memory' && !config.temporary,

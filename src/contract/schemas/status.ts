@@ -39,7 +39,7 @@ export const peerInfo = z.strictObject({
   rttMs: number.nullable(),
   direction: z.enum(['in', 'out']).nullable(),
   /** How this peer learned the address. `inbound` means that it was seen only on an incoming connection. */
-  discoveredVia: z.enum(['config', 'added', 'gossip', 'inbound']),
+  discoveredVia: z.enum(['config', 'dns', 'added', 'gossip', 'inbound']),
   /** Present if the remote peer is temporary. Such a peer has no `url`, and is listed only while it is linked. */
   temporary: z.literal(true).exactOptional(),
   /**
@@ -236,6 +236,22 @@ const memoryStatus: z.ZodType<MemoryStatus> = z.strictObject({
   indexBytes: number,
 });
 
+const dnsStatus = z.strictObject({
+  /** The entry of `peers`, such as `dns:rumeur.default.svc:3001`. */
+  name: text,
+  /** The URLs in the last answer. They stay in use while DNS fails. */
+  addresses: z.array(text),
+  /**
+   * When DNS last answered, in milliseconds since 1970; `null` before the first answer. The answer that the
+   * name does not exist also counts.
+   */
+  resolvedAt: number.nullable(),
+  /** Why the last resolution returned no addresses; absent if it returned some, or has not finished. */
+  error: text.exactOptional(),
+});
+/** The state of one `dns:` or `dns+srv:` entry of `peers`. @interface */
+export type DnsStatus = Infer<typeof dnsStatus>;
+
 export const status = z.strictObject({
   id: peerId,
   name: text,
@@ -274,6 +290,8 @@ export const status = z.strictObject({
    * given in order to find other peers. Absent if there are none.
    */
   unreachedSeeds: z.array(z.strictObject({ url: text, state: peerState })).exactOptional(),
+  /** One row for each `dns:` or `dns+srv:` entry of `peers`. Absent if there are none. */
+  dns: z.array(dnsStatus).exactOptional(),
   /**
    * The target range for the number of links. The peer opens links when it has fewer than `min`, and closes
    * links when it has more than `max`. Present only in clusters that are too large for a full mesh.

@@ -37,6 +37,8 @@ export type ReplicaInput =
     }
   | { readonly kind: 'linkClosed'; readonly link: LinkId; readonly reason: string }
   | { readonly kind: 'dialFailed'; readonly url: string; readonly reason: string }
+  /** The canonical URLs that the DNS entries of the config currently resolve to. */
+  | { readonly kind: 'resolved'; readonly urls: readonly string[] }
   | { readonly kind: 'addPeer'; readonly request: number; readonly url: string }
   | { readonly kind: 'removePeer'; readonly request: number; readonly target: string }
   /**

@@ -17,6 +17,8 @@ import type { MemoryState } from '../../model/heap-pressure-levels.js';
 /** The configuration of a replica. docs/reference/config.md describes the user-facing options. */
 export interface ReplicaOptions {
   readonly discovery: boolean;
+  /** Whether the caller resolves DNS names, and passes the addresses in `resolved` inputs. */
+  readonly usesDns?: boolean | undefined;
   readonly lazyPushIntervalMs: number;
   readonly fullMeshMaxPeers: number;
   readonly activeViewSize: number;

@@ -246,14 +246,17 @@ function isQuorumMember({ self, members }: ReplicaCore, peer: PeerId): boolean {
 /**
  * Returns the cluster size on which the `majority` and `all` quorums are based. It includes every member,
  * whether connected or not. It also includes each seed address that was never reached, because the peer at
- * that address may be a member.
+ * that address may be a member. An address from DNS counts only until another member is known, because DNS
+ * also lists second addresses of the same peer, and peers that have stopped.
  */
 function countQuorumMembers({ self, members, addresses, links, options }: ReplicaCore): number {
   const known = new Set(members.listActive().map(({ peer }) => peer));
   if (options.durable) known.add(self.peer);
   const linkedAt = new Set([...links.values()].flatMap(({ url, hello }) => [url, hello?.url]));
   let unreachedSeeds = 0;
-  for (const { record } of addresses.active())
+  for (const { record } of addresses.active()) {
+    if (record.source === 'dns' && members.hasOthers) continue;
     if (record.id === undefined && !linkedAt.has(record.url)) unreachedSeeds++;
+  }
   return known.size + unreachedSeeds;
 }

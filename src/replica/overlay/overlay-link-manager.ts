@@ -110,6 +110,7 @@ export class Overlay implements Component {
       linkOpened: (turn, input) => this.#onOpened(turn, input),
       linkClosed: (turn, { link, reason }) => this.#onClosed(turn, link, reason),
       dialFailed: (turn, { url, reason }) => this.#onDialFailed(turn, url, reason),
+      resolved: (_, { urls }) => core.addresses.setResolved(urls, (id) => findLink(core, id)),
       addPeer: withReply((turn, { url }) => addPeer(core, turn, url)),
       removePeer: withReply((turn, { target }) => {
         for (const link of removePeer(core, turn, target))
@@ -200,8 +201,10 @@ export class Overlay implements Component {
     link.partialViewPeers = hello.partialViewPeers;
     this.#validator.reportMismatches(turn, link, hello);
     link.clock = { lead: hello.clock - turn.now, gap: turn.wall - turn.now };
-    if (link.url !== undefined) this.#core.addresses.dialSucceeded(link.url, hello.peer, hello.name);
-    if (link.url !== undefined) this.#core.addresses.setTemporary(link.url, hello.temporary === true);
+    if (link.url !== undefined) {
+      this.#core.addresses.dialSucceeded(link.url, hello.peer, hello.name, hello.session);
+      this.#core.addresses.setTemporary(link.url, hello.temporary === true);
+    }
     this.#discovery.onConnected(turn.now, link, hello);
     for (const duplicate of findDuplicateLinks(link, others, this.#core.self.peer)) {
       const isOtherSession = duplicate.hello?.session !== hello.session;

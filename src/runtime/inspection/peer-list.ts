@@ -51,9 +51,10 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
     listed.add(link.hello.peer);
     rows.push(describeInboundLink(link, membership));
   }
-  // In a cluster too large for a full mesh, the address book holds only a sample of the peers. Add the rest
-  // from the member table, which is complete.
-  if (membership.isPartialView) rows.push(...listUnaddressedMembers(core, listed, membership));
+  // In a cluster too large for a full mesh, the address book holds only a sample of the peers. With DNS
+  // discovery, it lacks the peers that are down. Add the rest from the member table, which is complete.
+  if (membership.isPartialView || core.options.usesDns)
+    rows.push(...listUnaddressedMembers(core, listed, membership));
   return rows.sort((a, b) => compareNaturally(a.url ?? '', b.url ?? ''));
 }
 
@@ -128,11 +129,11 @@ const describeInboundLink = (link: Link, membership: MembershipView): PeerInfo =
 function listUnaddressedMembers(
   core: ReplicaCore,
   listed: ReadonlySet<PeerId>,
-  { members, liveness }: MembershipView,
+  { members, liveness, isPartialView }: MembershipView,
 ): PeerInfo[] {
   return members.listActive().flatMap(({ peer, name, url }): PeerInfo[] => {
     if (peer === core.self.peer || listed.has(peer) || core.addresses.isRemoved(null, peer)) return [];
-    const state = getSuspicion(peer, liveness) ?? 'alive';
+    const state = getSuspicion(peer, liveness) ?? (isPartialView ? 'alive' : 'suspect');
     return [{ url, id: peer, name, state, rttMs: null, direction: null, discoveredVia: 'gossip' }];
   });
 }

@@ -7,7 +7,7 @@ import type { VerifyOptions } from '../../contract/types/verify-options.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
 import { isSameAddress } from '../../model/base/address-checks.js';
-import { parsePeerUrl } from '../../model/base/addresses.js';
+import { parseAddedPeer } from '../../config/dns-peers.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { JoinResult } from '../../model/security/join-result.js';
@@ -57,7 +57,7 @@ export class ClusterService {
 
   /** @throws `ARGUMENT_INVALID` for an invalid url, or the url of this peer */
   async addPeer(url: string): Promise<void> {
-    const canonical = parsePeerUrl(url);
+    const canonical = parseAddedPeer(url);
     if (isSameAddress(canonical, this.#dependencies.address.url)) throw createSelfError(url);
     await this.#engine.request({ kind: 'addPeer', url: canonical });
   }

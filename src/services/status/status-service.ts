@@ -1,7 +1,7 @@
 import type { Config } from '../../config/config.js';
 import { allowsUnauthenticated } from '../../config/security-mode.js';
 import { formatWriteError, type Health } from '../../contract/types/health.js';
-import type { BucketStatus, Status } from '../../contract/schemas/status.js';
+import type { BucketStatus, DnsStatus, Status } from '../../contract/schemas/status.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
@@ -25,6 +25,8 @@ export interface StatusDependencies {
   readonly consensus: ConsensusService;
   /** Absent if security is off. */
   readonly keyring: Keyring | undefined;
+  /** Absent if `peers` has no DNS entries. */
+  readonly dns: { readonly status: DnsStatus[] } | undefined;
 }
 
 /** Reports the status and the health of this peer. It computes each report on demand. */
@@ -51,7 +53,7 @@ export class StatusService {
   }
 
   status(): Status {
-    const { engine, config, address, keyring, latency, ephemeral } = this.#dependencies;
+    const { engine, config, address, keyring, latency, ephemeral, dns } = this.#dependencies;
     const replication = engine.inspector.replication();
     for (const [name, bucket] of Object.entries(replication.buckets)) {
       const expiring = ephemeral.countExpiring(name as BucketName);
@@ -74,6 +76,7 @@ export class StatusService {
       durability: config.durability,
       ...engine.inspector.resources(),
       ...replication,
+      ...(dns && { dns: dns.status }),
       latency: latency.read(),
       counters: { ...engine.inspector.counters },
     };

@@ -100,6 +100,11 @@ export const GAUGES: readonly (readonly [
     'bucket',
   ],
   [
+    'dns_names_failing',
+    'DNS entries of `peers` whose last resolution returned no addresses.',
+    ({ dns = [] }) => [[dns.filter(({ error }) => error !== undefined).length]],
+  ],
+  [
     'replaced_members',
     'Old ids of replaced peers. They count towards write quorums until they are evicted.',
     ({ replacedMembers = [] }) => [[replacedMembers.length]],

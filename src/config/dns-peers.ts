@@ -1,0 +1,36 @@
+import { parsePeerUrl } from '../model/base/addresses.js';
+import { RumeurError } from '../model/base/errors.js';
+
+/** An entry of `peers` that names a set of peers in DNS. */
+export interface DnsPeers {
+  /** The entry in lower case, such as `dns:rumeur.default.svc:3001`. */
+  readonly entry: string;
+  readonly host: string;
+  /** The port of all peers. It is `undefined` for an SRV name, whose records give the ports. */
+  readonly port: number | undefined;
+}
+
+const DNS_ENTRY = /^dns(?::(?<host>[\w.-]{1,253}):(?<port>\d{1,5})|\+srv:(?<service>[\w.-]{1,253}))$/;
+
+/** Whether an address has the scheme `dns:` or `dns+srv:`. `dns:3001` is a port of the host `dns`. */
+export const isDnsEntry = (address: string): boolean => /^dns(\+srv:|:(?!\d+$))/i.test(address.trim());
+
+/** Returns `undefined` if the address is not a well-formed DNS entry. */
+export function parseDnsEntry(address: string | number): DnsPeers | undefined {
+  const entry = String(address).trim().toLowerCase();
+  const { host, port, service } = DNS_ENTRY.exec(entry)?.groups ?? {};
+  if (service !== undefined) return { entry, host: service, port: undefined };
+  const isValid = host !== undefined && Number(port) >= 1 && Number(port) <= 65_535;
+  return isValid ? { entry, host, port: Number(port) } : undefined;
+}
+
+/**
+ * Returns the canonical URL for the argument of `addPeer`.
+ * @throws RumeurError `ARGUMENT_INVALID` for a malformed address or a DNS entry
+ */
+export function parseAddedPeer(address: string): string {
+  if (!isDnsEntry(address)) return parsePeerUrl(address);
+  throw new RumeurError('ARGUMENT_INVALID', 'addPeer takes the address of one peer, not a dns: entry', {
+    hint: 'add the entry to "peers" in the config or to RUMEUR_PEERS, and restart the peer',
+  });
+}
