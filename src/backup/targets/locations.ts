@@ -8,7 +8,7 @@
 import { stat } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { RumeurError } from '../../model/base/errors.js';
-import { type BackupName, createBackupName, parseBackupName } from './backup-name.js';
+import { BACKUP_EXTENSION, type BackupName, createBackupName, parseBackupName } from './backup-name.js';
 import { DirectoryTarget } from './directory-target.js';
 import type { Target } from './target.js';
 
@@ -37,8 +37,12 @@ export interface ListedBackup extends BackupName {
 }
 
 /** Opens a location as a directory or an S3 prefix. */
-export function openTarget(location: string): Promise<Target> {
-  return Promise.resolve(new DirectoryTarget(location));
+export async function openTarget(location: string): Promise<Target> {
+  if (isS3(location)) return new (await import('./s3-target.js')).S3Target(location);
+  if (!/^\w{2,}:\/\//.test(location)) return new DirectoryTarget(location);
+  throw new RumeurError('ARGUMENT_INVALID', 'a backup location must be a path or s3://bucket/prefix', {
+    hint: 'for other storage with an S3 interface, pass its URL in AWS_ENDPOINT_URL',
+  });
 }
 
 /** @param cluster the cluster name, with which the name of a backup in a directory starts */
@@ -82,9 +86,12 @@ export async function listTarget(target: Target): Promise<ListedBackup[]> {
   return backups.sort((a, b) => a.createdAt - b.createdAt);
 }
 
+const isS3 = (location: string): boolean => location.startsWith('s3://');
+
 async function resolveLocation(location: string): Promise<{ target: Target; file?: string }> {
-  const isDirectory =
-    location.endsWith('/') || (await stat(location).catch(() => undefined))?.isDirectory() === true;
+  const isDirectory = isS3(location)
+    ? !location.endsWith(BACKUP_EXTENSION) || dirname(location) === 's3:'
+    : location.endsWith('/') || (await stat(location).catch(() => undefined))?.isDirectory() === true;
   if (isDirectory) return { target: await openTarget(location) };
   return { target: await openTarget(dirname(location)), file: basename(location) };
 }

@@ -1,0 +1,90 @@
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { randomBytes } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { buffer, text } from 'node:stream/consumers';
+import { inspect } from 'node:util';
+import { listBackups, openDestination, openSource } from '../../../src/backup/targets/locations.js';
+import { S3Client } from '../../../src/backup/targets/s3-client.js';
+import { PART_BYTES, S3Target } from '../../../src/backup/targets/s3-target.js';
+import { Seaweed } from '../../tools/seaweed.js';
+
+jest.setTimeout(120_000);
+const server = new Seaweed();
+beforeAll(async () => {
+  await server.start();
+  Object.assign(process.env, server.variables());
+});
+afterAll(() => server.stop());
+
+const toBytes = (content: string): Readable => Readable.from([Buffer.from(content)]);
+
+test.each([PART_BYTES, 2 * PART_BYTES + 7])('stores %d bytes in parts and reads them back', async (size) => {
+  const data = randomBytes(size);
+  const target = new S3Target(`s3://backups/parts-${size}`);
+  await target.write('a', Readable.from([data.subarray(0, 1000), data.subarray(1000)]));
+  expect((await buffer(target.read('a'))).equals(data)).toBe(true);
+  expect(await target.list()).toEqual([{ name: 'a', size }]);
+});
+
+test('a prefix with special characters means its newest backup', async () => {
+  const prefix = 's3://backups/a b+c&é';
+  const location = await (await openDestination(prefix, 'shöp')).write(toBytes('one'));
+  await (await openDestination(`${prefix}/nested/own.backup`)).write(toBytes('two'));
+  expect(await listBackups(prefix)).toMatchObject([{ location, cluster: 'shöp', size: 3 }]);
+  expect(await text((await openSource(prefix)).read())).toBe('one');
+  expect(await text((await openSource(location)).read())).toBe('one');
+  expect(await text((await openSource(`${prefix}/nested/own.backup`)).read())).toBe('two');
+});
+
+test('uploads while the source still produces, and aborts the upload if the source fails', async () => {
+  const target = new S3Target('s3://backups/failed');
+  async function* fail(): AsyncGenerator<Uint8Array> {
+    yield Buffer.alloc(PART_BYTES + 1);
+    expect(await target.listPartial()).toMatchObject([{ name: 'a' }]);
+    throw new Error('the peer stopped');
+  }
+  await expect(target.write('a', fail())).rejects.toThrow('the peer stopped');
+  expect([await target.list(), await target.listPartial()]).toEqual([[], []]);
+});
+
+test('removes an upload that a killed process left', async () => {
+  await new S3Client('backups', {}).send('POST', 'killed/a', { query: { uploads: '' } });
+  const target = new S3Target('s3://backups/killed');
+  const partial = await target.listPartial();
+  expect(partial).toMatchObject([{ name: 'a' }]);
+  await partial[0]?.remove();
+  expect(await target.listPartial()).toEqual([]);
+});
+
+test('fails if the object is replaced during a read', async () => {
+  const target = new S3Target('s3://backups/replaced');
+  await target.write('a', Readable.from([randomBytes(PART_BYTES + 1)]));
+  const reader = target.read('a');
+  await reader.next();
+  await target.write('a', Readable.from([randomBytes(PART_BYTES + 1)]));
+  await expect(reader.next()).rejects.toThrow('PreconditionFailed');
+});
+
+test('lists more objects than one page holds', async () => {
+  const client = new S3Client('backups', {});
+  for (let i = 0; i < 143; i++)
+    await Promise.all(Array.from({ length: 7 }, (_, j) => client.send('PUT', `many/${i}-${j}`)));
+  const files = await new S3Target('s3://backups/many').list();
+  expect(new Set(files.map(({ name }) => name)).size).toBe(1001);
+});
+
+test.each([
+  ['UNAUTHENTICATED', 'backups', { AWS_ACCESS_KEY_ID: '' }],
+  ['UNAUTHENTICATED', 'backups', { AWS_ACCESS_KEY_ID: 'unknown-key' }],
+  ['UNAUTHENTICATED', 'backups', { AWS_SECRET_ACCESS_KEY: 'wrong-s3cr3t' }],
+  ['FORBIDDEN', 'backups', { AWS_ACCESS_KEY_ID: 'reader-key', AWS_SECRET_ACCESS_KEY: 'reader-s3cr3t' }],
+  ['BUCKET_UNKNOWN', 'missing', {}],
+])('reports %s for the bucket %s and %j, without a credential', async (code, bucket, changed) => {
+  const error: unknown = await (async () => {
+    const target = new S3Target(`s3://${bucket}/x`, { variables: { ...server.variables(), ...changed } });
+    await target.list();
+    await target.write('a', toBytes('data'));
+  })().catch((thrown: unknown) => thrown);
+  expect(error).toMatchObject({ code, hint: expect.any(String) });
+  expect(inspect(error)).not.toMatch(/s3cr3t|-key/);
+});
