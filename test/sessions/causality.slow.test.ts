@@ -40,8 +40,8 @@ afterAll(async () => {
 
 function dependsOn(token: string, bucket: string, version: string | undefined): boolean {
   const dot = dotFromText(version ?? '');
-  const row = parseSession(token).rows.get(`${bucket}.${dot?.writerId}`);
-  return has(row?.seqs ?? [], dot?.seq ?? 0);
+  const row = parseSession(token).rows.get(`${bucket}.${dot.writerId}`);
+  return has(row?.seqs ?? [], dot.seq);
 }
 
 type Action = (db: Database, key: string) => Promise<unknown>;

@@ -1,3 +1,4 @@
+import { Buffer } from 'node:buffer';
 import { addDependencies } from '../../model/causal-dependencies.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
@@ -99,8 +100,7 @@ export class ReadCauses {
   }
 
   #hasBeenMissingForLong({ name }: BucketState, missing: VersionVector): boolean {
-    const [writerId, [seq] = []] = missing.entries().next().value ?? [];
-    const id = `${name}.${writerId}.${seq}`;
+    const id = `${name}.${Buffer.from(missing.hash()).toString('base64')}`;
     const since = this.#missingSince.get(id) ?? performance.now();
     this.#missingSince.set(id, since);
     return performance.now() - since > LOST_AFTER_MS;
