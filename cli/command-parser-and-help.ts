@@ -199,6 +199,7 @@ const WITHOUT_DATA_ARGUMENTS: ReadonlySet<CommandName> = new Set([
   'start',
   'import',
   'export',
+  'restore',
   'invite',
   'join',
   'fingerprint',

@@ -91,6 +91,12 @@ export const COMMANDS = {
     summary: 'exports all values to a file',
     load: () => import('./commands/export.js'),
   },
+  restore: {
+    group: 'transfer',
+    aliases: [],
+    summary: 'restores keys from a backup into the running cluster',
+    load: () => import('./commands/restore.js'),
+  },
   invite: { group: 'security', aliases: [], load: () => import('./commands/invite.js') },
   join: { group: 'security', aliases: [], load: () => import('./commands/join.js') },
   fingerprint: {

@@ -16,8 +16,8 @@ export type Resource =
   // For these kinds, the first argument identifies the resource. `content` means a write whose reply reveals
   // the stored value. `keyList` means a list of keys, `[key, value]` pairs or `{ key }` objects.
   | ('key' | 'content' | 'keyList' | 'topic' | 'topics' | 'lock')
-  // For these kinds, the call's options identify the resource.
-  | ('range' | 'consensusBucket')
+  // For these kinds, the call's options identify the resource. `rangeContent` is `content` for a range.
+  | ('range' | 'rangeContent' | 'consensusBucket')
   // `cluster` means the status of peers and buckets, but no keys. `everything` means all data. `trust` means
   // membership and tokens.
   | ('cluster' | 'everything' | 'trust')

@@ -76,6 +76,8 @@ export interface IncrementOp {
   readonly increment: number;
   /** The expiry time, in milliseconds since 1970. It applies only if this increment creates the counter. */
   readonly expiresAt?: number;
+  /** See `PutOp.ifVersion`. Not for leader buckets. */
+  readonly ifVersion?: string | null;
   /** See `PutOp.idempotencyKey`. */
   readonly idempotencyKey?: string;
 }
@@ -111,7 +113,7 @@ export function estimateOpSize(op: LocalOp): number {
 }
 
 /** @throws RumeurError `PRECONDITION_FAILED` if `ifVersion` does not match */
-export function checkPrecondition(visible: Cell, { key, ifVersion }: PutOp): void {
+export function checkPrecondition(visible: Cell, { key, ifVersion }: PutOp | IncrementOp): void {
   const present = visible.at(-1);
   const dot = present && dotToText(present);
   if (ifVersion === undefined || (ifVersion === '*' ? dot !== undefined : dot === (ifVersion ?? undefined)))

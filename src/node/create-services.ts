@@ -67,6 +67,11 @@ export function createServices(environment: ServiceEnvironment): Services {
   for (const listener of [diagnostics, ttl, ephemeral, kv, pubsub, sessions, watch])
     engine.addListener(listener);
   const tokens: Services['tokens'] = () => requireSecurity(security).tokens;
+  let restoreService: ReturnType<Services['restore']> | undefined;
+  const restore: Services['restore'] = () =>
+    (restoreService ??= import('../services/restore/restore-service.js').then(
+      ({ RestoreService }) => new RestoreService({ ...shared, kv }),
+    ));
   return {
     kv,
     ephemeral,
@@ -79,5 +84,6 @@ export function createServices(environment: ServiceEnvironment): Services {
     diagnostics,
     backupStreams,
     tokens,
+    restore,
   };
 }

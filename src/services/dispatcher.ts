@@ -30,6 +30,7 @@ import { KV_OPERATIONS } from './kv/operations.js';
 import { Meter } from './operation-metrics.js';
 import type { Caller, Operation } from './define-operation.js';
 import { PUBSUB_OPERATIONS } from './pubsub/operations.js';
+import { RESTORE_OPERATIONS } from './restore/operations.js';
 import type { Services } from './services.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import { STATUS_OPERATIONS } from './status/operations.js';
@@ -51,6 +52,7 @@ export const OPERATIONS: readonly Operation[] = [
   ...AUTH_OPERATIONS,
   ...DIAGNOSTICS_OPERATIONS,
   ...CONSENSUS_OPERATIONS,
+  ...RESTORE_OPERATIONS,
 ];
 
 const BY_NAME: ReadonlyMap<unknown, Operation> = new Map(OPERATIONS.map((op) => [op.name, op]));

@@ -14,6 +14,7 @@ import type { DiagnosticsService } from './diagnostics/diagnostics-service.js';
 import type { EphemeralService } from './ephemeral/ephemeral-service.js';
 import type { KvService } from './kv/kv-service.js';
 import type { PubSubService } from './pubsub/pubsub-service.js';
+import type { RestoreService } from './restore/restore-service.js';
 import type { SessionService } from './sessions/session-service.js';
 import type { StatusService } from './status/status-service.js';
 import type { WatchService } from './watch/watch-service.js';
@@ -31,4 +32,6 @@ export interface Services {
   readonly backupStreams: BackupStreams;
   /** @throws RumeurError `SECURITY_DISABLED` if security is off */
   tokens(): Tokens;
+  /** Loads the restore service on first use. */
+  restore(): Promise<RestoreService>;
 }

@@ -178,6 +178,7 @@ const SCOPES: Readonly<Record<Resource, string>> = {
   content: 'the key',
   keyList: 'every key in the list',
   range: 'the prefix; without one, the whole bucket',
+  rangeContent: 'the prefix; without one, the whole bucket',
   topic: 'the topic, in `@topics`',
   topics: 'every topic that the pattern matches, in `@topics`',
   lock: 'the lock name, as a key of its bucket',
@@ -193,7 +194,7 @@ const renderPermissions = (): string =>
     ['Operation', 'Access', 'The grant must cover'],
     OPERATIONS.map(({ name, access, resource }) => [
       code(name),
-      resource === 'own' ? '' : code(resource === 'content' ? `read,${access}` : access),
+      resource === 'own' ? '' : code(/content$/i.test(resource) ? `read,${access}` : access),
       SCOPES[resource],
     ]),
   );

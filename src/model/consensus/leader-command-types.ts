@@ -52,9 +52,15 @@ export interface LockCommand {
 export type LeaderCommand =
   /**
    * One transaction. With `leaderOnlyAck`, the leader replies as soon as the write is on its own disk. Such a
-   * write may still be lost.
+   * write may still be lost. With `forward`, a follower forwards the write whatever its config says. The
+   * leader ignores that field.
    */
-  | { readonly do: 'write'; readonly ops: readonly LeaderOp[]; readonly leaderOnlyAck: boolean }
+  | {
+      readonly do: 'write';
+      readonly ops: readonly LeaderOp[];
+      readonly leaderOnlyAck: boolean;
+      readonly forward?: true;
+    }
   /**
    * A read barrier. Completes once this peer has all writes that were visible to any client before the
    * request.

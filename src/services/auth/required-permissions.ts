@@ -90,6 +90,14 @@ const toTopicKeys = (pattern: unknown): Keys =>
     ? { prefix: getCommonPrefix({ pattern }) }
     : toKeys(pattern);
 
+const rangeRule = (needsRead: (options: Options) => boolean): Rule => ({
+  on: 'all keys with the given prefix, or on the whole bucket if no prefix is given',
+  permissions: ({ operation, options }) => {
+    const accesses: Access[] = needsRead(options) ? [operation.access, 'read'] : [operation.access];
+    return accesses.map((access) => [access, getBucket(options), { prefix: getCommonPrefix(options) }]);
+  },
+});
+
 const wholeBucketRule = (bucket: string): Rule => ({
   on: `${bucket}:*`,
   permissions: ({ operation }) => [[operation.access, bucket, ALL_KEYS]],
@@ -110,15 +118,10 @@ export const PERMISSION_RULES: Readonly<Record<Resource, Rule>> = {
     on: 'each of these keys of this bucket',
     permissions: listPermissions,
   },
-  range: {
-    on: 'all keys with the given prefix, or on the whole bucket if no prefix is given',
-    permissions: ({ operation, options }) => {
-      // A dry run also requires `read`. Otherwise a caller could discover the keys by repeating dry runs with
-      // longer and longer prefixes.
-      const accesses: Access[] = options.dryRun === true ? [operation.access, 'read'] : [operation.access];
-      return accesses.map((access) => [access, getBucket(options), { prefix: getCommonPrefix(options) }]);
-    },
-  },
+  // A dry run also requires `read`. Otherwise a caller could discover the keys by repeating dry runs with
+  // longer and longer prefixes.
+  range: rangeRule(({ dryRun }) => dryRun === true),
+  rangeContent: rangeRule(() => true),
   topic: {
     on: `this topic of ${TOPICS}`,
     permissions: ({ operation, subject }) => [[operation.access, TOPICS, toKeys(subject)]],

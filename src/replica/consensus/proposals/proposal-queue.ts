@@ -138,7 +138,7 @@ export class ProposalQueue {
     this.#leaderLink = leaderLink;
     for (const pending of this.#queued) {
       const { command, request, deadline } = pending;
-      if (request === undefined || (command.do === 'write' && !options.forward))
+      if (request === undefined || (command.do === 'write' && !(command.forward ?? options.forward)))
         pending.respond(turn, this.#createNotLeaderError());
       else if (leaderLink) {
         this.#markInFlight(pending);

@@ -1,5 +1,5 @@
 /**
- * Argument checks for the operations that delete many keys: `clear` and `invalidate`.
+ * Argument checks for the operations that delete many keys: `clear`, `invalidate` and `prune`.
  *
  * An unset shell variable expands to an empty string, and an empty prefix selects every key. These operations
  * therefore reject an empty selector unless the caller also passes `all`.
@@ -15,7 +15,7 @@ import { checkKeyPart } from '../../../contract/key-value-validation.js';
  * @throws RumeurError `ARGUMENT_INVALID` if no selector is given or a selector is empty, unless `all` is set
  */
 export function checkSelectors(
-  operation: 'clear' | 'invalidate',
+  operation: 'clear' | 'invalidate' | 'prune',
   selectors: Readonly<Record<string, string | undefined>>,
   { all }: BulkDeleteOptions,
 ): void {

@@ -1,0 +1,100 @@
+import { readBackup } from '../../src/backup/format/read-backup.js';
+import { openSource } from '../../src/backup/targets/locations.js';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+import {
+  type CommandContext,
+  type CommandModule,
+  getArgument,
+  getTextOption,
+  usageError,
+} from '../command.js';
+import { EXIT } from '../exit-codes.js';
+import { formatSeconds } from '../import-export/progress.js';
+import { print, printDiagnostic, warnIfPattern } from '../output.js';
+import { checkBuckets, checkRange, waitUntilCaughtUp } from '../restore/check-cluster.js';
+import { RestoreJob, type RestorePlan } from '../restore/restore-job.js';
+import { countOutcome, formatReports, summarize } from '../restore/summary.js';
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [['<source>', 'a backup file; a directory or s3://bucket/prefix means its newest backup']],
+    options: [
+      ['--prefix <text>', 'restore only the keys that start with this text'],
+      [
+        '--mode <mode>',
+        'missing (default): restore only absent keys. replace: also replace different values, and delete the keys that the backup lacks',
+      ],
+      ['--dry-run', 'print what would change, and write nothing'],
+      ['--allow-other-cluster', 'accept a backup of a cluster with another name'],
+      ['--allow-unsynced', 'do not wait until the peer has caught up with the other peers'],
+    ],
+    details: `Restores every bucket of the backup, unless --bucket selects one. The values become new writes, which
+      replicate to all peers. Nothing is written unless the whole backup is valid and fits the cluster. You can
+      interrupt a restore and run it again at the same peer. The exit code is 4 if replace could not change a
+      key of a first-writer-wins bucket.`,
+    examples: [
+      'config1 restore backups/ --prefix user: --dry-run',
+      'config1 restore backups/ --bucket orders --mode replace',
+    ],
+  },
+
+  async run(context) {
+    const { session, options } = context;
+    const startedAt = performance.now();
+    const plan = await prepare(context);
+    const { client, source, header, prefix, replace, dryRun, timeoutMs } = plan;
+    const backup = { location: source.location, id: header.id, createdAt: header.createdAt };
+    if (!session.json)
+      printDiagnostic(`reading ${source.location}, taken at ${new Date(header.createdAt).toISOString()}`);
+    const job = new RestoreJob(plan);
+    try {
+      await job.verify();
+      if (options['allowUnsynced'] !== true)
+        await waitUntilCaughtUp(client, { bucket: session.options.bucket, prefix }, timeoutMs);
+      await job.write().catch((thrown: unknown) => {
+        if (!dryRun)
+          printDiagnostic('the restore is incomplete; to finish it, run it again at the same peer');
+        throw toRumeurError(thrown);
+      });
+    } finally {
+      job.close();
+    }
+    const seconds = Math.round(performance.now() - startedAt) / 1000;
+    const result = {
+      backup,
+      mode: replace ? 'replace' : 'missing',
+      dryRun,
+      ...summarize(job.reports),
+      seconds,
+    };
+    await print(session.json ? `${JSON.stringify(result)}\n` : formatReports(job.reports));
+    if (!session.json)
+      printDiagnostic(dryRun ? 'dry run: nothing was written' : `finished in ${formatSeconds(seconds)}`);
+    return countOutcome(job.reports, 'immutable') > 0 ? EXIT.refused : EXIT.done;
+  },
+};
+
+/** Checks the options, and compares the header of the backup with the cluster. */
+async function prepare(context: CommandContext): Promise<RestorePlan> {
+  const { session, options } = context;
+  const [mode = 'missing', prefix] = [getTextOption(context, 'mode'), getTextOption(context, 'prefix')];
+  if (mode !== 'missing' && mode !== 'replace')
+    throw usageError('restore', `--mode must be missing or replace, got ${JSON.stringify(mode)}`);
+  warnIfPattern(prefix);
+  const { bucket, timeoutMs } = session.options;
+  const client = await session.connect();
+  const peer = await checkRange(client, { bucket, prefix });
+  const source = await openSource(getArgument(context, 0), peer.cluster);
+  const backup = await readBackup(source.read());
+  await backup.close();
+  const { header } = backup;
+  if (header.cluster !== peer.cluster && options['allowOtherCluster'] !== true)
+    throw new RumeurError(
+      'CLUSTER_MISMATCH',
+      `the backup is of the cluster '${header.cluster}', but the peer is in the cluster '${peer.cluster}'`,
+      { hint: 'to restore it anyway, pass --allow-other-cluster' },
+    );
+  const buckets = await checkBuckets(client, header, { bucket, prefix });
+  const [replace, dryRun] = [mode === 'replace', options['dryRun'] === true];
+  return { client, source, header, peer, buckets, prefix, replace, dryRun, timeoutMs };
+}

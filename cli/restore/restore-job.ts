@@ -1,0 +1,218 @@
+/**
+ * Restores a backup into a running cluster. Call `verify`, then `write`, and finally `close`.
+ *
+ * `verify` reads the whole backup and writes nothing. `write` reads it again and sends the entries, which the
+ * peer compares with its store. A backup is not in key order, so `replace` deletes in a last phase: it sends
+ * the sorted keys of the backup, and the peer deletes the keys between them.
+ */
+import { readBackup } from '../../src/backup/format/read-backup.js';
+import type { BackupHeader } from '../../src/backup/format/header.js';
+import type { Source } from '../../src/backup/targets/locations.js';
+import type { Connection } from '../../src/client/connection.js';
+import { compareUtf8 } from '../../src/model/base/bytes.js';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+import { type Cell, getCellKey } from '../../src/model/cell.js';
+import { isIdempotencyRecordKey } from '../../src/model/idempotency-record-keys.js';
+import type { Policy } from '../../src/model/policies/policy.js';
+import { getPolicy } from '../../src/model/policies/registry.js';
+import { withoutShadowed } from '../../src/model/renewals-and-invalidations.js';
+import { filterVisible, hasValue } from '../../src/model/ttl.js';
+import { MAX_VALUE_BYTES } from '../../src/protocol/limits.js';
+import { maxMessageBytes } from '../../src/server/socketio/limits.js';
+import type { RestoreEntry, RestoreOutcome, RestoreReport } from '../../src/services/restore/operations.js';
+import { addOutcome, parseKeyEntries, toRestoreEntries } from '../../src/services/restore/restore-entries.js';
+import type { RestoreCheck, RestoreResult } from '../../src/services/restore/restore-service.js';
+import { TransferProgress } from '../import-export/progress.js';
+import { CallPipeline, callWithRetries } from './call-pipeline.js';
+import { KeySorter } from './key-sorter.js';
+
+/** One call is one commit, which delays the peer's other clients. It should take about a millisecond. */
+const MAX_CALL_ENTRIES = 200;
+const MAX_CALL_BYTES = 128 * 2 ** 10;
+
+export interface RestorePlan {
+  readonly client: Connection;
+  readonly source: Source;
+  readonly header: BackupHeader;
+  readonly peer: RestoreCheck;
+  readonly buckets: readonly string[];
+  readonly prefix: string | undefined;
+  readonly replace: boolean;
+  readonly dryRun: boolean;
+  readonly timeoutMs: number;
+}
+
+/** The selected keys of one block of the backup. */
+interface Block {
+  readonly bucket: string;
+  readonly policy: Policy;
+  /** The entries of each key that can be restored. */
+  readonly keys: readonly (readonly [RestoreEntry, ...RestoreEntry[]])[];
+  readonly skipped: readonly (readonly [reason: RestoreOutcome, key: string])[];
+}
+
+export class RestoreJob {
+  /** The outcomes so far, by bucket. */
+  readonly reports: ReadonlyMap<string, RestoreReport>;
+  readonly #plan: RestorePlan;
+  readonly #pipeline = new CallPipeline();
+  /** The keys for `replace`. The first character of each is the index of its bucket. */
+  readonly #sorter = new KeySorter();
+  #keyCount = 0;
+
+  constructor(plan: RestorePlan) {
+    this.#plan = plan;
+    this.reports = new Map(plan.buckets.map((name) => [name, {}]));
+  }
+
+  /** @throws RumeurError `BACKUP_INVALID`, or the error for a key that the peer would reject */
+  async verify(): Promise<void> {
+    const { buckets, replace } = this.#plan;
+    for await (const { bucket, policy, keys, skipped } of this.#read('verify')) {
+      const marker = String.fromCharCode(buckets.indexOf(bucket));
+      for (const entries of keys) {
+        this.#checkLimits(bucket, policy, entries);
+        if (replace) this.#sorter.add(marker + entries[0].key);
+      }
+      for (const [reason, key] of skipped) addOutcome(this.reports.get(bucket) ?? {}, reason, [key]);
+      this.#keyCount += keys.length;
+    }
+  }
+
+  #checkLimits(bucket: string, policy: Policy, entries: Block['keys'][number]): void {
+    const { limits } = this.#plan.peer;
+    try {
+      parseKeyEntries(policy, limits, entries);
+      const max = Math.min(maxMessageBytes(limits) - MAX_CALL_BYTES, MAX_VALUE_BYTES);
+      if (entries.length > 1 && Buffer.byteLength(JSON.stringify(entries)) > max)
+        throw new RumeurError('VALUE_TOO_LARGE', `its siblings exceed ${max} bytes in total`);
+    } catch (cause) {
+      const { code, message } = toRumeurError(cause);
+      throw new RumeurError(
+        code,
+        `cannot restore ${JSON.stringify(entries[0].key)} in '${bucket}': ${message}`,
+        {
+          hint: "nothing was written. Raise the peer's limits, or select other keys with --bucket and --prefix",
+          cause,
+        },
+      );
+    }
+  }
+
+  async write(): Promise<void> {
+    const { replace, dryRun } = this.#plan;
+    for await (const { bucket, keys } of this.#read(dryRun ? 'compare' : 'restore'))
+      for (const { entries, bytes } of splitIntoCalls(keys))
+        await this.#pipeline.add(bytes, async () => {
+          await this.#call('restore', bucket, entries, { replace });
+        });
+    await this.#pipeline.drain();
+    if (replace) await this.#prune();
+  }
+
+  async #prune(): Promise<void> {
+    const progress = new TransferProgress({ label: 'prune', total: this.#keyCount });
+    const sorted = this.#sorter.sorted();
+    let [next, done] = [sorted.next().value, 0];
+    const pruneRange = async (bucket: string, keys: string[], start?: string, through?: string) => {
+      let after = start;
+      do {
+        const kept = keys.filter((key) => compareUtf8(key, after ?? '') > 0);
+        ({ after } = await this.#call('prune', bucket, kept, { after, through, all: true }));
+        progress.update(done, done);
+      } while (after !== undefined);
+      done += keys.length;
+    };
+    try {
+      for (const [index, bucket] of this.#plan.buckets.entries()) {
+        let through: string | undefined;
+        do {
+          const [keys, after]: [string[], string | undefined] = [[], through];
+          for (; next?.charCodeAt(0) === index && keys.length < MAX_CALL_ENTRIES; next = sorted.next().value)
+            keys.push(next.slice(1));
+          // The last range of a bucket has no upper bound.
+          const end = (through = next?.charCodeAt(0) === index ? keys.at(-1) : undefined);
+          await this.#pipeline.add(0, () => pruneRange(bucket, keys, after, end));
+        } while (through !== undefined);
+      }
+      await this.#pipeline.drain();
+    } finally {
+      progress.end();
+    }
+  }
+
+  async #call(event: string, bucket: string, list: readonly unknown[], more: object): Promise<RestoreResult> {
+    const { client, prefix, dryRun, timeoutMs } = this.#plan;
+    const options = { bucket, prefix, dryRun, ...more };
+    const result = (await callWithRetries(timeoutMs, () => client.call(event, list, options)))
+      .value as RestoreResult;
+    for (const [outcome, { examples, count }] of Object.entries(result.outcomes))
+      addOutcome(this.reports.get(bucket) ?? {}, outcome as RestoreOutcome, examples, count);
+    return result;
+  }
+
+  /** Reads the whole backup and shows the progress. Every read selects the same keys. */
+  async *#read(label: string): AsyncGenerator<Block> {
+    const { source, header } = this.#plan;
+    let [position, count] = [0, 0];
+    async function* countBytes(): AsyncGenerator<Uint8Array> {
+      for await (const part of source.read()) {
+        position += part.length;
+        yield part;
+      }
+    }
+    const backup = await readBackup(countBytes());
+    const progress = new TransferProgress({ label, total: source.size });
+    try {
+      if (backup.header.id !== header.id)
+        throw new RumeurError('INVALID_STATE', `${source.location} was replaced by another backup`, {
+          hint: 'nothing was written; run the command again',
+        });
+      for await (const { bucket, cells } of backup.chunks) {
+        if (this.reports.has(bucket.name)) yield this.#select(bucket.name, getPolicy(bucket.policy), cells);
+        progress.update(position, (count += cells.length));
+      }
+    } finally {
+      progress.end();
+      await backup.close();
+    }
+  }
+
+  #select(bucket: string, policy: Policy, cells: readonly Cell[]): Block {
+    const { prefix = '', peer } = this.#plan;
+    const [keys, skipped]: [Block['keys'][number][], Block['skipped'][number][]] = [[], []];
+    const now = (): number => peer.now;
+    for (const cell of cells) {
+      const key = getCellKey(cell);
+      if (!key.startsWith(prefix) || key < policy.firstKey || isIdempotencyRecordKey(key)) continue;
+      const visible = filterVisible(cell, now);
+      if (visible[0]?.meta?.owner) skipped.push(['ephemeral', key]);
+      else if (visible.length > 0) keys.push(toRestoreEntries(policy, visible) as [RestoreEntry]);
+      else if (withoutShadowed(cell).some(hasValue)) skipped.push(['expired', key]);
+    }
+    return { bucket, policy, keys, skipped };
+  }
+
+  close(): void {
+    this.#sorter.close();
+  }
+}
+
+/** Groups keys into calls. The siblings of a key stay in one call, so that they are written atomically. */
+function* splitIntoCalls(keys: Block['keys']): Generator<{ entries: RestoreEntry[]; bytes: number }> {
+  let call = { entries: new Array<RestoreEntry>(), bytes: 0 };
+  for (const entries of keys) {
+    let bytes = 0;
+    for (const { key, value, tags } of entries)
+      bytes += key.length + value.length + (tags?.join().length ?? 0);
+    const isFull =
+      call.entries.length + entries.length > MAX_CALL_ENTRIES || call.bytes + bytes > MAX_CALL_BYTES;
+    if (isFull && call.bytes > 0) {
+      yield call;
+      call = { entries: [], bytes: 0 };
+    }
+    call.entries.push(...entries);
+    call.bytes += bytes;
+  }
+  if (call.bytes > 0) yield call;
+}

@@ -1,0 +1,133 @@
+/* The operations behind `rumeur restore`. The restore service is loaded on the first call. */
+import * as z from 'zod';
+import { MAX_LIST } from '../../contract/limits.js';
+import { boundedString, defineArgument, flagOption, textOption } from '../../contract/parameter-builders.js';
+import { getBucket, OPTIONS, pickOptions } from '../../contract/shared-options.js';
+import { MAX_KEY_BYTES } from '../../model/base/ids.js';
+import { defineOperation, type Operation } from '../define-operation.js';
+import { checkSelectors } from '../kv/writes/bulk-delete-checks.js';
+
+/** One value of a key. A key with siblings has several entries, oldest first. */
+export interface RestoreEntry {
+  /** For a member of a set: the key, U+0000 and the member. */
+  readonly key: string;
+  /** The stored text. For a counter, it is the sum. For a member of a set, it is `true`. */
+  readonly value: string;
+  readonly expiresAt?: number | undefined;
+  readonly tags?: readonly string[] | undefined;
+}
+
+/**
+ * The reasons why a restore skips a key: it has a different value and `replace` is off, its value in the
+ * backup has expired, it is ephemeral in the backup or at the peer, or its policy forbids changing it.
+ */
+export const SKIP_REASONS = ['exists', 'expired', 'ephemeral', 'immutable'] as const;
+export const RESTORE_OUTCOMES = ['created', 'replaced', 'deleted', 'unchanged', ...SKIP_REASONS] as const;
+export type RestoreOutcome = (typeof RESTORE_OUTCOMES)[number];
+
+/** The number of keys with each outcome, and a few of these keys. */
+export type RestoreReport = Partial<Record<RestoreOutcome, { count: number; examples: string[] }>>;
+
+const ENTRIES = defineArgument<readonly RestoreEntry[]>({
+  name: 'entries',
+  description:
+    'the values from the backup, each as stored JSON text. Repeat a key for its siblings. A member of a set has the key `<key>\\u0000<member>` and the value `true`',
+  example: [{ key: 'city', value: '"Lyon"' }],
+  expected: `a list of at most ${MAX_LIST} objects with key, value, and optionally expiresAt and tags`,
+  schema: () =>
+    z
+      .array(
+        z.strictObject({
+          key: boundedString(MAX_KEY_BYTES),
+          value: z.string(),
+          expiresAt: OPTIONS.expiresAt.schema().optional(),
+          tags: OPTIONS.tags.schema().optional(),
+        }),
+      )
+      .max(MAX_LIST),
+});
+
+const KEPT_KEYS = defineArgument<readonly string[]>({
+  name: 'keys',
+  description: 'the keys of the range that the backup has, in the same form as for `restore`',
+  example: ['city'],
+  schema: () => z.array(boundedString(MAX_KEY_BYTES)).max(MAX_LIST),
+});
+
+const DRY_RUN = flagOption('returns the outcomes, and writes nothing');
+
+const buildResultSchema = (count: z.ZodType): z.ZodObject =>
+  z.strictObject({
+    outcomes: z.partialRecord(
+      z.enum(RESTORE_OUTCOMES),
+      z.strictObject({ count, examples: z.array(z.string()) }),
+    ),
+  });
+
+export const RESTORE_OPERATIONS: readonly Operation[] = [
+  defineOperation({
+    name: 'checkRestore',
+    summary: 'checks that the caller may restore a range, and returns what a backup must match',
+    options: pickOptions('bucket', 'prefix'),
+    output: ({ reply, count, policy }) =>
+      reply(
+        z.strictObject({
+          cluster: z.string(),
+          policy,
+          limits: z.strictObject({ keyBytes: count, valueBytes: count, valueDepth: count, siblings: count }),
+          now: z.number().describe('the time of the cluster, in milliseconds since 1970'),
+          isCaughtUp: z.boolean().describe('whether this peer has all writes of its neighbours'),
+          unreachable: count.describe('the number of known peers that this peer cannot reach'),
+        }),
+      ),
+    access: 'write',
+    resource: 'rangeContent',
+    http: { method: 'POST', path: '/restore/check' },
+    handler: async ({ service }, _args, options) => ({
+      value: await (await service.restore()).check(getBucket(options)),
+    }),
+  }),
+  defineOperation({
+    name: 'restore',
+    summary: 'writes up to 1,000 entries of a backup, and skips the keys that have a value',
+    args: [ENTRIES],
+    options: {
+      ...pickOptions('bucket', 'prefix'),
+      replace: flagOption('also replace the values that differ', { destructive: true }),
+      dryRun: DRY_RUN,
+    },
+    output: ({ reply, count }) => reply(buildResultSchema(count)),
+    access: 'write',
+    resource: 'rangeContent',
+    http: { method: 'POST', path: '/restore' },
+    handler: async (caller, [entries], options) => {
+      const bytes = entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+      const service = await caller.service.restore();
+      return { value: await caller.trackWrite(bytes, () => service.restore(entries, options)) };
+    },
+  }),
+  defineOperation({
+    name: 'prune',
+    summary: 'deletes the keys of a range that a backup lacks, apart from ephemeral keys',
+    args: [KEPT_KEYS],
+    options: {
+      ...pickOptions('bucket', 'prefix', 'all'),
+      after: textOption('the range starts after this key'),
+      through: textOption('the range ends with this key'),
+      dryRun: DRY_RUN,
+    },
+    output: ({ reply, count }) => {
+      const after = z.string().describe('set if the range is not finished: call again with this `after`');
+      return reply(buildResultSchema(count).extend({ after: after.exactOptional() }));
+    },
+    access: 'write',
+    resource: 'rangeContent',
+    http: { method: 'POST', path: '/restore/prune' },
+    handler: async (caller, [keys], options) => {
+      checkSelectors('prune', { prefix: options.prefix }, options);
+      const bytes = keys.reduce((sum, key) => sum + key.length, 0);
+      const service = await caller.service.restore();
+      return { value: await caller.trackWrite(bytes, () => service.prune(keys, options)) };
+    },
+  }),
+];

@@ -1,0 +1,64 @@
+/* Decides what a restore does to one key. Applying the same plan again finds the key unchanged. */
+import type { Cell } from '../../model/cell.js';
+import type { Policy } from '../../model/policies/policy.js';
+import { STAMP_ZERO } from '../../model/timestamp.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
+import type { LocalOp, WriteContext } from '../../model/write-op.js';
+import type { RestoreEntry, RestoreOutcome } from './operations.js';
+import { toRestoreEntries } from './restore-entries.js';
+
+export interface KeyPlan {
+  readonly outcome: RestoreOutcome;
+  /** The writes, which must be committed atomically. */
+  readonly ops?: readonly LocalOp[];
+}
+
+/** A write with this context replaces nothing, so it becomes a sibling of the earlier writes. */
+const EMPTY_CONTEXT: WriteContext = { dots: new VersionVector(), stamp: STAMP_ZERO };
+
+/**
+ * @param visible the key's current values
+ * @param wanted the key's values in the backup; empty if the backup lacks the key
+ * @returns `undefined` if the restore does not concern the key
+ */
+export function planKey(
+  policy: Policy,
+  visible: Cell,
+  wanted: readonly RestoreEntry[],
+  replace: boolean,
+): KeyPlan | undefined {
+  if (visible[0]?.meta?.owner) return wanted.length > 0 ? { outcome: 'ephemeral' } : undefined;
+  const current = toRestoreEntries(policy, visible);
+  const [[present], [first]] = [current, wanted];
+  if (!present) return first && { outcome: 'created', ops: toOps(policy, wanted, { ifVersion: null }) };
+  if (current.length === wanted.length && current.every((entry, i) => isEqual(entry, wanted[i])))
+    return { outcome: 'unchanged' };
+  if (!replace) return { outcome: 'exists' };
+  if (policy.superseder === 'older') return { outcome: 'immutable' };
+  const remove = { key: present.key, value: null };
+  if (!first) return { outcome: 'deleted', ops: [remove] };
+  if (!policy.aggregate) return { outcome: 'replaced', ops: toOps(policy, wanted) };
+  // Add the difference to a counter if possible. After a delete, a concurrent increment at another peer
+  // would bring back that peer's whole total. However, only a delete can change the expiry.
+  const increment = Number(first.value) - Number(present.value);
+  return first.expiresAt === present.expiresAt && Number.isSafeInteger(increment)
+    ? { outcome: 'replaced', ops: [{ key: first.key, increment, ifVersion: '*' }] }
+    : { outcome: 'replaced', ops: [remove, ...toOps(policy, wanted)] };
+}
+
+const isEqual = (a: RestoreEntry, b: RestoreEntry | undefined): boolean =>
+  a.value === b?.value && a.expiresAt === b.expiresAt && JSON.stringify(a.tags) === JSON.stringify(b.tags);
+
+const toOps = (
+  policy: Policy,
+  entries: readonly RestoreEntry[],
+  condition?: { ifVersion: null },
+): LocalOp[] =>
+  entries.map(({ key, value, expiresAt, tags }, i) =>
+    Object.assign(
+      policy.aggregate ? { key, increment: Number(value) } : { key, value },
+      i === 0 ? condition : { context: EMPTY_CONTEXT },
+      expiresAt === undefined ? undefined : { expiresAt },
+      tags && { tags },
+    ),
+  );

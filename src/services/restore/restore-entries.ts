@@ -1,0 +1,68 @@
+/* The entries of a restore request and the report in its reply. The CLI and the peer share this file. */
+import { checkKey, type ValueLimits } from '../../contract/key-value-validation.js';
+import { invalidArgument } from '../../contract/parameter-builders.js';
+import { STORED_CODEC } from '../../contract/value-codec.js';
+import type { Cell } from '../../model/cell.js';
+import type { Policy } from '../../model/policies/policy.js';
+import { findLastExpiry } from '../../model/ttl.js';
+import type { RestoreEntry, RestoreOutcome, RestoreReport } from './operations.js';
+
+const MAX_EXAMPLES = 3;
+
+export interface RestoreLimits extends ValueLimits {
+  /** The maximum number of concurrent values of one key. */
+  readonly siblings: number;
+}
+
+/** Converts the visible writes of a key to what a reader sees: each sibling, or the sum of a counter. */
+export function toRestoreEntries({ aggregate }: Policy, visible: Cell): RestoreEntry[] {
+  const [first] = visible;
+  if (!aggregate || !first)
+    return visible.map(({ key, value, meta }) => ({
+      key,
+      value: value as string,
+      expiresAt: meta?.expiresAt,
+      tags: meta?.tags,
+    }));
+  const expiry = findLastExpiry(visible);
+  const expiresAt = expiry < Infinity ? expiry : undefined;
+  return [{ key: first.key, value: aggregate.combine(visible), expiresAt }];
+}
+
+/**
+ * Validates the entries of one key, and returns them with their values in the stored form.
+ * @throws RumeurError `ARGUMENT_INVALID`, and the errors of a write with an invalid key or value
+ */
+export function parseKeyEntries(
+  policy: Policy,
+  limits: RestoreLimits,
+  entries: readonly RestoreEntry[],
+): RestoreEntry[] {
+  const max = policy.keepsSiblings ? limits.siblings : 1;
+  if (entries.length > max)
+    throw invalidArgument(
+      `a key has ${entries.length} concurrent values; the limit is ${max}`,
+      'only a siblings bucket accepts several values, up to limits.siblings',
+    );
+  return entries.map(({ key, value, expiresAt, tags }) => {
+    checkKey(key, limits);
+    if ((expiresAt !== undefined && !policy.canExpire) || (tags && !policy.features.has('metadata')))
+      throw invalidArgument(`the policy "${policy.name}" does not support the TTL or the tags of an entry`);
+    const text = STORED_CODEC.encode(value, limits, {});
+    if (policy.aggregate && !Number.isSafeInteger(Number(text)))
+      throw invalidArgument('the value of a counter must be a safe integer');
+    return { key, value: text, expiresAt, tags };
+  });
+}
+
+/** Adds keys to a report, and keeps the first of them as examples. */
+export function addOutcome(
+  report: RestoreReport,
+  outcome: RestoreOutcome,
+  keys: readonly string[],
+  count = keys.length,
+): void {
+  const row = (report[outcome] ??= { count: 0, examples: [] });
+  row.count += count;
+  if (row.examples.length < MAX_EXAMPLES) row.examples = [...row.examples, ...keys].slice(0, MAX_EXAMPLES);
+}

@@ -1,0 +1,177 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { Config } from '../../config/config.js';
+import { invalidArgument } from '../../contract/parameter-builders.js';
+import { getBucket } from '../../contract/shared-options.js';
+import { compareUtf8 } from '../../model/base/bytes.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import { getCellKey } from '../../model/cell.js';
+import type { LeaderOp } from '../../model/consensus/leader-command-types.js';
+import { excludeIdempotencyRecords } from '../../model/idempotency-record-keys.js';
+import type { IndexRange } from '../../model/key-range.js';
+import type { PolicyName } from '../../model/policies/policy.js';
+import { filterVisible } from '../../model/ttl.js';
+import type { LocalOp } from '../../model/write-op.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
+import type { StoreView } from '../../replica/state/store-interface.js';
+import type { KvDependencies } from '../kv/engines/bucket-engine.js';
+import type { KvService } from '../kv/kv-service.js';
+import { writeInParts } from '../kv/writes/split-batch.js';
+import type { RestoreEntry, RestoreReport } from './operations.js';
+import { planKey } from './plan-key.js';
+import { addOutcome, parseKeyEntries, type RestoreLimits } from './restore-entries.js';
+
+/** The number of stored keys that one call of `prune` visits. It keeps the commit short. */
+const MAX_SCANNED_KEYS = 256;
+
+export interface RestoreOptions {
+  readonly bucket?: string;
+  readonly prefix?: string;
+  /** The exclusive lower bound of the range. */
+  readonly after?: string;
+  /** The inclusive upper bound of the range. */
+  readonly through?: string;
+  readonly replace?: boolean;
+  readonly dryRun?: boolean;
+}
+
+export interface RestoreResult {
+  readonly outcomes: RestoreReport;
+  /** Set if `prune` stopped at this key. The caller must send the rest of the range again. */
+  readonly after?: string;
+}
+
+/** The reply of `checkRestore`, which describes the fields. */
+export interface RestoreCheck {
+  readonly cluster: string;
+  readonly policy: PolicyName;
+  readonly limits: RestoreLimits;
+  readonly now: number;
+  readonly isCaughtUp: boolean;
+  readonly unreachable: number;
+}
+
+interface Selection extends Pick<RestoreResult, 'after'> {
+  /** The entries that each key must have. A key without entries must be deleted. */
+  readonly wanted: ReadonlyMap<string, readonly RestoreEntry[]>;
+}
+
+interface Submitted {
+  readonly result: RestoreResult;
+  readonly written: Promise<unknown> | undefined;
+}
+
+interface Dependencies extends Pick<KvDependencies, 'engine' | 'reads' | 'ephemeral' | 'consensus'> {
+  readonly kv: KvService;
+  readonly config: Config;
+}
+
+/**
+ * Applies parts of a backup as new writes. Each call compares its entries with the store and commits the
+ * difference, so the peer keeps no state about a restore, and the caller can repeat any call.
+ */
+export class RestoreService {
+  readonly #peer: Dependencies;
+  /** The last call of each bucket. It resolves when that call has submitted its writes. */
+  readonly #lastCalls = new Map<string, Promise<unknown>>();
+
+  constructor(dependencies: Dependencies) {
+    this.#peer = dependencies;
+  }
+
+  /** @throws RumeurError `BUCKET_UNKNOWN` */
+  async check(name: string): Promise<RestoreCheck> {
+    const { engine, config } = this.#peer;
+    const { keyBytes, valueBytes, valueDepth, siblings } = config.limits;
+    const { policy } = engine.bucket(name);
+    const { timedOut = 0 } = await engine.request({ kind: 'compare' });
+    const peers = engine.inspector.peers();
+    return {
+      cluster: config.cluster.name,
+      policy: policy.name,
+      limits: { keyBytes, valueBytes, valueDepth, siblings },
+      now: engine.now(),
+      isCaughtUp: timedOut === 0 && engine.inspector.isCaughtUp(),
+      unreachable: peers.filter(({ state }) => state !== 'connected' && state !== 'alive').length,
+    };
+  }
+
+  /**
+   * Writes the entries that differ from the store, and resolves when the writes are durable.
+   * @throws RumeurError `ARGUMENT_INVALID` for a key without the prefix; `PRECONDITION_FAILED` if another
+   *   client has written a key since the comparison, in which case the caller should repeat the call
+   */
+  restore(entries: readonly RestoreEntry[], options: RestoreOptions): Promise<RestoreResult> {
+    const bucket = this.#peer.engine.bucket(getBucket(options));
+    return this.#apply(bucket, options, () => {
+      const wanted = new Map<string, RestoreEntry[]>();
+      for (const entry of entries) getOrCreate(wanted, entry.key, () => []).push(entry);
+      for (const [key, group] of wanted) {
+        // The authorizer has checked only the prefix.
+        if (!key.startsWith(options.prefix ?? '') || key < bucket.policy.firstKey)
+          throw invalidArgument('each key must start with the prefix, and must not be reserved');
+        wanted.set(key, parseKeyEntries(bucket.policy, this.#peer.config.limits, group));
+      }
+      return { wanted };
+    });
+  }
+
+  /** Deletes the keys at the start of a range that are not in `keep`. */
+  async prune(keep: readonly string[], options: RestoreOptions): Promise<RestoreResult> {
+    const { prefix = '', after = '', through } = options;
+    const bucket = this.#peer.engine.bucket(getBucket(options));
+    const range = excludeIdempotencyRecords<IndexRange>({ prefix, after, from: bucket.policy.firstKey });
+    await this.#peer.reads.whenOrdered(bucket.name);
+    return this.#apply(bucket, { ...options, replace: true }, (view) => {
+      const [kept, wanted] = [new Set(keep), new Map<string, RestoreEntry[]>()];
+      let scanned = 0;
+      for (const cell of view.cells(bucket.name, range)) {
+        const key = getCellKey(cell);
+        if (through !== undefined && compareUtf8(key, through) > 0) break;
+        if (!kept.has(key)) wanted.set(key, []);
+        if (++scanned === MAX_SCANNED_KEYS) return { wanted, after: key };
+      }
+      return { wanted };
+    });
+  }
+
+  /** Compares the selected keys with the store, and commits the difference. */
+  async #apply(
+    bucket: BucketState,
+    { replace = false, dryRun = false }: RestoreOptions,
+    select: (view: StoreView) => Selection,
+  ): Promise<RestoreResult> {
+    const { kv, reads, ephemeral } = this.#peer;
+    const { name, policy } = bucket;
+    const submit = (): Submitted => {
+      const view = reads.reader.completeView();
+      const { wanted, ...cursor } = select(view);
+      const outcomes: RestoreReport = {};
+      const groups: (readonly LocalOp[])[] = [];
+      for (const [key, entries] of wanted) {
+        const plan = planKey(policy, filterVisible(view.get(name, key), ephemeral.clock), entries, replace);
+        if (plan) addOutcome(outcomes, plan.outcome, [key]);
+        if (plan?.ops) groups.push(plan.ops);
+      }
+      const written = dryRun ? undefined : writeInParts(groups, (part) => this.#commit(bucket, part.flat()));
+      return { result: { outcomes, ...cursor }, written };
+    };
+    if (policy.usesConsensus) await kv.readBarrier(name);
+    // Run one call per event-loop turn, so that other clients wait for one short commit at a time. Each call
+    // also sees the writes of the previous one, so a repeated call cannot increment a counter twice.
+    const run = (): Promise<Submitted> => nextTurn().then(() => kv.whenReadable(bucket, submit));
+    const submitted = (this.#lastCalls.get(name) ?? Promise.resolve()).then(run, run);
+    this.#lastCalls.set(name, submitted);
+    const { result, written } = await submitted;
+    await written;
+    return result;
+  }
+
+  async #commit({ name, policy }: BucketState, ops: readonly LocalOp[]): Promise<never[]> {
+    const { engine, consensus } = this.#peer;
+    // An empty write waits for the disk too. An interrupted restore may have left its writes unflushed.
+    if (!policy.usesConsensus) return engine.write(name, ops, () => []);
+    const command = { do: 'write', ops: ops as LeaderOp[], leaderOnlyAck: false, forward: true } as const;
+    if (ops.length > 0) await consensus.bucket(name).propose(command);
+    return [];
+  }
+}
