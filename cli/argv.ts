@@ -119,7 +119,8 @@ export function parseArgv(
   const command = resolveCommand(first);
   const commandAfterConfig = second === undefined ? undefined : resolveCommand(second);
   if (command !== undefined && wantsHelp) return { kind: 'help', command };
-  if (command !== undefined && STANDALONE.has(command)) {
+  const needsNoPeer = command === 'backup' && (second === 'verify' || second === 'list');
+  if (command !== undefined && (needsNoPeer || STANDALONE.has(command))) {
     return { kind: 'run', config: undefined, command, rest: omitPositions(argv, [firstAt]) };
   }
   const hasTarget =

@@ -7,7 +7,7 @@ export const COMMAND_GROUPS = {
   crdts: 'Counters and sets',
   streams: 'Changes and messages',
   locks: 'Locks',
-  transfer: 'Import and export',
+  transfer: 'Backup, import and export',
   cluster: 'Cluster',
   security: 'Security',
   diagnostics: 'Diagnostics and maintenance',
@@ -79,6 +79,12 @@ export const COMMANDS = {
   },
   locks: { group: 'locks', aliases: [], load: () => import('./commands/locks.js') },
   forceUnlock: { group: 'locks', aliases: [], load: () => import('./commands/force-unlock.js') },
+  backup: {
+    group: 'transfer',
+    aliases: [],
+    summary: 'creates and verifies backups',
+    load: () => import('./commands/backup.js'),
+  },
   import: {
     group: 'transfer',
     aliases: [],

@@ -13,7 +13,7 @@ const ORDER = {
     'without-redis embed client failover sessions cluster policies caching changes pubsub presence socket-io locks security monitoring replace-peer troubleshooting',
   'docs/reference': 'cli config library http events errors status metrics logs limits permissions',
   'docs/internals':
-    'architecture invariants replication gossip consensus security storage log-format performance protocol',
+    'architecture invariants replication gossip consensus security storage log-format backup-format performance protocol',
 };
 
 function buildGroup(text, folder) {

@@ -61,10 +61,10 @@ export interface Peer extends Database {
    * files of the snapshot until then.
    *
    * ```ts
-   * await pipeline(peer.backup(), createWriteStream('today.rumeur'));
+   * await pipeline(peer.backup(), createWriteStream('today.backup'));
    * ```
-   * @throws `CATCHING_UP` until the peer is ready; `DISK_FAILED`; `OVERLOADED` if four backups are running;
-   *   `SECURITY_DISABLED` for `withKeys` with security off
+   * @throws `CATCHING_UP` if the peer cannot catch up; `DISK_FAILED`; `SECURITY_DISABLED` for `withKeys`
+   *   with security off
    */
   backup(options?: BackupOptions): AsyncIterable<Uint8Array>;
 }

@@ -22,6 +22,7 @@ import { checkOption } from '../contract/parameter-builders.js';
 import { didYouMean, quote } from '../contract/did-you-mean.js';
 import { ALLOW_ALL } from './auth/allow-all.js';
 import { AUTH_OPERATIONS } from './auth/operations.js';
+import { BACKUP_OPERATIONS } from './backup/operations.js';
 import { CLUSTER_OPERATIONS } from './cluster/operations.js';
 import { CONSENSUS_OPERATIONS } from './consensus/operations.js';
 import { DIAGNOSTICS_OPERATIONS } from './diagnostics/operations.js';
@@ -49,6 +50,7 @@ export const OPERATIONS: readonly Operation[] = [
   ...PUBSUB_OPERATIONS,
   ...CLUSTER_OPERATIONS,
   ...STATUS_OPERATIONS,
+  ...BACKUP_OPERATIONS,
   ...AUTH_OPERATIONS,
   ...DIAGNOSTICS_OPERATIONS,
   ...CONSENSUS_OPERATIONS,

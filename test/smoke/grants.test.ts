@@ -113,6 +113,8 @@ const MATRIX: readonly Row[] = [
   ['', ['addPeer', 'no url'], 'POST /peers', 'no url'],
   ['', ['removePeer', 'unknown'], 'DELETE /peers/unknown?evict=true'],
   ['', ['fault', {}], 'POST /fault', {}],
+  ['', ['startBackup'], 'POST /backups'],
+  ['', ['readBackup', 'x'], 'POST /backups/x/read'],
   ['', ['invite'], 'POST /invitations'],
   ['', ['join', 'no line'], 'POST /join', 'no line'],
   ['', ['createToken', 'x', { grants: ['read locks:*'] }], 'POST /tokens/x?grants=read,write+locks:*'],

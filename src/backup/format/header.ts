@@ -37,16 +37,13 @@ export interface BackupHeader {
   /** The leader buckets whose leader did not confirm that the snapshot has all committed writes. */
   readonly unconfirmed: readonly string[];
   readonly buckets: readonly BackupBucket[];
-  /** Named texts that the format does not interpret. */
+  /** Named texts that the format does not interpret. See `key-sections.ts`. */
   readonly sections: Readonly<Record<string, string>>;
 }
 
 /** A list that is rejected at its first invalid item. `z.array` would build an error for each of them. */
 const listOf = <T>(isItem: (item: unknown) => boolean): z.ZodType<T[]> =>
   z.custom<T[]>((list) => Array.isArray(list) && list.every(isItem));
-
-/** Names are printed to terminals, so they must not contain control characters. */
-const isName = (name: unknown): boolean => typeof name === 'string' && !/\p{Cc}/u.test(name);
 
 const vector = listOf<[WriterId, Intervals]>(
   (row) => Array.isArray(row) && isId(row[0]) && isIntervals(row[1]),
@@ -71,9 +68,9 @@ const HEADER = z.object({
     .int()
     .min(0)
     .max(2 ** 48),
-  cluster: z.custom<string>(isName),
-  peer: z.object({ id: z.custom<string>(isId), name: z.custom<string>(isName) }),
-  unreachable: listOf<string>(isName),
+  cluster: z.string(),
+  peer: z.object({ id: z.custom<string>(isId), name: z.string() }),
+  unreachable: listOf<string>((name) => typeof name === 'string'),
   unconfirmed: listOf<string>(isBucketName),
   buckets: z
     .custom((list) => Array.isArray(list) && list.length <= MAX_BUCKETS)

@@ -115,14 +115,26 @@ function decodeFrames({ kind, content }: Block): Frame[] {
  * @throws RumeurError `BACKUP_INVALID`
  */
 export async function verifyBackup(source: AsyncIterable<Uint8Array>): Promise<BackupSummary> {
+  for (const parts = passVerified(source); ;) {
+    const next = await parts.next();
+    if (next.done === true) return next.value;
+  }
+}
+
+/** Like `verifyBackup`, but also yields the bytes. It ends without an error only if the backup is valid. */
+export async function* passVerified(
+  source: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array, BackupSummary> {
+  const parts: Uint8Array[] = [];
   let bytes = 0;
-  async function* countBytes(): AsyncIterable<Uint8Array> {
+  async function* collect(): AsyncIterable<Uint8Array> {
     for await (const part of source) {
       bytes += part.length;
+      parts.push(part);
       yield part;
     }
   }
-  const { header, chunks } = await readBackup(countBytes());
+  const { header, chunks } = await readBackup(collect());
   const buckets = Object.fromEntries(
     header.buckets.map(({ name, policy }) => [name, { policy, keys: 0, entries: 0 }]),
   );
@@ -134,6 +146,8 @@ export async function verifyBackup(source: AsyncIterable<Uint8Array>): Promise<B
       if (!isInternal && cell.some(({ check }) => !isTombstoneChecksum(check))) summary.keys++;
       summary.entries += cell.length;
     }
+    yield* parts.splice(0);
   }
+  yield* parts;
   return { header, bytes, buckets };
 }

@@ -1,14 +1,18 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { nanoid } from 'nanoid';
 import type { BackupHeader } from '../../backup/format/header.js';
+import { TRUST_SECTION } from '../../backup/format/key-sections.js';
 import { type EntryGroup, writeBackup } from '../../backup/format/write-backup.js';
-import { assert } from '../../model/base/errors.js';
+import type { BackupOptions } from '../../contract/types/options.js';
+import { assert, type RumeurError } from '../../model/base/errors.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
 import { estimateSize } from '../../protocol/atomic-batch-size.js';
 import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
 import type { StoreSnapshot } from '../../replica/state/store-interface.js';
 import type { ReadableState } from '../../runtime/replica-engine-interface.js';
-import type { BackupDependencies, BackupOptions } from './backup-streams.js';
+import { createRecoveringError } from '../kv/reads/reader-provider.js';
+import type { BackupDependencies } from './backup-streams.js';
+import { catchUp, MAX_STALL_MS, POLL_MS } from './catch-up.js';
 
 /** How long the backup reads before it lets other work run, in milliseconds. */
 const SLICE_MS = 0.25;
@@ -20,8 +24,15 @@ export async function* createBackup(
 ): AsyncGenerator<Uint8Array, void> {
   const { engine, config, consensus } = dependencies;
   const trustStore = withKeys ? dependencies.getTrustStore() : undefined;
-  const gaps = { unreachable: [], unconfirmed: [] };
-  // The header and the snapshot must describe the same commit, so there is no `await` between them.
+  const gaps = await catchUp(dependencies);
+  // A follower may have stored only a part of a transaction. The rest usually arrives within milliseconds.
+  for (let waitedMs = 0; ; waitedMs += POLL_MS) {
+    const error = findReadError(dependencies);
+    if (!error) break;
+    if (error.code !== 'CATCHING_UP' || waitedMs >= MAX_STALL_MS) throw error;
+    await sleep(POLL_MS);
+  }
+  // That check, the header and the snapshot must see the same commit, so there is no `await` between them.
   const { state } = engine;
   const header: BackupHeader = {
     id: nanoid(),
@@ -40,7 +51,7 @@ export async function* createBackup(
     })),
     sections: trustStore
       ? {
-          trust: JSON.stringify({
+          [TRUST_SECTION]: JSON.stringify({
             self: trustStore.self,
             records: trustStore.records.map(({ json }) => json),
           }),
@@ -58,6 +69,11 @@ export async function* createBackup(
   }
 }
 
+function findReadError({ engine: { state }, consensus }: BackupDependencies): RumeurError | undefined {
+  if (!state.isComplete) return createRecoveringError();
+  return state.error ?? [...consensus.buckets.values()].find(({ readError }) => readError)?.readError;
+}
+
 async function* readGroups(
   { buckets }: BackupHeader,
   snapshot: StoreSnapshot,
@@ -73,7 +89,8 @@ async function* readGroups(
     for (const cells of snapshot.read(bucket)) {
       if (state.error) throw state.error;
       for (const cell of cells) {
-        for (const entry of cell.length === 1 ? cell : cell.map(loadEntry)) {
+        // The entries of one key are in different frames on disk. Read each of them only once, by copying it.
+        for (const entry of cell.length === 1 ? cell : cell.map(sealEntry)) {
           entries.push(entry);
           bytes += estimateSize(entry);
         }
@@ -93,6 +110,3 @@ async function* readGroups(
   // A closed store has an empty index, so the snapshot would have skipped its remaining entries.
   if (state.error) throw state.error;
 }
-
-/** Reads all fields of an entry from the disk at once. The entries of a key are in different frames. */
-const loadEntry = (entry: Entry): Entry => sealEntry(entry);

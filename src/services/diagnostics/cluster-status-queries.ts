@@ -10,7 +10,7 @@ import type {
   Trace,
   WriteId,
 } from '../../contract/schemas/diagnostics.js';
-import type { ClusterQuery, MonitorContext } from './cluster-status-query.js';
+import type { ClusterQuery, MonitorContext, QueryResult } from './cluster-status-query.js';
 
 /** Queries the status of other peers, answers their status queries, and samples this peer's metrics. */
 export class ClusterMonitor {
@@ -28,6 +28,11 @@ export class ClusterMonitor {
 
   async clusterStatus(): Promise<ClusterStatus> {
     return (await this.#loadQuery()).clusterStatus();
+  }
+
+  /** Like `clusterStatus`, but also returns each peer's response, with its version vectors. */
+  async queryPeers(): Promise<QueryResult> {
+    return (await this.#loadQuery()).queryPeers();
   }
 
   async trace(write: WriteId): Promise<Trace> {

@@ -41,6 +41,13 @@ interface RoundResult {
   readonly demo?: DemoTopology;
 }
 
+/** The outcome of one status query. */
+export interface QueryResult extends Pick<RoundResult, 'responses'> {
+  readonly status: ClusterStatus;
+  /** The peers that were expected to answer, but did not. */
+  readonly silent: readonly ExpectedPeer[];
+}
+
 /** The parts of the local peer that `ClusterMonitor` and `ClusterQuery` depend on. */
 export interface MonitorContext {
   readonly faultInjector: FaultInjector | undefined;
@@ -64,7 +71,7 @@ export class ClusterQuery {
   #round = 0;
   #onResponse: ((text: string) => void) | undefined;
   /** The next round, which has not started yet. `#traced` holds the writes that it will trace. */
-  #next: Promise<ClusterStatus> | undefined;
+  #next: Promise<QueryResult> | undefined;
   #traced = new Map<string, TraceBuilder>();
   #last: Promise<unknown> = Promise.resolve();
   #readyAt = 0;
@@ -73,7 +80,11 @@ export class ClusterQuery {
     this.#context = context;
   }
 
-  clusterStatus(): Promise<ClusterStatus> {
+  async clusterStatus(): Promise<ClusterStatus> {
+    return (await this.queryPeers()).status;
+  }
+
+  queryPeers(): Promise<QueryResult> {
     if (this.#next) return this.#next;
     this.#next = this.#last.then(() => this.#run());
     // The callers of this round receive the error through `#next`.
@@ -102,7 +113,7 @@ export class ClusterQuery {
     if (round === this.#round) this.#onResponse?.(text);
   }
 
-  async #run(): Promise<ClusterStatus> {
+  async #run(): Promise<QueryResult> {
     await sleep(Math.max(0, this.#readyAt - performance.now()));
     const builders = [...new Set([...this.#traced.values(), ...this.#sampler.builders])];
     [this.#next, this.#traced] = [undefined, new Map<string, TraceBuilder>()];
@@ -113,13 +124,14 @@ export class ClusterQuery {
     const peers = this.#lagTable.update(responses, expected, startedAt);
     const { recorder } = this.#context;
     recorder.addClusterStatus(peers, this.#sampler.update(responses, this.#context.clock()));
-    return {
+    const status = {
       self: (responses[0] as PeerResponse).id,
       peers,
       writes: this.#sampler.latest.map(({ propagation }) => propagation),
       writesPerSecond: recorder.writesPerSecond,
       ...(demo && { demo }),
     };
+    return { status, responses, silent: findMissing(responses, expected) };
   }
 
   async #gather(traced: readonly TracedWrite[]): Promise<RoundResult> {

@@ -68,7 +68,7 @@ export class ReadContext {
   }
 }
 
-const createRecoveringError = (): RumeurError =>
+export const createRecoveringError = (): RumeurError =>
   new RumeurError('DISK_FAILED', 'store is recovering from corruption; reads are temporarily unavailable', {
     hint: 'retry later: recovery takes a few seconds, or longer if the data must be fetched from other peers',
   });

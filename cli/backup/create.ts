@@ -1,0 +1,56 @@
+import { Buffer } from 'node:buffer';
+import { addPrivateKey, PRIVATE_KEY_SECTION } from '../../src/backup/format/key-sections.js';
+import { type BackupSummary, passVerified } from '../../src/backup/format/read-backup.js';
+import { openDestination } from '../../src/backup/targets/locations.js';
+import type { Connection } from '../../src/client/connection.js';
+import { computeFingerprint } from '../../src/model/security/key-fingerprint.js';
+import { getKeyFilePaths, readIfExists } from '../../src/security/key-files.js';
+import { KeyPair } from '../../src/security/key-pair.js';
+import type { BackupPage } from '../../src/services/backup/backup-downloads.js';
+import { printDiagnostic } from '../output.js';
+import type { CliSession } from '../session.js';
+import { FORCED_EXIT_CODE, handleInterrupts } from '../shutdown.js';
+import { printSummary, showProgress } from './summary.js';
+
+/** Downloads a backup and verifies it on the way, so that only a valid backup gets its final name. */
+export async function createBackup(session: CliSession, to: string, withKeys: boolean): Promise<void> {
+  const client = await session.connect();
+  const key = withKeys ? await readPrivateKey(session) : undefined;
+  const { value } = await client.call('startBackup', { withKeys });
+  const { id, cluster } = value as { id: string; cluster: string };
+  const destination = await openDestination(to, cluster);
+  // Closing the connection fails the download, and the destination then removes its partial file.
+  handleInterrupts({ onStop: () => session.close(), onForce: () => process.exit(FORCED_EXIT_CODE) });
+  const bytes = showProgress('backup', download(client, id));
+  let summary!: BackupSummary;
+  async function* verify(): AsyncIterable<Uint8Array> {
+    summary = yield* passVerified(key ? addPrivateKey(bytes, key) : bytes);
+  }
+  await printSummary(session, await destination.write(verify()), summary);
+  if (withKeys && !(PRIVATE_KEY_SECTION in summary.header.sections))
+    printDiagnostic(
+      "warning: the backup has no private key, so a rebuilt cluster gets a new fingerprint. To include the key, run this command on the peer's machine with its config",
+    );
+}
+
+/** Requests each page while the caller handles the previous one. */
+async function* download(client: Connection, id: string): AsyncIterable<Uint8Array> {
+  const request = (): Promise<BackupPage> => {
+    const page = client.call('readBackup', id, {}).then(({ value }) => value as BackupPage);
+    // The loop below gets the error, unless the caller has stopped reading.
+    page.catch(() => undefined);
+    return page;
+  };
+  for (let next: Promise<BackupPage> | undefined = request(); next;) {
+    const { data, done }: BackupPage = await next;
+    next = done ? undefined : request();
+    yield Buffer.from(data, 'base64');
+  }
+}
+
+/** Returns the key in the data directory, if the command names a peer by its config. */
+async function readPrivateKey(session: CliSession): Promise<Parameters<typeof addPrivateKey>[1] | undefined> {
+  if (!(await session.target()).isFromConfig) return undefined;
+  const pem = await readIfExists(getKeyFilePaths((await session.config()).dataDir).key);
+  return pem === undefined ? undefined : { pem, fingerprint: computeFingerprint(new KeyPair(pem).publicKey) };
+}

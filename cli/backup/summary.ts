@@ -1,0 +1,72 @@
+import { PRIVATE_KEY_SECTION } from '../../src/backup/format/key-sections.js';
+import type { BackupSummary } from '../../src/backup/format/read-backup.js';
+import { formatTable } from '../format/table.js';
+import { formatSize } from '../format/units.js';
+import { TerminalLine } from '../import-export/progress.js';
+import { escapeControlCharacters, print, printDiagnostic } from '../output.js';
+import type { CliSession } from '../session.js';
+
+/** Progress appears only after this many milliseconds. */
+const QUIET_MS = 1000;
+
+/** Passes bytes on, and shows on stderr how many have passed. */
+export async function* showProgress(
+  label: string,
+  source: AsyncIterable<Uint8Array>,
+  total?: number,
+): AsyncIterable<Uint8Array> {
+  const [line, startedAt] = [new TerminalLine(label), performance.now()];
+  let bytes = 0;
+  const describe = (): string => {
+    if (bytes === 0) return 'waiting for the peer to catch up with the other peers';
+    return formatSize(bytes) + (total === undefined ? '' : ` of ${formatSize(total)}`);
+  };
+  try {
+    for await (const part of source) {
+      bytes += part.length;
+      if (performance.now() - startedAt > QUIET_MS) line.show(describe);
+      yield part;
+    }
+  } finally {
+    line.end();
+  }
+}
+
+/** Prints what a verified backup contains, and warns about everything that it may lack. */
+export async function printSummary(
+  { json }: CliSession,
+  location: string,
+  { header, bytes, buckets }: BackupSummary,
+): Promise<void> {
+  const { id, createdAt, cluster, peer, unreachable, unconfirmed } = header;
+  const sections = Object.keys(header.sections);
+  const result = {
+    location,
+    bytes,
+    id,
+    createdAt,
+    cluster,
+    peer,
+    buckets,
+    unreachable,
+    unconfirmed,
+    sections,
+  };
+  const rows = Object.entries(buckets).map(([name, { policy, keys }]) => [
+    name,
+    policy,
+    keys.toLocaleString('en-US'),
+  ]);
+  const origin = `cluster ${cluster}, peer ${peer.name}, ${new Date(createdAt).toISOString()}`;
+  const text = escapeControlCharacters(`${location}: verified, ${formatSize(bytes)}\n${origin}\n`);
+  await print(json ? `${JSON.stringify(result)}\n` : text + formatTable(['bucket', 'policy', 'keys'], rows));
+  const warn = (warning: string): void => printDiagnostic(escapeControlCharacters(`warning: ${warning}`));
+  if (unreachable.length > 0)
+    warn(`the backup may lack the latest writes of these unreachable peers: ${unreachable.join(', ')}`);
+  if (unconfirmed.length > 0)
+    warn(
+      `the backup may lack the latest writes of these buckets without a leader: ${unconfirmed.join(', ')}`,
+    );
+  if (sections.includes(PRIVATE_KEY_SECTION))
+    warn('the backup contains the private key of a member: anyone who can read it can join the cluster');
+}

@@ -1,0 +1,39 @@
+import { type CommandModule, getArgument, usageError } from '../command.js';
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [
+      ['<action>', 'create or verify'],
+      ['<location>', 'a file, a directory (ending with a slash, if it is new), or s3://bucket/prefix'],
+    ],
+    options: [
+      [
+        '--with-keys',
+        "create: include the members and tokens of a secure cluster, and the peer's private key if it is on this machine",
+      ],
+    ],
+    details: `create takes a consistent snapshot of all buckets of a running peer, while writes continue. It
+      contains every write that any peer had acknowledged, and names the peers that were unreachable. It needs
+      the grant "admin *:*". A failed backup replaces no file. verify reads a whole backup and compares its
+      checksums and hashes. It needs no peer. For a directory, it verifies the newest backup.`,
+    examples: [
+      'config1 backup create backups/',
+      'config1 backup create before-upgrade.backup --with-keys',
+      'backup verify backups/',
+    ],
+  },
+
+  async run(context) {
+    const { session, options } = context;
+    const [action, location] = [getArgument(context, 0), getArgument(context, 1)];
+    const withKeys = options['withKeys'] === true;
+    if (session.options.bucket !== undefined)
+      throw usageError('backup', 'a backup contains all buckets; pass --bucket to restore instead');
+    if (withKeys && action !== 'create') throw usageError('backup', '--with-keys applies only to create');
+    if (action === 'create')
+      await (await import('../backup/create.js')).createBackup(session, location, withKeys);
+    else if (action === 'verify') await (await import('../backup/verify.js')).verifySource(session, location);
+    else throw usageError('backup', 'expected backup create <location> or backup verify <location>');
+    return undefined;
+  },
+};

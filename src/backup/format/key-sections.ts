@@ -1,0 +1,30 @@
+/*
+ * The sections that `backup create --with-keys` adds. With the records alone, a rebuilt peer can accept the
+ * old client tokens. With the private key too, it is the same member as before, so the cluster fingerprint
+ * that clients have pinned stays valid.
+ */
+import { BLOCK_KINDS, type Block, decodeBlocks, encodeBlocks } from './blocks.js';
+import { decodeHeader, encodeHeader } from './header.js';
+
+/** JSON: `self` is the fingerprint of the peer, and `records` has the lines of its trust store. */
+export const TRUST_SECTION = 'trust';
+/** The peer's private key in PEM. A peer never sends it: the CLI reads it from the data directory. */
+export const PRIVATE_KEY_SECTION = 'private-key';
+
+/** Yields a copy of a backup with a private key, unless that key is not the key of the backup's peer. */
+export function addPrivateKey(
+  bytes: AsyncIterable<Uint8Array>,
+  key: { readonly pem: string; readonly fingerprint: string },
+): AsyncIterable<Uint8Array> {
+  async function* copyBlocks(): AsyncIterable<Block> {
+    for await (const block of decodeBlocks(bytes)) {
+      const header = block.kind === BLOCK_KINDS.header ? decodeHeader(block.content) : undefined;
+      const trust = JSON.parse(header?.sections[TRUST_SECTION] ?? '{}') as { self?: string };
+      if (header && trust.self === key.fingerprint) {
+        const sections = { ...header.sections, [PRIVATE_KEY_SECTION]: key.pem };
+        yield { kind: block.kind, content: encodeHeader({ ...header, sections }) };
+      } else yield block;
+    }
+  }
+  return encodeBlocks(copyBlocks());
+}

@@ -1,0 +1,90 @@
+import { Buffer } from 'node:buffer';
+import { nanoid } from 'nanoid';
+import { waitAtMost } from '../../contract/abort.js';
+import { RumeurError } from '../../model/base/errors.js';
+
+/** Each download keeps log files on disk, so their number and their idle time are limited. */
+export const MAX_DOWNLOADS = 4;
+const MAX_IDLE_MS = 600_000;
+/** A read returns once it has this many bytes, or after `MAX_READ_MS`. */
+const PAGE_BYTES = 128 * 2 ** 10;
+const MAX_READ_MS = 1000;
+
+/** The next bytes of a backup. `data` is base64, and is empty while the peer is catching up. */
+export interface BackupPage {
+  readonly data: string;
+  readonly done: boolean;
+}
+
+interface Download {
+  readonly bytes: AsyncGenerator<Uint8Array, void>;
+  readonly idleTimer: NodeJS.Timeout;
+  readonly end: () => void;
+  /** A page that took longer than its read waited. */
+  next?: Promise<BackupPage> | undefined;
+}
+
+/** The backups that remote callers are reading. The peer produces a page only when the caller asks for it. */
+export class BackupDownloads {
+  readonly #open = new Map<string, Download>();
+
+  get size(): number {
+    return this.#open.size;
+  }
+
+  /**
+   * Returns the id to pass to `read`.
+   * @param disconnected ends the download early
+   * @throws RumeurError `OVERLOADED`
+   */
+  start(bytes: Download['bytes'], disconnected: AbortSignal | undefined): string {
+    if (this.#open.size >= MAX_DOWNLOADS)
+      throw new RumeurError('OVERLOADED', `too many backups are running: the limit is ${MAX_DOWNLOADS}`, {
+        hint: 'wait until one of them has finished',
+      });
+    const id = nanoid();
+    const end = (): void => {
+      this.#open.delete(id);
+      clearTimeout(idleTimer);
+      disconnected?.removeEventListener('abort', end);
+      void bytes.return();
+    };
+    const idleTimer = setTimeout(end, MAX_IDLE_MS).unref();
+    disconnected?.addEventListener('abort', end);
+    this.#open.set(id, { bytes, idleTimer, end });
+    return id;
+  }
+
+  /** @throws RumeurError `NOT_FOUND`, or the error that ended the backup */
+  async read(id: string): Promise<BackupPage> {
+    const download = this.#open.get(id);
+    if (!download)
+      throw new RumeurError('NOT_FOUND', 'this peer has no running backup with that id', {
+        hint: 'a backup ends when its client disconnects or reads nothing for ten minutes; start a new one',
+      });
+    download.idleTimer.refresh();
+    const next = (download.next ??= readPage(download.bytes));
+    const outcomes: PromiseSettledResult<BackupPage>[] = [];
+    await waitAtMost(
+      Promise.allSettled([next]).then(([outcome]) => outcomes.push(outcome)),
+      MAX_READ_MS,
+    );
+    const [outcome] = outcomes;
+    if (!outcome) return { data: '', done: false };
+    download.next = undefined;
+    if (outcome.status === 'rejected' || outcome.value.done) download.end();
+    return next;
+  }
+}
+
+async function readPage(bytes: Download['bytes']): Promise<BackupPage> {
+  const parts: Uint8Array[] = [];
+  let done = false;
+  for (let size = 0; size < PAGE_BYTES && !done;) {
+    const { value } = await bytes.next();
+    if (value) parts.push(value);
+    size += value?.length ?? 0;
+    done = value === undefined;
+  }
+  return { data: Buffer.concat(parts).toString('base64'), done };
+}

@@ -1,0 +1,84 @@
+/*
+ * Brings a peer up to date before its snapshot, so that the backup contains every write that any peer had
+ * acknowledged. A status query returns the version vector of each reachable peer, and the peer waits until
+ * its own vectors contain them. A leader bucket needs only a read barrier.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { BackupHeader } from '../../backup/format/header.js';
+import { RumeurError } from '../../model/base/errors.js';
+import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { PeerResponse } from '../diagnostics/response-collector.js';
+import type { BackupDependencies } from './backup-streams.js';
+
+/** How long a backup waits for the peer to become ready, or for replication to progress, in milliseconds. */
+export const MAX_STALL_MS = 12_000;
+export const POLL_MS = 10;
+/** A status query is repeated while a connected peer has not answered, up to this number of rounds. */
+const MAX_ROUNDS = 4;
+
+const createCatchingUpError = (reason: string): RumeurError =>
+  new RumeurError('CATCHING_UP', `this peer cannot take a backup yet: ${reason}`, {
+    hint: 'retry when "status" shows that the peer is in sync, or back up another peer',
+  });
+
+/**
+ * Returns the peers and the leader buckets for which this peer could not confirm that it is up to date.
+ * @throws RumeurError `CATCHING_UP`
+ */
+export async function catchUp(
+  dependencies: BackupDependencies,
+): Promise<Pick<BackupHeader, 'unreachable' | 'unconfirmed'>> {
+  const { engine, status, consensus } = dependencies;
+  await status.whenReady(MAX_STALL_MS).catch((error: unknown) => {
+    const { store, sync } = status.health();
+    throw engine.state.error ?? createCatchingUpError(store ?? sync ?? String(error));
+  });
+  const barriers = [...consensus.buckets.values()].map((bucket) =>
+    bucket.readBarrier().then(
+      () => [],
+      () => [bucket.name],
+    ),
+  );
+  const unreachable = await fetchWrites(dependencies);
+  // An empty peer that reaches no other peer has probably lost its disk, and its backup would replace good ones.
+  if (unreachable.length > 0 && engine.inspector.linkCount === 0)
+    if (engine.buckets().every(({ vector }) => vector.size === 0))
+      throw createCatchingUpError(`it has no data, and cannot reach ${unreachable.join(', ')}`);
+  return { unreachable, unconfirmed: (await Promise.all(barriers)).flat() };
+}
+
+/** Waits for the current writes of all other peers. Returns the names of the peers that did not supply them. */
+async function fetchWrites({ engine, diagnostics }: BackupDependencies): Promise<string[]> {
+  const isConnected = (peer: { id: string }): boolean =>
+    engine.inspector.peers().some(({ id, state }) => id === peer.id && state === 'connected');
+  let round = await diagnostics.monitor.queryPeers();
+  for (let i = 1; i < MAX_ROUNDS && round.silent.some(isConnected); i++)
+    round = await diagnostics.monitor.queryPeers();
+  // A peer with a failed store still answers status queries, but sends no writes.
+  const failed = round.responses.filter(({ status }) => status.failure);
+  const ahead = await waitForWrites(
+    engine,
+    round.responses.filter((peer) => !failed.includes(peer)),
+  );
+  const stalled = ahead.find(isConnected);
+  if (stalled) throw createCatchingUpError(`the writes of ${stalled.name} have stopped arriving`);
+  const others = [...round.silent, ...failed, ...ahead].filter(({ id }) => id !== engine.peerId);
+  return others.map(({ name, url, id }) => name ?? url ?? id).sort();
+}
+
+/** Waits as long as missing writes arrive. Returns the peers whose writes are still missing. */
+async function waitForWrites(engine: Engine, peers: readonly PeerResponse[]): Promise<PeerResponse[]> {
+  const countMissing = ({ vectors, status }: PeerResponse): number =>
+    engine
+      .buckets()
+      .filter(({ name, policy }) => !policy.usesConsensus && status.buckets[name]?.policy === policy.name)
+      .reduce((sum, { name, vector }) => sum + (vectors.get(name)?.minus(vector).count() ?? 0), 0);
+  // Count polls, not elapsed time, so that a pause of this process does not end the wait.
+  for (let least = Infinity, stalledMs = 0; ; stalledMs += POLL_MS) {
+    if (engine.state.error) throw engine.state.error;
+    const missing = peers.reduce((sum, peer) => sum + countMissing(peer), 0);
+    if (missing < least) [least, stalledMs] = [missing, 0];
+    if (missing === 0 || stalledMs >= MAX_STALL_MS) return peers.filter((peer) => countMissing(peer) > 0);
+    await sleep(POLL_MS);
+  }
+}

@@ -1,0 +1,42 @@
+/* The operations behind `rumeur backup create`. */
+import * as z from 'zod';
+import { defineArgument, flagOption } from '../../contract/parameter-builders.js';
+import { defineOperation, type Operation } from '../define-operation.js';
+
+const BACKUP_ID = defineArgument({
+  name: 'id',
+  description: 'the id that `startBackup` returned',
+  example: 'V1StGXR8_Z5jdHi6B-myT',
+  schema: () => z.string(),
+});
+
+export const BACKUP_OPERATIONS: readonly Operation[] = [
+  defineOperation({
+    name: 'startBackup',
+    summary: 'starts a backup of all buckets, and returns the id to pass to `readBackup`',
+    options: {
+      withKeys: flagOption('include the signed records of members and tokens, but never a private key'),
+    },
+    output: ({ reply }) => reply(z.strictObject({ id: z.string(), cluster: z.string() })),
+    access: 'admin',
+    resource: 'everything',
+    alwaysAudited: true,
+    http: { method: 'POST', path: '/backups' },
+    handler: (caller, _args, options) => {
+      // An HTTP caller has no lasting connection, so only the idle timeout ends its backup.
+      const disconnected = caller.watches && caller.disconnectSignal?.();
+      return { value: caller.service.backupStreams.startDownload(options, disconnected) };
+    },
+  }),
+  defineOperation({
+    name: 'readBackup',
+    summary:
+      'returns the next bytes of a backup in base64. Call it, one call at a time, until `done` is true',
+    args: [BACKUP_ID],
+    output: ({ reply }) => reply(z.strictObject({ data: z.string(), done: z.boolean() })),
+    access: 'admin',
+    resource: 'everything',
+    http: { method: 'POST', path: '/backups/{id}/read' },
+    handler: async ({ service }, [id]) => ({ value: await service.backupStreams.downloads.read(id) }),
+  }),
+];

@@ -1,0 +1,68 @@
+import { afterEach, expect, test } from '@jest/globals';
+import { verifyBackup } from '../../src/backup/format/read-backup.js';
+import { Peer } from '../../src/index.js';
+import { streamBytes, takeBackup } from '../tools/backup.js';
+import { findFreePorts } from '../tools/ports.js';
+import { waitUntilLinked } from '../tools/secure-peers.js';
+import { getOutcomeCode, openVoters } from '../tools/voters.js';
+import { readCells } from './sample-data.js';
+
+let peers: Peer[] = [];
+afterEach(() => Promise.all(peers.map((peer) => peer.close())), 60_000);
+
+test('a backup under load has every acknowledged write of other peers, and only whole batches', async () => {
+  const [one, two, three] = (peers = await openVoters());
+  await waitUntilLinked(one, two, three);
+  const keys = Array.from({ length: 20 }, (_, i) => `batch-${i}`);
+  const acknowledged = { default: -1, plain: -1 };
+  const load = { isRunning: true };
+  const writers = (['default', 'plain'] as const).map(async (bucket) => {
+    for (let value = 0; load.isRunning; value++) {
+      const outcome = await getOutcomeCode(two.bucket(bucket).batch(keys.map((key) => ({ key, value }))));
+      if (outcome === 'done') acknowledged[bucket] = value;
+    }
+  });
+  try {
+    for (let round = 0; round < 3; round++) {
+      // Peers announce large values instead of pushing them, so these writes arrive after the status response.
+      const large = keys.map((key) => `${key}-${round}`);
+      await Promise.all(large.map((key) => three.bucket('plain').set(key, 'x'.repeat(200_000))));
+      const before = { ...acknowledged };
+      const cells = await readCells(await takeBackup(one));
+      expect(large.filter((key) => !cells.has(`plain/${key}`))).toEqual([]);
+      for (const [bucket, least] of Object.entries(before)) {
+        const values = new Set(keys.map((key) => Number(cells.get(`${bucket}/${key}`)?.[0]?.value ?? -1)));
+        expect(values.size).toBe(1);
+        expect([...values][0]).toBeGreaterThanOrEqual(least);
+      }
+    }
+  } finally {
+    load.isRunning = false;
+    await Promise.all(writers);
+  }
+}, 120_000);
+
+test('a backup names the unreachable peers and the buckets without a leader', async () => {
+  const [one, two, three] = (peers = await openVoters());
+  await waitUntilLinked(one, two, three);
+  await one.bucket('plain').set('city', 'Lyon');
+  await Promise.all([two.close(), three.close()]);
+  const { header, buckets } = await verifyBackup(streamBytes(await takeBackup(one)));
+  expect(header).toMatchObject({ unreachable: ['node2', 'node3'], unconfirmed: ['default'] });
+  expect(buckets['plain']?.keys).toBe(1);
+}, 120_000);
+
+test('an empty peer that reaches no other peer refuses a backup', async () => {
+  let offsetMs = 0;
+  const config = {
+    port: 0,
+    storage: 'memory',
+    peers: await findFreePorts(1),
+    log: { level: 'silent' },
+  } as const;
+  const peer = await Peer.open(config, { clock: () => Date.now() + offsetMs });
+  peers = [peer];
+  // Skip the time for which a starting peer waits for its seeds.
+  offsetMs = 10_000;
+  await expect(takeBackup(peer)).rejects.toMatchObject({ code: 'CATCHING_UP' });
+}, 60_000);
