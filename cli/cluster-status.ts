@@ -18,9 +18,9 @@ import { formatTable } from './format/table.js';
  * Fetches the status of all peers. If a peer is missing writes that may simply be in transit, waits one
  * second and fetches the status again.
  */
-export async function fetchClusterStatus(client: Connection): Promise<ClusterStatus> {
+export async function fetchClusterStatus(client: Connection, options: object = {}): Promise<ClusterStatus> {
   const query = async (): Promise<ClusterStatus> =>
-    (await client.call('clusterStatus', {})).value as ClusterStatus;
+    (await client.call('clusterStatus', options)).value as ClusterStatus;
   const first = await query();
   const isUnclear = listRespondingPeers(first).some(
     (peer) => countMissingWrites(peer) > 0 && !isBehind(peer),

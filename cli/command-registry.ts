@@ -57,6 +57,12 @@ export const COMMANDS = {
   smembers: { group: 'crdts', aliases: [], load: () => import('./commands/smembers.js') },
   keys: { group: 'keys', aliases: ['ls'], load: () => import('./commands/keys.js') },
   buckets: { group: 'keys', aliases: [], load: () => import('./commands/buckets.js') },
+  doctor: {
+    group: 'diagnostics',
+    aliases: [],
+    summary: 'checks the peer and its cluster, and prints a fix for each problem',
+    load: () => import('./commands/doctor.js'),
+  },
   explain: { group: 'diagnostics', aliases: [], load: () => import('./commands/explain.js') },
   watch: {
     group: 'streams',

@@ -34,8 +34,10 @@ export type { BucketComparison, DifferentWrite } from './contract/schemas/status
 export type { VerifyOptions } from './contract/types/verify-options.js';
 export type {
   BucketSummary,
+  Checkup,
   ClusterPeer,
   ClusterStatus,
+  DiskMeasurement,
   LatencySummary,
   LinkSummary,
   MetricsSample,

@@ -4,7 +4,7 @@ import { formatDuration } from './units.js';
 import { formatName } from '../output.js';
 
 /** Warn when the certificate expires within two weeks. Automatic renewal normally replaces it before then. */
-const EXPIRY_WARNING_MS = 14 * 86_400_000;
+export const EXPIRY_WARNING_MS = 14 * 86_400_000;
 
 export const isUnencrypted = ({ state, fingerprint }: PeerInfo): boolean =>
   state === 'connected' && fingerprint === undefined;

@@ -347,33 +347,43 @@ function buildHealthyFinding(cluster: CheckInput): HealthFinding {
  * The checks, most severe first. A check that detects a root cause is listed before the checks that detect
  * its symptoms.
  */
-const CHECKS: readonly Check[] = [
-  checkPartitions,
-  checkFailedPeers,
-  checkMemory,
-  checkUnresponsive,
-  checkStarting,
-  checkLeaders,
-  checkVoters,
-  checkRefusedBuckets,
-  checkDivergence,
-  checkClocks,
-  checkWrites,
-  checkLag,
-  checkReplacedMembers,
-  checkConflicts,
-];
+const CHECKS = {
+  PARTITION: checkPartitions,
+  PEER_READ_ONLY: checkFailedPeers,
+  MEMORY_LOW: checkMemory,
+  PEER_UNREACHABLE: checkUnresponsive,
+  PEER_STARTING: checkStarting,
+  NO_LEADER: checkLeaders,
+  VOTER_MISSING: checkVoters,
+  BUCKET_MISMATCH: checkRefusedBuckets,
+  DATA_DIFFERS: checkDivergence,
+  CLOCK_OFFSET: checkClocks,
+  WRITES_FAIL: checkWrites,
+  PEER_BEHIND: checkLag,
+  MEMBER_REPLACED: checkReplacedMembers,
+  KEY_CONFLICTS: checkConflicts,
+} satisfies Record<string, Check>;
+
+export type HealthCode = keyof typeof CHECKS;
+
+const toCheckInput = (clusterStatus: ClusterStatus): CheckInput => ({
+  clusterStatus,
+  up: listRespondingPeers(clusterStatus),
+  groups: findPartitions(clusterStatus),
+});
+
+/** Runs one check. Returns `undefined` if it passes. */
+export const runHealthCheck = (code: HealthCode, clusterStatus: ClusterStatus): HealthFinding | undefined =>
+  CHECKS[code](toCheckInput(clusterStatus));
 
 /**
  * Returns one finding for each problem in the cluster. If there are no problems, returns a single finding
  * that reports a healthy cluster. The first finding is used as the headline.
  */
 export function runHealthChecks(clusterStatus: ClusterStatus): [HealthFinding, ...HealthFinding[]] {
-  const cluster = {
-    clusterStatus,
-    up: listRespondingPeers(clusterStatus),
-    groups: findPartitions(clusterStatus),
-  };
-  const [worst = buildHealthyFinding(cluster), ...others] = CHECKS.flatMap((check) => check(cluster) ?? []);
+  const cluster = toCheckInput(clusterStatus);
+  const [worst = buildHealthyFinding(cluster), ...others] = Object.values(CHECKS).flatMap(
+    (check) => check(cluster) ?? [],
+  );
   return [worst, ...others];
 }

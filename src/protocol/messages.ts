@@ -337,7 +337,11 @@ export const MESSAGE_TABLE = {
   forwardResult: [40, record({ bucket, request: uint, upTo: uint, response: commandResponse })],
   statusRequest: [
     41,
-    record({ sender: session, round: uint, hops: uint, traced: listOf(traced, MAX_TRACED_WRITES) }),
+    withLast(
+      record({ sender: session, round: uint, hops: uint, traced: listOf(traced, MAX_TRACED_WRITES) }),
+      'checkupFor',
+      peer,
+    ),
   ],
   statusResponse: [42, record({ to: session, round: uint, text: statusText })],
   pastWriters: [43, record({ bucket, hash: orNull(hash), except: eachWriterId(writerId, MAX_WRITER_IDS) })],

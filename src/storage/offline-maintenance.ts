@@ -1,8 +1,10 @@
+import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { RumeurError } from '../model/base/errors.js';
 import { hasLive, isLive, getCellKey } from '../model/cell.js';
 import { isIdempotencyRecordKey } from '../model/idempotency-record-keys.js';
+import { checkManifest, type Manifest } from './cluster-settings-manifest.js';
 import { toDiskError } from './disk-errors.js';
 import { lockDirectory } from './lock/directory-lock.js';
 import { CorruptionError } from './log/corruption-error.js';
@@ -94,6 +96,23 @@ export async function verifyStore(
   } finally {
     await fs.close();
     await lock.release();
+  }
+}
+
+/**
+ * Reads the store as a starting peer does. It takes no lock and writes nothing. A directory without a store
+ * passes.
+ * @throws RumeurError `CONFIG_INVALID` for another format, cluster or policy; `DISK_FAILED`
+ */
+export async function checkStoreOpens(directory: string, manifest: Manifest): Promise<void> {
+  if (!existsSync(directory)) return;
+  const fs = new DiskFileSystem(resolve(directory));
+  try {
+    checkManifest(await runCooperatively(new Replay(fs).run(false)), manifest, directory);
+  } catch (error) {
+    throw toDiskError(error, directory);
+  } finally {
+    await fs.close();
   }
 }
 

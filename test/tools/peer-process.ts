@@ -151,6 +151,8 @@ export class TestPeer {
   launcher: readonly string[] = [];
   /** Command-line options for Node.js. */
   flags: readonly string[] = [];
+  /** The `cli.js` of the build that the peer runs. */
+  build = CLI;
   /** A script to run instead of the CLI. It receives the config path as its argument. */
   program: string | undefined;
   /**
@@ -178,7 +180,7 @@ export class TestPeer {
     const env = { ...process.env, ...this.env };
     const program =
       this.program === undefined
-        ? [CLI, ...(this.isConfiguredByEnv ? [] : [this.config]), 'start']
+        ? [this.build, ...(this.isConfiguredByEnv ? [] : [this.config]), 'start']
         : [this.program, this.config];
     const words = [...this.launcher, NODE, ...this.flags, ...program];
     const child = spawn(words[0] ?? NODE, words.slice(1), { env, stdio: ['ignore', 'pipe', 'pipe'] });

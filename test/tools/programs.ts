@@ -19,6 +19,7 @@ export const PACKAGES = {
   mount: 'mount',
   prlimit: 'util-linux',
   ps: 'procps',
+  strace: 'strace',
   unshare: 'util-linux',
   dnsmasq: 'dnsmasq-base',
   etcd: 'etcd-server',

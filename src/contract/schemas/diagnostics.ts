@@ -64,8 +64,35 @@ const recentWrite = writeId.extend({
 /** A recent write, reported by the peer that made it. @interface */
 export type RecentWrite = Infer<typeof recentWrite>;
 
+const diskMeasurement = z.object({
+  /** The available space of the file system, and the size of the files in the data directory. */
+  freeBytes: number,
+  usedBytes: number,
+  /** The fastest of three flushed writes of 4 KiB. */
+  flushMs: number,
+});
+/** The space and the speed of the disk that holds a data directory. @interface */
+export type DiskMeasurement = Infer<typeof diskMeasurement>;
+
+const checkup = z.object({
+  /** Absent for a store in memory, and if `diskError` is set. */
+  disk: diskMeasurement.exactOptional(),
+  /** Why a test write to the data directory failed. */
+  diskError: text.exactOptional(),
+  /** In milliseconds since 1970. Absent if security is off. */
+  certificateExpiresAt: number.exactOptional(),
+  /** Present if the peer is temporary. Other peers never dial such a peer. */
+  temporary: z.literal(true).exactOptional(),
+  /** The advertised addresses of neighbours that the peer has tried. `error` is absent after a success. */
+  dials: z.array(z.object({ peer: text, url: text, error: text.exactOptional() })).max(MAX_LISTED_PEERS),
+});
+/** The measurements that a peer makes for `rumeur doctor`. @interface */
+export type Checkup = Infer<typeof checkup>;
+
 const peerSummary = z.object({
   version: text,
+  /** The versions of the peer protocol that the peer supports. */
+  protocol: z.object({ min: count, max: count }).exactOptional(),
   uptimeMs: number,
   /** Why the peer rejects all writes; absent if it does not. */
   failure: z.object({ code, message: text }).exactOptional(),
@@ -81,6 +108,8 @@ const peerSummary = z.object({
   links: z.array(linkSummary),
   /** The peer's latest writes that have not been superseded, newest first. */
   writes: z.array(recentWrite).max(16),
+  /** Present only if the query has the `checkup` option and reached the peer over a link. */
+  checkup: checkup.exactOptional(),
 });
 /** The part of a peer's `status` that does not grow with the cluster. @interface */
 export type PeerSummary = Infer<typeof peerSummary>;

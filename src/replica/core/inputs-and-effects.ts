@@ -91,7 +91,12 @@ export type ReplicaInput =
   /** The hosts whose ephemeral keys are visible to writes. The caller may update the set between inputs. */
   | { readonly kind: 'liveHosts'; readonly hosts: ReadonlySet<string> }
   /** Asks all peers for their status, and for the route by which each write in `traced` reached them. */
-  | { readonly kind: 'statusRequest'; readonly round: number; readonly traced: readonly TracedWrite[] }
+  | {
+      readonly kind: 'statusRequest';
+      readonly round: number;
+      readonly traced: readonly TracedWrite[];
+      readonly checkupFor?: PeerId;
+    }
   | { readonly kind: 'statusResponse'; readonly to: SessionId; readonly round: number; readonly text: string }
   /** Submits commands to the leaders of their buckets. */
   | { readonly kind: 'commands'; readonly commands: readonly SubmittedCommand[] }

@@ -38,8 +38,15 @@ export class ScatterGather implements Component {
   };
 
   readonly inputs: InputHandlers = {
-    statusRequest: (turn, { round, traced }) =>
-      this.#flood(turn, { type: 'statusRequest', sender: this.#core.self.session, round, hops: 1, traced }),
+    statusRequest: (turn, { round, traced, checkupFor }) =>
+      this.#flood(turn, {
+        type: 'statusRequest',
+        sender: this.#core.self.session,
+        round,
+        hops: 1,
+        traced,
+        ...(checkupFor && { checkupFor }),
+      }),
     statusResponse: (turn, { to, round, text }) => {
       if (Buffer.byteLength(text) <= MAX_SUMMARY_BYTES)
         this.#sendBack(turn, { type: 'statusResponse', to, round, text });

@@ -135,7 +135,7 @@ const toPeerAddresses = ({ record: { url, id, name, temporary } }: KnownAddress)
  * Returns `false` for a loopback address received from another machine, because this peer cannot use such an
  * address.
  */
-function isReachableFrom(link: Link, url: string): boolean {
+export function isReachableFrom(link: Link, url: string): boolean {
   const host = new URL(url).hostname.replace(/^\[|\]$/g, '');
   const from = getRemoteHost(link);
   return !isLoopbackHost(host) || isLoopbackHost(from) || !isIP(from);

@@ -9,6 +9,7 @@ import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { activeLinks, findLink, type ReplicaCounters } from '../../replica/core/shared-state.js';
+import { isReachableFrom } from '../../replica/overlay/discovery.js';
 import type { Replica } from '../../replica/replica.js';
 import { findMissingDots, countUnconfirmed, remoteHas } from '../../replica/sync/remote-vectors.js';
 import type { Supervisor, DiskState } from '../replica-supervisor.js';
@@ -194,6 +195,20 @@ export class ReplicaInspector {
   /** Maps each connected peer to the fingerprint of its authenticated public key, if it has one. */
   linkFingerprints(): Map<PeerId | undefined, string | undefined> {
     return new Map(this.#links.map(({ hello, identity }) => [hello?.peer, identity?.key]));
+  }
+
+  /**
+   * Returns the addresses that the neighbours advertise. It omits an address that the replica would never
+   * dial, unless the reason is that a neighbour on another machine advertises a loopback address.
+   */
+  advertisedAddresses(): { peer: PeerId; url: string; isRemoteLoopback: boolean }[] {
+    const known = new Set([...this.#replica.core.addresses.active()].map(({ record }) => record.url));
+    return this.#links.flatMap((link) => {
+      if (!link.hello?.url) return [];
+      const { peer, url } = link.hello;
+      const isRemoteLoopback = !isReachableFrom(link, url);
+      return isRemoteLoopback || known.has(url) ? { peer, url, isRemoteLoopback } : [];
+    });
   }
 
   /** Returns the links on which the other peer responds. */

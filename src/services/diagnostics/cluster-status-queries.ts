@@ -4,6 +4,7 @@ import { readLocalMetrics, buildNodeSummary } from './node-summary.js';
 import { SAMPLE_INTERVAL_MS } from './metrics-history-recorder.js';
 import type { Fault } from '../../contract/demo-fault.js';
 import type {
+  Checkup,
   DemoTopology,
   RecentMetrics,
   ClusterStatus,
@@ -26,8 +27,8 @@ export class ClusterMonitor {
     ).unref();
   }
 
-  async clusterStatus(): Promise<ClusterStatus> {
-    return (await this.#loadQuery()).clusterStatus();
+  async clusterStatus(checkup = false): Promise<ClusterStatus> {
+    return (await this.#loadQuery()).clusterStatus(checkup);
   }
 
   /** Like `clusterStatus`, but also returns each peer's response, with its version vectors. */
@@ -51,20 +52,21 @@ export class ClusterMonitor {
     });
   }
 
-  nodeSummary(traced: readonly TracedWrite[] = []): string {
-    return JSON.stringify(buildNodeSummary(this.#context.readState(), traced));
+  nodeSummary(traced: readonly TracedWrite[] = [], checkup?: Checkup): string {
+    return JSON.stringify(buildNodeSummary(this.#context.readState(), traced, checkup));
   }
 
   handleMessage(message: StatusRequest | StatusResponse): void {
-    const { round } = message;
-    if (message.type === 'statusResponse') this.#query?.addResponse(round, message.text);
-    else
-      this.#context.enqueue({
-        kind: 'statusResponse',
-        to: message.sender,
-        round,
-        text: this.nodeSummary(message.traced),
-      });
+    if (message.type === 'statusResponse') return this.#query?.addResponse(message.round, message.text);
+    const { sender: to, round, traced, checkupFor } = message;
+    const respond = (checkup?: Checkup): void =>
+      this.#context.enqueue({ kind: 'statusResponse', to, round, text: this.nodeSummary(traced, checkup) });
+    if (checkupFor === undefined) return respond();
+    this.#loadQuery()
+      .then(({ checkups }) => checkups.run(checkupFor))
+      .then(respond)
+      // The peer may have closed in the meantime. The requester then reports it as unresponsive.
+      .catch(() => undefined);
   }
 
   /** Loads the query code and its schemas on first use. */

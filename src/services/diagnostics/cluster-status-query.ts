@@ -1,5 +1,3 @@
-import http, { type IncomingMessage } from 'node:http';
-import https from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RumeurError } from '../../model/base/errors.js';
 import type { TracedWrite } from '../../protocol/messages.js';
@@ -9,16 +7,16 @@ import { type ExpectedPeer, findMissing, LagTable } from './lag-table.js';
 import { toWriteKey, TraceSampler, TraceBuilder } from './write-tracing.js';
 import type { DemoTopology, ClusterStatus, Trace, WriteId } from '../../contract/schemas/diagnostics.js';
 import type { FaultInjector } from './demo-fault-interface.js';
-import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
-import { once } from 'node:events';
-import { PEERS_PATH } from '../../net/url-paths.js';
-import { DIAL_FAILURES, describeDialFailure } from '../../net/disconnect-reasons.js';
-import { MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
-import type { Socket } from 'node:net';
 import type { ReplicaInput } from '../../replica/core/inputs-and-effects.js';
-import { buildNodeSummary, listExpectedPeers, type LocalState } from './node-summary.js';
+import type { PeerId } from '../../model/base/ids.js';
+import { CHECKUP_TIMEOUT_MS, Checkups, type CheckupContext } from './checkup.js';
+import { fetchSummary } from './fetch-summary.js';
+import { buildNodeSummary, listExpectedPeers } from './node-summary.js';
 
-/** A round ends after `QUIET_MS` without a response, or after `MAX_ROUND_MS` in total. */
+/**
+ * A round ends after `QUIET_MS` without a response, or after `MAX_ROUND_MS` in total. A round
+ * with checkups waits for `CHECKUP_TIMEOUT_MS` first.
+ */
 const [QUIET_MS, MAX_ROUND_MS] = [1_000, 3_000];
 /**
  * These constants set the minimum time between the starts of two status queries. That time is
@@ -49,13 +47,11 @@ export interface QueryResult extends Pick<RoundResult, 'responses'> {
 }
 
 /** The parts of the local peer that `ClusterMonitor` and `ClusterQuery` depend on. */
-export interface MonitorContext {
+export interface MonitorContext extends CheckupContext {
   readonly faultInjector: FaultInjector | undefined;
-  readonly secureChannels?: SecureChannelProvider | undefined;
   readonly recorder: MetricsRecorder;
   /** Returns the current time, in milliseconds since 1970. */
   clock(): number;
-  readState(): LocalState;
   /** Passes a `ReplicaInput` to the replica, if the replica is running. */
   enqueue(input: ReplicaInput): void;
 }
@@ -65,6 +61,7 @@ export interface MonitorContext {
  * next round, so no caller gets data that was collected before its call.
  */
 export class ClusterQuery {
+  readonly checkups: Checkups;
   readonly #context: MonitorContext;
   readonly #lagTable = new LagTable();
   readonly #sampler = new TraceSampler();
@@ -73,14 +70,18 @@ export class ClusterQuery {
   /** The next round, which has not started yet. `#traced` holds the writes that it will trace. */
   #next: Promise<QueryResult> | undefined;
   #traced = new Map<string, TraceBuilder>();
+  #wantsCheckup = false;
   #last: Promise<unknown> = Promise.resolve();
   #readyAt = 0;
 
   constructor(context: MonitorContext) {
     this.#context = context;
+    this.checkups = new Checkups(context);
   }
 
-  async clusterStatus(): Promise<ClusterStatus> {
+  /** @param checkup whether each peer adds a `Checkup` to its summary */
+  async clusterStatus(checkup = false): Promise<ClusterStatus> {
+    this.#wantsCheckup ||= checkup;
     return (await this.queryPeers()).status;
   }
 
@@ -117,8 +118,16 @@ export class ClusterQuery {
     await sleep(Math.max(0, this.#readyAt - performance.now()));
     const builders = [...new Set([...this.#traced.values(), ...this.#sampler.builders])];
     [this.#next, this.#traced] = [undefined, new Map<string, TraceBuilder>()];
+    const checkupFor = this.#wantsCheckup ? this.#context.readState().engine.peerId : undefined;
+    this.#wantsCheckup = false;
     const startedAt = performance.now();
-    const { responses, expected, demo } = await this.#gather(builders.map(({ traced }) => traced));
+    const [{ responses, expected, demo }, checkup] = await Promise.all([
+      this.#gather(
+        builders.map(({ traced }) => traced),
+        checkupFor,
+      ),
+      checkupFor && this.checkups.run(checkupFor),
+    ]);
     this.#readyAt = startedAt + Math.max(MIN_INTERVAL_MS, INTERVAL_PER_PEER_MS * responses.length);
     for (const [index, builder] of builders.entries()) builder.update(responses, index);
     const peers = this.#lagTable.update(responses, expected, startedAt);
@@ -126,7 +135,11 @@ export class ClusterQuery {
     recorder.addClusterStatus(peers, this.#sampler.update(responses, this.#context.clock()));
     const status = {
       self: (responses[0] as PeerResponse).id,
-      peers,
+      peers: peers.map((peer) =>
+        checkup && peer.status && peer.id === checkupFor
+          ? { ...peer, status: { ...peer.status, checkup } }
+          : peer,
+      ),
       writes: this.#sampler.latest.map(({ propagation }) => propagation),
       writesPerSecond: recorder.writesPerSecond,
       ...(demo && { demo }),
@@ -134,7 +147,7 @@ export class ClusterQuery {
     return { status, responses, silent: findMissing(responses, expected) };
   }
 
-  async #gather(traced: readonly TracedWrite[]): Promise<RoundResult> {
+  async #gather(traced: readonly TracedWrite[], checkupFor: PeerId | undefined): Promise<RoundResult> {
     const context = this.#context;
     const own = buildNodeSummary(context.readState(), traced);
     const collector = new ResponseCollector(own, () => context.clock());
@@ -145,15 +158,16 @@ export class ClusterQuery {
       const expected = [...listExpectedPeers(context.readState()), ...demoPeers];
       return { responses: collector.responses, expected, demo };
     }
-    await this.#queryLinkedPeers(collector, traced);
+    await this.#queryLinkedPeers(collector, traced, checkupFor);
     // If a response reports another peer as unreachable, include that peer in the result without probing it.
     const reportedUnreachable = collector.responses.flatMap(({ unreachable }) =>
       unreachable.map((peer) => ({ ...peer, disconnectedMs: 0 })),
     );
+    const timeoutMs = checkupFor ? CHECKUP_TIMEOUT_MS : PROBE_TIMEOUT_MS;
     const probes = findMissing(collector.responses, listExpectedPeers(context.readState())).map(
       async (peer, i): Promise<ExpectedPeer[]> => {
         if (peer.url === null || i >= MAX_PROBES) return [peer];
-        const fetched = await fetchSummary(peer.url, this.#context.secureChannels);
+        const fetched = await fetchSummary(peer.url, timeoutMs, context.secureChannels);
         if ('lastError' in fetched) return [{ ...peer, ...fetched }];
         return collector.add(fetched.text)
           ? []
@@ -165,68 +179,30 @@ export class ClusterQuery {
     return { responses: collector.responses, expected: [...expected, ...unnamed] };
   }
 
-  async #queryLinkedPeers(collector: ResponseCollector, traced: readonly TracedWrite[]): Promise<void> {
+  async #queryLinkedPeers(
+    collector: ResponseCollector,
+    traced: readonly TracedWrite[],
+    checkupFor: PeerId | undefined,
+  ): Promise<void> {
     if (collector.isComplete) return;
-    this.#context.enqueue({ kind: 'statusRequest', round: ++this.#round, traced });
+    this.#context.enqueue({
+      kind: 'statusRequest',
+      round: ++this.#round,
+      traced,
+      ...(checkupFor && { checkupFor }),
+    });
+    const minWaitMs = QUIET_MS + (checkupFor ? CHECKUP_TIMEOUT_MS : 0);
     let timer: NodeJS.Timeout | undefined;
     await new Promise<void>((resolve) => {
       // Count timer ticks, not elapsed time, so that a pause of this process does not end the round.
-      let [waited, until] = [0, QUIET_MS];
+      let [waited, until] = [0, minWaitMs];
       timer = setInterval(() => (waited += MIN_INTERVAL_MS) >= until && resolve(), MIN_INTERVAL_MS);
       this.#onResponse = (text) => {
-        if (collector.add(text)) until = Math.min(waited + QUIET_MS, MAX_ROUND_MS);
+        if (collector.add(text)) until = Math.max(minWaitMs, Math.min(waited + QUIET_MS, MAX_ROUND_MS));
         if (collector.isComplete) resolve();
       };
     });
     clearInterval(timer);
     this.#onResponse = undefined;
-  }
-}
-
-/** The unvalidated response body, or the reason why there is none. */
-type FetchResult = { readonly text: string } | { readonly lastError: string };
-
-/**
- * Fetches a peer's summary over HTTP. This is used when there is no link to that peer, for example because
- * its disk is full.
- */
-async function fetchSummary(url: string, secureChannels?: SecureChannelProvider): Promise<FetchResult> {
-  const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
-  try {
-    const secureSocket = await secureChannels?.dial(url, signal);
-    // Try the path under `PEERS_PATH` first. If the peer shares an HTTP server with an application, all other
-    // paths belong to that application.
-    const text = secureSocket
-      ? await readBody(`${url}/node-summary`, signal, secureSocket)
-      : ((await readBody(`${url}${PEERS_PATH}node-summary`, signal)) ??
-        (await readBody(`${url}/node-summary`, signal)));
-    return text === undefined ? { lastError: DIAL_FAILURES.notAPeer } : { text };
-  } catch (error) {
-    if (error instanceof RumeurError) return { lastError: error.message };
-    return { lastError: signal.aborted ? DIAL_FAILURES.timeout : describeDialFailure(error) };
-  }
-}
-
-async function readBody(
-  url: string,
-  signal: AbortSignal,
-  secureSocket?: Socket,
-): Promise<string | undefined> {
-  const request = (url.startsWith('https') ? https : http).get(
-    url,
-    secureSocket ? { signal, createConnection: () => secureSocket } : { signal, agent: false },
-  );
-  // Prevent an unhandled 'error' event. An error that occurs after the response headers is still thrown when
-  // the body is read.
-  request.on('error', () => undefined);
-  try {
-    const [response] = (await once(request, 'response', { signal })) as [IncomingMessage];
-    if (response.statusCode !== 200) return undefined;
-    let text = '';
-    for await (const chunk of response.setEncoding('utf8'))
-      if ((text += chunk as string).length > MAX_SUMMARY_BYTES) return undefined;
-    return text;
-  } finally {
-    request.destroy();
   }
 }

@@ -41,12 +41,15 @@ export class DiagnosticsService implements EngineListener {
   readonly #recorder = new MetricsRecorder(performance.now());
 
   constructor(dependencies: DiagnosticsDependencies) {
-    const { engine, faultInjector, secureChannels, tables, wallClock } = dependencies;
+    const { engine, config, faultInjector, secureChannels, tables, wallClock } = dependencies;
     this.#dependencies = dependencies;
     this.#provenance.registerTables(tables);
     this.monitor = new ClusterMonitor({
       faultInjector,
       secureChannels,
+      dataDir: config.storage === 'memory' ? undefined : config.dataDir,
+      isTemporary: config.temporary,
+      certificateExpiresAt: () => dependencies.status.certificateExpiresAt,
       recorder: this.#recorder,
       clock: () => Math.floor(wallClock()),
       readState: () => this.#describePeer(),

@@ -2,11 +2,13 @@ import process from 'node:process';
 import { dotToText } from '../../model/vector/dot.js';
 import { splitMemberKey } from '../../model/policies/set.js';
 import { hasUncoveredDeletes } from '../../replica/core/bucket-state.js';
+import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../protocol/limits.js';
 import type { TracedWrite } from '../../protocol/messages.js';
 import type { ProvenanceLog } from './provenance-log.js';
 import type { LocalMetrics } from './metrics-history-recorder.js';
 import { MAX_LISTED_PEERS } from '../../contract/limits.js';
 import type {
+  Checkup,
   NodeSummary,
   PeerSummary,
   BucketSummary,
@@ -29,7 +31,11 @@ export interface LocalState
 }
 
 /** Builds the summary from state that the peer keeps anyway, so it adds no cost to writes. */
-export function buildNodeSummary(local: LocalState, traced: readonly TracedWrite[]): NodeSummary {
+export function buildNodeSummary(
+  local: LocalState,
+  traced: readonly TracedWrite[],
+  checkup?: Checkup,
+): NodeSummary {
   const { engine, name, url, cluster, clock, version, uptimeMs, failure, provenance } = local;
   const { inspector } = engine;
   const [infos, all] = [local.buckets(), engine.buckets()];
@@ -45,6 +51,7 @@ export function buildNodeSummary(local: LocalState, traced: readonly TracedWrite
     clock,
     status: {
       version,
+      protocol: { min: PROTOCOL_MIN, max: PROTOCOL_MAX },
       uptimeMs,
       ...(failure && { failure: { code: failure.code, message: failure.message } }),
       ...(inspector.memoryState !== 'ok' && { memory: inspector.memoryState }),
@@ -52,6 +59,7 @@ export function buildNodeSummary(local: LocalState, traced: readonly TracedWrite
       ...inspector.replacedMembers(),
       links: inspector.responsiveLinks(),
       writes: listRecentWrites(local),
+      ...(checkup && { checkup }),
     },
     unreachable: listUnreachable(local),
     vectors: Object.fromEntries(all.map((bucket) => [bucket.name, [...bucket.vector.entries()]])),

@@ -3,7 +3,7 @@ import { isDotText } from '../../model/vector/dot.js';
 import { KEY } from '../../contract/shared-arguments.js';
 import { andThen } from '../../contract/maybe-promise.js';
 import { getBucket, pickOptions } from '../../contract/shared-options.js';
-import { defineArgument } from '../../contract/parameter-builders.js';
+import { defineArgument, flagOption } from '../../contract/parameter-builders.js';
 import { FAULT } from '../../contract/demo-fault.js';
 import type { CurrentWrite } from '../../contract/types/explain-key-result.js';
 import { readWithConsistency } from '../consensus/linearizable-read.js';
@@ -44,11 +44,16 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
   defineOperation({
     name: 'clusterStatus',
     summary: 'returns the links, replication lag and recent writes of every peer',
+    options: {
+      checkup: flagOption('also test the disk of each peer, and dial between this peer and its neighbours'),
+    },
     output: ({ reply, clusterStatus }) => reply(clusterStatus),
     access: 'read',
     resource: 'everything',
     http: { method: 'GET', path: '/cluster-status' },
-    handler: async ({ service }) => ({ value: await service.diagnostics.monitor.clusterStatus() }),
+    handler: async ({ service }, _args, { checkup }) => ({
+      value: await service.diagnostics.monitor.clusterStatus(checkup),
+    }),
   }),
   defineOperation({
     name: 'nodeSummary',

@@ -52,6 +52,11 @@ export class StatusService {
     return Math.round(performance.now() - this.#startedAt);
   }
 
+  /** In milliseconds since 1970; `undefined` if security is off. */
+  get certificateExpiresAt(): number | undefined {
+    return this.#dependencies.keyring?.credentials.expiresAt;
+  }
+
   status(): Status {
     const { engine, config, address, keyring, latency, ephemeral, dns } = this.#dependencies;
     const replication = engine.inspector.replication();

@@ -1,0 +1,49 @@
+import type { CommandModule } from '../command.js';
+import { CHECKS, type Finding } from '../doctor/findings.js';
+import { EXIT } from '../exit-codes.js';
+import { pc } from '../format/colors.js';
+import { escapeControlCharacters, print, printDiagnostic } from '../output.js';
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [],
+    details: `Checks the config, reachability in both directions, DNS, clocks, disk space and flush time,
+      certificates, versions, voters, replication and backups. Each problem has a code and a fix. If the peer
+      is stopped, checks its config, port, data directory and configured peers. A check that cannot run is
+      reported as skipped. Exits with code 4 if there is an error or a warning, and with 0 otherwise.`,
+    examples: ['config1 doctor', '--url localhost:3001 doctor --json'],
+  },
+
+  async run({ session }) {
+    const { gatherFacts } = await import('../doctor/gather-facts.js');
+    const { diagnose } = await import('../doctor/checks.js');
+    const notice = setTimeout(() => printDiagnostic('waiting for the peers and their disks...'), 1_000);
+    const findings = diagnose(await gatherFacts(session).finally(() => clearTimeout(notice)));
+    const passed = CHECKS.filter((name) => !findings.some(({ check }) => check === name));
+    const problems = findings.filter(({ severity }) => severity !== 'skipped').length;
+    const summary =
+      problems === 0 ? 'no problems found' : `${problems} problem${problems === 1 ? '' : 's'} found`;
+    await print(
+      session.json
+        ? `${JSON.stringify({ healthy: problems === 0, passed, findings })}\n`
+        : `${formatFindings(findings)}\n${summary}\n`,
+    );
+    return problems === 0 ? EXIT.done : EXIT.refused;
+  },
+};
+
+const COLORS = { error: pc.red, warning: pc.yellow, skipped: pc.dim };
+
+/** Formats one line for each check that passed, and the findings of the other checks. */
+function formatFindings(findings: readonly Finding[]): string {
+  const lines = CHECKS.flatMap((name) => {
+    const own = findings.filter(({ check }) => check === name);
+    if (own.length === 0) return `${pc.green('ok')}       ${name}\n`;
+    return own.map(({ severity, code, message, fix }) => {
+      const text = fix === undefined ? message : `${message} (${code})\nfix: ${fix}`;
+      const indented = escapeControlCharacters(text).replaceAll('\n', `\n${' '.repeat(11)}`);
+      return `${COLORS[severity](severity.padEnd(8))} ${name}: ${indented}\n`;
+    });
+  });
+  return lines.join('');
+}

@@ -1,0 +1,259 @@
+/** The checks of `doctor`. Each is a pure function from facts to findings. */
+import { formatList } from '../../console/base/format.js';
+import { type HealthCode, runHealthCheck } from '../../console/network/health-checks.js';
+import { listNames, listRespondingPeers } from '../../console/network/peer-conditions.js';
+import { allowsUnauthenticated } from '../../src/config/security-mode.js';
+import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
+import { isLoopbackHost } from '../../src/model/base/address-checks.js';
+import { MEMORY_HINT } from '../../src/model/heap-pressure-levels.js';
+import { DIAL_FAILURES } from '../../src/net/disconnect-reasons.js';
+import type { DiskCheckup } from '../../src/services/diagnostics/measure-disk.js';
+import { EXPIRY_WARNING_MS } from '../format/security.js';
+import { formatDuration, formatSize } from '../format/units.js';
+import { isOnLoopback } from '../target-peer.js';
+import { CHECKS, type CheckName, type Finding, type ProblemCode, report, skip } from './findings.js';
+import type { DnsEntry, Facts, RunningFacts } from './gather-facts.js';
+
+/** A disk is low below this space, or below the size of the store, which a repair needs a second time. */
+const MIN_FREE_BYTES = 128 * 2 ** 20;
+/** A hard disk flushes in about 10 ms. Ten times that allows only ten durable commits per second. */
+const MAX_FLUSH_MS = 100;
+
+const DNS_FIX = 'correct the name in the config, add its DNS record, or check /etc/resolv.conf';
+
+/** The fix for each check of `status --cluster`, unless that check gives its own. */
+const CLUSTER_FIXES = {
+  PARTITION: 'open the ports of the peers in both directions; `link-refused` in a log gives other reasons',
+  PEER_READ_ONLY: 'free disk space on that peer, or check its disk; the peer resumes automatically',
+  MEMORY_LOW: MEMORY_HINT,
+  NO_LEADER: 'run `rumeur <config> voters <bucket>`, and start the missing voters',
+  VOTER_MISSING: 'run `rumeur <config> voters <bucket>`, and start the missing voters',
+  BUCKET_MISMATCH: 'give all peers the same "buckets" setting, and restart the changed peer',
+  DATA_DIFFERS: 'run `rumeur <config> verify`; if the difference remains, report a bug',
+  CLOCK_OFFSET: 'run `timedatectl set-ntp true` on that machine',
+  WRITES_FAIL: 'run `rumeur <config> status` at that peer',
+  PEER_BEHIND: 'run `rumeur <config> wait --synced`',
+  MEMBER_REPLACED: 'run `rumeur <config> removePeer --evict <id>`',
+} satisfies Partial<Record<HealthCode & ProblemCode, string>>;
+
+/** Returns the findings in the order of `CHECKS`. A check without a finding has passed. */
+export function diagnose(facts: Facts): Finding[] {
+  const { running, command, now } = facts;
+  const findings = [...checkConfig(facts), ...(running ? checkRunning(running, now) : checkStopped(facts))];
+  return CHECKS.flatMap((name) => findings.filter(({ check }) => check === name)).map((finding) =>
+    finding.fix ? { ...finding, fix: finding.fix.replaceAll('rumeur <config>', () => command) } : finding,
+  );
+}
+
+function* checkConfig({ local, configError, running, now }: Facts): Iterable<Finding> {
+  if (configError)
+    yield report('CONFIG_INVALID', configError.message, configError.hint ?? 'correct the config');
+  else if (!local) yield skip('config', 'the config file: run doctor with the config instead of a URL');
+  for (const warning of local?.variableWarnings ?? [])
+    yield report('VARIABLE_UNKNOWN', warning, 'correct or unset the variable');
+  for (const { setting, error, expiresAt } of local?.files ?? []) {
+    if (error !== undefined)
+      yield report(
+        'CONFIG_INVALID',
+        `${setting}: ${error}`,
+        'correct the path, permissions or content of the file',
+      );
+    yield* checkExpiry(`the certificate in ${setting}`, setting, expiresAt, now);
+  }
+  const isOpen = local
+    ? allowsUnauthenticated(local.config) && !isLoopbackHost(local.config.host)
+    : running?.status.insecure && !isOnLoopback(running.status.url);
+  if (isOpen)
+    yield report(
+      'SECURITY_OFF',
+      'any client that reaches the port can read and write all data',
+      'set security.mode to "required"; docs/guides/security.md has the steps',
+    );
+}
+
+function* checkStopped({ local, stopped, statusError }: Facts): Iterable<Finding> {
+  const { listenError, storeError, seeds = [], dns = [] } = stopped ?? {};
+  // A peer that rejects the caller is running, and rightly holds its port.
+  const isSilent = statusError?.code === 'PEER_UNREACHABLE';
+  if (listenError && (isSilent || listenError.code !== 'IN_USE'))
+    yield report(
+      'PORT_UNAVAILABLE',
+      `${listenError.message}; ${statusError?.message}`,
+      listenError.hint ?? 'check "host" and "port"',
+    );
+  else if (stopped && !listenError)
+    yield report('PEER_NOT_RUNNING', 'the peer is not running', 'run `rumeur <config> start`');
+  else if (statusError)
+    yield report(
+      'STATUS_UNAVAILABLE',
+      statusError.message,
+      statusError.hint ?? 'check that the peer is running',
+    );
+  if (listenError?.code === 'IN_USE')
+    yield skip('disk', 'the store was not read, because a running peer may be using it');
+  if (storeError) yield report('DATA_DIR_UNUSABLE', storeError.message, storeError.hint ?? 'check "dataDir"');
+  if (local && stopped) yield* checkDisk(local.config.name, stopped);
+  yield* checkDns(dns);
+  for (const { url, error } of seeds)
+    if (error !== undefined)
+      yield reportDial(
+        'PEER_UNREACHABLE',
+        `cannot reach ${url}`,
+        url,
+        error,
+        'start that peer, or correct "peers"',
+      );
+  const covered: CheckName[] = stopped
+    ? ['config', 'peer', 'dns', 'disk']
+    : statusError
+      ? ['config', 'peer']
+      : ['config'];
+  for (const check of CHECKS)
+    if (!covered.includes(check)) yield skip(check, 'the rest of this check needs a running peer');
+}
+
+function* checkRunning({ cluster, status: own }: RunningFacts, now: number): Iterable<Finding> {
+  for (const code of Object.keys(CLUSTER_FIXES) as (keyof typeof CLUSTER_FIXES)[]) {
+    const found = runHealthCheck(code, cluster);
+    if (found) yield report(code, `${found.sentence}. ${found.detail}`, found.hint ?? CLUSTER_FIXES[code]);
+  }
+  yield* checkNetwork(cluster);
+  yield* checkDns(own.dns ?? []);
+  yield* checkVersions(cluster);
+  for (const { name, status } of listRespondingPeers(cluster)) {
+    yield* checkDisk(name, status.checkup ?? {});
+    yield* checkExpiry(
+      `the certificate of ${name}`,
+      'tls.certFile',
+      status.checkup?.certificateExpiresAt,
+      now,
+    );
+  }
+  const silent = cluster.peers.filter(({ status }) => !status);
+  const unmeasured = cluster.peers.filter(({ status }) => !status?.checkup);
+  const gaps = {
+    clocks: silent,
+    versions: silent,
+    replication: silent,
+    disk: unmeasured,
+    certificates: unmeasured,
+  };
+  for (const [check, peers] of Object.entries(gaps))
+    if (peers.length > 0) yield skip(check as CheckName, `no report from ${formatList(listNames(peers))}`);
+  if (cluster.peers.length === 1)
+    for (const check of ['network', 'clocks', 'replication'] as const)
+      yield skip(check, 'the peer knows no other peer');
+  yield skip('backups', 'no backups are scheduled');
+}
+
+function* checkNetwork({ peers, self }: ClusterStatus): Iterable<Finding> {
+  for (const { id, name, url, status, lastError = 'no response' } of peers) {
+    if (status) continue;
+    const fix = `start that peer and open its port. If it is gone for good, run \`rumeur <config> removePeer ${id === url ? id : `--evict -- ${id}`}\``;
+    yield reportDial(
+      'PEER_UNREACHABLE',
+      `cannot reach ${name}${url && url !== name ? ` at ${url}` : ''}`,
+      url,
+      lastError,
+      fix,
+    );
+  }
+  const names = new Map(peers.map(({ id, name }) => [id, name]));
+  const dials = peers.flatMap(({ name, status }) =>
+    (status?.checkup?.dials ?? []).map((dial) => ({ ...dial, from: name })),
+  );
+  for (const { id, name, status } of peers) {
+    const failed = dials.filter(({ peer, error }) => peer === id && error !== undefined);
+    const [{ url, error = '' } = { url: undefined }] = failed;
+    if (!status || url === undefined) continue;
+    const message = `${formatList(failed.map(({ from }) => from))} cannot dial ${name} at ${url}`;
+    const fix = `in the config of ${name}, set "host" and "advertise" to an address that the others can reach, and open the port`;
+    yield reportDial('ADDRESS_UNREACHABLE', message, url, error, fix);
+  }
+  const untried = peers.filter(
+    ({ id, status }) => status && !status.checkup?.temporary && !dials.some(({ peer }) => peer === id),
+  );
+  if (peers.length > 1 && untried.length > 0)
+    yield skip(
+      'network',
+      `no peer dialled ${formatList(listNames(untried))}: that needs an advertised address and a link with ${names.get(self)}`,
+    );
+}
+
+function* checkDns(entries: readonly DnsEntry[]): Iterable<Finding> {
+  for (const { name, addresses, error } of entries)
+    if (error !== undefined) yield report('DNS_FAILED', `${name}: ${error}`, DNS_FIX);
+    else if (addresses.length === 0) yield skip('dns', `DNS has not answered for ${name} yet`);
+}
+
+/** Reports a failed dial, as a DNS problem if the host name was the cause. */
+function reportDial(
+  code: ProblemCode,
+  message: string,
+  url: string | null,
+  error: string,
+  fix: string,
+): Finding {
+  if (url === null || error !== DIAL_FAILURES.nameUnknown) return report(code, `${message}: ${error}`, fix);
+  return report('DNS_FAILED', `${message}: ${error}`, DNS_FIX);
+}
+
+function* checkDisk(name: string, { disk, diskError }: DiskCheckup): Iterable<Finding> {
+  if (diskError !== undefined)
+    yield report(
+      'DATA_DIR_UNUSABLE',
+      `${name} cannot write to its data directory: ${diskError}`,
+      'check the disk, its free space and the permissions of "dataDir"',
+    );
+  if (!disk) return;
+  const neededBytes = Math.max(MIN_FREE_BYTES, disk.usedBytes);
+  if (disk.freeBytes < neededBytes)
+    yield report(
+      'DISK_LOW',
+      `${name} has ${formatSize(disk.freeBytes)} of free disk space`,
+      `remove other files or enlarge the disk, until ${formatSize(neededBytes)} are free`,
+    );
+  if (disk.flushMs > MAX_FLUSH_MS)
+    yield report(
+      'DISK_SLOW',
+      `a flush takes ${Math.round(disk.flushMs)} ms at ${name}`,
+      'move "dataDir" to a faster local disk, or stop other programs that write to it',
+    );
+}
+
+function* checkExpiry(
+  subject: string,
+  setting: string,
+  expiresAt: number | undefined,
+  now: number,
+): Iterable<Finding> {
+  const leftMs = (expiresAt ?? Infinity) - now;
+  const fix = `renew the certificate and replace ${setting}; the peer loads it without a restart`;
+  if (leftMs <= 0)
+    yield report('CERTIFICATE_EXPIRED', `${subject} expired ${formatDuration(-leftMs)} ago`, fix);
+  else if (leftMs < EXPIRY_WARNING_MS)
+    yield report('CERTIFICATE_EXPIRING', `${subject} expires in ${formatDuration(leftMs)}`, fix);
+}
+
+function* checkVersions(cluster: ClusterStatus): Iterable<Finding> {
+  const up = listRespondingPeers(cluster);
+  const protocols = up.flatMap(({ name, status }) => (status.protocol ? { name, ...status.protocol } : []));
+  const [oldest] = protocols.toSorted((a, b) => a.max - b.max);
+  const [newest] = protocols.toSorted((a, b) => b.min - a.min);
+  if (oldest && newest && oldest.max < newest.min)
+    yield report(
+      'PROTOCOL_MISMATCH',
+      `${oldest.name} supports protocols up to ${oldest.max}, but ${newest.name} needs at least ${newest.min}`,
+      `run the previous version on ${newest.name}, then upgrade one minor version at a time (docs/guides/upgrade.md)`,
+    );
+  const versions = [...new Set(up.map(({ status }) => status.version))].map(
+    (version) =>
+      `${version} on ${formatList(listNames(up.filter(({ status }) => status.version === version)))}`,
+  );
+  if (versions.length > 1)
+    yield report(
+      'VERSIONS_DIFFER',
+      `the peers run ${versions.join('; ')}`,
+      'finish the upgrade, or roll it back (docs/guides/upgrade.md)',
+    );
+}

@@ -1,0 +1,69 @@
+/** The checks, in the order of the report. */
+export const CHECKS = [
+  'config',
+  'peer',
+  'network',
+  'dns',
+  'clocks',
+  'disk',
+  'certificates',
+  'versions',
+  'voters',
+  'replication',
+  'backups',
+] as const;
+export type CheckName = (typeof CHECKS)[number];
+
+/** The check and the severity of each code. Scripts depend on the codes, so never rename one. */
+export const CODES = {
+  CONFIG_INVALID: ['config', 'error'],
+  VARIABLE_UNKNOWN: ['config', 'warning'],
+  SECURITY_OFF: ['config', 'warning'],
+  BUCKET_MISMATCH: ['config', 'error'],
+  PEER_NOT_RUNNING: ['peer', 'error'],
+  PORT_UNAVAILABLE: ['peer', 'error'],
+  STATUS_UNAVAILABLE: ['peer', 'error'],
+  MEMORY_LOW: ['peer', 'warning'],
+  WRITES_FAIL: ['peer', 'error'],
+  PEER_UNREACHABLE: ['network', 'error'],
+  ADDRESS_UNREACHABLE: ['network', 'warning'],
+  PARTITION: ['network', 'error'],
+  DNS_FAILED: ['dns', 'error'],
+  CLOCK_OFFSET: ['clocks', 'error'],
+  PEER_READ_ONLY: ['disk', 'error'],
+  DATA_DIR_UNUSABLE: ['disk', 'error'],
+  DISK_LOW: ['disk', 'warning'],
+  DISK_SLOW: ['disk', 'warning'],
+  CERTIFICATE_EXPIRED: ['certificates', 'error'],
+  CERTIFICATE_EXPIRING: ['certificates', 'warning'],
+  PROTOCOL_MISMATCH: ['versions', 'error'],
+  VERSIONS_DIFFER: ['versions', 'warning'],
+  NO_LEADER: ['voters', 'error'],
+  VOTER_MISSING: ['voters', 'warning'],
+  DATA_DIFFERS: ['replication', 'error'],
+  PEER_BEHIND: ['replication', 'warning'],
+  MEMBER_REPLACED: ['replication', 'warning'],
+} as const satisfies Record<string, readonly [CheckName, 'error' | 'warning']>;
+export type ProblemCode = keyof typeof CODES;
+
+export interface Finding {
+  readonly check: CheckName;
+  /** `skipped` means that the check could not run, or could not cover every peer. */
+  readonly severity: 'error' | 'warning' | 'skipped';
+  readonly code: ProblemCode | 'NOT_CHECKED';
+  readonly message: string;
+  /** What the operator must do. Every error and warning has one. */
+  readonly fix?: string;
+}
+
+export function report(code: ProblemCode, message: string, fix: string): Finding {
+  const [check, severity] = CODES[code];
+  return { check, severity, code, message, fix };
+}
+
+export const skip = (check: CheckName, message: string): Finding => ({
+  check,
+  severity: 'skipped',
+  code: 'NOT_CHECKED',
+  message,
+});

@@ -1,0 +1,180 @@
+/** Collects what `doctor` judges. All I/O of the command is in this file. It changes no data. */
+import { X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { connect, createServer } from 'node:net';
+import { dirname } from 'node:path';
+import type { Config } from '../../src/config/config.js';
+import { type DnsPeers, isDnsEntry, parseDnsEntry } from '../../src/config/dns-peers.js';
+import { EnvironmentOverrides } from '../../src/config/environment.js';
+import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
+import type { DnsStatus, Status } from '../../src/contract/schemas/status.js';
+import { isSameAddress, isWildcardHost } from '../../src/model/base/address-checks.js';
+import { type RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+import { DIAL_FAILURES, describeDialFailure } from '../../src/net/disconnect-reasons.js';
+import { listenError } from '../../src/net/http/listen-error.js';
+import { resolvePeers } from '../../src/net/resolve-dns-peers.js';
+import { listOwnAddresses } from '../../src/security/ensure-own-certificate.js';
+import { CHECKUP_TIMEOUT_MS } from '../../src/services/diagnostics/checkup.js';
+import { type DiskCheckup, measureDisk } from '../../src/services/diagnostics/measure-disk.js';
+import { checkStoreOpens } from '../../src/storage/offline-maintenance.js';
+import { fetchClusterStatus } from '../cluster-status.js';
+import type { CliSession } from '../session.js';
+import { buildLocalUrl } from '../target-peer.js';
+
+export interface Facts {
+  /** In milliseconds since 1970. */
+  readonly now: number;
+  /** The start of a command line that targets the same peer. */
+  readonly command: string;
+  /** Absent if the config is invalid, or if the command has only a URL. */
+  readonly local?: LocalFacts;
+  readonly configError?: RumeurError;
+  readonly running?: RunningFacts;
+  /** Why `running` is absent. */
+  readonly statusError?: RumeurError;
+  /** Present if there is a config, but the peer does not respond. */
+  readonly stopped?: StoppedFacts;
+}
+
+export interface LocalFacts {
+  readonly config: Config;
+  readonly variableWarnings: readonly string[];
+  /** The credential files that the config names. Certificates have `expiresAt`. */
+  readonly files: readonly { setting: string; error?: string; expiresAt?: number }[];
+}
+
+export interface RunningFacts {
+  readonly status: Status;
+  readonly cluster: ClusterStatus;
+}
+
+export type DnsEntry = Omit<DnsStatus, 'resolvedAt'>;
+
+export interface StoppedFacts extends DiskCheckup {
+  readonly dns: readonly DnsEntry[];
+  readonly listenError: RumeurError | undefined;
+  readonly storeError: RumeurError | undefined;
+  /** The configured peers. `error` is absent if the address accepts a TCP connection. */
+  readonly seeds: readonly { url: string; error?: string }[];
+}
+
+/** @throws RumeurError `ARGUMENT_INVALID` if the command line names no peer, or an invalid URL */
+export async function gatherFacts(session: CliSession): Promise<Facts> {
+  const { url } = session.options;
+  const base = { now: Date.now(), command: session.self + (url === undefined ? '' : ` --url ${url}`) };
+  let local: LocalFacts | undefined;
+  try {
+    if ((await session.target()).isFromConfig) local = await readLocalFacts(await session.config());
+  } catch (thrown) {
+    const configError = toRumeurError(thrown);
+    if (configError.code !== 'CONFIG_INVALID') throw configError;
+    return { ...base, configError };
+  }
+  try {
+    const client = await session.connect();
+    const cluster = await fetchClusterStatus(client, { checkup: true });
+    const status = (await client.call('status', {})).value as Status;
+    return { ...base, ...(local && { local }), running: { status, cluster } };
+  } catch (thrown) {
+    const statusError = toRumeurError(thrown);
+    return { ...base, statusError, ...(local && { local, stopped: await readStoppedFacts(local.config) }) };
+  }
+}
+
+async function readLocalFacts(config: Config): Promise<LocalFacts> {
+  const { tls, cluster } = config;
+  const paths = [
+    ['tls.certFile', tls.certFile, true],
+    ['tls.caFile', tls.caFile, true],
+    ['tls.keyFile', tls.keyFile, false],
+    ['cluster.secretFile', cluster.secretFile, false],
+  ] as const;
+  const files: LocalFacts['files'][number][] = [];
+  for (const [setting, path, hasCertificates] of paths) {
+    if (path === undefined) continue;
+    try {
+      const text = await readFile(path, 'utf8');
+      if (hasCertificates) files.push({ setting, expiresAt: readExpiry(text, setting === 'tls.caFile') });
+    } catch (error) {
+      files.push({ setting, error: toRumeurError(error).message });
+    }
+  }
+  return { config, files, variableWarnings: new EnvironmentOverrides(process.env, false).warnings };
+}
+
+/** A chain expires with its first certificate. A bundle of CAs may keep an old CA beside its successor. */
+function readExpiry(pem: string, isBundle: boolean): number {
+  const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [pem];
+  const times = blocks.map((block) => Date.parse(new X509Certificate(block).validTo));
+  return isBundle ? Math.max(...times) : Math.min(...times);
+}
+
+async function readStoppedFacts(config: Config): Promise<StoppedFacts> {
+  const { host, port, peers, advertise, storage, dataDir, cluster, buckets } = config;
+  const listenError = await tryListening(host, port);
+  const dns = await Promise.all(peers.flatMap((entry) => parseDnsEntry(entry) ?? []).map(resolveEntry));
+  const ownUrls = [host, ...(isWildcardHost(host) ? listOwnAddresses() : [])].map((address) =>
+    buildLocalUrl(address, port),
+  );
+  const others = [
+    ...peers.filter((entry) => !isDnsEntry(entry)),
+    ...dns.flatMap(({ addresses }) => addresses),
+  ].filter((url) => url !== advertise && !ownUrls.some((own) => isSameAddress(url, own)));
+  const network = { listenError, dns, seeds: await Promise.all([...new Set(others)].map(dialSeed)) };
+  if (storage === 'memory') return { ...network, storeError: undefined };
+  // A peer that holds the port may be writing to the store, which would then look corrupt.
+  const storeError =
+    listenError?.code === 'IN_USE'
+      ? undefined
+      : await checkStoreOpens(dataDir, { cluster: cluster.name, buckets }).then(
+          () => undefined,
+          toRumeurError,
+        );
+  // The peer creates a missing data directory in its nearest existing parent.
+  let directory = dataDir;
+  while (!existsSync(directory) && directory !== dirname(directory)) directory = dirname(directory);
+  const { disk, ...rest } = await measureDisk(directory);
+  const usedBytes = directory === dataDir ? disk?.usedBytes : undefined;
+  return { ...network, storeError, ...rest, ...(disk && { disk: { ...disk, usedBytes: usedBytes ?? 0 } }) };
+}
+
+async function tryListening(host: string, port: number): Promise<RumeurError | undefined> {
+  const server = createServer().listen(port, host);
+  try {
+    await once(server, 'listening');
+    return undefined;
+  } catch (error) {
+    return listenError(error as Error, host, port);
+  } finally {
+    server.close();
+  }
+}
+
+async function resolveEntry(peers: DnsPeers): Promise<DnsEntry> {
+  const name = peers.entry;
+  try {
+    const addresses = await resolvePeers(peers, AbortSignal.timeout(2 * CHECKUP_TIMEOUT_MS));
+    return { name, addresses, ...(addresses.length === 0 && { error: 'the name has no records' }) };
+  } catch (error) {
+    return { name, addresses: [], error: toRumeurError(error).message };
+  }
+}
+
+async function dialSeed(url: string): Promise<StoppedFacts['seeds'][number]> {
+  const { hostname, port, protocol } = new URL(url);
+  const signal = AbortSignal.timeout(CHECKUP_TIMEOUT_MS);
+  const socket = connect(
+    Number(port) || (protocol === 'https:' ? 443 : 80),
+    hostname.replace(/^\[|\]$/g, ''),
+  );
+  try {
+    await once(socket, 'connect', { signal });
+    return { url };
+  } catch (error) {
+    return { url, error: signal.aborted ? DIAL_FAILURES.timeout : describeDialFailure(error) };
+  } finally {
+    socket.destroy();
+  }
+}

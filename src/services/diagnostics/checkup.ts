@@ -1,0 +1,84 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MAX_LISTED_PEERS } from '../../contract/limits.js';
+import type { Checkup } from '../../contract/schemas/diagnostics.js';
+import type { PeerId } from '../../model/base/ids.js';
+import { isJson } from '../../model/base/is-json.js';
+import { TokenBucket } from '../../model/base/token-bucket.js';
+import { DIAL_FAILURES } from '../../net/disconnect-reasons.js';
+import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
+import { trySpend } from '../../replica/core/rate-limits.js';
+import { fetchSummary } from './fetch-summary.js';
+import { type DiskCheckup, measureDisk } from './measure-disk.js';
+import type { LocalState } from './node-summary.js';
+
+/** The time limit for each dial, and for the disk test. */
+export const CHECKUP_TIMEOUT_MS = 3_000;
+/** Any client with read access, and any peer, can request checkups. */
+const CHECKUP_RATE = { burst: 16, perMs: 1 / 500 };
+
+export interface CheckupContext {
+  readonly secureChannels?: SecureChannelProvider | undefined;
+  /** `undefined` for a store in memory. */
+  readonly dataDir: string | undefined;
+  readonly isTemporary: boolean;
+  certificateExpiresAt(): number | undefined;
+  readState(): LocalState;
+}
+
+/**
+ * Makes the measurements that `rumeur doctor` needs in addition to the cluster status. A request contains no
+ * address. The peer dials only neighbours, at addresses that are already in its address book.
+ */
+export class Checkups {
+  readonly #context: CheckupContext;
+  readonly #budget = new TokenBucket(performance.now(), CHECKUP_RATE);
+  /** The running disk test. Checkups share it, so that a stalled disk blocks only one thread. */
+  #diskTest: Promise<DiskCheckup> | undefined;
+
+  constructor(context: CheckupContext) {
+    this.#context = context;
+  }
+
+  /**
+   * The requester dials its neighbours. Any other peer dials only the requester.
+   * @returns `undefined` if the rate limit is exceeded
+   */
+  async run(requester: PeerId): Promise<Checkup | undefined> {
+    if (!trySpend(this.#budget, performance.now(), 1)) return undefined;
+    const { engine } = this.#context.readState();
+    const dials = engine.inspector
+      .advertisedAddresses()
+      .filter(({ peer }) => requester === engine.peerId || requester === peer)
+      .slice(0, MAX_LISTED_PEERS)
+      .map(async ({ peer, url, isRemoteLoopback }) => {
+        const error = isRemoteLoopback
+          ? 'a loopback address of another machine'
+          : await this.#dial(peer, url);
+        return { peer, url, ...(error !== undefined && { error }) };
+      });
+    const certificateExpiresAt = this.#context.certificateExpiresAt();
+    return {
+      ...(await this.#testDisk()),
+      ...(certificateExpiresAt !== undefined && { certificateExpiresAt }),
+      ...(this.#context.isTemporary && { temporary: true }),
+      dials: await Promise.all(dials),
+    };
+  }
+
+  /** Returns why `url` does not lead to `peer`, or `undefined` if it does. */
+  async #dial(peer: PeerId, url: string): Promise<string | undefined> {
+    const fetched = await fetchSummary(url, CHECKUP_TIMEOUT_MS, this.#context.secureChannels);
+    if ('lastError' in fetched) return fetched.lastError;
+    const { id } = Object(isJson(fetched.text) ? JSON.parse(fetched.text) : null) as { id?: unknown };
+    if (id === undefined) return DIAL_FAILURES.notAPeer;
+    return id === peer ? undefined : 'a different peer responds at this address';
+  }
+
+  async #testDisk(): Promise<DiskCheckup> {
+    const { dataDir } = this.#context;
+    if (dataDir === undefined) return {};
+    this.#diskTest ??= measureDisk(dataDir).finally(() => (this.#diskTest = undefined));
+    const diskError = `three flushes took more than ${CHECKUP_TIMEOUT_MS / 1000} s`;
+    return Promise.race([this.#diskTest, sleep(CHECKUP_TIMEOUT_MS, { diskError }, { ref: false })]);
+  }
+}

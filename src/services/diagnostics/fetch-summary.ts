@@ -1,0 +1,58 @@
+import { once } from 'node:events';
+import http, { type IncomingMessage } from 'node:http';
+import https from 'node:https';
+import type { Socket } from 'node:net';
+import { RumeurError } from '../../model/base/errors.js';
+import { DIAL_FAILURES, describeDialFailure } from '../../net/disconnect-reasons.js';
+import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
+import { PEERS_PATH } from '../../net/url-paths.js';
+import { MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
+
+/** The unvalidated response body, or the reason why there is none. */
+type FetchResult = { readonly text: string } | { readonly lastError: string };
+
+/** Fetches a peer's summary over a new HTTP connection. It works without a link to that peer. */
+export async function fetchSummary(
+  url: string,
+  timeoutMs: number,
+  secureChannels?: SecureChannelProvider,
+): Promise<FetchResult> {
+  const signal = AbortSignal.timeout(timeoutMs);
+  try {
+    const secureSocket = await secureChannels?.dial(url, signal);
+    // Try the path under `PEERS_PATH` first. If the peer shares an HTTP server with an application, all other
+    // paths belong to that application.
+    const text = secureSocket
+      ? await readBody(`${url}/node-summary`, signal, secureSocket)
+      : ((await readBody(`${url}${PEERS_PATH}node-summary`, signal)) ??
+        (await readBody(`${url}/node-summary`, signal)));
+    return text === undefined ? { lastError: DIAL_FAILURES.notAPeer } : { text };
+  } catch (error) {
+    if (error instanceof RumeurError) return { lastError: error.message };
+    return { lastError: signal.aborted ? DIAL_FAILURES.timeout : describeDialFailure(error) };
+  }
+}
+
+async function readBody(
+  url: string,
+  signal: AbortSignal,
+  secureSocket?: Socket,
+): Promise<string | undefined> {
+  const request = (url.startsWith('https') ? https : http).get(
+    url,
+    secureSocket ? { signal, createConnection: () => secureSocket } : { signal, agent: false },
+  );
+  // Prevent an unhandled 'error' event. An error that occurs after the response headers is still thrown when
+  // the body is read.
+  request.on('error', () => undefined);
+  try {
+    const [response] = (await once(request, 'response', { signal })) as [IncomingMessage];
+    if (response.statusCode !== 200) return undefined;
+    let text = '';
+    for await (const chunk of response.setEncoding('utf8'))
+      if ((text += chunk as string).length > MAX_SUMMARY_BYTES) return undefined;
+    return text;
+  } finally {
+    request.destroy();
+  }
+}
