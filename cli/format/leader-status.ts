@@ -36,7 +36,7 @@ export function formatVoters(leadership: Leadership): string {
     voter.name,
     voter.url ?? '',
     voter.id,
-    getVoterState(voter),
+    getVoterState(voter) + (voter.replaces === undefined ? '' : `, replaces ${voter.replaces}`),
   ]);
   return `${formatLeader(leadership)}\n${rows.length === 0 ? '' : `\n${formatTable(['voter', 'url', 'id', 'state'], rows)}`}`;
 }

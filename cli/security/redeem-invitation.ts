@@ -118,10 +118,13 @@ function toBucketConfig({ buckets }: JoinResult): Config['buckets'] {
     return Object.fromEntries(
       Object.entries(parseConfig({ port: 0, buckets }, "the inviting peer's buckets").buckets).map(
         // Drop the voter list if it contains a loopback address. The joining peer could mistake that address
-        // for its own, and would then bootstrap the leader bucket a second time.
+        // for its own, and would then bootstrap the leader bucket a second time. A peer that expects
+        // only one voter could do the same.
         ([name, { voters, ...rest }]) => [
           name,
-          !voters || voters.some(isOnLoopback) ? rest : { ...rest, voters },
+          !voters || (typeof voters === 'object' ? voters.some(isOnLoopback) : voters === 1)
+            ? rest
+            : { ...rest, voters },
         ],
       ),
     );

@@ -31,9 +31,12 @@ export type LogConfig = Fields['log'];
 /** A validated config with all defaults filled in. `docs/reference/config.md` describes each field. */
 export interface Config extends Omit<Fields, '$schema' | 'peers' | 'buckets' | 'cluster'> {
   readonly cluster: ClusterConfig;
-  /** The buckets by name. Their voters are normalised to canonical URLs. */
+  /** The buckets by name. A list of voters is normalised to canonical URLs. */
   readonly buckets: Readonly<
-    Record<string, Omit<Fields['buckets'][string], 'voters'> & { readonly voters?: readonly string[] }>
+    Record<
+      string,
+      Omit<Fields['buckets'][string], 'voters'> & { readonly voters?: readonly string[] | number }
+    >
   >;
   readonly name: string;
   /**
@@ -82,7 +85,10 @@ export function parseConfig(
   const fields = checked.data;
   const buckets = Object.entries(fields.buckets).map(
     ([bucket, { voters, ...rest }]) =>
-      [bucket, voters ? { ...rest, voters: voters.map(parsePeerUrl) } : rest] as const,
+      [
+        bucket,
+        voters ? { ...rest, voters: typeof voters === 'number' ? voters : voters.map(parsePeerUrl) } : rest,
+      ] as const,
   );
   const name = fields.name ?? defaultName ?? (fields.port === 0 ? 'peer' : `peer-${fields.port}`);
   return {
@@ -114,7 +120,7 @@ function findLeaderProblems({
         path: ['buckets', name, 'policy'],
         text: `found ${formatValue(policy)}, expected "leader" with voters or forward`,
       });
-    const urls = voters?.map(parsePeerUrl) ?? [];
+    const urls = typeof voters === 'object' ? voters.map(parsePeerUrl) : [];
     const duplicate = urls.find((url, i) => urls.slice(0, i).some((other) => isSameAddress(url, other)));
     if (duplicate !== undefined)
       problems.push({

@@ -58,7 +58,7 @@ const origin = z
 
 const advertise = z.string({ error: 'a URL such as "http://shop.example:3001"' }).superRefine(checkUrl);
 
-const VOTERS = `a list of 1 to ${MAX_VOTERS} addresses`;
+const VOTERS = `a number from 1 to ${MAX_VOTERS}, or a list of that many addresses`;
 
 const bucket = section(
   {
@@ -67,12 +67,16 @@ const bucket = section(
       'How concurrent writes to a key are resolved. lww: the last write wins. fww: the first write wins and cannot be replaced. siblings: all values are kept until a write resolves them. counter: increments are summed. set: keys hold sets of strings, and an add wins over a concurrent remove. leader: an elected leader puts all writes in one order.',
     ).default('lww'),
     voters: z
-      .array(addressField(checkUrl), { error: VOTERS })
-      .min(1, { error: VOTERS })
-      .max(MAX_VOTERS, { error: VOTERS })
+      .union(
+        [
+          z.array(addressField(checkUrl)).min(1, { error: VOTERS }).max(MAX_VOTERS, { error: VOTERS }),
+          integerField(1, MAX_VOTERS, 'The number of voters.'),
+        ],
+        { error: VOTERS },
+      )
       .optional()
       .describe(
-        'Leader buckets only. The peers that bootstrap the bucket and elect its leader. To change them later, use the `voters` command. Default: this peer and its configured peers, provided that there are three or five in total.',
+        'Leader buckets only. The peers that bootstrap the bucket and elect its leader: a list of addresses, or a number. With a number, the first that many permanent peers by name bootstrap the bucket, and the leader fills vacant places. To change them later, use the `voters` command. Default: this peer and its configured peers, provided that there are three or five in total.',
       ),
     forward: booleanField(
       'Leader buckets only. Whether this peer forwards writes to the leader while it is a follower. By default, a follower rejects writes with NOT_LEADER.',

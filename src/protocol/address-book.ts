@@ -71,6 +71,8 @@ export interface AddressBookOptions {
  * Backoff And Jitter", 2015), so that disconnected peers do not all reconnect at once.
  */
 export class AddressBook {
+  /** Whether DNS has returned any address since startup. */
+  isResolved = false;
   readonly #known = new Map<string, KnownAddress>();
   readonly #options: AddressBookOptions;
   readonly #random: Random;
@@ -325,6 +327,7 @@ export class AddressBook {
    */
   setResolved(urls: readonly string[], findLink: (id: PeerId) => Link | undefined): void {
     const answer = new Set(urls);
+    this.isResolved ||= urls.length > 0;
     for (const [url, known] of this.#known) {
       const { record } = known;
       if (record.source !== 'dns' && record.source !== 'gossip') continue;

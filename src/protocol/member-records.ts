@@ -179,3 +179,15 @@ export function isReplaced(former: Location, running: readonly Location[]): bool
   const [namesake, another] = running.filter(({ name }) => name === former.name);
   return namesake !== undefined && !another && (namesake.url === null || former.url === null);
 }
+
+/**
+ * Whether `running` has another id than `former`, but the same name and the same address. Automatic
+ * replacement requires this match, which is stricter than `isReplaced`.
+ */
+export const isSuccessor = (former: Identity, running: Identity): boolean =>
+  former.peer !== running.peer &&
+  former.name === running.name &&
+  former.url !== null &&
+  former.url === running.url;
+
+type Identity = Location & { readonly peer: PeerId };

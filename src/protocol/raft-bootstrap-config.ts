@@ -24,6 +24,8 @@ export interface Voter {
   readonly voterId: string;
   readonly name: string;
   readonly url: string | null;
+  /** The voter id that the leader replaced with this voter. Never set in a bootstrap config. */
+  readonly replaces?: string;
 }
 
 /**
@@ -39,7 +41,7 @@ export interface BootstrapConfig {
   readonly recoveries: readonly { readonly id: string; readonly upTo: number }[];
 }
 
-const voter = record<Voter>({ peer, voterId: text, name: text, url: orNull(text) });
+const voter = record<Omit<Voter, 'replaces'>>({ peer, voterId: text, name: text, url: orNull(text) });
 
 export const bootstrapConfig = inList(
   record<BootstrapConfig>({

@@ -48,10 +48,11 @@ import { TrustReplication } from './trust/trust-replication.js';
 export interface BucketSettings {
   readonly policy: PolicyName;
   /**
-   * These apply only to leader buckets. `voters` lists the canonical URLs of the initial voters. `forward`
+   * These apply only to leader buckets. `voters` lists the canonical URLs of the initial voters, or
+   * gives their number. `forward`
    * says whether followers forward writes to the leader.
    */
-  readonly voters?: readonly string[] | undefined;
+  readonly voters?: readonly string[] | number | undefined;
   readonly forward?: boolean | undefined;
 }
 
@@ -225,6 +226,8 @@ function buildConsensusOptions(
   bucket: BucketName,
 ): ConsensusOptions {
   const { voters, forward = false } = buckets[bucket] ?? {};
+  if (typeof voters === 'number')
+    return { ...leader, forward, initialVoters: [], hasExplicitVoters: true, voterCount: voters };
   return { ...leader, forward, initialVoters: voters ?? peers, hasExplicitVoters: voters !== undefined };
 }
 
@@ -235,7 +238,9 @@ function openCore(
   random: Random,
 ): ReplicaCore {
   const backoff = { ownUrl: settings.url, capacity: settings.addresses, backoffMs: settings.dialBackoffMs };
-  const initialVoters = Object.values(settings.buckets).flatMap(({ voters = [] }) => voters);
+  const initialVoters = Object.values(settings.buckets).flatMap(({ voters }) =>
+    typeof voters === 'object' ? voters : [],
+  );
   return {
     options: settings,
     self: {

@@ -25,6 +25,15 @@ describe('DNS entries in the config', () => {
     expect(() => parseConfig({ port: 1, peers: [entry] })).toThrow(/expected "dns:name:port" or/);
   });
 
+  test('delay the bootstrap of a leader bucket until DNS has answered', () => {
+    const subject = new TestReplica({ usesDns: true, buckets: { default: { policy: 'leader', voters: 1 } } });
+    subject.advance(1000);
+    expect(subject.logEvents).not.toContain('bootstrapped');
+    subject.handle({ kind: 'resolved', urls: ['http://subject:1'] });
+    subject.advance(1000);
+    expect(subject.logEvents).toContain('bootstrapped');
+  });
+
   test('are refused by addPeer', () => {
     expect(() => parseAddedPeer('dns:db:1')).toThrow(/not a dns: entry/);
   });

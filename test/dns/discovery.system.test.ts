@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ConfigInput, Status } from '../../src/index.js';
+import type { ConfigInput, Leadership, Status } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 import { Cluster, type TestPeer } from '../tools/peer-process.js';
 import { findFreePorts } from '../tools/ports.js';
@@ -36,6 +36,12 @@ const publish = (hosts: readonly string[]): Promise<void> =>
 
 const waitForStatus = (peers: readonly TestPeer[], what: string, holds: (status: Status) => unknown) =>
   Promise.all(peers.map((peer) => eventually(what, async () => holds(await peer.status()), PATIENT)));
+
+function writeSecret(): string {
+  const file = join(cluster.folder, 'secret');
+  writeFileSync(file, randomBytes(32).toString('base64'), { mode: 0o600 });
+  return file;
+}
 
 const hasLinks = ({ peers }: Status, count: number): boolean =>
   peers.length === count && peers.every(({ state }) => state === 'connected');
@@ -82,8 +88,7 @@ test('peers follow a name through its creation, a DNS outage and a change of all
 }, 180_000);
 
 test('secure peers find each other through SRV records', async () => {
-  const secretFile = join(cluster.folder, 'secret');
-  writeFileSync(secretFile, randomBytes(32).toString('base64'), { mode: 0o600 });
+  const secretFile = writeSecret();
   const hosts = ['127.0.2.1', '127.0.2.2'];
   await dns.serve(
     hosts.flatMap((host, i) => [
@@ -114,3 +119,57 @@ test('secure peers find each other through SRV records', async () => {
     PATIENT,
   );
 }, 180_000);
+
+test('secure voters from DNS survive a lost volume and a change of all addresses', async () => {
+  const config = {
+    cluster: { secretFile: writeSecret() },
+    security: { mode: 'required' },
+    buckets: { default: { policy: 'leader', voters: 3, forward: true }, plain: {} },
+    gossip: { pingMs: 500, pingTimeoutMs: 3000, antiEntropyMs: [200, 1000], durableWatermarkIntervalMs: 100 },
+  } as const;
+  const startAt = async (hosts: readonly string[]): Promise<[TestPeer, TestPeer, TestPeer]> => {
+    await publish(hosts);
+    return (await Promise.all(hosts.map((host, i) => start(`pod-${i}`, host, config)))) as [
+      TestPeer,
+      TestPeer,
+      TestPeer,
+    ];
+  };
+  const waitFor = (pod: TestPeer, command: string, holds: (stdout: string) => unknown): Promise<unknown> =>
+    eventually(
+      `${command} succeeds`,
+      async () => {
+        const { code, stdout, stderr } = await pod.cli(...command.split(' '));
+        if (code !== 0 || !holds(stdout)) throw new Error(stdout + stderr);
+        return true;
+      },
+      { ...PATIENT, everyMs: 300 },
+    );
+  const [first, second, wiped] = await startAt(['127.0.3.1', '127.0.3.2', '127.0.3.3']);
+  await waitFor(first, 'set seat Ada --acks 3', Boolean);
+
+  const oldId = wiped.id;
+  await wiped.kill();
+  rmSync(wiped.dataDir, { recursive: true });
+  await wiped.start();
+  await waitFor(first, 'voters --json', (stdout) =>
+    (JSON.parse(stdout) as Leadership).voters.some(
+      ({ id, replaces }) => id === wiped.id && replaces === oldId,
+    ),
+  );
+  await waitFor(first, 'set city Paris --bucket plain --acks all', Boolean);
+  await waitFor(second, 'status --json', (stdout) => {
+    const { peers, inSync, replacedMembers } = JSON.parse(stdout) as Status;
+    return inSync && !replacedMembers && peers.every(({ id }) => id !== oldId);
+  });
+
+  // The old key has the same name as the new peer, but does not make that name ambiguous.
+  await waitFor(first, 'voters default pod-0 pod-1 pod-2', Boolean);
+
+  // One of the original voters stays down, so the quorum needs the vote of the replacement.
+  await Promise.all([first, second, wiped].map((pod) => pod.kill()));
+  const [other, spare, moved] = await startAt(['127.0.3.4', '127.0.3.5', '127.0.3.1']);
+  await spare.kill();
+  await waitFor(other, 'set row 7', Boolean);
+  await waitFor(moved, 'get seat --consistency linearizable', (stdout) => stdout === 'Ada\n');
+}, 300_000);

@@ -33,7 +33,8 @@ async function open(index: number, more: Partial<ConfigInput> = {}): Promise<Pee
     port: ports[index] as number,
     peers: ports,
     dataDir: join(folder, name),
-    gossip: { dialBackoffMs: [10, 100], durableWatermarkIntervalMs: 100 },
+    // The long ping timeout delays automatic replacement, so that the tests can follow the manual advice.
+    gossip: { dialBackoffMs: [10, 100], durableWatermarkIntervalMs: 100, pingTimeoutMs: 600_000 },
     // A long timeout prevents spurious elections on a busy machine.
     leader: { electionTimeoutMs: 2000 },
     buckets: { default: { policy: 'leader', forward: true }, plain: {} },

@@ -47,7 +47,9 @@ export const role = z.enum(['leader', 'follower', 'candidate']);
 export const nodeRole = role.exactOptional().describe('the role of this peer, in a leader bucket');
 
 const leader = z.strictObject({ id: peerId, name: z.string(), url: z.string().nullable() });
-const voters = z.array(leader.extend({ linked: z.boolean(), state: z.enum(VOTER_STATES) }));
+const voters = z.array(
+  leader.extend({ linked: z.boolean(), state: z.enum(VOTER_STATES), replaces: z.string().exactOptional() }),
+);
 /**
  * The `Leadership` type is declared in the model instead of being inferred from this schema, because the
  * replica builds these values and must not import the contract.

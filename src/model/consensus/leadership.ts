@@ -27,6 +27,8 @@ export interface VoterInfo extends LeaderInfo {
    */
   readonly linked: boolean;
   readonly state: VoterState;
+  /** The id under which the voter voted before it lost its store. Present after an automatic replacement. */
+  readonly replaces?: string;
 }
 
 /** The state of a leader bucket, as one peer sees it. */

@@ -8,6 +8,7 @@ import { resolvePeerId } from '../core/shared-state.js';
 import { clearRemoteVector } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn-context.js';
 import type { GroupContext } from './group-context.js';
+import { selectVoters, sortVoters } from './voter-selection.js';
 
 /**
  * The allowed numbers of voters when the config lists none. In that case, this peer and its seed peers are
@@ -128,7 +129,7 @@ export class Bootstrapper {
    */
   tryBootstrap(turn: Turn): void {
     const { core, peers } = this.#context;
-    const voters = this.#resolveVoters();
+    const voters = this.#resolveVoters(turn);
     const proposedVoters = typeof voters === 'string' ? [] : voters.map(({ peer }) => peer);
     if (proposedVoters.join() !== this.#proposedVoters.join()) {
       this.#proposedVoters = proposedVoters;
@@ -145,16 +146,14 @@ export class Bootstrapper {
     // The first voter listed in the config bootstraps the group. If the peers' configs disagree on which
     // voter is first, the voters are sorted by name and the first one bootstraps the group.
     const isAgreed = voters.every((voter) => getProposedVoters(voter)[0] === proposedVoters[0]);
-    const inOrder = isAgreed
-      ? voters
-      : voters.toSorted((a, b) => (`${a.name} ${a.peer}` < `${b.name} ${b.peer}` ? -1 : 1));
+    const inOrder = isAgreed ? voters : sortVoters(voters);
     this.blockedReason = `waiting for ${inOrder[0]?.name} to bootstrap the bucket`;
     if (inOrder[0]?.peer === core.self.peer)
       this.bootstrap(turn, { writerId: core.random.id() as WriterId, voters: inOrder, recoveries: [] });
   }
 
   /** Returns the configured voters or, if they cannot be resolved yet, a string that gives the reason. */
-  #resolveVoters(): Voter[] | string {
+  #resolveVoters(turn: Turn): Voter[] | string {
     const { core, options, log, peers } = this.#context;
     if (core.options.temporary) return 'this peer is temporary, and waits for the voters';
     if (!core.isRecovered) return 'the store is recovering from corruption';
@@ -163,6 +162,9 @@ export class Bootstrapper {
         'the bootstrap config was lost when the store was corrupted; if no other peer has a copy, ' +
         `run \`rumeur <config> voters ${log.bucket.name} --recover-quorum\``
       );
+    if (options.voterCount !== undefined) return selectVoters(this.#context, turn, options.voterCount);
+    if (!options.hasExplicitVoters && core.options.usesDns)
+      return 'with DNS discovery, the config must set "voters" for the bucket, for example to 3';
     const voters = new Map<PeerId, Voter>();
     if (!options.hasExplicitVoters) voters.set(core.self.peer, peers.toVoter(core.self.peer) as Voter);
     for (const url of options.initialVoters) {

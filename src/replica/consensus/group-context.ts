@@ -1,4 +1,6 @@
 import type { PeerId } from '../../model/base/ids.js';
+import { LruMap } from '../../model/base/lru-map.js';
+import { MAX_VOTERS } from '../../protocol/limits.js';
 import type { ReplicaCore } from '../core/shared-state.js';
 import type { RaftLog } from './raft-log.js';
 import type { Voter } from '../../protocol/raft-bootstrap-config.js';
@@ -13,6 +15,8 @@ export interface ConsensusOptions {
    * Whether the config lists voters. If not, the voters are this peer and its seed peers (`initialVoters`).
    */
   readonly hasExplicitVoters: boolean;
+  /** The number of voters, if the config gives a number instead of a list. */
+  readonly voterCount?: number;
   readonly forward: boolean;
   readonly heartbeatMs: number;
   readonly electionTimeoutMs: number;
@@ -24,12 +28,14 @@ export interface GroupContext {
   readonly options: ConsensusOptions;
   readonly log: RaftLog;
   readonly peers: GroupPeers;
-  /** Returns whether a peer has stopped responding. Used only for health reports. */
+  /** Returns whether a peer has stopped responding. It never affects elections or commits. */
   readonly isSuspect: (peer: PeerId) => boolean;
 }
 
 /** Tracks the neighbours that replicate a leader bucket, and the latest `voterHello` message from each. */
 export class GroupPeers {
+  /** The most recent peers that this process has seen as voters, including the current voters. */
+  readonly pastVoters = new LruMap<PeerId, true>(4 * MAX_VOTERS);
   readonly #core: ReplicaCore;
   readonly #log: RaftLog;
   readonly #hellos = new Map<Link, VoterHello>();
@@ -76,6 +82,13 @@ export class GroupPeers {
   isTemporary(peer: PeerId): boolean {
     const { self, options } = this.#core;
     return (peer === self.peer ? options : this.findLink(peer)?.hello)?.temporary === true;
+  }
+
+  /** Lists the peers that could be voters: this peer and the neighbours with the bucket, unless temporary. */
+  listPermanent(): Voter[] {
+    const linked = [...this.#hellos.keys()].flatMap(({ hello }) => hello?.peer ?? []);
+    const ids = [...new Set([this.#core.self.peer, ...linked])];
+    return ids.filter((peer) => !this.isTemporary(peer)).flatMap((peer) => this.toVoter(peer) ?? []);
   }
 
   /** Builds the `Voter` record of this peer or a neighbour from its current identity. */

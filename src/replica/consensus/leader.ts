@@ -47,7 +47,7 @@ export class Leader {
   voterSets: VoterSets = [];
   readonly #context: GroupContext;
   /** The index of the leader record, which is the first write of this term. */
-  readonly #firstIndex: number;
+  readonly firstIndex: number;
   /** The index of the latest change to the voter set. */
   #configChangeIndex: number;
   #commitIndex: number;
@@ -70,7 +70,7 @@ export class Leader {
     this.#uncommitted = [...log.uncommitted];
     this.pending = new PendingState(log, core);
     this.pending.appendRecord(LEADER_KEY, this.leaderRecord);
-    this.#firstIndex = this.#configChangeIndex = this.pending.lastIndex;
+    this.firstIndex = this.#configChangeIndex = this.pending.lastIndex;
     this.#setVoters(turn, voterSets);
     log.saveHardState(turn, { logTerm: this.leaderRecord.term });
     this.replicate(turn);
@@ -81,7 +81,7 @@ export class Leader {
    * that earlier leaders committed (rule "leader record first").
    */
   get hasCommittedInTerm(): boolean {
-    return this.#commitIndex >= this.#firstIndex;
+    return this.#commitIndex >= this.firstIndex;
   }
 
   get hasCapacity(): boolean {
@@ -97,6 +97,11 @@ export class Leader {
       voter.voterId === log.voterId ? now : at,
     );
     return now - heardAt < 2 * options.electionTimeoutMs && this.#progress.has(log.voterId);
+  }
+
+  /** Returns when a voter last responded, or when this leader began to wait for it. */
+  getHeardAt({ voterId }: Voter): number {
+    return this.#progress.get(voterId)?.heardAt ?? Infinity;
   }
 
   #getQuorumValue(getValue: (progress: Progress) => number): number {

@@ -302,7 +302,7 @@ export class RaftGroup {
     const before = log.voters.length;
     if (!log.refresh(turn)) return;
     const { voters, bucket } = log;
-
+    for (const { peer } of voters) this.context.peers.pastVoters.set(peer, true);
     const warning = voters.length === before ? undefined : describeEvenVoters(voters.length);
     if (warning !== undefined) turn.log('warn', 'even-voters', `bucket '${bucket.name}': ${warning}`);
   }

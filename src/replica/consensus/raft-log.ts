@@ -247,9 +247,14 @@ export class RaftLog {
     this.#awaitedMark = turn.requestFlush(this.#core);
   }
 
+  /** Whether the hard state and all appended entries are on disk. */
+  get isDurable(): boolean {
+    return this.#awaitedMark <= this.#flushedMark;
+  }
+
   /** Calls `then` once the hard state and all appended entries are on disk (rule "persist before reply"). */
   whenDurable(turn: Turn, then: (turn: Turn) => void): void {
-    if (this.#awaitedMark <= this.#flushedMark) then(turn);
+    if (this.isDurable) then(turn);
     else this.#waiting.push({ mark: this.#awaitedMark, then });
   }
 

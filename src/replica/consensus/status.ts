@@ -30,6 +30,7 @@ export function buildLeadership(
     url: peers.findUrl(voter.peer),
     linked: peers.isConnected(voter),
     state: getVoterState(context, voter),
+    ...(voter.replaces !== undefined && { replaces: voter.replaces }),
   });
   const voterSets = log.voterSets.map((list) => list.map(toVoterInfo));
   const [voters = [], nextVoters] = voterSets;

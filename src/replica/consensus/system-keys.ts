@@ -46,6 +46,7 @@ export const parseVoters = createParser<readonly Voter[]>(() => {
     voterId: z.string(),
     name: z.string(),
     url: z.string().nullable(),
+    replaces: z.string().exactOptional(),
   });
   return boundedList(voter, MAX_VOTERS).refine(({ length }) => length > 0);
 });

@@ -82,5 +82,5 @@ export function describeMissingVoters(bucket: string, voters: readonly VoterInfo
   if (replaced.length === 0)
     return `cannot reach ${down.join(', ')}: restart the voter, or replace it with \`${command} <peer>...\``;
   const peers = voters.map(({ url, name }) => url ?? name).join(' ');
-  return `${lost}. To restore the vote, run \`${command} ${peers}\``;
+  return `${lost}. The leader replaces it if its name and address are unchanged. Otherwise run \`${command} ${peers}\``;
 }

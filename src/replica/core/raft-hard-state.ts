@@ -1,5 +1,5 @@
 import type { BucketName } from '../../model/base/ids.js';
-import type { BootstrapConfig } from '../../protocol/raft-bootstrap-config.js';
+import type { BootstrapConfig, Voter } from '../../protocol/raft-bootstrap-config.js';
 
 /**
  * The Raft state of a leader bucket that must survive a crash. It is stored as JSON, so the field names
@@ -13,6 +13,8 @@ export interface HardState {
   readonly voterId: string | null;
   /** The configuration with which the voter group was first formed, or `null` before that. */
   readonly bootstrapConfig: BootstrapConfig | null;
+  /** The voters that this peer last proposed, if the config gives only their number. */
+  readonly selectedVoters?: readonly Voter[];
   /** The highest term seen. */
   readonly term: number;
   /** The voter id that this peer voted for in `term`. */

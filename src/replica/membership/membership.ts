@@ -13,6 +13,7 @@ import type { Turn } from '../core/turn-context.js';
 import { DurableWatermarkPublisher } from './durable-watermark-publisher.js';
 import { evict, ANNOUNCEMENTS_BEFORE_EVICTION, MemberTable } from './member-table.js';
 import { MembershipSync } from './membership-sync.js';
+import { ReplacedMembers } from './replaced-members.js';
 import { TombstoneCollector } from './tombstone-collector.js';
 
 /** The maximum interval between checks for stale announcements. */
@@ -31,6 +32,7 @@ export class Membership implements Component {
   /** When to check for stale announcements next. */
   #checkAt: number | undefined;
   readonly #collector: TombstoneCollector;
+  readonly #replaced: ReplacedMembers;
   readonly handlers: MessageHandlers;
   readonly inputs: InputHandlers;
   readonly on: EventListeners;
@@ -47,6 +49,7 @@ export class Membership implements Component {
     this.#sync = sync;
     this.#publisher = publisher;
     this.#collector = new TombstoneCollector(core, members, sync, publisher);
+    this.#replaced = new ReplacedMembers(core, members, sync);
     this.handlers = {
       roster: (turn, link, message) => sync.onRoster(turn, link, message),
       members: (turn, link, message) => sync.onMembers(turn, link, message),
@@ -60,6 +63,7 @@ export class Membership implements Component {
         // A member that has restarted as a temporary peer makes no further announcements.
         const record = hello.temporary && members.get(hello.peer);
         if (record && !isEvicted(record)) members.evict(turn, record);
+        this.#replaced.onLinked(turn, hello);
         sync.requestSync(turn, link);
       },
       unlinked: (turn, { link }) => sync.linkDown(turn, link.id),
@@ -76,6 +80,7 @@ export class Membership implements Component {
     this.#sync.wake(turn);
     if (this.#core.isRecovered) this.#publisher.wake(turn);
     this.#evictStale(turn);
+    this.#replaced.wake(turn);
     if (this.#core.isRecovered) this.#collector.wake(turn);
   }
 
@@ -99,7 +104,7 @@ export class Membership implements Component {
 
   nextWakeAt(now: number): number {
     const checkAt = this.members.size > 0 ? (this.#checkAt ?? 0) : Infinity;
-    const first = Math.min(this.#sync.nextWakeAt(), checkAt);
+    const first = Math.min(this.#sync.nextWakeAt(), checkAt, this.#replaced.dueAt);
     if (!this.#core.isRecovered) return first;
     return Math.min(first, this.#publisher.nextWakeAt(), this.#collector.nextWakeAt(now));
   }

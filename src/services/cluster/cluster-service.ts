@@ -159,12 +159,22 @@ export class ClusterService {
    * @throws `NOT_FOUND`, `ARGUMENT_INVALID`
    */
   resolvePeer(peer: string): string {
+    // In a secure cluster, the key of a replaced peer is still listed under the name of its successor.
+    const rows = this.getPeers();
+    const names = new Set([this.#dependencies.name, ...rows.map(({ id, name }) => id && name)]);
+    return this.#resolveAmong(
+      rows.filter(({ id, name }) => id !== null || name !== peer || !names.has(name)),
+      peer,
+    );
+  }
+
+  #resolveAmong(rows: readonly PeerInfo[], peer: string): string {
     const { name, address } = this.#dependencies;
-    return resolvePeerTarget(peer, { id: this.peerId, name, url: address.url }, this.getPeers());
+    return resolvePeerTarget(peer, { id: this.peerId, name, url: address.url }, rows);
   }
 
   #resolveOther(peer: string): string {
-    const target = this.resolvePeer(peer);
+    const target = this.#resolveAmong(this.getPeers(), peer);
     if (target === this.peerId) throw createSelfError(peer);
     return target;
   }

@@ -1,6 +1,6 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 import type { LeaderMutant } from './mutants.js';
@@ -39,11 +39,13 @@ export async function buildMutant(root: string, mutant: LeaderMutant): Promise<t
         {
           name: 'mutant',
           setup: (builder) =>
-            builder.onLoad({ filter: /replica[\\/]consensus[\\/]/ }, ({ path }) => ({
+            builder.onLoad({ filter: /src[\\/]replica[\\/]/ }, ({ path }) => ({
               contents: patchSource(
                 root,
                 mutant,
-                path.replaceAll('\\', '/').replace(/^.*\/replica\/consensus\/|\.ts$/g, ''),
+                relative(join(root, 'src/replica/consensus'), path)
+                  .replaceAll('\\', '/')
+                  .replace(/\.ts$/, ''),
               ),
               loader: 'ts',
             })),

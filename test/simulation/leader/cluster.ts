@@ -27,9 +27,14 @@ export class LeaderCluster {
     this.world.observer.handled = (_peer, _input, { replies }) => this.dispatchReplies(replies);
   }
 
-  /** @param voters indexes of the voters in the new peer's config */
-  add(voters: readonly number[] | undefined, options: Partial<SimPeerOptions> = {}, forward = true): SimPeer {
-    const buckets = { [BUCKET]: { policy: 'leader', forward, voters: voters?.map(buildPeerUrl) } } as const;
+  /** @param voters indexes of the voters in the new peer's config, or their number */
+  add(
+    voters: readonly number[] | number | undefined,
+    options: Partial<SimPeerOptions> = {},
+    forward = true,
+  ): SimPeer {
+    const configured = typeof voters === 'object' ? voters.map(buildPeerUrl) : voters;
+    const buckets = { [BUCKET]: { policy: 'leader', forward, voters: configured } } as const;
     const leader = { heartbeatMs: ELECTION_MS / 3, electionTimeoutMs: ELECTION_MS };
     return this.world.addPeer({
       flushMs: [1, 5],

@@ -15,6 +15,8 @@ export interface LeaderMutant {
 /** Violations that show two conflicting histories. */
 const SPLIT_BRAIN = /conflicting commits|two leaders|lost ack|linearizable/;
 
+const TWO_GROUPS = /bootstrap config|group-id-mismatch|two leaders/;
+
 const mutant = (name: string, expected: RegExp, ...patches: LeaderMutant['patches']): LeaderMutant => ({
   name,
   expected,
@@ -61,7 +63,7 @@ export const MUTANTS: readonly LeaderMutant[] = [
   ]),
   mutant('leader record first: serves before its first commit', /conditions|duplicate write|lock exclusion/, [
     'leader',
-    'this.#commitIndex >= this.#firstIndex',
+    'this.#commitIndex >= this.firstIndex',
     'true',
   ]),
   mutant('read barrier: reads without a heartbeat round', /linearizable/, [
@@ -186,6 +188,61 @@ export const MUTANTS: readonly LeaderMutant[] = [
     /inconsistent retry/,
     ['proposals/proposal-handler', ' && !(outcome instanceof RumeurError)', ''],
   ),
+  mutant('monotonic selection: forgets the selected voters', TWO_GROUPS, [
+    'voter-selection',
+    '[...linked, ...absent]',
+    'linked',
+  ]),
+  mutant('monotonic selection: proposes before the flush', TWO_GROUPS, [
+    'voter-selection',
+    '!log.isDurable',
+    'false',
+  ]),
+  mutant('meet before bootstrap: ignores dials in progress', TWO_GROUPS, [
+    'voter-selection',
+    'dialing && failures === 0',
+    'false',
+  ]),
+  mutant('meet before bootstrap: ignores a missing voterHello', TWO_GROUPS, [
+    'voter-selection',
+    '!peers.getHello(link)',
+    'false',
+  ]),
+  mutant('replace only the dead: does not wait for the eviction', /live voter replaced/, [
+    'voter-maintenance',
+    '(!record || isEvicted(record))',
+    'true',
+  ]),
+  mutant('replace only the dead: ignores a refutation', /live voter replaced/, [
+    '../membership/replaced-members',
+    'reported.get(record.peer) === record.number',
+    'reported.has(record.peer)',
+  ]),
+  mutant('catch up first: adds an empty peer', /before it caught up/, [
+    'voter-maintenance',
+    'prefix(covered) >= leader.firstIndex',
+    'true',
+  ]),
+  mutant('cautious changes: starts a second change', /overlapping voter changes/, [
+    'voter-maintenance',
+    'if (next || ',
+    'if (',
+  ]),
+  mutant('cautious changes: starts without a majority', /without a majority/, [
+    'voter-maintenance',
+    'peers.isConnected(voter) && !context.isSuspect(voter.peer)',
+    'true',
+  ]),
+  mutant('cautious changes: adds a temporary peer', /temporary voter/, [
+    'group-context',
+    '!this.isTemporary(peer)',
+    'true',
+  ]),
+  mutant('cautious changes: adds a removed voter again', /removed voter added again/, [
+    'voter-maintenance',
+    ' && !peers.pastVoters.get(one.peer)',
+    '',
+  ]),
   mutant('outside the fault model: a voter votes twice', /two leaders/, [
     'election',
     '(votedFor ?? voterId) === voterId',

@@ -6,9 +6,13 @@ import { LeaderFaults, FAULTS_MS } from './faults.js';
 import { CommitHistory } from './history.js';
 import { getRaftGroup, ELECTION_MS, LeaderCluster } from './cluster.js';
 import { SCENARIOS } from './scenarios.js';
+import { VOTER_SCENARIOS } from './voter-scenarios.js';
 
 /** One in this many seeds runs a scripted scenario. The others inject random faults. */
 const SCENARIO_EVERY = 7;
+const ALL_SCENARIOS = [...SCENARIOS, ...VOTER_SCENARIOS];
+/** One seed for each of the voter scenarios. */
+export const VOTER_SCENARIO_SEEDS = VOTER_SCENARIOS.map((_, i) => (SCENARIOS.length + i) * SCENARIO_EVERY);
 const VOTERS = [1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5, 7];
 
 /** Counts of what happened in a run, which show whether the checks were exercised. */
@@ -51,7 +55,7 @@ function runCluster(cluster: LeaderCluster): LeaderRunStats {
   const clients = new SimClients(cluster, history);
   const scenario =
     world.seed % SCENARIO_EVERY === 0
-      ? SCENARIOS[(world.seed / SCENARIO_EVERY) % SCENARIOS.length]
+      ? ALL_SCENARIOS[(world.seed / SCENARIO_EVERY) % ALL_SCENARIOS.length]
       : undefined;
   scenario?.(cluster, clients);
   const hasLost = !scenario && runRandomFaults(cluster, history, clients);

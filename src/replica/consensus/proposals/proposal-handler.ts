@@ -1,7 +1,6 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import type { PeerId } from '../../../model/base/ids.js';
 import type { CommandResult } from '../../../model/consensus/leader-command-types.js';
-import { count } from '../../../model/base/intervals.js';
 import type { Voter } from '../../../protocol/raft-bootstrap-config.js';
 import { getClockOffset } from '../../core/clock-offset.js';
 import type { Turn } from '../../core/turn-context.js';
@@ -9,11 +8,9 @@ import type { GroupContext } from '../group-context.js';
 import type { Leader } from '../leader.js';
 import { LockTable } from './client-lock-table.js';
 import { isMajority } from '../raft-log.js';
+import { isUpToDate, maintainVoters } from '../voter-maintenance.js';
 import type { PendingProposal } from './proposal-queue.js';
 import { executeTransaction } from './transaction.js';
-
-/** A voter counts as up to date if it lags by at most this many writes. */
-const MAX_VOTER_LAG = 10_000;
 
 /**
  * Executes commands on the leader, once the leader has committed a write in its own term. Each command is
@@ -24,6 +21,8 @@ export class ProposalHandler {
   readonly #context: GroupContext;
   readonly #leader: Leader;
   readonly #locks: LockTable;
+  /** Limits the checks for automatic voter changes, because a busy leader starts thousands of rounds. */
+  #maintainAt = 0;
 
   /** The store must contain all committed writes. */
   constructor(context: GroupContext, leader: Leader, turn: Turn) {
@@ -45,7 +44,10 @@ export class ProposalHandler {
     const leader = this.#leader;
     const leaderOnlyAcks: ((turn: Turn) => void)[] = [];
     this.#locks.wake(turn);
-    if (turn.now >= leader.dueAt) this.#readmitVoters(turn);
+    if (turn.now >= Math.max(leader.dueAt, this.#maintainAt)) {
+      this.#maintainAt = turn.now + this.#context.options.heartbeatMs / 2;
+      maintainVoters(this.#context, leader, turn);
+    }
     // Leave proposals queued while no majority is connected. A queued proposal can still fail cleanly,
     // whereas a started proposal would time out with an unknown outcome.
     const canCommit = isMajority(leader.voterSets, this.#context.peers.isConnected);
@@ -137,32 +139,9 @@ export class ProposalHandler {
         },
       );
     });
-    if (isMajority([voters], (voter) => this.#isUpToDate(voter))) return voters;
+    if (isMajority([voters], (voter) => isUpToDate(this.#context, voter))) return voters;
     throw new RumeurError('CATCHING_UP', 'a majority of the new voters must be connected and up to date', {
       hint: 'try again when they are in sync',
     });
-  }
-
-  #isUpToDate(voter: Voter): boolean {
-    const { log, peers } = this.#context;
-    const link = peers.findVoterLink(voter);
-    if (!link) return peers.isSelf(voter);
-    return (
-      log.commitIndex - count(link.vectors.get(log.bucket.name)?.get(log.writerId) ?? []) <= MAX_VOTER_LAG
-    );
-  }
-
-  /**
-   * A voter whose store was corrupted rejoins with a new voter id. This method starts a voter change that
-   * replaces the old id with the new id.
-   */
-  #readmitVoters(turn: Turn): void {
-    const [current = [], next] = this.#leader.voterSets;
-    if (next) return;
-    const voters = current.map((voter) => {
-      const present = this.#context.peers.toVoter(voter.peer);
-      return present && present.voterId !== voter.voterId && this.#isUpToDate(present) ? present : voter;
-    });
-    if (voters.some((voter, i) => voter !== current[i])) this.#leader.changeVoters(turn, voters);
   }
 }

@@ -1,0 +1,57 @@
+import type { PeerId } from '../../model/base/ids.js';
+import type { Stamp } from '../../model/timestamp.js';
+import { isSuccessor } from '../../protocol/member-records.js';
+import type { Hello } from '../../protocol/messages.js';
+import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
+import type { MemberTable } from './member-table.js';
+import type { MembershipSync } from './membership-sync.js';
+
+/**
+ * Evicts a member when a neighbour with another id has taken over its name and address, as a peer does after
+ * it has lost its data directory.
+ *
+ * The member is first reported as down. If it is alive anywhere in the cluster, it refutes the report with a
+ * new announcement. Otherwise it is evicted after `pingTimeoutMs`. Like an eviction for inactivity, this one
+ * ends when the member announces itself again.
+ */
+export class ReplacedMembers {
+  /** The time of the next check. */
+  dueAt = Infinity;
+  readonly #core: ReplicaCore;
+  readonly #members: MemberTable;
+  readonly #sync: MembershipSync;
+  /** The members that the last check reported as down, each with its announcement number at that time. */
+  #reported = new Map<PeerId, Stamp>();
+
+  constructor(core: ReplicaCore, members: MemberTable, sync: MembershipSync) {
+    this.#core = core;
+    this.#members = members;
+    this.#sync = sync;
+  }
+
+  onLinked({ now }: Turn, hello: Hello): void {
+    if (this.dueAt === Infinity && this.#members.listActive().some((member) => isSuccessor(member, hello)))
+      this.dueAt = now;
+  }
+
+  wake(turn: Turn): void {
+    if (turn.now < this.dueAt) return;
+    const members = this.#members;
+    const hellos = activeLinks(this.#core).flatMap(({ hello }) => hello ?? []);
+    const replaced = members.listActive().filter((one) => hellos.some((hello) => isSuccessor(one, hello)));
+    const reported = this.#reported;
+    this.#reported = new Map();
+    this.dueAt = replaced.length > 0 ? turn.now + this.#core.options.pingTimeoutMs : Infinity;
+    for (const record of replaced) {
+      if (members.isSelfOrLinked(record.peer)) continue;
+      if (reported.get(record.peer) === record.number) {
+        members.evict(turn, record);
+        this.#sync.publishVersion(turn, members.get(record.peer) ?? record);
+      } else {
+        this.#reported.set(record.peer, record.number);
+        members.markDown(turn, record.peer);
+      }
+    }
+  }
+}

@@ -1,0 +1,199 @@
+/* Scenarios for a numeric `voters` setting, and for the voter changes that a leader starts by itself. */
+import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { buildPeerUrl } from '../../../simulator/world.js';
+import { decodeMessage } from '../../../src/protocol/codec.js';
+import { Violation } from '../violation.js';
+import { getRaftGroup, type LeaderCluster } from './cluster.js';
+import type { LeaderScenario } from './scenarios.js';
+
+/** Longer than a replacement takes: a ping timeout, an anti-entropy round and an election. */
+const SETTLE_MS = 8_000;
+
+/** Adds a peer whose config expects `count` voters, and has the peers with the indexes `seeds` as seeds. */
+function addPod(
+  cluster: LeaderCluster,
+  seeds: readonly number[],
+  options: Partial<SimPeerOptions> = {},
+  count = 3,
+): SimPeer {
+  const settings = {
+    antiEntropyMs: [200, 500] as const,
+    durableWatermarkIntervalMs: 100,
+    ...options.settings,
+  };
+  return cluster.add(count, { peers: seeds.map(buildPeerUrl), ...options, settings });
+}
+
+function startPods(
+  cluster: LeaderCluster,
+  count = 3,
+  options: Partial<SimPeerOptions> = {},
+): [SimPeer, SimPeer, SimPeer] {
+  const seeds = Array.from({ length: count }, (_, i) => i);
+  const pods = seeds.map(() => addPod(cluster, seeds, options, count));
+  check(
+    'no progress after bootstrap',
+    cluster.within(SETTLE_MS, () => cluster.leaders.length > 0),
+  );
+  cluster.within(500);
+  const others = pods.filter((pod) => pod !== cluster.leaders[0]);
+  return [cluster.leaders[0], ...others] as [SimPeer, SimPeer, SimPeer];
+}
+
+function check(violation: string, holds: boolean): void {
+  if (!holds) throw new Violation(violation, 'in a voter scenario');
+}
+
+/** Whether `observer` lists `peer` as a voter, committed or not. */
+const isVoter = (observer: SimPeer, peer: SimPeer): boolean =>
+  getRaftGroup(observer).context.log.voterSets.some((set) =>
+    set.some((one) => one.peer === peer.replica.peerId),
+  );
+
+const hasConfig = (peer: SimPeer): boolean =>
+  getRaftGroup(peer).context.log.hardState.bootstrapConfig !== null;
+
+function restartEmpty(peer: SimPeer): void {
+  peer.wipe();
+  peer.start();
+}
+
+function waitUntilRepaired(cluster: LeaderCluster, count: number): void {
+  const isRepaired = (peer: SimPeer): boolean => {
+    const { voters, nextVoters } = getRaftGroup(peer).leadership;
+    const isFull = voters.length === count && voters.every(({ state }) => state === 'up') && !nextVoters;
+    const members = cluster.world.peers.filter(({ options }) => !options.settings.temporary);
+    return isFull && peer.replica.members.listActive().length === members.length;
+  };
+  check(
+    'voter not replaced',
+    cluster.within(3 * SETTLE_MS, () => cluster.world.peers.every(isRepaired)),
+  );
+}
+
+/** Five peers start at once, and crash or lose their links at random. */
+const fivePodsStart: LeaderScenario = (cluster) => {
+  const { world } = cluster;
+  const pods = Array.from({ length: 5 }, () => addPod(cluster, [0, 1, 2, 3, 4]));
+  for (let i = 0; i < 12; i++) {
+    world.run(world.now + world.random.integer(0, 40));
+    world.network.breakLink(world.random.integer(0, 100));
+    const pod = world.random.pick(pods) as SimPeer;
+    if (pod.running) pod.crash();
+    else pod.start();
+  }
+};
+
+/** A voter crashes just as its selection is bootstrapped, and then meets only two other peers. */
+const voterMeetsOtherPeers: LeaderScenario = (cluster) => {
+  const [first, second] = [addPod(cluster, [0, 1, 2]), addPod(cluster, [0, 1, 2])];
+  const third = addPod(cluster, [0, 1, 2], { flushMs: [100, 150] });
+  cluster.world.run(SETTLE_MS, () => hasConfig(first));
+  second.crash();
+  third.crash();
+  first.leave();
+  third.start();
+  for (let i = 0; i < 2; i++) addPod(cluster, [2, 3, 4]);
+  cluster.within(2_000);
+};
+
+/** Three new peers reach each other before they reach the existing group. */
+const newPodsMeetFirst: LeaderScenario = (cluster) => {
+  const { network, random } = cluster.world;
+  const old = startPods(cluster);
+  const added = Array.from({ length: 3 }, () => addPod(cluster, [0, 3, 4, 5]));
+  const holdAnswers = (): void => {
+    for (const from of old) for (const to of added) network.partitionOneWay(from, to, 'hold');
+  };
+  cluster.world.after(random.integer(0, 40), holdAnswers);
+  cluster.within(500);
+};
+
+/** A voter returns empty. At first it receives no deltas, so it cannot catch up. */
+const voterReturnsEmpty: LeaderScenario = (cluster) => {
+  const [leader, wiped] = startPods(cluster);
+  wiped.injectedBugs = {
+    replica: (replica) => {
+      const handle = replica.handle.bind(replica);
+      replica.handle = (input, now) =>
+        handle(
+          input.kind === 'received'
+            ? {
+                ...input,
+                messages: input.messages.filter(({ bytes }) => decodeMessage(bytes).type !== 'chunk'),
+              }
+            : input,
+          now,
+        );
+    },
+  };
+  restartEmpty(wiped);
+  check('voter added before it caught up', !cluster.within(SETTLE_MS / 2, () => isVoter(leader, wiped)));
+  wiped.injectedBugs = {};
+  wiped.leave();
+  wiped.start();
+  waitUntilRepaired(cluster, 3);
+};
+
+/** Two of five voters return empty, and the disks are slower than the heartbeats. */
+const twoVotersReturnEmpty: LeaderScenario = (cluster) => {
+  const [, one, two] = startPods(cluster, 5, { flushMs: [70, 90] });
+  for (const pod of [one, two]) restartEmpty(pod);
+  const hasOverlap = (): boolean =>
+    cluster.leaders.some((pod) => getRaftGroup(pod).context.log.voterSets.length > 2);
+  check('overlapping voter changes', !cluster.within(SETTLE_MS, hasOverlap));
+  waitUntilRepaired(cluster, 5);
+};
+
+/** Two of three voters return empty. They must neither found a group nor become voters. */
+const majorityReturnsEmpty: LeaderScenario = (cluster) => {
+  const [survivor, one, two] = startPods(cluster);
+  for (const pod of [one, two]) {
+    pod.leave();
+    pod.backUp();
+  }
+  for (const pod of [one, two]) restartEmpty(pod);
+  cluster.within(SETTLE_MS);
+  check(
+    'voter change without a majority',
+    !isVoter(survivor, one) && !isVoter(survivor, two) && cluster.leaders.length === 0,
+  );
+  // Return the original disks, so that the run ends with a quorum.
+  for (const pod of [one, two]) pod.restore(true);
+};
+
+/** A second process uses the name and address of a voter, which only the leader cannot reach. */
+const twinOfLiveVoter: LeaderScenario = (cluster) => {
+  const [leader, voter] = startPods(cluster);
+  cluster.world.network.partition(leader, voter);
+  const twin = addPod(cluster, [leader.index], { settings: { name: voter.url, url: voter.url } });
+  check('live voter replaced', !cluster.within(SETTLE_MS, () => isVoter(leader, twin)));
+};
+
+/** An operator removes a voter. Only a permanent peer that has not been a voter may fill the place. */
+const placeIsVacated: LeaderScenario = (cluster) => {
+  const [leader, kept, removed] = startPods(cluster);
+  const sidecar = addPod(cluster, [0, 1, 2], { settings: { temporary: true } });
+  cluster.execute(leader, { do: 'voters', peers: [leader.replica.peerId, kept.replica.peerId] });
+  cluster.within(2_000);
+  check('removed voter added again', !isVoter(leader, removed));
+  check('temporary voter', !isVoter(leader, sidecar));
+  // The leader loses its majority, and must not start the change before it steps down.
+  kept.crash();
+  const spare = addPod(cluster, [leader.index], { settings: { antiEntropyMs: [20, 40] } });
+  check('voter change without a majority', !cluster.within(1_000, () => isVoter(leader, spare)));
+  kept.start();
+  waitUntilRepaired(cluster, 3);
+};
+
+export const VOTER_SCENARIOS: readonly LeaderScenario[] = [
+  fivePodsStart,
+  voterMeetsOtherPeers,
+  newPodsMeetFirst,
+  voterReturnsEmpty,
+  twoVotersReturnEmpty,
+  majorityReturnsEmpty,
+  twinOfLiveVoter,
+  placeIsVacated,
+];
