@@ -81,6 +81,11 @@ export class RestoreJob {
 
   #checkLimits(bucket: string, policy: Policy, entries: Block['keys'][number]): void {
     const { limits } = this.#plan.peer;
+    const [{ key, value }] = entries;
+    // The reader has validated the syntax, so a short key and value need no check. A character has up to 3 bytes.
+    const isShort =
+      3 * key.length <= limits.keyBytes && value.length <= Math.min(limits.valueBytes / 3, limits.valueDepth);
+    if (isShort && entries.length === 1 && !policy.aggregate) return;
     try {
       parseKeyEntries(policy, limits, entries);
       const max = Math.min(maxMessageBytes(limits) - MAX_CALL_BYTES, MAX_VALUE_BYTES);
@@ -88,14 +93,10 @@ export class RestoreJob {
         throw new RumeurError('VALUE_TOO_LARGE', `its siblings exceed ${max} bytes in total`);
     } catch (cause) {
       const { code, message } = toRumeurError(cause);
-      throw new RumeurError(
-        code,
-        `cannot restore ${JSON.stringify(entries[0].key)} in '${bucket}': ${message}`,
-        {
-          hint: "nothing was written. Raise the peer's limits, or select other keys with --bucket and --prefix",
-          cause,
-        },
-      );
+      throw new RumeurError(code, `cannot restore ${JSON.stringify(key)} in '${bucket}': ${message}`, {
+        hint: "nothing was written. Raise the peer's limits, or select other keys with --bucket and --prefix",
+        cause,
+      });
     }
   }
 

@@ -165,7 +165,8 @@ export function encodeRaw(text: unknown, limits: ValueLimits): string {
   }
   checkSize(json, limits);
   // Check the depth before parsing, so the result does not depend on how the parser handles deep nesting.
-  if (measureDepth(json) > limits.valueDepth) throw valueTooDeep('', limits);
+  if (json.length > limits.valueDepth && measureDepth(json) > limits.valueDepth)
+    throw valueTooDeep('', limits);
   parse(json);
   return json;
 }
