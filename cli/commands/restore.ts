@@ -46,6 +46,8 @@ export const command: CommandModule = {
     const backup = { location: source.location, id: header.id, createdAt: header.createdAt };
     if (!session.json)
       printDiagnostic(`reading ${source.location}, taken at ${new Date(header.createdAt).toISOString()}`);
+    if (header.unreachable.length + header.unconfirmed.length > 0)
+      printDiagnostic('warning: this backup may lack the latest writes; "backup verify" shows why');
     const job = new RestoreJob(plan);
     try {
       await job.verify();

@@ -19,7 +19,11 @@ import { withoutShadowed } from '../../src/model/renewals-and-invalidations.js';
 import { filterVisible, hasValue } from '../../src/model/ttl.js';
 import { MAX_VALUE_BYTES } from '../../src/protocol/limits.js';
 import { maxMessageBytes } from '../../src/server/socketio/limits.js';
-import type { RestoreEntry, RestoreOutcome, RestoreReport } from '../../src/services/restore/operations.js';
+import type {
+  RestoreEntry,
+  RestoreOutcome,
+  RestoreReport,
+} from '../../src/services/restore/restore-types.js';
 import { addOutcome, parseKeyEntries, toRestoreEntries } from '../../src/services/restore/restore-entries.js';
 import type { RestoreCheck, RestoreResult } from '../../src/services/restore/restore-service.js';
 import { TransferProgress } from '../import-export/progress.js';

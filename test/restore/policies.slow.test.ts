@@ -144,9 +144,9 @@ test('a counter gets its value and its expiry, however often it is restored', as
 test('simultaneous calls do not add the difference to a counter twice', async () => {
   const socket = await connect(a.url, { transports: ['websocket'] });
   await a.incr('raced', 1, { bucket: 'hits' });
-  const send = () =>
-    callForValue(socket, 'restore', [{ key: 'raced', value: '9' }], { bucket: 'hits', replace: true });
-  await Promise.all(Array.from({ length: 8 }, send));
+  const send = (value: string) =>
+    callForValue(socket, 'restore', [{ key: 'raced', value }], { bucket: 'hits', replace: true });
+  await Promise.all(['5', '9', '9', '9', '9', '9'].map(send));
   socket.close();
   expect(await a.get('raced', { bucket: 'hits' })).toBe(9);
 });

@@ -6,27 +6,7 @@ import { getBucket, OPTIONS, pickOptions } from '../../contract/shared-options.j
 import { MAX_KEY_BYTES } from '../../model/base/ids.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 import { checkSelectors } from '../kv/writes/bulk-delete-checks.js';
-
-/** One value of a key. A key with siblings has several entries, oldest first. */
-export interface RestoreEntry {
-  /** For a member of a set: the key, U+0000 and the member. */
-  readonly key: string;
-  /** The stored text. For a counter, it is the sum. For a member of a set, it is `true`. */
-  readonly value: string;
-  readonly expiresAt?: number | undefined;
-  readonly tags?: readonly string[] | undefined;
-}
-
-/**
- * The reasons why a restore skips a key: it has a different value and `replace` is off, its value in the
- * backup has expired, it is ephemeral in the backup or at the peer, or its policy forbids changing it.
- */
-export const SKIP_REASONS = ['exists', 'expired', 'ephemeral', 'immutable'] as const;
-export const RESTORE_OUTCOMES = ['created', 'replaced', 'deleted', 'unchanged', ...SKIP_REASONS] as const;
-export type RestoreOutcome = (typeof RESTORE_OUTCOMES)[number];
-
-/** The number of keys with each outcome, and a few of these keys. */
-export type RestoreReport = Partial<Record<RestoreOutcome, { count: number; examples: string[] }>>;
+import { RESTORE_OUTCOMES, type RestoreEntry } from './restore-types.js';
 
 const ENTRIES = defineArgument<readonly RestoreEntry[]>({
   name: 'entries',

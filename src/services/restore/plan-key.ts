@@ -4,7 +4,7 @@ import type { Policy } from '../../model/policies/policy.js';
 import { STAMP_ZERO } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { LocalOp, WriteContext } from '../../model/write-op.js';
-import type { RestoreEntry, RestoreOutcome } from './operations.js';
+import type { RestoreEntry, RestoreOutcome } from './restore-types.js';
 import { toRestoreEntries } from './restore-entries.js';
 
 export interface KeyPlan {

@@ -1,11 +1,11 @@
-/* The entries of a restore request and the report in its reply. The CLI and the peer share this file. */
+/* Builds and validates restore entries, and builds reports. The CLI and the peer share this file. */
 import { checkKey, type ValueLimits } from '../../contract/key-value-validation.js';
 import { invalidArgument } from '../../contract/parameter-builders.js';
 import { STORED_CODEC } from '../../contract/value-codec.js';
 import type { Cell } from '../../model/cell.js';
 import type { Policy } from '../../model/policies/policy.js';
 import { findLastExpiry } from '../../model/ttl.js';
-import type { RestoreEntry, RestoreOutcome, RestoreReport } from './operations.js';
+import type { RestoreEntry, RestoreOutcome, RestoreReport } from './restore-types.js';
 
 const MAX_EXAMPLES = 3;
 

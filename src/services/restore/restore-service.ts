@@ -16,7 +16,7 @@ import type { StoreView } from '../../replica/state/store-interface.js';
 import type { KvDependencies } from '../kv/engines/bucket-engine.js';
 import type { KvService } from '../kv/kv-service.js';
 import { writeInParts } from '../kv/writes/split-batch.js';
-import type { RestoreEntry, RestoreReport } from './operations.js';
+import type { RestoreEntry, RestoreReport } from './restore-types.js';
 import { planKey } from './plan-key.js';
 import { addOutcome, parseKeyEntries, type RestoreLimits } from './restore-entries.js';
 
