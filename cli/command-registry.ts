@@ -88,7 +88,7 @@ export const COMMANDS = {
   backup: {
     group: 'transfer',
     aliases: [],
-    summary: 'creates and verifies backups',
+    summary: 'creates, verifies and lists backups',
     load: () => import('./commands/backup.js'),
   },
   import: {

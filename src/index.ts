@@ -53,7 +53,7 @@ export type {
 } from './contract/schemas/diagnostics.js';
 export type { InvalidateFilter } from './contract/wildcard-pattern.js';
 export type { BucketPolicy } from './contract/types/bucket-policy.js';
-export type { ReplacedMember, WriteError } from './contract/schemas/shared-reply-fields.js';
+export type { BackupStatus, ReplacedMember, WriteError } from './contract/schemas/shared-reply-fields.js';
 export type {
   LeaderInfo,
   Leadership,

@@ -3,7 +3,7 @@ import { type CommandModule, getArgument, usageError } from '../command.js';
 export const command: CommandModule = {
   usage: {
     arguments: [
-      ['<action>', 'create or verify'],
+      ['<action>', 'create, verify or list'],
       ['<location>', 'a file, a directory (ending with a slash, if it is new), or s3://bucket/prefix'],
     ],
     options: [
@@ -15,11 +15,14 @@ export const command: CommandModule = {
     details: `create takes a consistent snapshot of all buckets of a running peer, while writes continue. It
       contains every write that any peer had acknowledged, and names the peers that were unreachable. It needs
       the grant "admin *:*". A failed backup replaces no file. verify reads a whole backup and compares its
-      checksums and hashes. It needs no peer. For a directory, it verifies the newest backup.`,
+      checksums and hashes. It needs no peer. For a directory, it verifies the newest backup. list shows the
+      backups in a directory or under an S3 prefix, oldest first, and needs no peer. S3 uses
+      AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION and AWS_ENDPOINT_URL.`,
     examples: [
       'config1 backup create backups/',
       'config1 backup create before-upgrade.backup --with-keys',
       'backup verify backups/',
+      'backup list s3://my-bucket/shop',
     ],
   },
 
@@ -33,7 +36,8 @@ export const command: CommandModule = {
     if (action === 'create')
       await (await import('../backup/create.js')).createBackup(session, location, withKeys);
     else if (action === 'verify') await (await import('../backup/verify.js')).verifySource(session, location);
-    else throw usageError('backup', 'expected backup create <location> or backup verify <location>');
+    else if (action === 'list') await (await import('../backup/list.js')).printBackups(session, location);
+    else throw usageError('backup', 'expected create, verify or list, followed by a location');
     return undefined;
   },
 };

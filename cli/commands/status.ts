@@ -1,7 +1,11 @@
 import { pc } from '../format/colors.js';
 import type { PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/heap-pressure-levels.js';
-import { describeReplacedMember, formatWriteError } from '../../src/contract/types/health.js';
+import {
+  describeReplacedMember,
+  formatWriteError,
+  isBackupOverdue,
+} from '../../src/contract/types/health.js';
 import { type CommandModule, usageError } from '../command.js';
 import { formatDuration, formatKeyCount, formatSize } from '../format/units.js';
 import { formatGossipStats } from '../format/gossip-stats.js';
@@ -58,6 +62,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     ...formatSecurityStatus(status, members, now),
     ...formatDisk(status, now),
     ...formatMemory(status),
+    ...formatBackup(status, now),
     ...formatDns(status, now),
     ...formatProblems(status),
     formatSyncSummary(status),
@@ -132,6 +137,23 @@ function formatDisk({ readOnly, failure, disk }: Status, now: number): string[] 
     const lost = `${unreadable.toLocaleString('en-US')} section${unreadable === 1 ? '' : 's'} could not be read`;
     lines.push(pc.yellow(unreadable === 0 ? found : `${found}, ${lost}`));
   }
+  return lines;
+}
+
+/** Returns the age of the last scheduled backup, and the failure since then if there is one. */
+function formatBackup({ backup, uptimeMs }: Status, now: number): string[] {
+  if (!backup) return [];
+  const { everyMs, lastSuccessAt, lastError } = backup;
+  const last =
+    lastSuccessAt === null
+      ? 'none has succeeded yet'
+      : `last good one ${formatDuration(now - lastSuccessAt)} ago`;
+  const line = `backup every ${formatDuration(everyMs)}, ${last}`;
+  const lines = [isBackupOverdue(backup, now, uptimeMs) ? pc.red(`${line}, overdue`) : line];
+  if (lastError)
+    lines.push(
+      pc.red(formatName(`backup failed ${formatDuration(now - lastError.at)} ago, ${lastError.message}`)),
+    );
   return lines;
 }
 

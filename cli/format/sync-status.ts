@@ -71,7 +71,7 @@ function formatLagCells(peer: PeerSync): [string, string] {
 
 const SYSTEM_LABELS = new Map<string, string>([
   [TRUST_BUCKET, 'members and tokens'],
-  [WRITERS_BUCKET, 'writer tables'],
+  [WRITERS_BUCKET, 'writer tables and backup schedule'],
 ]);
 
 /**

@@ -1,4 +1,4 @@
-import { describeReplacedMember } from '../../src/contract/types/health.js';
+import { describeReplacedMember, isBackupOverdue } from '../../src/contract/types/health.js';
 import type { ClusterStatus, ClusterPeer } from '../../src/contract/schemas/diagnostics.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/heap-pressure-levels.js';
 import type { HealthState } from '../base/health-state.js';
@@ -204,6 +204,24 @@ const checkReplacedMembers: Check = ({ up }) => {
   );
 };
 
+const checkBackups: Check = ({ up }) => {
+  const now = Date.now();
+  for (const { status } of up) {
+    const { backup, uptimeMs } = status;
+    if (!backup || !(backup.lastError ?? isBackupOverdue(backup, now, uptimeMs))) continue;
+    return {
+      state: 'fault',
+      sentence: backup.lastError ? 'The last scheduled backup failed' : 'The scheduled backup is overdue',
+      detail:
+        backup.lastSuccessAt === null
+          ? 'No backup has succeeded yet.'
+          : `The last good backup is ${formatElapsed(now - backup.lastSuccessAt)} old.`,
+      hint: backup.lastError?.message,
+    };
+  }
+  return undefined;
+};
+
 const checkRefusedBuckets: Check = ({ up }) => {
   const refusals = (peer: RespondingPeer): [string, string][] =>
     peer.status.links.flatMap((link) => Object.entries(link.refused ?? {}));
@@ -360,6 +378,7 @@ const CHECKS = {
   CLOCK_OFFSET: checkClocks,
   WRITES_FAIL: checkWrites,
   PEER_BEHIND: checkLag,
+  BACKUP_FAILING: checkBackups,
   MEMBER_REPLACED: checkReplacedMembers,
   KEY_CONFLICTS: checkConflicts,
 } satisfies Record<string, Check>;

@@ -153,3 +153,30 @@ groups:
           summary: 'The heap of {{ $labels.instance }} is full, and it rejects new keys'
           action: Delete keys, or restart the peers one by one with a larger --max-old-space-size.
           runbook: docs/reference/limits.md#when-the-heap-is-full
+
+      - alert: RumeurBackupFailing
+        expr: max by (job) (rumeur_backup_failing) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Scheduled backups fail
+          action: Run `rumeur <config> status`, which prints the error and the peer that had it.
+          runbook: docs/guides/backup.md#schedule-backups
+
+      - alert: RumeurBackupOld
+        expr: max by (job) (rumeur_backup_age_seconds > 2 * rumeur_backup_interval_seconds < Inf)
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: The last good backup is {{ $value | humanizeDuration }} old
+          action: Run `rumeur <config> status`, which prints the last error. Check that a peer with the backup setting is ready.
+          runbook: docs/guides/backup.md#schedule-backups
+
+      - alert: RumeurBackupNeverSucceeded
+        expr: max by (job) (rumeur_backup_age_seconds) == Inf
+        for: 30m
+        labels: { severity: critical }
+        annotations:
+          summary: Backups are scheduled, but none has succeeded
+          action: Run `rumeur <config> status`, which prints the last error. If the cluster has lost its data, restore it.
+          runbook: docs/guides/backup.md#schedule-backups

@@ -70,9 +70,11 @@ function resolvePaths(config: Config, base: string): Config {
         name.endsWith('File') && typeof value === 'string' ? resolve(base, value) : value,
       ]),
     ) as T;
+  const { backup } = config;
   return {
     ...config,
     dataDir: resolve(base, config.dataDir),
+    ...(backup && !backup.to.startsWith('s3://') && { backup: { ...backup, to: resolve(base, backup.to) } }),
     cluster: files(config.cluster),
     tls: files(config.tls),
   };

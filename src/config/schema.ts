@@ -235,6 +235,21 @@ const limits = section(
   'Resource limits. At a limit, the peer returns an error or applies back-pressure.',
 );
 
+const backup = section(
+  {
+    to: stringField(
+      /^(?!(?!s3:)\w{2,}:\/\/)[^\0]+$/,
+      'a directory or "s3://bucket/prefix"',
+      'Where backups are stored: a directory, relative to the config file, or s3://bucket/prefix. S3 uses the AWS_* environment variables.',
+    ),
+    everyMs: integerField(1000, 365 * DAY_MS, 'The interval between backups, in milliseconds.').default(
+      DAY_MS,
+    ),
+    keep: integerField(1, 10_000, 'The number of scheduled backups to keep.').default(7),
+  },
+  'Scheduled backups. The peers that have this setting take each backup at one of them.',
+);
+
 const log = section(
   {
     level: enumField(LOG_LEVELS, 'The lowest level that is logged.').default('info'),
@@ -300,6 +315,7 @@ export const configSchema = z
         'How long a temporary peer that is stopping waits until a permanent member has its writes on disk, in milliseconds. After that, it stops with HANDOVER_FAILED.',
       ).default(20_000),
       buckets: buckets.default({ default: { policy: 'lww' } }),
+      backup: backup.optional(),
       gossip: gossip.prefault({}),
       leader: leader.prefault({}),
       limits: limits.prefault({}),

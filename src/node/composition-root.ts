@@ -20,6 +20,7 @@ import type { RumeurError } from '../model/base/errors.js';
 import { attachHttp } from '../server/http/attach.js';
 import { attachSocketIo, type SocketIoServer } from '../server/socketio/attach.js';
 import { Dispatcher } from '../services/dispatcher.js';
+import type { BackupScheduler } from '../services/backup/schedule/backup-scheduler.js';
 import { registerInstance } from './double-open-guard.js';
 import type { FaultInjector } from '../services/diagnostics/demo-fault-interface.js';
 import type { DnsDiscovery } from './dns-discovery.js';
@@ -71,6 +72,7 @@ export class PeerNode {
   readonly #security: SecurityModule | undefined;
   readonly #socketIo: SocketIoServer;
   readonly #prepareHttp: () => Promise<void>;
+  #backupScheduler: BackupScheduler | undefined;
   #closed: Promise<void> | undefined;
   /**
    * Unregisters this peer from the list of peers that are open in this process, so that the process can open
@@ -202,11 +204,25 @@ export class PeerNode {
         environment,
       );
       if (mayLead) await node.#prepareHttp();
+      if (config.backup) await node.#scheduleBackups(config.backup);
       return node;
     } catch (error) {
       await Promise.all([http.close(), security?.close()]);
       throw error;
     }
+  }
+
+  async #scheduleBackups(schedule: NonNullable<Config['backup']>): Promise<void> {
+    const { BackupScheduler } = await import('../services/backup/schedule/backup-scheduler.js');
+    const { status, backupStreams } = this.services;
+    status.backupSchedule = this.#backupScheduler = new BackupScheduler({
+      engine: this.#engine,
+      config: this.config,
+      schedule,
+      status,
+      createBackup: () => backupStreams.create(),
+      onLog: (event) => writeLogEvent(this.logger, event),
+    });
   }
 
   /** Finishes pending requests, leaves the cluster, flushes, and releases the port and the store. */
@@ -217,6 +233,7 @@ export class PeerNode {
 
   async #close(): Promise<void> {
     this.ownAddress.remember();
+    if (this.#backupScheduler) await this.#backupScheduler.close();
     await this.#socketIo.close(500);
     await this.services.ephemeral.close();
     await this.services.cluster.handOverWrites();

@@ -26,7 +26,10 @@ beforeAll(async () => {
   for (const name of ['one', 'two']) {
     const known = peers.map(({ url }) => url);
     const config = { port: 0, name, dataDir: join(folder, name), log: { level: 'silent' } } as const;
-    peers.push(await Peer.open({ ...config, peers: known, buckets: { locks: { policy: 'leader' } } }));
+    const backup = { to: join(folder, 'backups') };
+    peers.push(
+      await Peer.open({ ...config, backup, peers: known, buckets: { locks: { policy: 'leader' } } }),
+    );
   }
 });
 afterAll(async () => {

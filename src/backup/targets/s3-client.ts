@@ -17,7 +17,7 @@ export interface S3Options {
 interface S3Request {
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: Buffer | string;
+  readonly body?: Buffer<ArrayBuffer> | string;
 }
 
 interface S3Response {

@@ -131,7 +131,7 @@ export class S3Target implements Target {
 }
 
 /** Yields full parts, and then the remainder, which may be empty. Each part overwrites the previous one. */
-async function* splitIntoParts(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+async function* splitIntoParts(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer<ArrayBuffer>> {
   const part = Buffer.alloc(PART_BYTES);
   let size = 0;
   for await (const chunk of bytes) {

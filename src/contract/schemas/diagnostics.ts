@@ -10,6 +10,7 @@ import { MEMORY_STATES } from '../../model/heap-pressure-levels.js';
 import { isDotText } from '../../model/vector/dot.js';
 import { MAX_LISTED_PEERS } from '../limits.js';
 import {
+  backupStatus,
   code,
   count,
   type Infer,
@@ -98,6 +99,8 @@ const peerSummary = z.object({
   failure: z.object({ code, message: text }).exactOptional(),
   /** The memory pressure on the peer's heap; absent if the state is `ok`. */
   memory: z.enum(MEMORY_STATES).exactOptional(),
+  /** The cluster's scheduled backups; absent if the peer's config has no `backup`. */
+  backup: z.object(backupStatus.shape).exactOptional(),
   buckets: z.record(bucket, bucketSummary),
   /**
    * The former identities of peers. These identities should be evicted from the cluster. Absent if there are

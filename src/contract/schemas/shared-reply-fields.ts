@@ -34,6 +34,17 @@ export const writeError = z.object({ code, message: z.string(), hint: z.string()
 /** The error that a write would get now. `hint` says what to do. @interface */
 export type WriteError = Infer<typeof writeError>;
 
+export const backupStatus = z.strictObject({
+  /** The interval between backups in this peer's config, in milliseconds. */
+  everyMs: z.number(),
+  /** When the last verified backup started, in milliseconds since 1970; `null` if none has succeeded. */
+  lastSuccessAt: z.number().nullable(),
+  /** The last failure at any peer; `null` if there was none, or if a later backup has succeeded. */
+  lastError: z.strictObject({ at: z.number(), message: z.string() }).nullable(),
+});
+/** The state of the cluster's scheduled backups. @interface */
+export type BackupStatus = Infer<typeof backupStatus>;
+
 export const replacedMember = z.object({ id: peerId, name: z.string() });
 /**
  * The former identity of a peer that restarted with an empty or copied data directory. Until you evict it,

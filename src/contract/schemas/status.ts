@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { MEMORY_STATES, type MemoryStatus } from '../../model/heap-pressure-levels.js';
 import {
+  backupStatus,
   code,
   count,
   type Infer,
@@ -303,6 +304,8 @@ export const status = z.strictObject({
    * Maps each bucket name to the time when the deferral ends, in milliseconds since 1970.
    */
   deferredUntil: z.record(text, number).exactOptional(),
+  /** The cluster's scheduled backups. Absent if this peer's config has no `backup`. */
+  backup: backupStatus.exactOptional(),
   latency: latencyStats,
   /** Counters accumulated since the peer started. */
   counters: z.record(text, number),

@@ -1,4 +1,4 @@
-import type { ReplacedMember, WriteError } from '../schemas/shared-reply-fields.js';
+import type { BackupStatus, ReplacedMember, WriteError } from '../schemas/shared-reply-fields.js';
 
 /** Formats a write error as one line. */
 export const formatWriteError = ({ code, message, hint }: WriteError): string =>
@@ -11,6 +11,16 @@ export const formatWriteError = ({ code, message, hint }: WriteError): string =>
 export const describeReplacedMember = ({ id, name }: ReplacedMember): string =>
   `the former identity of ${name} still counts towards write quorums: ` +
   `run \`rumeur <config> removePeer --evict -- ${id}\``;
+
+/**
+ * Whether two scheduled backups in a row are missing, with a minute of tolerance.
+ * @param uptimeMs takes the place of the age if no backup has succeeded yet
+ */
+export const isBackupOverdue = (
+  { everyMs, lastSuccessAt }: BackupStatus,
+  now: number,
+  uptimeMs: number,
+): boolean => (lastSuccessAt === null ? uptimeMs : now - lastSuccessAt) > 2 * everyMs + 60_000;
 
 /** The problems of a peer. Each field is a short description, or `undefined` if that check passes. */
 export interface Health {

@@ -32,7 +32,7 @@ export const TRUST_BUCKET = 'rumeur-trust' as BucketName;
 
 /**
  * The internal bucket that stores tables of writer ids. Change feed cursors refer to these tables. See
- * `services/watch/cursor-base-vectors.ts`.
+ * `services/watch/cursor-base-vectors.ts`. It also holds the few records of scheduled backups.
  */
 export const WRITERS_BUCKET = 'rumeur-writers' as BucketName;
 

@@ -113,6 +113,7 @@ export class DiagnosticsService implements EngineListener {
       uptimeMs: status.uptimeMs,
       provenance: this.#provenance,
       failure,
+      backup: status.backupSchedule?.status,
       diskBytes: disk?.fileBytes ?? null,
       buckets: () =>
         Object.fromEntries(

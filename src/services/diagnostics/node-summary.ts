@@ -26,6 +26,7 @@ export interface LocalState
   readonly engine: Engine;
   readonly provenance: ProvenanceLog;
   readonly failure: PeerSummary['failure'];
+  readonly backup: PeerSummary['backup'];
   readonly diskBytes: number | null;
   buckets(): Record<string, Omit<BucketSummary, 'hash'>>;
 }
@@ -55,6 +56,7 @@ export function buildNodeSummary(
       uptimeMs,
       ...(failure && { failure: { code: failure.code, message: failure.message } }),
       ...(inspector.memoryState !== 'ok' && { memory: inspector.memoryState }),
+      ...(local.backup && { backup: local.backup }),
       buckets: Object.fromEntries(buckets),
       ...inspector.replacedMembers(),
       links: inspector.responsiveLinks(),

@@ -2,6 +2,7 @@ import type { Config } from '../../config/config.js';
 import { allowsUnauthenticated } from '../../config/security-mode.js';
 import { formatWriteError, type Health } from '../../contract/types/health.js';
 import type { BucketStatus, DnsStatus, Status } from '../../contract/schemas/status.js';
+import type { BackupStatus } from '../../contract/schemas/shared-reply-fields.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
@@ -32,6 +33,8 @@ export interface StatusDependencies {
 /** Reports the status and the health of this peer. It computes each report on demand. */
 export class StatusService {
   readonly reporter: PeerReporter;
+  /** The composition root sets it if the config has `backup`. */
+  backupSchedule: { readonly status: BackupStatus; readonly failures: number } | undefined;
   readonly #dependencies: StatusDependencies;
   readonly #startedAt = performance.now();
   readonly #checker: HealthChecker;
@@ -59,6 +62,7 @@ export class StatusService {
 
   status(): Status {
     const { engine, config, address, keyring, latency, ephemeral, dns } = this.#dependencies;
+    const backups = this.backupSchedule;
     const replication = engine.inspector.replication();
     for (const [name, bucket] of Object.entries(replication.buckets)) {
       const expiring = ephemeral.countExpiring(name as BucketName);
@@ -82,8 +86,9 @@ export class StatusService {
       ...engine.inspector.resources(),
       ...replication,
       ...(dns && { dns: dns.status }),
+      ...(backups && { backup: backups.status }),
       latency: latency.read(),
-      counters: { ...engine.inspector.counters },
+      counters: { ...engine.inspector.counters, ...(backups && { backupFailures: backups.failures }) },
     };
   }
 

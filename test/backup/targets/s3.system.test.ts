@@ -6,7 +6,10 @@ import { inspect } from 'node:util';
 import { listBackups, openDestination, openSource } from '../../../src/backup/targets/locations.js';
 import { S3Client } from '../../../src/backup/targets/s3-client.js';
 import { PART_BYTES, S3Target } from '../../../src/backup/targets/s3-target.js';
+import { eventually } from '../../tools/eventually.js';
+import { cli, Cluster } from '../../tools/peer-process.js';
 import { Seaweed } from '../../tools/seaweed.js';
+import { waitForSuccess } from '../schedule/helpers.js';
 
 jest.setTimeout(120_000);
 const server = new Seaweed();
@@ -71,6 +74,28 @@ test('lists more objects than one page holds', async () => {
     await Promise.all(Array.from({ length: 7 }, (_, j) => client.send('PUT', `many/${i}-${j}`)));
   const files = await new S3Target('s3://backups/many').list();
   expect(new Set(files.map(({ name }) => name)).size).toBe(1001);
+});
+
+test('a peer stores and prunes scheduled backups, which the commands list and verify', async () => {
+  const cluster = new Cluster();
+  const [to, env] = ['s3://backups/scheduled', server.variables()];
+  try {
+    const peer = cluster.configure('a', { port: 0 });
+    peer.env = { ...env, RUMEUR_BACKUP_TO: to, RUMEUR_BACKUP_EVERY_MS: '1000', RUMEUR_BACKUP_KEEP: '1' };
+    await peer.start();
+    await peer.set('city', 'Lyon');
+    const first = await waitForSuccess(peer, Date.now());
+    await eventually('the first backup is deleted', async () => {
+      const backups = await listBackups(to);
+      return backups.length > 0 && backups.every(({ createdAt }) => createdAt > first);
+    });
+    await peer.kill('SIGTERM');
+    expect(peer.log).not.toMatch(/s3cr3t|"backup-(cleanup-)?failed"/);
+    expect((await cli(['backup', 'list', to], { env })).stdout).toContain(`${to}/`);
+    expect(await cli(['backup', 'verify', to], { env })).toMatchObject({ code: 0 });
+  } finally {
+    await cluster.stop();
+  }
 });
 
 test.each([

@@ -180,6 +180,21 @@ export const GAUGES: readonly (readonly [
     ({ memory }) => (memory ? [[memory.indexBytes]] : []),
   ],
   [
+    'backup_age_seconds',
+    "Age of the cluster's last verified scheduled backup. +Inf if none has succeeded.",
+    ({ backup }) => (backup ? [[(Date.now() - (backup.lastSuccessAt ?? -Infinity)) / 1000]] : []),
+  ],
+  [
+    'backup_interval_seconds',
+    'Configured interval between scheduled backups.',
+    ({ backup }) => (backup ? [[backup.everyMs / 1000]] : []),
+  ],
+  [
+    'backup_failing',
+    '1 if a scheduled backup has failed at any peer, and no later one has succeeded.',
+    ({ backup }) => (backup ? [[Number(backup.lastError !== null)]] : []),
+  ],
+  [
     'table_size',
     'Size of an in-memory table: entries, or bytes if its name ends in _bytes.',
     ({ tables }) => tables.map(({ name, size }) => [size, name]),
@@ -211,6 +226,7 @@ export const COUNTERS: Readonly<Record<string, readonly [name: string, help: str
     'Comparisons that found equal version vectors but different data. Should be 0.',
   ],
   repaired: ['repaired_total', 'Entries received by repair.'],
+  backupFailures: ['backup_failures_total', 'Scheduled backups that failed at this peer.'],
   bytesSent: ['sent_bytes_total', 'Bytes sent to other peers.'],
   bytesReceived: ['received_bytes_total', 'Bytes received from other peers.'],
 };

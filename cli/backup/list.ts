@@ -1,0 +1,19 @@
+import { listBackups } from '../../src/backup/targets/locations.js';
+import { formatTable } from '../format/table.js';
+import { formatSize } from '../format/units.js';
+import { formatName, print, printDiagnostic } from '../output.js';
+import type { CliSession } from '../session.js';
+
+/** Prints the backups in a directory or under an S3 prefix, oldest first. It opens none of them. */
+export async function printBackups(session: CliSession, location: string): Promise<void> {
+  const backups = await listBackups(location);
+  if (session.json) return print(`${JSON.stringify(backups)}\n`);
+  if (backups.length === 0) return printDiagnostic(`there is no backup in ${formatName(location)}`);
+  const rows = backups.map((backup) => [
+    new Date(backup.createdAt).toISOString(),
+    formatSize(backup.size),
+    backup.series ?? 'manual',
+    backup.location,
+  ]);
+  return print(formatTable(['time', 'size', 'series', 'location'], rows));
+}

@@ -1,0 +1,72 @@
+import { RumeurError } from '../../model/base/errors.js';
+import type { BackupHeader } from '../format/header.js';
+import { verifyBackup } from '../format/read-backup.js';
+import { createBackupName, parseBackupName } from './backup-name.js';
+import { listTarget } from './locations.js';
+import type { Target } from './target.js';
+
+/** The age at which an unfinished backup from outside the series is assumed to be abandoned. */
+const ABANDONED_AFTER_MS = 24 * 3_600_000;
+
+/** The scheduled backups of one cluster in a target. It never deletes a complete file outside the series. */
+export class BackupSeries {
+  readonly #target: Target;
+  readonly #cluster: string;
+  readonly #series: string;
+
+  constructor(target: Target, cluster: string, series: string) {
+    this.#target = target;
+    this.#cluster = cluster;
+    this.#series = series;
+  }
+
+  /**
+   * Call it before a backup of an empty cluster, which would become the newest backup and hide the others.
+   * @throws RumeurError `INVALID_STATE` if the target has a backup of a cluster with this name
+   */
+  async requireNoBackups(): Promise<void> {
+    const last = (await listTarget(this.#target)).findLast(({ cluster }) => cluster === this.#cluster);
+    if (last)
+      throw new RumeurError('INVALID_STATE', `the cluster has no keys, but ${last.location} exists`, {
+        hint: 'restore that backup if the data was lost; backups resume when the cluster has a key',
+      });
+  }
+
+  /** Removes what interrupted backups have left. A recent file may still be written by another peer. */
+  async removePartial(now: number, everyMs: number): Promise<void> {
+    for (const { name, remove } of await this.#target.listPartial()) {
+      const { cluster, series, createdAt = now } = parseBackupName(name) ?? {};
+      const maxAgeMs = series === this.#series ? everyMs : ABANDONED_AFTER_MS;
+      if (cluster === this.#cluster && now - createdAt > maxAgeMs) await remove();
+    }
+  }
+
+  /**
+   * Stores a backup, reads it back and verifies it. Removes a backup that it could not verify.
+   * @param watch wraps each stream of bytes
+   */
+  async add(
+    createdAt: number,
+    bytes: AsyncIterable<Uint8Array>,
+    watch: (bytes: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>,
+  ): Promise<{ name: string; header: BackupHeader }> {
+    const name = createBackupName({ cluster: this.#cluster, createdAt, series: this.#series });
+    await this.#target.write(name, watch(bytes));
+    try {
+      const { header } = await verifyBackup(watch(this.#target.read(name)));
+      return { name, header };
+    } catch (error) {
+      // The caller reports the first error, which is the more useful one.
+      await this.#target.remove(name).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  /** Deletes the oldest backups until `keep` remain. It keeps `added`, even if the clock has gone back. */
+  async prune(added: string, keep: number): Promise<void> {
+    const others = (await listTarget(this.#target)).filter(
+      ({ name, cluster, series }) => cluster === this.#cluster && series === this.#series && name !== added,
+    );
+    for (const { name } of others.reverse().slice(keep - 1)) await this.#target.remove(name);
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * The state that the peers share about scheduled backups, and the rule that decides when a peer takes one.
+ *
+ * The state is a few last-write-wins keys in a system bucket, so it survives restarts and needs no leader.
+ * The lease is advisory: peers that cannot hear each other may each take a backup, which loses nothing.
+ */
+import * as z from 'zod';
+import { WRITERS_BUCKET } from '../../../model/base/ids.js';
+import { getCellKey } from '../../../model/cell.js';
+import type { PutOp } from '../../../model/write-op.js';
+import type { StoreView } from '../../../replica/state/store-interface.js';
+
+/** The keys contain no slash, so they cannot collide with those of writer tables. */
+const PREFIX = 'backup:';
+const SERIES_PREFIX = `${PREFIX}series:`;
+const MAX_RETRY_MS = 300_000;
+export const MAX_MESSAGE_LENGTH = 500;
+
+const record = z.object({ peer: z.string(), at: z.number() });
+const RECORDS = {
+  /** `at` is the last renewal, or 0 after the release. */
+  lease: record,
+  /** The last verified backup. `at` is its start. */
+  success: record.extend({ isEmpty: z.boolean() }),
+  failure: record.extend({ message: z.string().max(MAX_MESSAGE_LENGTH) }),
+};
+
+export type ScheduleRecords = { [Name in keyof typeof RECORDS]?: z.output<(typeof RECORDS)[Name]> };
+
+/** Skips a record that is malformed or later than `latest`, so that it cannot postpone backups. */
+export function readRecords(view: StoreView, latest: number): ScheduleRecords {
+  const entries = Object.entries(RECORDS).flatMap(([name, schema]) => {
+    const { data } = schema.safeParse(
+      JSON.parse(view.get(WRITERS_BUCKET, PREFIX + name)[0]?.value ?? 'null'),
+    );
+    return data && data.at <= latest ? [[name, data] as const] : [];
+  });
+  return Object.fromEntries(entries);
+}
+
+export const toOps = (records: ScheduleRecords): PutOp[] =>
+  Object.entries(records).map(([name, value]) => ({ key: PREFIX + name, value: JSON.stringify(value) }));
+
+/**
+ * Returns the random id that marks this cluster's scheduled backups. A cluster that loses its data loses the
+ * id too, so it never deletes its predecessor's backups. If several peers created an id, the oldest wins.
+ */
+export function readSeries(view: StoreView): string | undefined {
+  const [cell] = view.cells(WRITERS_BUCKET, { prefix: SERIES_PREFIX });
+  return cell && /[0-9a-f]{8}$/.exec(getCellKey(cell))?.[0];
+}
+
+export const toSeriesOp = (series: string, now: number): PutOp => ({
+  key: `${SERIES_PREFIX}${new Date(now).toISOString()}:${series}`,
+  value: 'true',
+});
+
+/** Returns the last failure, unless a backup that started later has succeeded. */
+export const findOpenFailure = ({ success, failure }: ScheduleRecords): ScheduleRecords['failure'] =>
+  failure && failure.at >= (success?.at ?? 0) ? failure : undefined;
+
+export interface Candidate {
+  readonly peer: string;
+  readonly isTemporary: boolean;
+  /** When the process started, in milliseconds since 1970. */
+  readonly startedAt: number;
+  readonly everyMs: number;
+  /** How long a lease lasts without a renewal. */
+  readonly leaseMs: number;
+}
+
+/** Whether a backup is due and no other peer is taking it. */
+export function isDue({ lease, success, failure }: ScheduleRecords, self: Candidate, now: number): boolean {
+  if (lease && lease.peer !== self.peer && now < lease.at + self.leaseMs) return false;
+  if (success && now < success.at + self.everyMs) return false;
+  // A restarted peer retries at once, because the operator may have corrected its config.
+  return !failure || failure.at < self.startedAt || now >= failure.at + Math.min(self.everyMs, MAX_RETRY_MS);
+}
+
+/**
+ * Returns how long a peer leaves a due backup to the others. The peer of the last good backup goes first,
+ * which keeps the backups in one directory. A peer that has just failed goes after the others, and temporary
+ * peers go last.
+ */
+export function getDelayMs(
+  records: ScheduleRecords,
+  { peer, isTemporary, leaseMs, startedAt }: Candidate,
+): number {
+  const [failure, { success }] = [findOpenFailure(records), records];
+  const isFirst = failure
+    ? failure.peer !== peer || failure.at < startedAt
+    : (success?.peer ?? peer) === peer;
+  return leaseMs * (Number(!isFirst) + 2 * Number(isTemporary));
+}
