@@ -24,6 +24,8 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+          # The upgrade test builds the latest release tag.
+          fetch-depth: 0
       # .ci/install-packages needs micromamba for the programs that Debian lacks.
       - uses: mamba-org/setup-micromamba@v2
         with:

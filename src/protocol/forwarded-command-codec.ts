@@ -105,11 +105,13 @@ function createResponseSchema(): z.ZodType<CommandResponse> {
     fencingToken: number,
   });
   const details = z.record(z.string(), z.unknown()).exactOptional();
+  // A leader with a later version may send a new error code, which must not close the link.
+  const code = z.string().transform((sent) => ERROR_CODES.find((known) => known === sent) ?? 'INTERNAL');
   return z.object({
     rows: createResultRowsSchema().exactOptional(),
     held: z.object({ fencingToken: z.number(), ttlMs: z.number() }).exactOptional(),
     locks: boundedList(lock, MAX_LOCK_ROWS).exactOptional(),
-    error: z.object({ code: z.enum(ERROR_CODES), message: z.string(), hint: text, details }).exactOptional(),
+    error: z.object({ code, message: z.string(), hint: text, details }).exactOptional(),
   });
 }
 

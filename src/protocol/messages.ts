@@ -119,16 +119,19 @@ const withLast = <T extends object, K extends string, V>(
   fields: Field<T>,
   name: K,
   last: Field<V>,
-): Field<T & Readonly<Partial<Record<K, V>>>> => ({
-  write(value, to) {
-    fields.write(value, to);
-    if (value[name] !== undefined) last.write(value[name], to);
-  },
-  read(from) {
-    const value = fields.read(from);
-    return (from.hasMore ? { ...value, [name]: last.read(from) } : value) as T & Partial<Record<K, V>>;
-  },
-});
+): Field<T & Readonly<Partial<Record<K, V>>>> => {
+  const optional = orElse(last, undefined);
+  return {
+    write(value, to) {
+      fields.write(value, to);
+      optional.write(value[name], to);
+    },
+    read(from) {
+      const [value, found] = [fields.read(from), optional.read(from)];
+      return (found === undefined ? value : { ...value, [name]: found }) as T & Partial<Record<K, V>>;
+    },
+  };
+};
 
 const patches = listOf(
   record<PatchRef>({ index: uint, base: hash, removed: eachWriterId(writerId, MAX_WRITER_IDS) }),

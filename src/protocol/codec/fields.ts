@@ -176,11 +176,20 @@ export const orNull = <T>(field: Field<T>): Field<T | null> => ({
   read: (from) => (from.skipNil() ? null : field.read(from)),
 });
 
-/** An optional field at the end of a message. */
+/**
+ * An optional field at the end of a message. An absent value is omitted, or is nil if another field follows.
+ * A later protocol version can therefore append a field to any message.
+ */
 export const orElse = <T, E>(field: Field<T>, otherwise: E): Field<T | E> => ({
-  write: (value, to) => (value === undefined ? undefined : field.write(value as T, to)),
-  read: (from) => (from.hasMore ? field.read(from) : otherwise),
+  write: (value, to) => (value === undefined ? void to.push(undefined) : field.write(value as T, to)),
+  read: (from) => (from.hasMore && !from.skipNil() ? field.read(from) : otherwise),
 });
+
+/** Removes the absent optional fields from the end of a list. MessagePack encodes the others as nil. */
+export function trimAbsent(list: unknown[]): unknown[] {
+  while (list.length > 0 && list.at(-1) === undefined) list.pop();
+  return list;
+}
 
 /** Encodes the properties of an object as consecutive elements, in the order of `members`. */
 export function record<T extends object>(members: {
@@ -212,7 +221,7 @@ export const inList = <T>(field: Field<T>): Field<T> => ({
   write(value, to) {
     const list: unknown[] = [];
     field.write(value, list);
-    to.push(list);
+    to.push(trimAbsent(list));
   },
   read: (from) => field.read(new FieldReader(from.next())),
 });

@@ -1,6 +1,6 @@
 import { Encoder } from '@msgpack/msgpack';
 import { Buffer, isUtf8 } from 'node:buffer';
-import { type Field, MalformedMessage, FieldReader } from './fields.js';
+import { type Field, MalformedMessage, FieldReader, trimAbsent } from './fields.js';
 import { MAX_DEPTH, MAX_ELEMENTS } from '../limits.js';
 
 const encoder = new Encoder({ useBigInt64: true });
@@ -21,7 +21,7 @@ function widen(item: unknown): unknown {
 export function pack<T>(field: Field<T>, value: T, ...before: readonly unknown[]): Uint8Array {
   const list = [...before];
   field.write(value, list);
-  return packList(list);
+  return packList(trimAbsent(list));
 }
 
 /**

@@ -1,3 +1,4 @@
+import type * as z from 'zod';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { type NodeSummary, nodeSummary } from '../../contract/schemas/diagnostics.js';
 import { isJson } from '../../model/base/is-json.js';
@@ -27,8 +28,23 @@ export const toResponse = (
 
 /** Validates the summary of another peer. Returns `undefined` if it is malformed. */
 export function parseResponse(json: unknown, requestedAt: number, now: number): PeerResponse | undefined {
-  const { data } = nodeSummary.safeParse(json);
+  const first = nodeSummary.safeParse(json);
+  const isAdapted = first.error?.issues.every((issue) => adaptLaterVersion(json, issue));
+  const { data } = isAdapted ? nodeSummary.safeParse(json) : first;
   return data && toResponse(data, requestedAt, now);
+}
+
+/**
+ * Removes a field, or replaces an error code, that a later version has added to the summary.
+ * @returns false if the issue has another cause
+ */
+function adaptLaterVersion(json: unknown, issue: z.core.$ZodIssue): boolean {
+  const find = (path: readonly PropertyKey[]): object =>
+    path.reduce((parent, key) => Reflect.get(parent, key) as object, json as object);
+  if (issue.code === 'unrecognized_keys')
+    return issue.keys.every((key) => Reflect.deleteProperty(find(issue.path), key));
+  const isErrorCode = issue.code === 'invalid_value' && issue.path.at(-1) === 'code';
+  return isErrorCode && Reflect.set(find(issue.path.slice(0, -1)), 'code', 'INTERNAL');
 }
 
 /** The maximum total size of all responses to one status query. */

@@ -287,7 +287,10 @@ function checkFormat({ format }: Checkpoint): void {
     'CONFIG_INVALID',
     `the data directory has format ${format}, but this version of Rumeur reads only format ${LOG_FORMAT}`,
     {
-      hint: 'nothing was changed: export the data with the version that wrote it, and import it into an empty data directory',
+      hint:
+        format > LOG_FORMAT
+          ? 'nothing was changed: run the newer version that wrote it, or see "Roll back" in docs/guides/upgrade.md'
+          : 'nothing was changed: export the data with the version that wrote it, and import it into an empty data directory',
     },
   );
 }

@@ -1,0 +1,47 @@
+/** The location of the golden files, and the rule that protects those of a released version. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { BACKUP_FORMAT } from '../../src/backup/format/blocks.js';
+import { PROTOCOL_MAX } from '../../src/protocol/limits.js';
+import { LOG_FORMAT } from '../../src/storage/metadata/metadata-records.js';
+import { CLI } from '../tools/peer-process.js';
+
+/** The root of the repository, whether this file runs from the sources or from dist/. */
+export const REPOSITORY = dirname(CLI);
+export const GOLDEN = join(REPOSITORY, 'test/compatibility/golden');
+
+export const CURRENT_FORMATS = { protocol: PROTOCOL_MAX, log: LOG_FORMAT, backup: BACKUP_FORMAT };
+export type FormatName = keyof typeof CURRENT_FORMATS;
+export type Releases = Record<string, Record<FormatName, number>>;
+
+const CONSTANTS = { protocol: 'PROTOCOL_MAX', log: 'LOG_FORMAT', backup: 'BACKUP_FORMAT' };
+
+export const readJson = (path: string): unknown => JSON.parse(readFileSync(path, 'utf8'));
+
+/** Returns the format versions of each release, oldest release first. */
+export const readReleases = (folder = GOLDEN): Releases =>
+  readJson(join(folder, 'released.json')) as Releases;
+
+export const isReleased = (name: FormatName, version: number, releases = readReleases()): boolean =>
+  Object.values(releases).some((formats) => formats[name] >= version);
+
+/** Returns the version and the folder of each set of golden files of a format. */
+export const listGolden = (name: FormatName, folder = GOLDEN): [version: number, folder: string][] =>
+  readdirSync(folder)
+    .filter((entry) => entry.startsWith(`${name}-`))
+    .map((entry) => [Number(entry.slice(name.length + 1)), join(folder, entry)]);
+
+/** Runs assertions. If they fail, adds the instructions for a contributor who has changed the format. */
+export async function explainFailure(name: FormatName, check: () => unknown): Promise<void> {
+  try {
+    await check();
+  } catch (cause) {
+    const version = CURRENT_FORMATS[name];
+    const regenerate = 'run `npm run generate -- golden`';
+    const action = isReleased(name, version)
+      ? `Version ${version} is released. Keep reading it, raise ${CONSTANTS[name]}, and ${regenerate}`
+      : `Version ${version} is not released. If the change is intended, ${regenerate}`;
+    const advice = `The ${name} format differs from its golden files. ${action}. See "Change a format" in CONTRIBUTING.md.`;
+    throw new Error(`${advice}\n\n${(cause as Error).message}`, { cause });
+  }
+}

@@ -1,0 +1,128 @@
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { Buffer } from 'node:buffer';
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { toHex } from '../../src/model/base/bytes.js';
+import { POLICIES } from '../../src/model/policies/policy.js';
+import { HOPS_OFFSET } from '../../src/protocol/frame/layout.js';
+import { Frame } from '../../src/protocol/frame/write-frame.js';
+import { PROTOCOL_MIN } from '../../src/protocol/limits.js';
+import { MESSAGE_TABLE } from '../../src/protocol/messages.js';
+import { encodeHeader, sealHeader } from '../../src/storage/log/record-codec.js';
+import { readPage } from '../tools/markdown.js';
+import { describeMessage, encodeDescribed } from '../unit/protocol/wire-json.js';
+import {
+  CURRENT_FORMATS,
+  explainFailure,
+  GOLDEN,
+  listGolden,
+  readJson,
+  readReleases,
+} from './golden-files.js';
+import { buildMessageSamples, type MessageSample } from './message-samples.js';
+import { describeBackup, type DescribedBackup } from './sample-backup.js';
+import {
+  describeRecords,
+  listStoredFields,
+  openSampleStore,
+  readRecords,
+  readSampleData,
+  SAMPLE_DATA,
+} from './sample-store.js';
+
+const readSamples = (folder: string): MessageSample[] =>
+  readJson(join(folder, 'messages.json')) as MessageSample[];
+
+describe('the peer protocol', () => {
+  const current = join(GOLDEN, `protocol-${CURRENT_FORMATS.protocol}`);
+
+  test('has a golden sample of every message type', () =>
+    explainFailure('protocol', () => {
+      const types = new Set(readSamples(current).map(({ message }) => message.type));
+      expect(['push', ...Object.keys(MESSAGE_TABLE)].filter((type) => !types.has(type))).toEqual([]);
+    }));
+
+  test('encodes every sample to its golden bytes', () =>
+    explainFailure('protocol', () => {
+      const golden = readSamples(current);
+      // The values in the examples of the docs may change, but a new field needs a golden sample.
+      const known = new Set(golden.flatMap(({ message }) => listFields(message)));
+      const added = buildMessageSamples().flatMap(({ message }) => listFields(message));
+      expect(added.filter((field) => !known.has(field))).toEqual([]);
+      expect(golden.map(({ message }) => ({ message, hex: toHex(encodeDescribed(message)) }))).toEqual(
+        golden,
+      );
+    }));
+
+  test('decodes the samples of every supported version', () =>
+    explainFailure('protocol', () => {
+      for (const [version, folder] of listGolden('protocol'))
+        for (const { message, hex } of version < PROTOCOL_MIN ? [] : readSamples(folder))
+          expect(describeMessage(Buffer.from(hex, 'hex'))).toMatchObject(message);
+    }));
+});
+
+const listFields = (message: { type: string }): string[] =>
+  Object.keys(message).map((field) => `${message.type}.${field}`);
+
+describe('the log', () => {
+  const current = join(GOLDEN, `log-${CURRENT_FORMATS.log}`);
+  let copy: string;
+  beforeEach(() => void (copy = mkdtempSync(join(tmpdir(), 'rumeur-golden-'))));
+  afterEach(() => rmSync(copy, { recursive: true, force: true }));
+
+  test('has the golden fields, and decodes to the golden records', () =>
+    explainFailure('log', () => {
+      expect(listStoredFields()).toEqual(readJson(join(current, 'fields.json')));
+      expect(describeRecords(join(current, 'data'))).toEqual(readJson(join(current, 'records.json')));
+      expect(Object.keys(SAMPLE_DATA).sort()).toEqual([...POLICIES].sort());
+    }));
+
+  test('encodes every record to its golden bytes', () =>
+    explainFailure('log', () => {
+      for (const { file, bytes, record } of readRecords(join(current, 'data'))) {
+        const frames = record.kind === 'change' ? record.frames : [];
+        const header = sealHeader(encodeHeader(record), file, record.at, record.flushedLength);
+        const encoded = frames.map(
+          (frame) => Frame.of(frame.bucket, frame.entries, frame.bytes[HOPS_OFFSET]).bytes,
+        );
+        expect(toHex(Buffer.concat([header, ...encoded]))).toBe(toHex(bytes));
+      }
+    }));
+
+  test.each(listGolden('log'))('a peer opens a data directory of format %i', (_version, folder) =>
+    explainFailure('log', async () => {
+      cpSync(join(folder, 'data'), copy, { recursive: true });
+      const peer = await openSampleStore(copy);
+      try {
+        expect(await readSampleData(peer)).toEqual(SAMPLE_DATA);
+      } finally {
+        await peer.close();
+      }
+    }),
+  );
+});
+
+test('reads a backup of every format, including the current one', () =>
+  explainFailure('backup', async () => {
+    expect(listGolden('backup').map(([version]) => version)).toContain(CURRENT_FORMATS.backup);
+    for (const [version, folder] of listGolden('backup')) {
+      const golden = readJson(join(folder, 'content.json')) as DescribedBackup;
+      const found = await describeBackup(readFileSync(join(folder, 'sample.backup')));
+      if (version === CURRENT_FORMATS.backup) expect(found).toEqual(golden);
+      else expect(found).toMatchObject({ ...golden });
+    }
+  }));
+
+test('every release in the changelog has golden files, and this build still speaks its latest protocol', () => {
+  const releases = readReleases();
+  const listed = [...readPage('CHANGELOG.md').text.matchAll(/^## \[(\d[^\]]*)\]/gm)].map(
+    ([, name = '']) => name,
+  );
+  expect(listed.filter((name) => !(name in releases))).toEqual([]);
+  for (const formats of Object.values(releases))
+    for (const name of ['protocol', 'log', 'backup'] as const)
+      expect(listGolden(name).map(([version]) => version)).toContain(formats[name]);
+  expect(PROTOCOL_MIN).toBeLessThanOrEqual(Object.values(releases).at(-1)?.protocol ?? PROTOCOL_MIN);
+});

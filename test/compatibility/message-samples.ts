@@ -1,0 +1,68 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { toHex } from '../../src/model/base/bytes.js';
+import type { LeaderCommand } from '../../src/model/consensus/leader-command-types.js';
+import type { PeerId } from '../../src/model/base/ids.js';
+import { describeMessage, encodeDescribed } from '../unit/protocol/wire-json.js';
+import { REPOSITORY } from './golden-files.js';
+
+export interface MessageSample {
+  /** In the JSON notation of docs/internals/protocol.md. */
+  readonly message: { readonly type: string };
+  readonly hex: string;
+}
+
+const HASH = '000102030405060708090a0b0c0d0e0f';
+const PEER = 'peer-id-of-peer-one-1';
+const patches = [{ index: 0, base: HASH, removed: ['writer-of-peer-one-01'] }];
+const lock = { name: 'report', id: 'holder-1' };
+
+/** A sample of each command. The compiler requires an entry for each. */
+const COMMANDS: Record<LeaderCommand['do'], LeaderCommand> = {
+  write: {
+    do: 'write',
+    ops: [
+      { key: 'a', idempotencyKey: 'i', value: '1', ifVersion: null, tags: ['t'], expiresAt: 9 },
+      { key: 'b', increment: 2 },
+      { key: 'c', touch: true },
+      { key: 'd', members: ['m'], areIn: true },
+    ],
+    leaderOnlyAck: false,
+  },
+  read: { do: 'read' },
+  lock: { do: 'lock', ...lock, mode: 'shared', ttlMs: 9, waitMs: 8, waitedMs: 7, by: 'one', requestId: 'r' },
+  renew: { do: 'renew', ...lock },
+  unlock: { do: 'unlock', ...lock },
+  cancelWait: { do: 'cancelWait', name: 'report', requestId: 'r' },
+  forceUnlock: { do: 'forceUnlock', name: 'report' },
+  locks: { do: 'locks' },
+  voters: { do: 'voters', peers: [PEER as PeerId] },
+};
+
+/** Further samples of a message type, as changes to its example. Add one for each optional field. */
+const VARIANTS: Readonly<Record<string, readonly object[]>> = {
+  hello: [{ large: ['default'], temporary: true }],
+  digest: [{ ttl: { cutoff: 29_000_000, hashes: [{ bucket: 'default', hash: HASH }] } }],
+  vectors: [{ changes: true, patches }],
+  deltaRequest: [{ patches }],
+  members: [{ patches }],
+  statusRequest: [{ checkupFor: PEER }],
+  forward: Object.values(COMMANDS).map((command) => ({ command })),
+  forwardResult: [
+    { response: { error: { code: 'NOT_LEADER', message: 'm', hint: 'h', details: { term: 2 } } } },
+  ],
+};
+
+/** Encodes the example of each message in docs/internals/protocol.md, and its variants. */
+export function buildMessageSamples(): MessageSample[] {
+  const page = readFileSync(join(REPOSITORY, 'docs/internals/protocol.md'), 'utf8');
+  const examples = [...page.matchAll(/^### `\w+`(?: \(\d+\))?$.*?^```json\n(.*?)^```$/gms)];
+  return examples.flatMap(([, json = '']) => {
+    const example = JSON.parse(json) as { type: string };
+    return [{}, ...(VARIANTS[example.type] ?? [])].map((variant) => {
+      const bytes = encodeDescribed({ ...example, ...variant });
+      const message = JSON.parse(JSON.stringify(describeMessage(bytes))) as MessageSample['message'];
+      return { message, hex: toHex(bytes) };
+    });
+  });
+}

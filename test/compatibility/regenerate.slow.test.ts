@@ -1,0 +1,33 @@
+import { expect, test } from '@jest/globals';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { CURRENT_FORMATS, explainFailure, GOLDEN, readJson } from './golden-files.js';
+import { regenerate } from './regenerate.js';
+import type { DescribedBackup } from './sample-backup.js';
+
+function listBackupFields(folder: string): string[][] {
+  const { header } = readJson(
+    join(folder, `backup-${CURRENT_FORMATS.backup}`, 'content.json'),
+  ) as DescribedBackup;
+  return [header, ...header.buckets].map((part) => Object.keys(part));
+}
+
+test('regeneration writes an unreleased format, and never a released one', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'rumeur-golden-'));
+  try {
+    const { protocol, log, backup } = CURRENT_FORMATS;
+    writeFileSync(
+      join(folder, 'released.json'),
+      JSON.stringify({ '0.0.1': { protocol, log, backup: backup - 1 } }),
+    );
+    const kept = [`protocol-${protocol}`, `log-${log}`, `backup-${backup - 1}`];
+    for (const name of kept) mkdirSync(join(folder, name));
+    expect((await regenerate(folder)).filter((line) => line.includes('not overwritten'))).toHaveLength(2);
+    expect(kept.flatMap((name) => readdirSync(join(folder, name)))).toEqual([]);
+    // Ids and times differ in every backup, so compare only the fields of a new backup with the golden ones.
+    await explainFailure('backup', () => expect(listBackupFields(folder)).toEqual(listBackupFields(GOLDEN)));
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}, 60_000);

@@ -1,0 +1,78 @@
+/** `npm run generate -- golden [--release]`. See "Change a format" in CONTRIBUTING.md. */
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { VERSION } from '../../src/model/base/package-version.js';
+import { takeBackup } from '../tools/backup.js';
+import {
+  CURRENT_FORMATS,
+  type FormatName,
+  GOLDEN,
+  isReleased,
+  listGolden,
+  readReleases,
+} from './golden-files.js';
+import { buildMessageSamples } from './message-samples.js';
+import { describeBackup } from './sample-backup.js';
+import { describeRecords, listStoredFields, writeSampleStore } from './sample-store.js';
+
+const writeJson = (path: string, value: unknown): void =>
+  writeFileSync(path, `${JSON.stringify(value, null, 2)}\n`);
+
+/** Writes one item per line, so that a diff shows which sample has changed. */
+const writeList = (path: string, items: readonly unknown[]): void =>
+  writeFileSync(path, `[\n${items.map((item) => JSON.stringify(item)).join(',\n')}\n]\n`);
+
+/** Writes the samples of each format into the subfolder with its name. */
+async function writeSamples(scratch: string): Promise<void> {
+  for (const name of Object.keys(CURRENT_FORMATS)) mkdirSync(join(scratch, name));
+  writeList(join(scratch, 'protocol/messages.json'), buildMessageSamples());
+  const dataDir = join(scratch, 'store');
+  const peer = await writeSampleStore(dataDir, join(scratch, 'other'));
+  const backup = await takeBackup(peer).finally(() => peer.close());
+  writeFileSync(join(scratch, 'backup/sample.backup'), backup);
+  writeJson(join(scratch, 'backup/content.json'), await describeBackup(backup));
+  cpSync(dataDir, join(scratch, 'log/data'), {
+    recursive: true,
+    filter: (path) => !path.endsWith('.gitignore'),
+  });
+  writeList(join(scratch, 'log/records.json'), describeRecords(dataDir));
+  writeList(join(scratch, 'log/fields.json'), listStoredFields());
+}
+
+/** Replaces the golden files of all unreleased versions. Returns one line for each format. */
+export async function regenerate(folder: string): Promise<string[]> {
+  const releases = readReleases(folder);
+  const scratch = mkdtempSync(join(tmpdir(), 'rumeur-golden-'));
+  try {
+    await writeSamples(scratch);
+    return (Object.entries(CURRENT_FORMATS) as [FormatName, number][]).map(([name, version]) => {
+      if (isReleased(name, version, releases))
+        return `${name}-${version}: not overwritten, because it is released. To change the format, raise its version`;
+      for (const [other, path] of listGolden(name, folder))
+        if (!isReleased(name, other, releases)) rmSync(path, { recursive: true });
+      cpSync(join(scratch, name), join(folder, `${name}-${version}`), { recursive: true });
+      return `${name}-${version}: written`;
+    });
+  } finally {
+    rmSync(scratch, { recursive: true, force: true });
+  }
+}
+
+export async function main(args: string[]): Promise<number> {
+  const options = { release: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } } as const;
+  const { release, help } = parseArgs({ args, options }).values;
+  if (help) console.log('golden [--release]: with --release, marks the current golden files as released');
+  else if (!release) console.log((await regenerate(GOLDEN)).join('\n'));
+  else {
+    const missing = Object.entries(CURRENT_FORMATS).find(
+      ([name, n]) => !existsSync(join(GOLDEN, `${name}-${n}`)),
+    );
+    if (missing) throw new Error(`${missing.join('-')} has no golden files: run without --release first`);
+    if (VERSION in readReleases())
+      throw new Error(`${VERSION} is already released: raise the package version`);
+    writeJson(join(GOLDEN, 'released.json'), { ...readReleases(), [VERSION]: CURRENT_FORMATS });
+  }
+  return 0;
+}

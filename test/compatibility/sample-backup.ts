@@ -1,0 +1,18 @@
+import { encodeHeader } from '../../src/backup/format/header.js';
+import { readBackup } from '../../src/backup/format/read-backup.js';
+import { streamBytes } from '../tools/backup.js';
+import { describeEntry } from './sample-store.js';
+
+export interface DescribedBackup {
+  readonly header: { readonly buckets: readonly object[] };
+  readonly writes: Record<string, unknown[]>;
+}
+
+/** Reads and verifies a backup, and converts it to plain JSON. */
+export async function describeBackup(bytes: Uint8Array): Promise<DescribedBackup> {
+  const { header, chunks } = await readBackup(streamBytes(bytes));
+  const writes: DescribedBackup['writes'] = {};
+  for await (const { bucket, cells } of chunks)
+    (writes[bucket.name] ??= []).push(...cells.flat().map(describeEntry));
+  return { header: JSON.parse(encodeHeader(header).toString()) as DescribedBackup['header'], writes };
+}

@@ -1,0 +1,191 @@
+/** Writes and reads the sample data of the golden data directory and the golden backup. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { MAX_TTL_MS } from '../../src/contract/limits.js';
+import { type ConfigInput, Peer } from '../../src/index.js';
+import { toHex } from '../../src/model/base/bytes.js';
+import type { Entry } from '../../src/model/entry.js';
+import type { PolicyName } from '../../src/model/policies/policy.js';
+import { newId } from '../../src/runtime/new-id.js';
+import { type LogRecord, RecordReader } from '../../src/storage/log/record-codec.js';
+import { compactStore } from '../../src/storage/offline-maintenance.js';
+import { eventually } from '../tools/eventually.js';
+import { REPOSITORY } from './golden-files.js';
+
+/** The store keeps the addresses of its peers. No test listens on these ports. */
+const [OWN_URL, OTHER_URL] = ['http://127.0.0.1:7', 'http://127.0.0.1:9'];
+
+const BUCKETS = {
+  lww: { policy: 'lww' },
+  fww: { policy: 'fww' },
+  siblings: { policy: 'siblings' },
+  counter: { policy: 'counter' },
+  set: { policy: 'set' },
+  leader: { policy: 'leader', voters: [OWN_URL] },
+} as const satisfies Record<PolicyName, object>;
+
+const open = (name: string, dataDir: string, more: Partial<ConfigInput> = {}): Promise<Peer> =>
+  Peer.open({
+    name,
+    dataDir,
+    port: 0,
+    cluster: 'golden',
+    buckets: BUCKETS,
+    log: { level: 'silent' },
+    ...more,
+  });
+
+export const openSampleStore = (dataDir: string): Promise<Peer> =>
+  open('one', dataDir, { advertise: OWN_URL });
+
+/** What `readSampleData` must return for the store of any version. */
+export const SAMPLE_DATA = {
+  lww: {
+    bytes: '0001ff',
+    copied: 0,
+    first: 1,
+    json: { city: 'Zürich', list: [1.5, null] },
+    once: 'x',
+    second: 2,
+    tagged: 3,
+  },
+  fww: 'first',
+  siblings: ['from one', 'from two'],
+  counter: 5,
+  set: ['a', 'c'],
+  leader: 'Ada',
+};
+
+export async function readSampleData(peer: Peer): Promise<unknown> {
+  const rows = await peer.bucket<unknown>('lww').entries().toArray();
+  return {
+    lww: Object.fromEntries(
+      rows.map(({ key, value }) => [key, ArrayBuffer.isView(value) ? toHex(value as Uint8Array) : value]),
+    ),
+    fww: await peer.bucket('fww').get('k'),
+    siblings: (await peer.bucket<string>('siblings').siblings('k')).values.map(({ value }) => value).sort(),
+    counter: await peer.bucket('counter').get('k'),
+    set: await peer.bucket('set').smembers('k').toArray(),
+    leader: await peer.bucket('leader').get('seat'),
+  };
+}
+
+/**
+ * Creates the store with two real peers, and returns the first one, still open.
+ * @param otherDir the data directory of the second peer
+ */
+export async function writeSampleStore(dataDir: string, otherDir: string): Promise<Peer> {
+  const earlier = await openSampleStore(dataDir);
+  await earlier.bucket('lww').set('copied', 0);
+  await earlier.close();
+  await compactStore(dataDir, newId);
+  const [one, two] = [await openSampleStore(dataDir), await open('two', otherDir, { advertise: OTHER_URL })];
+  for (const [peer, by] of [
+    [one, 2],
+    [two, 3],
+  ] as const) {
+    await peer.bucket('siblings').set('k', `from ${peer.name}`);
+    await peer.bucket('counter').incr('k', by);
+  }
+  await two.bucket('fww').set('k', 'first');
+  await two.bucket('lww').set('deleted', 1);
+  await two.bucket('lww').delete('deleted');
+  const lww = one.bucket<unknown>('lww');
+  await lww.set('json', SAMPLE_DATA.lww.json);
+  await lww.set('bytes', Uint8Array.of(0, 1, 255));
+  await lww.setMany([
+    ['first', 1],
+    ['second', 2],
+  ]);
+  await lww.set('once', 'x', { idempotencyKey: 'request-1' });
+  await lww.set('tagged', 3, { tags: ['t'], ttlMs: MAX_TTL_MS });
+  await lww.touch('tagged', {});
+  await one.set('online', true, { ephemeral: true });
+  await one.bucket('set').sadd('k', ['a', 'b', 'c']);
+  await one.bucket('set').srem('k', 'b');
+  await eventually('the leader accepts a write', () => one.bucket('leader').set('seat', 'Ada'));
+  await one.locks.request('report', { bucket: 'leader' }, () => undefined);
+  await two.addPeer(`127.0.0.1:${one.port}`);
+  await eventually('the peers are in sync', async () => {
+    const { inSync, peers } = await one.status();
+    return inSync && peers.length > 0 && (await one.bucket('counter').get('k')) === 5;
+  });
+  await two.close();
+  await one.removePeer(two.id, { evict: true });
+  return one;
+}
+
+/** Reads every record of a data directory, and verifies its checksums. */
+export function readRecords(dataDir: string): { file: string; bytes: Buffer; record: LogRecord }[] {
+  const files = readdirSync(dataDir).filter((name) => name.endsWith('.log'));
+  return files.sort().flatMap((file) => {
+    const all = readFileSync(join(dataDir, file));
+    const reader = new RecordReader({ read: (_name, at, length) => all.subarray(at, at + length) }, file);
+    return [...reader.all(all.length, true)].map(({ at, end, record }) => {
+      if (!record) throw new Error(`${file} has no readable record at byte ${at}`);
+      return { file, bytes: all.subarray(at, end), record };
+    });
+  });
+}
+
+/** Converts a write to plain JSON. */
+export const describeEntry = ({
+  key,
+  writerId,
+  seq,
+  stamp,
+  value,
+  context,
+  meta,
+  batch,
+  check,
+}: Entry): unknown =>
+  JSON.parse(
+    JSON.stringify({
+      key,
+      writerId,
+      seq,
+      stamp: String(stamp),
+      value,
+      context: context?.toText(),
+      meta,
+      batch,
+      check,
+    }),
+  );
+
+export const describeRecords = (dataDir: string): unknown[] =>
+  readRecords(dataDir).map(({ record }) => ({
+    kind: record.kind,
+    metadata: record.metadata,
+    writes:
+      record.kind === 'change' ? record.frames.flatMap(({ entries }) => entries.map(describeEntry)) : [],
+  }));
+
+/** The interfaces that the log stores as JSON, by source file. */
+const STORED_TYPES = {
+  'storage/metadata/metadata-records': [
+    'Checkpoint',
+    'ChangeMetadata',
+    'EncodedBucket',
+    'EncodedMember',
+    'EncodedVectorPatch',
+  ],
+  'replica/core/raft-hard-state': ['HardState', 'StoredRaftLog', 'RaftLogChange'],
+  'protocol/address-book': ['AddressRecord'],
+  'model/entry-metadata': ['EntryMeta'],
+};
+
+/** Lists the declared fields of the stored types. It covers the rare fields that the sample store lacks. */
+export function listStoredFields(): string[] {
+  return Object.entries(STORED_TYPES).flatMap(([file, types]) => {
+    const source = readFileSync(join(REPOSITORY, 'src', `${file}.ts`), 'utf8');
+    return types.flatMap((type) => {
+      const [body] = new RegExp(`^export interface ${type} .*?^}`, 'ms').exec(source) ?? [];
+      if (body === undefined) throw new Error(`src/${file}.ts does not declare ${type}`);
+      return [...body.matchAll(/^ {2}(?:readonly )?(\w+\??):/gm)]
+        .map(([, field]) => `${type}.${field}`)
+        .sort();
+    });
+  });
+}
