@@ -99,11 +99,11 @@ async function* readGroups(
         yield { bucket, entries };
         [entries, bytes] = [[], 0];
       }
+      if (performance.now() > until) await pause();
       // Prefer to end a group with a stored frame, because the writer can then reuse that frame's bytes.
-      if (bytes >= TARGET_FRAME_BYTES / 2) {
-        yield { bucket, entries };
-        [entries, bytes] = [[], 0];
-      } else if (performance.now() > until) await pause();
+      if (bytes < TARGET_FRAME_BYTES / 2) continue;
+      yield { bucket, entries };
+      [entries, bytes] = [[], 0];
     }
     yield { bucket, entries };
   }

@@ -13,6 +13,8 @@ export interface FrameLocation {
   /** The number of current writes in the frame, and how many of those writes are tombstones. */
   liveCount: number;
   tombstones: number;
+  /** Whether a write of the frame has ever been one of several current writes of its key. */
+  hasSiblings: boolean;
 }
 
 /**

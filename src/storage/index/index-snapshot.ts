@@ -69,7 +69,7 @@ export class IndexSnapshot implements StoreSnapshot {
       for (const location of frames) yield this.#readFrame(bucket, location);
   }
 
-  #readFrame(bucket: BucketName, { frame, base }: FrameLocation): Cell[] {
+  #readFrame(bucket: BucketName, { frame, base, hasSiblings }: FrameLocation): Cell[] {
     if (this.#hasOverflowed)
       throw new RumeurError(
         'OVERLOADED',
@@ -84,7 +84,7 @@ export class IndexSnapshot implements StoreSnapshot {
       if (state === SKIPPED || (state === UNCHANGED && !this.#live.isCurrent(slot))) continue;
       whole ??= frame.load();
       const key = (keys ??= whole.keys())[i] as string;
-      const slots = state === SAVED ? [slot] : this.#live.getSlots(bucket, key);
+      const slots = state === UNCHANGED && hasSiblings ? this.#live.getSlots(bucket, key) : [slot];
       const several = slots.length > 1 ? this.#live.get(bucket, key) : this.#cells.get(slot);
       cells.push(several ?? [whole.entry(i, key)]);
       this.#cells.delete(slot);

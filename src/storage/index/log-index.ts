@@ -85,7 +85,14 @@ export class LogIndex implements StoreView {
 
   /** Indexes a frame that was appended to the log. Its writes become current. */
   addFrame(frame: Frame, segment: number, mode: ApplyMode): FrameLocation {
-    const location = { frame, base: this.#slots.end, segment, liveCount: frame.count, tombstones: 0 };
+    const location = {
+      frame,
+      base: this.#slots.end,
+      segment,
+      liveCount: frame.count,
+      tombstones: 0,
+      hasSiblings: false,
+    };
     const bucket = this.#bucket(frame.bucket);
     this.#frames.push(location);
     this.#bases.push(location.base);
@@ -123,7 +130,9 @@ export class LogIndex implements StoreView {
     );
     if (others.length === 0) return this.#replace(bucket, key, slot);
     this.#keepOnly(bucket, key, others);
-    bucket.slots.set(key, [...others, slot]);
+    const slots = [...others, slot];
+    bucket.slots.set(key, slots);
+    for (const one of slots) this.#find(one).hasSiblings = true;
     this.observer?.onSiblings(this.#find(slot).frame.bucket, key);
   }
 
