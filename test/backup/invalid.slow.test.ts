@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { brotliCompressSync, constants } from 'node:zlib';
-import { type Block, decodeBlocks, encodeBlocks } from '../../src/backup/format/blocks.js';
+import { type BackupBlock, decodeBlocks, encodeBlocks } from '../../src/backup/format/blocks.js';
 import { verifyBackup } from '../../src/backup/format/read-backup.js';
 import type { RumeurError } from '../../src/index.js';
 import { streamBytes } from '../tools/backup.js';
@@ -22,8 +22,8 @@ const findProblem = (bytes: Uint8Array): Promise<string> =>
   );
 
 /** Returns the golden backup with other blocks, and with correct digests. */
-async function rewrite(change: (blocks: Block[]) => Block[]): Promise<Buffer> {
-  const blocks: Block[] = [];
+async function rewrite(change: (blocks: BackupBlock[]) => BackupBlock[]): Promise<Buffer> {
+  const blocks: BackupBlock[] = [];
   for await (const block of decodeBlocks(streamBytes(GOLDEN))) blocks.push(block);
   return buffer(encodeBlocks(Readable.from(change(blocks))));
 }
@@ -56,7 +56,7 @@ test('other files, newer formats and trailing bytes are rejected', async () => {
   expect(await findProblem(Buffer.concat([GOLDEN, GOLDEN]))).toMatch(/^corrupt/);
 });
 
-test.each<[string, (blocks: Block[]) => Block[], RegExp]>([
+test.each<[string, (blocks: BackupBlock[]) => BackupBlock[], RegExp]>([
   ['a missing block', (blocks) => blocks.toSpliced(1, 1), /do not match its hash/],
   ['a repeated block', (blocks) => [...blocks, ...blocks.slice(-1)], /do not match its hash/],
   ['buckets out of order', (blocks) => [...blocks, ...blocks.slice(1, 2)], /do not match the buckets/],

@@ -23,7 +23,7 @@ const MAX_BLOCK_BYTES = 128 * 2 ** 20;
 /** Most blocks fit into one output buffer of this size, and so need only one task of the thread pool. */
 const chunkSize = 128 * 2 ** 10;
 
-export interface Block {
+export interface BackupBlock {
   readonly kind: number;
   readonly content: Buffer;
 }
@@ -44,10 +44,10 @@ const chainDigest = (previous: Buffer, prefix: Buffer, stored: Buffer): Buffer =
   createHash('sha256').update(previous).update(prefix).update(stored).digest();
 
 /** Yields the preamble, the blocks and the end block. */
-export async function* encodeBlocks(blocks: AsyncIterable<Block>): AsyncGenerator<Uint8Array, void> {
+export async function* encodeBlocks(blocks: AsyncIterable<BackupBlock>): AsyncGenerator<Uint8Array, void> {
   let digest: Buffer = Buffer.concat([MAGIC], PREAMBLE_BYTES);
   digest.writeUInt16LE(BACKUP_FORMAT, digest.writeUInt16LE(BACKUP_FORMAT, MAGIC.length));
-  const encode = async ({ kind, content }: Block): Promise<Buffer> => {
+  const encode = async ({ kind, content }: BackupBlock): Promise<Buffer> => {
     const params = { [constants.BROTLI_PARAM_QUALITY]: 1 };
     const stored = await promisify(brotliCompress)(content, { chunkSize, params });
     if (Math.max(content.length, stored.length) > MAX_BLOCK_BYTES)
@@ -68,7 +68,7 @@ export async function* encodeBlocks(blocks: AsyncIterable<Block>): AsyncGenerato
  * Yields the blocks before the end block.
  * @throws RumeurError `BACKUP_INVALID`
  */
-export async function* decodeBlocks(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Block, void> {
+export async function* decodeBlocks(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<BackupBlock, void> {
   const input = new ByteReader(bytes[Symbol.asyncIterator]());
   try {
     let digest = checkPreamble(await input.readAtMost(PREAMBLE_BYTES));

@@ -3,7 +3,7 @@
  * old client tokens. With the private key too, it is the same member as before, so the cluster fingerprint
  * that clients have pinned stays valid.
  */
-import { BLOCK_KINDS, type Block, decodeBlocks, encodeBlocks } from './blocks.js';
+import { BLOCK_KINDS, type BackupBlock, decodeBlocks, encodeBlocks } from './blocks.js';
 import { decodeHeader, encodeHeader } from './header.js';
 
 /** JSON: `self` is the fingerprint of the peer, and `records` has the lines of its trust store. */
@@ -16,7 +16,7 @@ export function addPrivateKey(
   bytes: AsyncIterable<Uint8Array>,
   key: { readonly pem: string; readonly fingerprint: string },
 ): AsyncIterable<Uint8Array> {
-  async function* copyBlocks(): AsyncIterable<Block> {
+  async function* copyBlocks(): AsyncIterable<BackupBlock> {
     for await (const block of decodeBlocks(bytes)) {
       const header = block.kind === BLOCK_KINDS.header ? decodeHeader(block.content) : undefined;
       const trust = JSON.parse(header?.sections[TRUST_SECTION] ?? '{}') as { self?: string };

@@ -16,7 +16,7 @@ import { malformed, readHeaderSize } from '../../protocol/frame/layout.js';
 import { validateFrame } from '../../protocol/frame/validate.js';
 import { Frame } from '../../protocol/frame/write-frame.js';
 import { MAX_MESSAGE_BYTES, MAX_OPERATIONS } from '../../protocol/limits.js';
-import { type Block, BLOCK_KINDS, createInvalidError, decodeBlocks } from './blocks.js';
+import { type BackupBlock, BLOCK_KINDS, createInvalidError, decodeBlocks } from './blocks.js';
 import { type BackupBucket, type BackupHeader, decodeHeader } from './header.js';
 
 /** The maximum number of entries in a block. It limits the memory that decoding allocates. */
@@ -38,7 +38,7 @@ export interface OpenBackup {
   close(): Promise<unknown>;
 }
 
-export interface BucketSummary {
+export interface BucketCounts {
   readonly policy: PolicyName;
   /** The user keys that have a stored value, even an expired one. Each member of a set counts as a key. */
   keys: number;
@@ -50,7 +50,7 @@ export interface BackupSummary {
   readonly header: BackupHeader;
   /** The size of the backup. */
   readonly bytes: number;
-  readonly buckets: Readonly<Record<string, Readonly<BucketSummary>>>;
+  readonly buckets: Readonly<Record<string, Readonly<BucketCounts>>>;
 }
 
 /** @throws RumeurError `BACKUP_INVALID`, here or while the caller iterates `chunks` */
@@ -69,7 +69,7 @@ export async function readBackup(bytes: AsyncIterable<Uint8Array>): Promise<Open
 
 async function* readChunks(
   { buckets }: BackupHeader,
-  blocks: AsyncIterable<Block>,
+  blocks: AsyncIterable<BackupBlock>,
 ): AsyncIterable<BackupChunk> {
   const hashes = buckets.map(() => new SetHash());
   let index = 0;
@@ -91,7 +91,7 @@ async function* readChunks(
   if (wrong) throw createInvalidError('corrupt', `the entries of '${wrong.name}' do not match its hash`);
 }
 
-function decodeFrames({ kind, content }: Block): Frame[] {
+function decodeFrames({ kind, content }: BackupBlock): Frame[] {
   if (kind !== BLOCK_KINDS.entries) throw createInvalidError('corrupt', `unexpected block of kind ${kind}`);
   const frames: Frame[] = [];
   try {
@@ -139,7 +139,7 @@ export async function* passVerified(
     header.buckets.map(({ name, policy }) => [name, { policy, keys: 0, entries: 0 }]),
   );
   for await (const { bucket, cells } of chunks) {
-    const [summary, policy] = [buckets[bucket.name] as BucketSummary, getPolicy(bucket.policy)];
+    const [summary, policy] = [buckets[bucket.name] as BucketCounts, getPolicy(bucket.policy)];
     for (const cell of cells) {
       const key = getCellKey(cell);
       const isInternal = isIdempotencyRecordKey(key) || policy.isReserved?.(key) === true;

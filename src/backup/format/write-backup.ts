@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
 import { buildFrames } from '../../protocol/frame/frame-builder.js';
-import { type Block, BLOCK_KINDS, encodeBlocks } from './blocks.js';
+import { type BackupBlock, BLOCK_KINDS, encodeBlocks } from './blocks.js';
 import { type BackupHeader, encodeHeader } from './header.js';
 
 /** Entries of one bucket. All entries of a key must be in the same group. */
@@ -17,7 +17,7 @@ export const writeBackup = (
   groups: AsyncIterable<EntryGroup> | Iterable<EntryGroup>,
 ): AsyncGenerator<Uint8Array, void> => encodeBlocks(buildBlocks(header, groups));
 
-async function* buildBlocks(...[header, groups]: Parameters<typeof writeBackup>): AsyncIterable<Block> {
+async function* buildBlocks(...[header, groups]: Parameters<typeof writeBackup>): AsyncIterable<BackupBlock> {
   yield { kind: BLOCK_KINDS.header, content: encodeHeader(header) };
   for await (const { bucket, entries } of groups) {
     const frames = buildFrames(bucket, entries).map((frame) => frame.withHops(0));
