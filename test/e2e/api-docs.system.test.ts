@@ -8,7 +8,7 @@ import { OPERATIONS } from '../../src/services/dispatcher.js';
 import type { Peer } from '../../src/index.js';
 import { SecurePeers } from '../tools/secure-peers.js';
 import { ApiValidator } from '../tools/api-validator.js';
-import { call, connect } from '../tools/socket-client.js';
+import { call, callForValue, connect } from '../tools/socket-client.js';
 import { requireProgram } from '../tools/programs.js';
 
 const require = createRequire(import.meta.url);
@@ -84,7 +84,11 @@ describe('the /docs page', () => {
     const token = peers.read({ name: 'a' }, 'adminToken');
     const socket = await connect(peer.url, { auth: { token } });
     const tried = new Set<string>();
-    for (const example of examples) {
+    const startBackup = async (): Promise<string> =>
+      ((await callForValue(socket, 'startBackup')) as { id: string }).id;
+    for (const shown of examples) {
+      const readsBackup = /"readBackup"|\/backups\/\S+\/read/.test(shown);
+      const example = readsBackup ? shown.replace('V1StGXR8_Z5jdHi6B-myT', await startBackup()) : shown;
       await peer.set('city', 'Lyon');
       if (example.includes('"removePeer"')) await peer.addPeer('127.0.0.1:1');
       if (example.includes('"revokeToken"')) await peer.createToken('backup', { grants: ['read *:*'] });

@@ -8,7 +8,7 @@ import type { BackupHeader } from '../../backup/format/header.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
-import type { BackupDependencies } from './backup-streams.js';
+import type { BackupDependencies } from './backup-dependencies.js';
 
 /** How long a backup waits for the peer to become ready, or for replication to progress, in milliseconds. */
 export const MAX_STALL_MS = 12_000;

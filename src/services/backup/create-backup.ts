@@ -11,7 +11,7 @@ import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
 import type { StoreSnapshot } from '../../replica/state/store-interface.js';
 import type { ReadableState } from '../../runtime/replica-engine-interface.js';
 import { createRecoveringError } from '../kv/reads/reader-provider.js';
-import type { BackupDependencies } from './backup-streams.js';
+import type { BackupDependencies } from './backup-dependencies.js';
 import { catchUp, MAX_STALL_MS, POLL_MS } from './catch-up.js';
 
 /** How long the backup reads before it lets other work run, in milliseconds. */
