@@ -1,6 +1,6 @@
 import type { PeerInfo } from '../../src/contract/schemas/status.js';
 import type { CommandModule } from '../command.js';
-import { print } from '../output.js';
+import { formatName, print } from '../output.js';
 import { formatPeerState, formatTable } from '../format/table.js';
 import { isUnencrypted } from '../format/security.js';
 
@@ -34,6 +34,8 @@ export const command: CommandModule = {
     await print(
       formatTable(['url', 'id', 'name', 'state', 'round trip', ...(hasKeys ? ['fingerprint'] : [])], rows),
     );
+    for (const { url, name, lastError } of peers)
+      if (lastError !== undefined) await print(`${formatName(`${url ?? name}: ${lastError}`)}\n`);
     return undefined;
   },
 };

@@ -1,4 +1,4 @@
-import type { CommandModule } from '../command.js';
+import { type CommandModule, getTextOption } from '../command.js';
 import { waitForShutdown } from '../shutdown.js';
 import { printDiagnostic, print } from '../output.js';
 import { isSecure } from '../../src/config/security-mode.js';
@@ -6,14 +6,27 @@ import { isSecure } from '../../src/config/security-mode.js';
 export const command: CommandModule = {
   usage: {
     arguments: [],
+    options: [
+      [
+        '--restore-from <source>',
+        'rebuild a lost cluster from a backup file, a directory or s3://bucket/prefix (default: $RUMEUR_RESTORE_FROM)',
+      ],
+    ],
     details: `Prints "ready <name> <url> <peer id>" and runs until Ctrl-C or SIGTERM. It then flushes its data
       and notifies the other peers. A second Ctrl-C exits immediately. Logs go to stderr. RUMEUR_* environment
       variables override the config. You can omit the config if they set a port, or if the working directory
-      contains rumeur.json.`,
-    examples: ['config1 start', 'configs/config1.json start --json', 'start'],
+      contains rumeur.json. --restore-from needs an empty data directory. It may stay set: a restart, or a new
+      peer that reaches the rebuilt cluster, does not load the backup again.`,
+    examples: [
+      'config1 start',
+      'configs/config1.json start --json',
+      'config1 start --restore-from backups/',
+      'start',
+    ],
   },
 
-  async run({ session }) {
+  async run(context) {
+    const { session } = context;
     // Listen for signals first, because Ctrl-C may arrive while the peer is still opening.
     const stopped = waitForShutdown();
     // Import lazily: the help needs none of these modules, and config errors are reported sooner.
@@ -22,7 +35,8 @@ export const command: CommandModule = {
       printDiagnostic(`warning: ${warning}`);
     const config = await session.config();
     const { Peer } = await import('../../src/index.js');
-    const peer = await Peer.open(config);
+    const source = getTextOption(context, 'restoreFrom') ?? process.env['RUMEUR_RESTORE_FROM'];
+    const peer = await Peer.open(config, { restoreFrom: source === '' ? undefined : source });
     const { name, id } = peer;
     // A secure peer serves both protocols on one port, but accepts remote clients only over TLS.
     const url = isSecure(config) ? peer.url.replace(/^http:/, 'https:') : peer.url;

@@ -59,6 +59,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
   const lines = [
     `${pc.bold(formatName(name))}  ${url}  ${id}`,
     `cluster ${formatName(cluster)}, version ${version}, storage ${storage}, durability ${durability}, up ${formatDuration(uptimeMs)}`,
+    ...(status.restoredBackup ? [`rebuilt from backup ${formatName(status.restoredBackup)}`] : []),
     ...formatSecurityStatus(status, members, now),
     ...formatDisk(status, now),
     ...formatMemory(status),
@@ -97,12 +98,13 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
  * identity still counts towards write quorums. Disk and heap errors are left out, because they are reported
  * separately.
  */
-function formatProblems({ buckets, readOnly, replacedMembers = [] }: Status): string[] {
+function formatProblems({ buckets, readOnly, replacedMembers = [], refusedPeers = [] }: Status): string[] {
   const errors = Object.values(buckets).flatMap(({ writeError }) =>
     writeError && !readOnly && writeError.code !== 'MEMORY_FULL' ? formatWriteError(writeError) : [],
   );
   return [
     ...[...new Set(errors)].map((error) => pc.red(formatName(`writes fail, ${error}`))),
+    ...refusedPeers.map(({ code, reason }) => pc.red(formatName(`${code}: ${reason}`))),
     ...replacedMembers.map((member) => pc.yellow(formatName(describeReplacedMember(member)))),
   ];
 }

@@ -117,6 +117,12 @@ function* checkRunning({ cluster, status: own }: RunningFacts, now: number): Ite
     const found = runHealthCheck(code, cluster);
     if (found) yield report(code, `${found.sentence}. ${found.detail}`, found.hint ?? CLUSTER_FIXES[code]);
   }
+  for (const { code, reason } of own.refusedPeers ?? [])
+    yield report(
+      code,
+      reason,
+      'save any newer writes of that peer, then start it with an empty data directory',
+    );
   yield* checkNetwork(cluster);
   yield* checkDns(own.dns ?? []);
   yield* checkVersions(cluster);

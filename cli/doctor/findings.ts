@@ -27,6 +27,7 @@ export const CODES = {
   WRITES_FAIL: ['peer', 'error'],
   PEER_UNREACHABLE: ['network', 'error'],
   ADDRESS_UNREACHABLE: ['network', 'warning'],
+  GENERATION_MISMATCH: ['network', 'error'],
   PARTITION: ['network', 'error'],
   DNS_FAILED: ['dns', 'error'],
   CLOCK_OFFSET: ['clocks', 'error'],

@@ -25,7 +25,7 @@ const PREFIX = 'RUMEUR_';
  * The environment variables that the CLI reads. They are not config fields, but they are listed here so that
  * a misspelled one causes a warning.
  */
-const CLI_VARIABLES = ['URL', 'TOKEN_FILE', 'FINGERPRINT', 'CA_FILE', 'FENCING_TOKEN'].map(
+const CLI_VARIABLES = ['URL', 'TOKEN_FILE', 'FINGERPRINT', 'CA_FILE', 'FENCING_TOKEN', 'RESTORE_FROM'].map(
   (name) => PREFIX + name,
 );
 /**

@@ -44,6 +44,8 @@ const SPARE_CONNECTIONS = 200;
 export interface NodeEnvironment {
   /** An existing server to share instead of opening a port. */
   readonly server?: Server | undefined;
+  /** The location of a backup from which to rebuild the cluster. */
+  readonly restoreFrom?: string | undefined;
   /** Demo only: injects faults, and wraps the transport to disconnect or delay links. */
   readonly faultInjector?: FaultInjector;
   readonly wrapTransport?: TransportWrapper;
@@ -162,7 +164,7 @@ export class PeerNode {
   }
 
   static async #open(config: Config, clock: () => number, environment: NodeEnvironment): Promise<PeerNode> {
-    const { server } = environment;
+    const { server, restoreFrom } = environment;
     // Preload the HTTP module if this peer can become a leader. Loading the module on the first request can
     // block the event loop long enough for the peer to lose its leadership.
     const mayLead = Object.values(config.buckets).some(({ policy }) => getPolicy(policy).usesConsensus);
@@ -194,7 +196,17 @@ export class PeerNode {
     };
     const http = server ? new AttachedHttpServer(server, options) : new StandaloneHttpServer(options);
     try {
-      const initialStore = await openInitialStore(opener, () => http.listen(config.host, config.port));
+      const rebuilt =
+        restoreFrom === undefined
+          ? undefined
+          : await (
+              await import('./rebuild/open-rebuilt-store.js')
+            ).openRebuiltStore(restoreFrom, { config, opener, security, clock, onLog });
+      const initialStore = await openInitialStore(
+        opener,
+        () => http.listen(config.host, config.port),
+        rebuilt,
+      );
       const provenance = 'storage' in initialStore ? initialStore.storage.provenance : 'untouched';
       if (provenance !== 'untouched') logger.info({ provenance }, PROVENANCE_MESSAGES[provenance]);
       const node = new PeerNode(

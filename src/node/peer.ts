@@ -87,11 +87,14 @@ export const Peer = {
    * Socket.IO clients pass `{ path: '/rumeur/socket.io/' }`.
    * @param config the path of a config file, or a config object, whose paths are relative to the working
    *   directory
-   * @throws RumeurError `CONFIG_INVALID`, `IN_USE` (port or data directory), `DISK_FAILED`
+   * @throws RumeurError `CONFIG_INVALID`, `IN_USE` (port or data directory), `DISK_FAILED`. With
+   *   `restoreFrom`: `NOT_FOUND`, `BACKUP_INVALID`, `INVALID_STATE` (the data directory has other data),
+   *   `CLUSTER_MISMATCH`, `BUCKET_UNKNOWN`, `CLOCK_DRIFT`
    */
   async open(config: string | ConfigInput | AttachedServerConfig, options: OpenOptions = {}): Promise<Peer> {
     const { config: own, server } = extractServer(config);
-    return createPeer(await PeerNode.open(await loadConfig(own), options.clock ?? Date.now, { server }));
+    const { clock = Date.now, restoreFrom } = options;
+    return createPeer(await PeerNode.open(await loadConfig(own), clock, { server, restoreFrom }));
   },
 };
 

@@ -47,11 +47,13 @@ import {
   uint,
   vector,
   vectorField,
+  withLast,
   withWriterIds,
   uint32,
 } from './codec/fields.js';
 import { dotToText } from '../model/vector/dot.js';
 import { count } from '../model/base/intervals.js';
+import { generation } from './generation.js';
 import { blockList } from './hash-tree-blocks.js';
 import type { MemberRecord } from './member-records.js';
 import { command, commandResponse } from './forwarded-command-codec.js';
@@ -114,25 +116,6 @@ export interface PatchRef {
   readonly removed: readonly WriterId[];
 }
 
-/** Adds an optional last field. If the sender omits it, the decoded object does not have the property. */
-const withLast = <T extends object, K extends string, V>(
-  fields: Field<T>,
-  name: K,
-  last: Field<V>,
-): Field<T & Readonly<Partial<Record<K, V>>>> => {
-  const optional = orElse(last, undefined);
-  return {
-    write(value, to) {
-      fields.write(value, to);
-      optional.write(value[name], to);
-    },
-    read(from) {
-      const [value, found] = [fields.read(from), optional.read(from)];
-      return (found === undefined ? value : { ...value, [name]: found }) as T & Partial<Record<K, V>>;
-    },
-  };
-};
-
 const patches = listOf(
   record<PatchRef>({ index: uint, base: hash, removed: eachWriterId(writerId, MAX_WRITER_IDS) }),
   MAX_WRITER_IDS,
@@ -194,26 +177,36 @@ export const MESSAGE_TABLE = {
     1,
     withLast(
       withLast(
-        record({
-          protocol: inList(pair(uint, uint)),
-          cluster: text,
-          peer,
-          session,
-          name: text,
-          url: orNull(text),
-          clock: uint,
-          version: text,
-          buckets: eachBucket(record({ bucket, policy: text, vectorHash: hash, stateHash: orNull(hash) })),
-          // These fields are optional so that a protocol version 2 `hello` can still be decoded, and then
-          // rejected with a protocol mismatch error.
-          links: orElse(uint, 0),
-          partialViewPeers: orElse(uint, 0),
-        }),
-        'large',
-        uniqueList(bucket, MAX_BUCKETS, 'a bucket', (name) => name),
+        withLast(
+          withLast(
+            record({
+              protocol: inList(pair(uint, uint)),
+              cluster: text,
+              peer,
+              session,
+              name: text,
+              url: orNull(text),
+              clock: uint,
+              version: text,
+              buckets: eachBucket(
+                record({ bucket, policy: text, vectorHash: hash, stateHash: orNull(hash) }),
+              ),
+              // These fields are optional so that a protocol version 2 `hello` can still be decoded, and then
+              // rejected with a protocol mismatch error.
+              links: orElse(uint, 0),
+              partialViewPeers: orElse(uint, 0),
+            }),
+            'large',
+            uniqueList(bucket, MAX_BUCKETS, 'a bucket', (name) => name),
+          ),
+          'temporary',
+          flag,
+        ),
+        'generation',
+        generation,
       ),
-      'temporary',
-      flag,
+      'emptyAt',
+      uint,
     ),
   ],
   goodbye: [2, record({ code: text, reason })],

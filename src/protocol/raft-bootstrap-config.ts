@@ -10,6 +10,7 @@ import {
   uniqueList,
   text,
   uint,
+  withLast,
   MalformedMessage,
 } from './codec/fields.js';
 import { MAX_RECOVERIES, MAX_VOTERS } from './limits.js';
@@ -39,19 +40,25 @@ export interface BootstrapConfig {
   readonly voters: readonly Voter[];
   /** One element per quorum recovery. `upTo` is the last log index that the recovery kept. */
   readonly recoveries: readonly { readonly id: string; readonly upTo: number }[];
+  /** The log index that precedes the first write under this config. Only a rebuilt cluster sets it. */
+  readonly baseIndex?: number;
 }
 
 const voter = record<Omit<Voter, 'replaces'>>({ peer, voterId: text, name: text, url: orNull(text) });
 
-export const bootstrapConfig = inList(
-  record<BootstrapConfig>({
-    writerId,
-    voters: checked(
-      uniqueList(voter, MAX_VOTERS, 'a voter', (one) => one.peer),
-      ({ length }) => {
-        if (length === 0) throw new MalformedMessage('bootstrap config must have at least one voter');
-      },
-    ),
-    recoveries: listOf(record({ id: text, upTo: uint }), MAX_RECOVERIES),
-  }),
+export const bootstrapConfig = inList<BootstrapConfig>(
+  withLast(
+    record<Omit<BootstrapConfig, 'baseIndex'>>({
+      writerId,
+      voters: checked(
+        uniqueList(voter, MAX_VOTERS, 'a voter', (one) => one.peer),
+        ({ length }) => {
+          if (length === 0) throw new MalformedMessage('bootstrap config must have at least one voter');
+        },
+      ),
+      recoveries: listOf(record({ id: text, upTo: uint }), MAX_RECOVERIES),
+    }),
+    'baseIndex',
+    uint,
+  ),
 );

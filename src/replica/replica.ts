@@ -184,7 +184,7 @@ export class Replica {
    */
   handle(input: ReplicaInput, now: Now): Effects {
     const { core } = this;
-    const { writerId } = core;
+    const { writerId, generation } = core;
     const { last } = core.clock;
     const turn = new Turn(now, core.view, core.counters, this.#components.emit);
     core.pauses.beforeInput(now.mono);
@@ -199,6 +199,7 @@ export class Replica {
     return turn.finish(wakeAt, {
       clock: core.clock.last === last ? undefined : core.clock.last,
       writerId: core.writerId === writerId ? undefined : core.writerId,
+      generation: core.generation === generation ? undefined : core.generation,
       addresses: core.addresses.takeChanges(),
     });
   }
@@ -266,6 +267,8 @@ function openCore(
     tables: new TableRegistry(),
     writerId: stored.writerId,
     writerRetiredReason: undefined,
+    generation: stored.generation,
+    refusedPeers: [],
     members: NO_MEMBERS,
     memory: 'ok',
     liveHosts: new Set(),

@@ -82,13 +82,15 @@ export type InitialStore =
 /**
  * Opens the store at start-up. If the disk is full or rejects writes, an existing store opens read-only.
  * @param listen runs before anything is written, so that a failed start leaves no files behind
+ * @param opened the store, if the caller has already opened it
  * @throws RumeurError `IN_USE`, `CONFIG_INVALID`, `DISK_FULL`, `DISK_FAILED`, and the errors of `listen`
  */
 export async function openInitialStore(
   opener: StoreOpener,
   listen: () => Promise<unknown>,
+  opened?: ReadableStore,
 ): Promise<InitialStore> {
-  const store = await opener.open();
+  const store = opened ?? (await opener.open());
   try {
     await listen();
   } catch (error) {

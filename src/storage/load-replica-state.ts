@@ -27,6 +27,7 @@ export function* loadStoredState(
     peerId: peer,
     writerId,
     clock: state.clock,
+    ...(state.generation && { generation: state.generation }),
     buckets,
     addresses: state.addresses,
     members: state.memberRecords,

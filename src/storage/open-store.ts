@@ -22,6 +22,7 @@ import { runCooperatively } from './cooperative-run.js';
 import type { Provenance, ReadableStore, Store, StoreSizes } from './store-types.js';
 import { loadStoredState } from './load-replica-state.js';
 import { checkManifest, recordManifest, type Manifest } from './cluster-settings-manifest.js';
+import { rejectPartialRestore } from './restore-marker.js';
 import { chooseIds } from './peer-and-writer-ids.js';
 
 export interface StoreOptions {
@@ -71,6 +72,7 @@ export async function openStore(options: StoreOptions): Promise<ReadableStore> {
     };
     try {
       rejectLegacyStore(fs, directory);
+      rejectPartialRestore(fs, directory);
       const found = await replay(fs, options);
       if (options.manifest) checkManifest(found, options.manifest, directory);
       const setup = { ...options, directory, isReadOnly: lock.isReadOnly, release };

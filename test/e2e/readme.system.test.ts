@@ -37,7 +37,7 @@ const LONG_RUNNING: readonly (readonly [command: RegExp, ready: string])[] = [
   [/^npm start( -- \d+)?$/, '3 peers are running…'],
   [/^npm start -- /, 'all 3 peers are connected…'],
   [/^npm run chat$/, 'The chat is running…'],
-  [/node cli\.js (\S+ )?start$/, 'ready …'],
+  [/node cli\.js (\S+ )?start( --restore-from \S+)?$/, 'ready …'],
 ];
 
 const CHAT_PORTS = [3041, 3042, 3043, 3051, 3052, 3053];

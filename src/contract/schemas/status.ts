@@ -45,7 +45,8 @@ export const peerInfo = z.strictObject({
   temporary: z.literal(true).exactOptional(),
   /**
    * Why the last connection attempt was rejected, for example because a peer's key was evicted from the
-   * cluster. Present only in a secure cluster, and only while the peer is disconnected.
+   * cluster, or because the peer belongs to another generation. Present only while the peer is
+   * disconnected.
    */
   lastError: text.exactOptional(),
   /**
@@ -286,6 +287,23 @@ export const status = z.strictObject({
    * none.
    */
   replacedMembers: z.array(replacedMember).exactOptional(),
+  /** The id of the backup from which the cluster was rebuilt. Absent if it was never rebuilt. */
+  restoredBackup: text.exactOptional(),
+  /**
+   * The peers of another generation that have recently tried to link, at most 16. `reason` says what to do.
+   * Absent if there are none.
+   */
+  refusedPeers: z
+    .array(
+      z.strictObject({
+        id: peerId,
+        name: text,
+        url: text.nullable(),
+        code: z.literal('GENERATION_MISMATCH'),
+        reason: text,
+      }),
+    )
+    .exactOptional(),
   /**
    * The seed addresses at which no peer has been reached yet. A seed address is one that the local peer was
    * given in order to find other peers. Absent if there are none.

@@ -41,6 +41,12 @@ export interface OpenOptions {
    * skew.
    */
   readonly clock?: () => number;
+  /**
+   * Rebuilds a lost cluster from this backup: a file, a directory or `s3://bucket/prefix`. The data directory
+   * must be empty. The option may stay set: later starts, and new peers that reach the rebuilt cluster, do
+   * not load the backup again. Progress goes to the log.
+   */
+  readonly restoreFrom?: string | undefined;
 }
 
 /** Makes a call cancellable. */

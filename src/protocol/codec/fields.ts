@@ -191,6 +191,25 @@ export function trimAbsent(list: unknown[]): unknown[] {
   return list;
 }
 
+/** Adds an optional last field. If the sender omits it, the decoded object does not have the property. */
+export const withLast = <T extends object, K extends string, V>(
+  fields: Field<T>,
+  name: K,
+  last: Field<V>,
+): Field<T & Readonly<Partial<Record<K, V>>>> => {
+  const optional = orElse(last, undefined);
+  return {
+    write(value, to) {
+      fields.write(value, to);
+      optional.write(value[name], to);
+    },
+    read(from) {
+      const [value, found] = [fields.read(from), optional.read(from)];
+      return (found === undefined ? value : { ...value, [name]: found }) as T & Partial<Record<K, V>>;
+    },
+  };
+};
+
 /** Encodes the properties of an object as consecutive elements, in the order of `members`. */
 export function record<T extends object>(members: {
   readonly [K in keyof T]-?: Field<T[K]>;

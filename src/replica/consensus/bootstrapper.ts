@@ -1,5 +1,6 @@
 import type { WriterId, PeerId } from '../../model/base/ids.js';
 import { highest } from '../../model/base/intervals.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
 import type { BootstrapConfig, Voter } from '../../protocol/raft-bootstrap-config.js';
 import type { Frame } from '../../protocol/frame/write-frame.js';
 import type { Link } from '../../protocol/link-state.js';
@@ -8,6 +9,8 @@ import { resolvePeerId } from '../core/shared-state.js';
 import { clearRemoteVector } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn-context.js';
 import type { GroupContext } from './group-context.js';
+import { chooseBaseIndex } from './raft-log.js';
+import { LEADER_KEY } from './system-keys.js';
 import { selectVoters, sortVoters } from './voter-selection.js';
 
 /**
@@ -108,6 +111,13 @@ export class Bootstrapper {
 
   bootstrap(turn: Turn, config: BootstrapConfig, uncommitted: readonly Frame[] = []): void {
     const { log } = this.#context;
+    if (config.baseIndex !== undefined && !log.hardState.bootstrapConfig) {
+      // The lost cluster may have used any skipped index. The watermark expires its feed cursors.
+      const skipped = new VersionVector([[config.writerId, [1, config.baseIndex]]]);
+      turn.coverAll(log.bucket, skipped);
+      turn.raiseGcWatermark(log.bucket, skipped);
+      log.bucket.recentTombstones.unknown.merge(skipped);
+    }
     this.#adopt(turn, config, uncommitted);
     this.#isUnflushed = true;
     log.whenDurable(turn, (later) => {
@@ -148,8 +158,17 @@ export class Bootstrapper {
     const isAgreed = voters.every((voter) => getProposedVoters(voter)[0] === proposedVoters[0]);
     const inOrder = isAgreed ? voters : sortVoters(voters);
     this.blockedReason = `waiting for ${inOrder[0]?.name} to bootstrap the bucket`;
-    if (inOrder[0]?.peer === core.self.peer)
-      this.bootstrap(turn, { writerId: core.random.id() as WriterId, voters: inOrder, recoveries: [] });
+    if (inOrder[0]?.peer === core.self.peer) this.bootstrap(turn, this.#buildConfig(turn, inOrder));
+  }
+
+  /** In a rebuilt cluster, the config continues the restored log, like the config of a quorum recovery. */
+  #buildConfig(turn: Turn, voters: readonly Voter[]): BootstrapConfig {
+    const { core, log } = this.#context;
+    if (!core.generation) return { writerId: core.random.id() as WriterId, voters, recoveries: [] };
+    const [[writerId, covered] = [core.random.id() as WriterId, []]] = log.bucket.vector.entries();
+    const upTo = highest(covered);
+    const recoveries = [{ id: core.random.id(), upTo }];
+    return { writerId, voters, recoveries, baseIndex: chooseBaseIndex(turn, upTo) };
   }
 
   /** Returns the configured voters or, if they cannot be resolved yet, a string that gives the reason. */
@@ -157,7 +176,12 @@ export class Bootstrapper {
     const { core, options, log, peers } = this.#context;
     if (core.options.temporary) return 'this peer is temporary, and waits for the voters';
     if (!core.isRecovered) return 'the store is recovering from corruption';
-    if (log.bucket.vector.size > 0)
+    const { name, vector, gcWatermark } = log.bucket;
+    // A restored bucket has a GC watermark that equals its vector, and no leader record.
+    const isRestored = core.generation?.leaderBuckets.includes(name) === true;
+    if (isRestored && (gcWatermark.size === 0 || log.isBehindGcWatermark))
+      return 'this peer is still fetching the restored data';
+    if (vector.size > 0 && (!isRestored || core.view.get(name, LEADER_KEY).length > 0))
       return (
         'the bootstrap config was lost when the store was corrupted; if no other peer has a copy, ' +
         `run \`rumeur <config> voters ${log.bucket.name} --recover-quorum\``

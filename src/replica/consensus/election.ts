@@ -116,8 +116,8 @@ export class Election {
   #countVotes(turn: Turn, { request, voterSets, granted }: Campaign): void {
     const hasVoted = ({ voterId }: Voter): boolean => granted.has(voterId);
     // The first election must be unanimous, which proves that every voter has stored the bootstrap config.
-    if (!(request.last === 0 ? listVoters(voterSets).every(hasVoted) : isMajority(voterSets, hasVoted)))
-      return;
+    const isFirst = request.last <= this.#context.log.baseIndex;
+    if (!(isFirst ? listVoters(voterSets).every(hasVoted) : isMajority(voterSets, hasVoted))) return;
     if (request.preVote) return this.campaign(turn, false);
     // Give up if the log grew during the election. That means gossip delivered writes from a newer leader.
     if (this.#context.log.lastIndex !== request.last) return this.resetTimer(turn);

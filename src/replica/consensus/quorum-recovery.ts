@@ -14,7 +14,7 @@ import { findMissingDots } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn-context.js';
 import type { Bootstrapper } from './bootstrapper.js';
 import type { GroupContext } from './group-context.js';
-import { getBaseIndex, isMajority, listVoters } from './raft-log.js';
+import { chooseBaseIndex, getBaseIndex, isMajority, listVoters } from './raft-log.js';
 import { LEADER_KEY, VOTERS_KEY } from './system-keys.js';
 
 /** How many election timeouts to wait for the other voters before treating them as lost. */
@@ -54,7 +54,7 @@ export class QuorumRecovery {
     const { log, peers } = this.#context;
     const error = this.#findError(hearsLeader);
     if (error) return turn.reply(this.#request, error);
-    const [config, kept] = [this.#buildNextConfig(), this.#listUncommitted(turn)];
+    const [config, kept] = [this.#buildNextConfig(turn), this.#listUncommitted(turn)];
     const [{ writerId }, base] = [config, getBaseIndex(config)];
     const missing = listVoters(log.voterSets).flatMap((voter) =>
       peers.isConnected(voter) ? [] : voter.name,
@@ -79,13 +79,17 @@ export class QuorumRecovery {
    * Builds the new bootstrap config. Log indexes under the new config start above the indexes of all stored
    * writes, even if the old config was lost.
    */
-  #buildNextConfig(): BootstrapConfig {
+  #buildNextConfig(turn: Turn): BootstrapConfig {
     const { core, log, peers } = this.#context;
     const previous = log.hardState.bootstrapConfig;
     const [[stored, covered] = [undefined, NO_INTERVALS]] = log.bucket.vector.entries();
     const writerId = previous?.writerId ?? stored ?? (core.random.id() as WriterId);
     const recoveries = [...(previous?.recoveries ?? [])];
     const config = { writerId, recoveries, voters: [peers.toVoter(core.self.peer) as Voter] };
+    if (core.generation) {
+      recoveries.push({ id: core.random.id(), upTo: prefix(covered) });
+      return { ...config, baseIndex: chooseBaseIndex(turn, Math.max(highest(covered), log.baseIndex)) };
+    }
     while (recoveries.length === previous?.recoveries.length || getBaseIndex(config) < highest(covered))
       recoveries.push({ id: core.random.id(), upTo: prefix(covered) });
     return config;
@@ -118,7 +122,9 @@ export class QuorumRecovery {
       return createStateError('a temporary peer cannot be a voter', 'run the recovery at a permanent peer');
     // The first election must be unanimous. Later elections need only a majority.
     const canElect =
-      log.lastIndex === 0 ? log.voters.every(peers.isConnected) : isMajority(voterSets, peers.isConnected);
+      log.lastIndex <= log.baseIndex
+        ? log.voters.every(peers.isConnected)
+        : isMajority(voterSets, peers.isConnected);
     if (hearsLeader || (hardState.bootstrapConfig && canElect))
       return createStateError(
         `a majority of the voters of '${bucket.name}' is reachable, so no recovery is needed`,

@@ -55,8 +55,17 @@ export const listVoters = (voterSets: VoterSets): Voter[] => [
 export const INDEXES_PER_EPOCH = 2 ** 40;
 
 /** Returns the log index that precedes the first write made under this bootstrap config. */
-export const getBaseIndex = ({ recoveries }: BootstrapConfig): number =>
-  recoveries.length * INDEXES_PER_EPOCH;
+export const getBaseIndex = ({ recoveries, baseIndex }: BootstrapConfig): number =>
+  baseIndex ?? recoveries.length * INDEXES_PER_EPOCH;
+
+/**
+ * Returns a base index for a rebuilt cluster, which cannot know the last index of the lost cluster. The time
+ * in microseconds exceeds every index of `INDEXES_PER_EPOCH` ranges, and is a safe integer until 2255. It
+ * also exceeds the indexes after an earlier such base, up to an average of a million writes per second.
+ * @param known the highest index that is known to be used. The margin covers a clock that is behind.
+ */
+export const chooseBaseIndex = ({ wall }: Turn, known: number): number =>
+  Math.max(wall * 1000, known + 2 ** 20);
 
 interface VoterChange {
   readonly seq: number;
@@ -141,6 +150,11 @@ export class RaftLog {
 
   get lastIndex(): number {
     return Math.max(this.commitIndex, this.#uncommitted.at(-1)?.last ?? 0);
+  }
+
+  /** The index that precedes the first write under the current bootstrap config. */
+  get baseIndex(): number {
+    return this.#hardState.bootstrapConfig ? getBaseIndex(this.#hardState.bootstrapConfig) : 0;
   }
 
   get voterSets(): VoterSets {

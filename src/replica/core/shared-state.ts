@@ -4,6 +4,7 @@ import type { TableRegistry } from '../../model/base/table-size-metrics.js';
 import { type Link, type LocalIdentity, pickNewerLink, findNewestLink } from '../../protocol/link-state.js';
 import type { AddressBook } from '../../protocol/address-book.js';
 import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Generation } from '../../protocol/generation.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
 import type { BucketDigest } from '../../protocol/messages.js';
 import { type BucketState, hasUncoveredDeletes } from './bucket-state.js';
@@ -146,6 +147,16 @@ export const NO_MEMBERS: MemberDirectory = {
   listActive: () => [],
 };
 
+/** A peer whose link was refused because it belongs to another generation. */
+export interface RefusedPeer {
+  readonly id: PeerId;
+  readonly name: string;
+  readonly url: string | null;
+  readonly reason: string;
+  /** When to stop reporting the peer, on the monotonic clock. */
+  readonly until: number;
+}
+
 /** The state that all components of the replica share. */
 export interface ReplicaCore {
   readonly options: ReplicaOptions;
@@ -168,6 +179,12 @@ export interface ReplicaCore {
    * replica switches to a new writer id before it handles the next `ReplicaInput`.
    */
   writerRetiredReason: string | undefined;
+  /** Set if the cluster was rebuilt from a backup. Once it is set, it never changes. */
+  generation: Generation | undefined;
+  /** When this peer started, in milliseconds since 1970, or `null` if its store had data at that time. */
+  emptyAt?: number | null;
+  /** Oldest first. */
+  refusedPeers: readonly RefusedPeer[];
   members: MemberDirectory;
   /** How full the heap is, as the runtime last reported it. */
   memory: MemoryState;

@@ -42,6 +42,8 @@ const LARGE_CELL_ENTRIES = 64;
  */
 const MAX_QUEUED = 256;
 
+type UntrackedChanges = Pick<StoreBatch, 'clock' | 'writerId' | 'generation' | 'addresses'>;
+
 /** Dispatches an event to the components. */
 export type Emit = (turn: Turn, event: ReplicaEvent) => void;
 
@@ -408,7 +410,7 @@ export class Turn {
    * Ends the `Replica.handle` call and returns its effects.
    * @param more additional changes to persist, which the `Turn` does not track itself
    */
-  finish(wakeAt: number, more: Pick<StoreBatch, 'clock' | 'writerId' | 'addresses'> = {}): Effects {
+  finish(wakeAt: number, more: UntrackedChanges = {}): Effects {
     return {
       persist: this.#buildBatch(more),
       sends: this.#sends,
@@ -424,7 +426,7 @@ export class Turn {
     };
   }
 
-  #buildBatch(more: Pick<StoreBatch, 'clock' | 'writerId' | 'addresses'>): StoreBatch | undefined {
+  #buildBatch(more: UntrackedChanges): StoreBatch | undefined {
     const puts = this.#puts;
     const changed = [
       puts,
@@ -435,7 +437,8 @@ export class Turn {
       this.#raftLogChanges,
     ];
     const isIdle = changed.every((collection) => collection === undefined);
-    if (isIdle && (more.clock ?? more.writerId ?? more.addresses) === undefined) return undefined;
+    if (isIdle && (more.clock ?? more.writerId ?? more.generation ?? more.addresses) === undefined)
+      return undefined;
     const members = [...(this.#members ?? [])];
     // True if the frames passed to `keepFrame` contain exactly the changes in `puts`.
     const framesMatchPuts =
@@ -457,6 +460,7 @@ export class Turn {
       removedMembers: members.flatMap(([peer, record]) => (record ? [] : [peer])),
       clock: more.clock,
       writerId: more.writerId,
+      generation: more.generation,
       addresses: more.addresses,
       raftLogChanges: this.#raftLogChanges,
     };

@@ -11,6 +11,7 @@ import { LogThrottle } from '../core/rate-limits.js';
 import { activeLinks, type ReplicaCore, buildDigest } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
 import type { BanList } from './ban-list.js';
+import { checkGeneration, findEmptyAt } from './generation-check.js';
 import type { PartialView } from './partial-view.js';
 import { TRUST_BUCKET, WRITERS_BUCKET } from '../../model/base/ids.js';
 
@@ -56,12 +57,13 @@ export class HelloValidator {
   }
 
   buildHello(link: Link, wall: number): Hello {
-    const { self, options } = this.#core;
+    const { self, options, generation } = this.#core;
     if (options.trustStore && !link.identity) link.refused.set(TRUST_BUCKET, 'the peer is not authenticated');
     const buckets = [...this.#core.buckets.values()].filter(({ name }) => !link.refused.has(name));
     const large = buckets.filter(({ vector }) => vector.isLarge);
     for (const { name, vector } of large)
       (link.patches ??= new LinkPatches()).pending.set(name, vector.clone());
+    const emptyAt = findEmptyAt(this.#core);
     return {
       type: 'hello',
       protocol: self.protocol,
@@ -75,9 +77,10 @@ export class HelloValidator {
       buckets: buckets.map((bucket) => ({ ...buildDigest(bucket), policy: bucket.policy.name })),
       links: activeLinks(this.#core).length,
       partialViewPeers: this.#view.advertisedPeerCount,
-      // Fields are positional, so `temporary` requires the field before it.
-      ...((large.length > 0 || options.temporary) && { large: large.map(({ name }) => name) }),
+      ...(large.length > 0 && { large: large.map(({ name }) => name) }),
       ...(options.temporary && { temporary: true }),
+      ...(generation && { generation }),
+      ...(emptyAt !== undefined && { emptyAt }),
     };
   }
 
@@ -100,9 +103,12 @@ export class HelloValidator {
     if (addresses.isRemoved(hello.url, hello.peer) || members.isBanned(hello.peer))
       return rejectRemoved(this.#core.options.name);
     const banMs = this.#banList.getRemainingBanMs(link, hello.peer, addresses, turn.now);
-    if (banMs <= 0) return undefined;
-    const reason = `this peer or its host is temporarily banned for abuse; try again in ${Math.ceil(banMs / 1000)} s`;
-    return { code: 'PEER_REFUSED', reason };
+    if (banMs > 0) {
+      const reason = `this peer or its host is temporarily banned for abuse; try again in ${Math.ceil(banMs / 1000)} s`;
+      return { code: 'PEER_REFUSED', reason };
+    }
+    const reason = checkGeneration(this.#core, turn, link, hello);
+    return reason === undefined ? undefined : { code: 'GENERATION_MISMATCH', reason };
   }
 
   /**

@@ -17,6 +17,7 @@ import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import { activeLinks, type ReplicaCore, findLink, resolvePeerId } from '../core/shared-state.js';
 import { Dialer } from './dialer.js';
 import { Discovery, toAddresses } from './discovery.js';
+import { expireRefusedPeers, hasData } from './generation-check.js';
 import { HelloValidator, createDuplicateIdError } from './handshake-validator.js';
 import { getRemoteHost, BanList } from './ban-list.js';
 import { Shuffles } from './shuffles.js';
@@ -339,6 +340,7 @@ export class Overlay implements Component {
   }
 
   begin(turn: Turn): void {
+    if (this.#core.emptyAt === undefined) this.#core.emptyAt = hasData(this.#core) ? null : turn.wall;
     if (this.#heartbeat.detectClockJump(turn)) this.#wakeAt = undefined;
   }
 
@@ -371,6 +373,7 @@ export class Overlay implements Component {
       this.#shuffles.wake(turn),
       this.#heartbeat.wake(turn),
       this.failureDetector.wake(turn),
+      expireRefusedPeers(this.#core, turn.now),
     );
     for (const link of this.#core.links.values()) {
       if (link.hello || link.closing) continue;

@@ -7,6 +7,7 @@ import type { Stamp } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { AddressRecord } from '../../protocol/address-book.js';
 import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Generation } from '../../protocol/generation.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
 import type { RangeHashTree } from './dot-hash-tree.js';
 import type { RaftLogChange, StoredRaftLog } from '../core/raft-hard-state.js';
@@ -96,6 +97,8 @@ export interface StoreBatch {
   readonly clock?: Stamp | undefined;
   /** The new writer id, if it changed. */
   readonly writerId?: WriterId | undefined;
+  /** The generation that the peer has joined, if it changed. */
+  readonly generation?: Generation | undefined;
   /** The whole address book, if it changed. It has at most a few hundred rows. */
   readonly addresses?: readonly AddressRecord[] | undefined;
   /**
@@ -133,6 +136,7 @@ export interface StoredState {
   readonly peerId: PeerId;
   readonly writerId: WriterId;
   readonly clock: Stamp;
+  readonly generation?: Generation | undefined;
   readonly buckets: ReadonlyMap<BucketName, StoredBucket>;
   readonly addresses: readonly AddressRecord[];
   readonly members: readonly MemberRecord[];

@@ -177,6 +177,33 @@ export function listReplacedMembers(
   return replacedMembers.length > 0 ? { replacedMembers } : {};
 }
 
+/** Adds the peers of other generations, with the reason for their refusal. */
+export function addRefusedPeers({ refusedPeers }: ReplicaCore, rows: PeerInfo[]): PeerInfo[] {
+  return refusedPeers.reduce((all, { id, name, url, reason }): PeerInfo[] => {
+    const isSame = (row: PeerInfo): boolean =>
+      row.direction === null && (row.id === id || (url !== null && row.url === url));
+    const known = all.find(isSame) ?? { url, rttMs: null, direction: null, discoveredVia: 'inbound' };
+    const lastError = `GENERATION_MISMATCH: ${reason}`;
+    return [...all.filter((row) => !isSame(row)), { ...known, id, name, state: 'down', lastError }];
+  }, rows);
+}
+
+export const describeGeneration = ({
+  generation,
+  refusedPeers,
+}: ReplicaCore): Pick<Status, 'restoredBackup' | 'refusedPeers'> => ({
+  ...(generation && { restoredBackup: generation.id }),
+  ...(refusedPeers.length > 0 && {
+    refusedPeers: refusedPeers.map(({ id, name, url, reason }) => ({
+      id,
+      name,
+      url,
+      code: 'GENERATION_MISMATCH',
+      reason,
+    })),
+  }),
+});
+
 function getRoundTripMs(link: Link | undefined): number | null {
   const rtt = link?.rttMs ?? null;
   return rtt === null ? null : Math.round(rtt * 100) / 100;

@@ -6,10 +6,12 @@ import type { TableUsage } from '../../model/base/table-size-metrics.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
 import type { MemoryState } from '../../model/heap-pressure-levels.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
+import type { Generation } from '../../protocol/generation.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { activeLinks, findLink, type ReplicaCounters } from '../../replica/core/shared-state.js';
 import { isReachableFrom } from '../../replica/overlay/discovery.js';
+import { isUnjoined } from '../../replica/overlay/generation-check.js';
 import type { Replica } from '../../replica/replica.js';
 import { findMissingDots, countUnconfirmed, remoteHas } from '../../replica/sync/remote-vectors.js';
 import type { Supervisor, DiskState } from '../replica-supervisor.js';
@@ -21,13 +23,27 @@ import {
   listPeerLags,
 } from './replication-lag.js';
 import { buildBucketInfo, buildBucketStatuses, findDeferredUntil, listUserBuckets } from './bucket-status.js';
-import { listReplacedMembers, listPeers, describeOverlay } from './peer-list.js';
+import {
+  addRefusedPeers,
+  describeGeneration,
+  listReplacedMembers,
+  listPeers,
+  describeOverlay,
+} from './peer-list.js';
 import { findWriteError } from './write-health.js';
 
 /** The parts of `Status` that describe replication. */
 export type ReplicationStatus = Pick<
   Status,
-  'buckets' | 'peers' | 'inSync' | 'replacedMembers' | 'unreachedSeeds' | 'activeView' | 'deferredUntil'
+  | 'buckets'
+  | 'peers'
+  | 'inSync'
+  | 'replacedMembers'
+  | 'unreachedSeeds'
+  | 'activeView'
+  | 'deferredUntil'
+  | 'restoredBackup'
+  | 'refusedPeers'
 >;
 
 /** A peer that is expected to answer a cluster status request. */
@@ -77,6 +93,14 @@ export class ReplicaInspector {
 
   get writerId(): WriterId {
     return this.#replica.core.writerId;
+  }
+
+  get generation(): Generation | undefined {
+    return this.#replica.core.generation;
+  }
+
+  get isUnjoined(): boolean {
+    return isUnjoined(this.#replica.core);
   }
 
   get linkCount(): number {
@@ -180,7 +204,8 @@ export class ReplicaInspector {
 
   /** Returns one row for each peer that is currently connected, or is disconnected but still known. */
   peers(): PeerInfo[] {
-    return listPeers(this.#replica.core, this.#links, this.#replica);
+    const { core } = this.#replica;
+    return addRefusedPeers(core, listPeers(core, this.#links, this.#replica));
   }
 
   /** Like `peers`, and also lists the members without a known address. */
@@ -305,6 +330,7 @@ export class ReplicaInspector {
       inSync: Object.values(buckets).every((bucket) => bucket.inSync) && links.every(isLinkInSync),
       ...listReplacedMembers(core, links),
       ...describeOverlay(core, links, replica),
+      ...describeGeneration(core),
       ...(Object.keys(deferredUntil).length > 0 && { deferredUntil }),
     };
   }

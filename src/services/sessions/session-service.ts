@@ -3,7 +3,7 @@ import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
 import type { OperationSpec, Reply } from '../../contract/operation.js';
 import { getBucket, type Options } from '../../contract/shared-options.js';
 import { getOrCreate } from '../../model/base/collections.js';
-import type { RumeurError } from '../../model/base/errors.js';
+import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { LruMap } from '../../model/base/lru-map.js';
 import type { TableRegistry } from '../../model/base/table-size-metrics.js';
@@ -73,7 +73,8 @@ export class SessionService implements EngineListener {
   readonly #engine: Engine;
   readonly #reads: ReadContext;
   readonly #status: StatusService;
-  readonly #cluster: string;
+  readonly #clusterName: string;
+  #hashed: { readonly generation: string; readonly hash: string } | undefined;
   readonly #waiters: SessionWaiters;
   readonly #readCauses: ReadCauses;
   readonly #writeCauses: WriteCauses;
@@ -88,7 +89,7 @@ export class SessionService implements EngineListener {
     this.#engine = engine;
     this.#reads = reads;
     this.#status = status;
-    this.#cluster = hashText(clusterName);
+    this.#clusterName = clusterName;
     this.#waiters = new SessionWaiters(tables);
     this.#readCauses = new ReadCauses(engine);
     this.#writeCauses = new WriteCauses(engine);
@@ -150,12 +151,27 @@ export class SessionService implements EngineListener {
 
   #parse(token = ''): Session {
     const cached = this.#parsed.get(token);
-    if (cached) return cached;
-    const session = parseSession(token);
-    if (session.cluster !== '' && session.cluster !== this.#cluster)
-      throw createInvalidSessionError('belongs to a cluster with another name');
-    if (token.length <= MAX_TOKEN_LENGTH) this.#parsed.set(token, session);
+    const session = cached ?? parseSession(token);
+    this.#checkCluster(session);
+    if (!cached && token.length <= MAX_TOKEN_LENGTH) this.#parsed.set(token, session);
     return session;
+  }
+
+  /** The hash of the cluster name and the generation. A rebuild has lost writes that older tokens name. */
+  get #cluster(): string {
+    const generation = this.#engine.inspector.generation?.id ?? '';
+    if (this.#hashed?.generation !== generation)
+      this.#hashed = { generation, hash: hashText(this.#clusterName + generation) };
+    return this.#hashed.hash;
+  }
+
+  #checkCluster({ cluster }: Session): void {
+    if (cluster === '' || cluster === this.#cluster) return;
+    if (this.#engine.inspector.isUnjoined && this.#status.health().sync !== undefined)
+      throw new RumeurError('SESSION_BEHIND', 'this peer has not joined its cluster yet', {
+        hint: 'retry, or use another peer',
+      });
+    throw createInvalidSessionError('belongs to a cluster with another name, or predates a rebuild');
   }
 
   /** Runs a write that depends on the session. Readers infer the earlier writes of this peer by themselves. */
@@ -194,6 +210,8 @@ export class SessionService implements EngineListener {
   #createReadyCheck(session: Session, bucket: string): () => boolean {
     let missing: Dot | undefined;
     return () => {
+      // This peer may join a generation while the call waits.
+      this.#checkCluster(session);
       const { vector } = this.#engine.bucket(bucket);
       if (!missing || vector.covers(missing)) missing = findMissingWrite(session, bucket, vector);
       if (missing) return false;

@@ -4,6 +4,7 @@ import { RecentWriters, VersionVector } from '../../model/vector/version-vector.
 import { type Stamp, STAMP_ZERO, stampToText } from '../../model/timestamp.js';
 import type { AddressRecord } from '../../protocol/address-book.js';
 import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Generation } from '../../protocol/generation.js';
 import type { StoreBatch } from '../../replica/state/store-interface.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
 import {
@@ -44,6 +45,7 @@ export class StoreMetadata {
   clock: Stamp = STAMP_ZERO;
   /** The cluster that the data belongs to, or `undefined` if no cluster name has been recorded yet. */
   cluster: string | undefined;
+  generation: Generation | undefined;
   writerId: WriterId | undefined;
   addresses: readonly AddressRecord[] = [];
 
@@ -106,6 +108,7 @@ export class StoreMetadata {
       metadata.droppedUpTo = dropped.map(({ bucket, upTo }) => [bucket, stampToText(upTo)]);
     if (clock !== undefined && clock !== this.clock) metadata.clock = stampToText(clock);
     if (writerId !== undefined) metadata.writerId = writerId;
+    if (batch.generation) metadata.generation = batch.generation;
     if (addresses !== undefined) metadata.addresses = addresses;
     if (members.length > 0) metadata.members = members.map((record) => encodeMember(record, this.#getBase));
     if (removedMembers !== undefined) metadata.removedMembers = removedMembers;
@@ -131,16 +134,18 @@ export class StoreMetadata {
       this.bucket(bucket).droppedUpTo = parseStamp(stamp);
     if (metadata.clock !== undefined) this.clock = parseStamp(metadata.clock);
     if (metadata.writerId !== undefined) this.writerId = metadata.writerId;
+    if (metadata.generation) this.generation = metadata.generation;
     if (metadata.addresses !== undefined) this.addresses = metadata.addresses;
     for (const peer of metadata.removedMembers ?? []) this.members.delete(peer);
     for (const row of metadata.raftLogChanges ?? [])
       this.bucket(row.bucket).raftLog = applyRaftLogChange(this.bucket(row.bucket).raftLog, row);
   }
 
-  toCheckpoint(): Pick<Checkpoint, 'clock' | 'cluster' | 'buckets' | 'addresses' | 'members'> {
+  toCheckpoint(): Pick<Checkpoint, 'clock' | 'cluster' | 'generation' | 'buckets' | 'addresses' | 'members'> {
     return {
       clock: stampToText(this.clock),
       ...(this.cluster === undefined ? {} : { cluster: this.cluster }),
+      ...(this.generation && { generation: this.generation }),
       buckets: [...this.buckets].map(
         ([name, { vector, gcWatermark, recentWriters, droppedUpTo, policy, raftLog }]) => ({
           name,
@@ -184,6 +189,7 @@ export class StoreMetadata {
       this.members.set(member.peer, decodeMember(member, this.#getBase));
     this.clock = parseStamp(checkpoint.clock);
     this.cluster = checkpoint.cluster;
+    this.generation = checkpoint.generation;
     this.writerId = checkpoint.writerId;
     this.addresses = checkpoint.addresses;
   }

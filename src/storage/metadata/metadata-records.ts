@@ -3,6 +3,7 @@ import type { Intervals } from '../../model/base/intervals.js';
 import { type Stamp, stampFromText, stampToText, STAMP_ZERO } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { AddressRecord } from '../../protocol/address-book.js';
+import type { Generation } from '../../protocol/generation.js';
 import { type MemberRecord, STATUS_FIELDS, type StatusStamps } from '../../protocol/member-records.js';
 import type { RaftLogChange, StoredRaftLog } from '../../replica/core/raft-hard-state.js';
 
@@ -56,6 +57,7 @@ export interface ChangeMetadata {
    */
   clock?: string;
   writerId?: WriterId;
+  generation?: Generation;
   addresses?: readonly AddressRecord[];
   members?: readonly EncodedMember[];
   removedMembers?: readonly PeerId[];
@@ -102,6 +104,7 @@ export interface Checkpoint {
   readonly inode: string;
   readonly clock: string;
   readonly cluster?: string;
+  readonly generation?: Generation;
   readonly buckets: readonly EncodedBucket[];
   readonly addresses: readonly AddressRecord[];
   readonly members: readonly EncodedMember[];

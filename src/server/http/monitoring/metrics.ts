@@ -105,6 +105,11 @@ export const GAUGES: readonly (readonly [
     ({ dns = [] }) => [[dns.filter(({ error }) => error !== undefined).length]],
   ],
   [
+    'refused_peers',
+    'Peers of another generation, such as survivors of a rebuilt cluster, that have recently tried to link.',
+    ({ refusedPeers = [] }) => [[refusedPeers.length]],
+  ],
+  [
     'replaced_members',
     'Old ids of replaced peers. They count towards write quorums until they are evicted.',
     ({ replacedMembers = [] }) => [[replacedMembers.length]],

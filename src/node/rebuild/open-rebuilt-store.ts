@@ -1,0 +1,193 @@
+/*
+ * Implements `start --restore-from`. It runs before the peer listens, so no client or peer sees partial data.
+ * "Generations" in docs/internals/replication.md explains the design.
+ */
+import { hash } from 'node:crypto';
+import { resolve } from 'node:path';
+import type { BackupHeader } from '../../backup/format/header.js';
+import { TRUST_SECTION } from '../../backup/format/key-sections.js';
+import { readBackup, verifyBackup } from '../../backup/format/read-backup.js';
+import { openSource, type Source } from '../../backup/targets/locations.js';
+import type { Config } from '../../config/config.js';
+import { RumeurError } from '../../model/base/errors.js';
+import { isSystemBucket } from '../../model/base/ids.js';
+import type { Generation } from '../../protocol/generation.js';
+import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
+import type { StoredState } from '../../replica/state/store-interface.js';
+import { processHeap } from '../../runtime/js-heap.js';
+import { createLoadCheck } from '../../runtime/memory-monitor.js';
+import type { StoreOpener } from '../../runtime/store-opener.js';
+import { discardPartialRestore, setRestoreMarker } from '../../storage/restore-marker.js';
+import type { ReadableStore, Store } from '../../storage/store-types.js';
+import type { SecurityModule } from '../security-module.js';
+import { probeSeeds } from './probe-seeds.js';
+import { buildEntryBatch, buildFinalBatch, EMPTY_BATCH } from './restore-batches.js';
+import { restoreTrust } from './restore-trust.js';
+
+/** Loading pauses while more than this many bytes wait for the disk. */
+const MAX_BACKLOG_BYTES = 4 * 2 ** 20;
+const PROGRESS_INTERVAL_MS = 1000;
+
+export interface RebuildContext {
+  readonly config: Config;
+  readonly opener: StoreOpener;
+  readonly security: SecurityModule | undefined;
+  readonly clock: () => number;
+  readonly onLog: (event: LogEvent) => void;
+}
+
+/** Like `opener.open`, but first fills an empty store. See `Peer.open` for the errors. */
+export async function openRebuiltStore(location: string, context: RebuildContext): Promise<ReadableStore> {
+  const { config, opener } = context;
+  const directory = config.storage === 'memory' ? undefined : config.dataDir;
+  if (directory !== undefined) await discardPartialRestore(directory);
+  const rebuild = new Rebuild(location, context);
+  const empty = await opener.open();
+  const fill = await rebuild.prepare(empty.stored).catch(async (error: unknown) => {
+    await empty.close();
+    throw error;
+  });
+  if (!fill) return empty;
+  const store = await empty.begin();
+  try {
+    if (directory !== undefined) await setRestoreMarker(directory, true);
+    // An empty store may know the members of the lost cluster, which would block tombstone collection.
+    store.commit({ ...EMPTY_BATCH, removedMembers: store.initial.members.map(({ peer }) => peer) });
+    await fill(store);
+    await store.flushed();
+    if (directory !== undefined) await setRestoreMarker(directory, false);
+  } finally {
+    await store.close();
+  }
+  return opener.open();
+}
+
+class Rebuild {
+  readonly #location: string;
+  readonly #sourceHash: string;
+  readonly #context: RebuildContext;
+  #source: Source | undefined;
+
+  constructor(location: string, context: RebuildContext) {
+    this.#location = location;
+    const normalized = location.includes('://') ? location.replace(/\/+$/, '') : resolve(location);
+    this.#sourceHash = hash('sha256', normalized, 'base64url').slice(0, 16);
+    this.#context = context;
+  }
+
+  /** Makes all checks. Returns the function that fills the store, or `undefined` to leave it as it is. */
+  async prepare(
+    stored: StoredState | undefined,
+  ): Promise<((store: Store) => Promise<void> | void) | undefined> {
+    const { config, security, onLog } = this.#context;
+    if (stored && hasData(stored)) {
+      if (!stored.generation || !(await this.#isSourceOf(stored.generation)))
+        throw new RumeurError(
+          'INVALID_STATE',
+          `cannot restore into ${config.dataDir}, which has other data`,
+          {
+            hint: 'nothing was changed: empty the directory, or start without --restore-from. To restore into a running cluster, use the "restore" command',
+          },
+        );
+      const message = `not restoring: this peer was already rebuilt from backup ${stored.generation.id}`;
+      return void onLog({ level: 'info', event: 'restore-skipped', message });
+    }
+    for (const generation of await probeSeeds(config, security?.secureChannels)) {
+      if (!(await this.#isSourceOf(generation))) continue;
+      const message = `not restoring: joining the running cluster that was rebuilt from backup ${generation.id}`;
+      onLog({ level: 'warn', event: 'restore-skipped', message });
+      return (store) => store.commit({ ...EMPTY_BATCH, generation });
+    }
+    checkCompatible(await this.#readHeader(), this.#context);
+    const { header } = await verifyBackup(this.#read('verifying'));
+    return (store) => this.#load(store, header.id);
+  }
+
+  /** Reads the backup only if the location differs, so that a restart works after the backup is deleted. */
+  async #isSourceOf({ source, id }: Generation): Promise<boolean> {
+    return source === this.#sourceHash || id === (await this.#readHeader()).id;
+  }
+
+  async #readHeader(): Promise<BackupHeader> {
+    const backup = await readBackup(this.#read('reading'));
+    await backup.close();
+    return backup.header;
+  }
+
+  async *#read(action: string): AsyncIterable<Uint8Array> {
+    const source = (this.#source ??= await openSource(this.#location, this.#context.config.cluster.name));
+    let [bytes, loggedAt] = [0, performance.now()];
+    for await (const part of source.read()) {
+      yield part;
+      bytes += part.length;
+      if (performance.now() - loggedAt < PROGRESS_INTERVAL_MS) continue;
+      loggedAt = performance.now();
+      const done = source.size ? `${Math.floor((100 * bytes) / source.size)}%` : `${bytes} bytes`;
+      const message = `${action} ${source.location}: ${done}`;
+      this.#context.onLog({ level: 'info', event: 'restore-progress', message });
+    }
+  }
+
+  async #load(store: Store, verifiedId: string): Promise<void> {
+    const { config, security, onLog } = this.#context;
+    const checkMemory = createLoadCheck(processHeap, config.limits.heapPercent);
+    const backup = await readBackup(this.#read('loading'));
+    const { header } = backup;
+    try {
+      if (header.id !== verifiedId)
+        throw new RumeurError('INVALID_STATE', 'the backup was replaced during the restore', {
+          hint: 'start again',
+        });
+      for await (const chunk of backup.chunks) {
+        store.commit(buildEntryBatch(chunk));
+        if (store.backlog > MAX_BACKLOG_BYTES) await store.committed();
+        await checkMemory(store.indexBytes);
+      }
+    } finally {
+      await backup.close();
+    }
+    if (security) await restoreTrust(security.keyring, header);
+    store.commit(buildFinalBatch(header, this.#sourceHash));
+    const keys =
+      TRUST_SECTION in header.sections && !security ? ', without its keys because security is off' : '';
+    const message = `restored backup ${header.id} of ${new Date(header.createdAt).toISOString()}${keys}; locks and ephemeral keys are not restored`;
+    onLog({ level: 'info', event: 'restored', message });
+  }
+}
+
+const hasData = ({ buckets, isPartial }: StoredState): boolean =>
+  isPartial ||
+  [...buckets].some(
+    ([name, { vector, raftLog }]) =>
+      !isSystemBucket(name) && (vector.size > 0 || Boolean(raftLog?.hardState.bootstrapConfig)),
+  );
+
+function checkCompatible(
+  { cluster, buckets, createdAt }: BackupHeader,
+  { config, clock }: RebuildContext,
+): void {
+  if (cluster !== config.cluster.name)
+    throw new RumeurError(
+      'CLUSTER_MISMATCH',
+      `the backup belongs to cluster '${cluster}', but the config names '${config.cluster.name}'`,
+      { hint: 'set the same cluster name, or copy the data into this cluster with the "restore" command' },
+    );
+  for (const { name, policy } of buckets) {
+    const configured = Object.hasOwn(config.buckets, name) ? config.buckets[name]?.policy : undefined;
+    if (configured === policy) continue;
+    throw new RumeurError(
+      configured ? 'CONFIG_INVALID' : 'BUCKET_UNKNOWN',
+      `the backup has the bucket '${name}' with the policy "${policy}", but the config ${configured ? `gives it "${configured}"` : 'lacks it'}`,
+      { hint: `set "${name}": { "policy": "${policy}" } in "buckets"` },
+    );
+  }
+  // Timestamps and fencing tokens after the rebuild derive from this clock.
+  if (createdAt > clock() + config.gossip.maxClockDriftMs)
+    throw new RumeurError(
+      'CLOCK_DRIFT',
+      `the backup is from the future: ${new Date(createdAt).toISOString()}`,
+      {
+        hint: 'correct the clock of this machine',
+      },
+    );
+}

@@ -1,0 +1,55 @@
+import type { Config } from '../../config/config.js';
+import { parseDnsEntry } from '../../config/dns-peers.js';
+import { type DialOptions, dialPeer } from '../../net/peer-dial.js';
+import { resolvePeers } from '../../net/resolve-dns-peers.js';
+import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
+import { decodeMessage } from '../../protocol/codec.js';
+import type { Generation } from '../../protocol/generation.js';
+import { MAX_MESSAGE_BYTES } from '../../protocol/limits.js';
+import type { Hello } from '../../protocol/messages.js';
+import { reportsData } from '../../replica/overlay/generation-check.js';
+
+/** Returns the generations of the seeds and configured voters that respond and have data of this cluster. */
+export async function probeSeeds(
+  { peers, buckets, cluster, gossip }: Config,
+  secureChannels: SecureChannelProvider | undefined,
+): Promise<Generation[]> {
+  const options = { timeoutMs: gossip.dialTimeoutMs, maxMessageBytes: MAX_MESSAGE_BYTES, secureChannels };
+  const voters = Object.values(buckets).flatMap(({ voters: urls }) => (typeof urls === 'object' ? urls : []));
+  const resolved = peers.map(async (seed) => {
+    const name = parseDnsEntry(seed);
+    return name ? resolvePeers(name, new AbortController().signal).catch(() => []) : [seed];
+  });
+  const urls = new Set([...(await Promise.all(resolved)).flat(), ...voters]);
+  const hellos = await Promise.all(Array.from(urls, (url) => fetchHello(url, options)));
+  return hellos.flatMap((hello) =>
+    hello?.cluster === cluster.name && reportsData(hello) ? (hello.generation ?? []) : [],
+  );
+}
+
+/** Reads the `hello` that a peer sends first on every link, and disconnects. */
+const fetchHello = (url: string, options: DialOptions): Promise<Hello | undefined> =>
+  new Promise((resolve) => {
+    dialPeer(url, options, {
+      failed: () => resolve(undefined),
+      connected(connection) {
+        const finish = (hello?: Hello): void => {
+          clearTimeout(timer);
+          connection.destroy();
+          resolve(hello);
+        };
+        const timer = setTimeout(finish, options.timeoutMs);
+        return { received: (bytes) => finish(parseHello(bytes)), ended: () => undefined, closed: finish };
+      },
+    });
+  });
+
+function parseHello(bytes: Uint8Array): Hello | undefined {
+  try {
+    const message = decodeMessage(bytes);
+    return message.type === 'hello' ? message : undefined;
+  } catch {
+    // The address does not belong to a compatible peer.
+    return undefined;
+  }
+}

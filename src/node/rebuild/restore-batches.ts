@@ -1,0 +1,58 @@
+/*
+ * Converts a backup to the batches that load it into an empty store. The entries keep their versions, and the
+ * result depends only on the backup. Peers that load the same backup therefore have nothing to exchange.
+ */
+import type { BackupBucket, BackupHeader } from '../../backup/format/header.js';
+import type { BackupChunk } from '../../backup/format/read-backup.js';
+import type { WriterId } from '../../model/base/ids.js';
+import { highest } from '../../model/base/intervals.js';
+import { EMPTY_CELL, getCellKey } from '../../model/cell.js';
+import { getPolicy } from '../../model/policies/registry.js';
+import type { Generation } from '../../protocol/generation.js';
+import type { StoreBatch, VectorRow } from '../../replica/state/store-interface.js';
+
+export const EMPTY_BATCH: StoreBatch = { puts: [], vectors: [], gcWatermarks: [], dropped: [], members: [] };
+
+type Chunk = Pick<BackupChunk, 'bucket' | 'cells'>;
+
+/**
+ * Omits ephemeral keys and the system keys of a leader bucket, such as locks and voters. Adds the causes of
+ * each write to the bucket's vector, because a session would wait forever for a cause that is lost.
+ */
+export function buildEntryBatch({ bucket: { name, policy, vector }, cells }: Chunk): StoreBatch {
+  const { isReserved } = getPolicy(policy);
+  const puts = [];
+  for (const cell of cells) {
+    const key = getCellKey(cell);
+    if (isReserved?.(key) === true || cell.some(({ meta }) => meta?.owner)) continue;
+    for (const { meta } of cell) for (const cause of meta?.after ?? []) vector.add(...cause);
+    puts.push({ bucket: name, key, before: EMPTY_CELL, after: cell });
+  }
+  return { ...EMPTY_BATCH, puts };
+}
+
+/** Builds the last batch. The GC watermarks equal the vectors, which makes all older feed cursors expire. */
+export function buildFinalBatch(
+  { id, createdAt, buckets }: Pick<BackupHeader, 'id' | 'createdAt' | 'buckets'>,
+  source: Generation['source'],
+): StoreBatch {
+  const vectors = buckets.flatMap((bucket) => buildVectorRows(bucket, id));
+  const leaderBuckets = buckets
+    .filter(({ policy, vector }) => getPolicy(policy).usesConsensus && vector.size > 0)
+    .map(({ name }) => name);
+  return {
+    ...EMPTY_BATCH,
+    vectors,
+    gcWatermarks: vectors,
+    dropped: buckets.map(({ name, droppedUpTo }) => ({ bucket: name, upTo: droppedUpTo })),
+    generation: { id, createdAt, source, leaderBuckets },
+  };
+}
+
+/** Adds one version that no older cursor covers. A leader bucket has only one writer id, and no gaps. */
+function buildVectorRows({ name: bucket, policy, vector }: BackupBucket, backupId: string): VectorRow[] {
+  const rows = Array.from(vector.entries(), ([writerId, intervals]) => ({ bucket, writerId, intervals }));
+  return getPolicy(policy).usesConsensus
+    ? rows.map((row) => ({ ...row, intervals: [1, highest(row.intervals) + 1] }))
+    : [...rows, { bucket, writerId: backupId as WriterId, intervals: [1, 1] }];
+}

@@ -1,0 +1,32 @@
+import * as z from 'zod';
+import { createInvalidError } from '../../backup/format/blocks.js';
+import type { BackupHeader } from '../../backup/format/header.js';
+import { PRIVATE_KEY_SECTION, TRUST_SECTION } from '../../backup/format/key-sections.js';
+import { failFastList, parseAs } from '../../model/security/trust-statement-schemas.js';
+import { TrustStore } from '../../model/security/trust-store.js';
+import type { Keyring } from '../../security/credentials-and-trust.js';
+import { KeyPair } from '../../security/key-pair.js';
+
+const TRUST = z.object({ self: z.string(), records: failFastList(z.string()) });
+
+/**
+ * Continues the trust store of the lost cluster, if the backup has it. This peer admits the peer that took
+ * the backup, so that a chain of admissions leads to the signers of old tokens. That peer's private key
+ * admits this peer, so that a chain also leads here from the anchor of an old cluster fingerprint. The old
+ * key is not stored, because each peer needs a key of its own.
+ * @throws RumeurError `BACKUP_INVALID`, `DISK_FULL`, `DISK_FAILED`
+ */
+export async function restoreTrust(keyring: Keyring, { sections, peer }: BackupHeader): Promise<void> {
+  const { [TRUST_SECTION]: section, [PRIVATE_KEY_SECTION]: pem } = sections;
+  if (section === undefined) return;
+  const [own, trust] = [keyring.trustStore, parseAs(TRUST, section)];
+  if (!trust) throw createInvalidError('corrupt', 'its trust records are invalid');
+  for (const record of trust.records) own.add(record);
+  if (trust.self !== own.self) {
+    own.declare({ kind: 'admit', subject: trust.self, name: peer.name });
+    const former = pem === undefined ? undefined : new TrustStore(new KeyPair(pem));
+    former?.declare({ kind: 'admit', subject: own.self, name: keyring.config.name });
+    for (const { json } of former?.records ?? []) own.add(json);
+  }
+  await keyring.save();
+}

@@ -1,0 +1,23 @@
+import type { BucketName } from '../model/base/ids.js';
+import { bucket, inList, listOf, record, text, uint } from './codec/fields.js';
+import { MAX_BUCKETS } from './limits.js';
+
+/**
+ * Identifies a cluster that was rebuilt from a backup. A cluster that was never rebuilt has no generation.
+ * Peers replicate only within one generation. It is stored as JSON, so the field names are part of the log
+ * format.
+ */
+export interface Generation {
+  /** The id of the backup, so that peers that restore it at the same time agree without a message. */
+  readonly id: string;
+  /** When the backup was taken, in milliseconds since 1970. */
+  readonly createdAt: number;
+  /** A hash of the location that the operator gave. It stays the same when a directory gets newer backups. */
+  readonly source: string;
+  /** The restored leader buckets. A peer must have their data before it bootstraps them. */
+  readonly leaderBuckets: readonly BucketName[];
+}
+
+export const generation = inList(
+  record<Generation>({ id: text, createdAt: uint, source: text, leaderBuckets: listOf(bucket, MAX_BUCKETS) }),
+);

@@ -1,0 +1,58 @@
+/*
+ * Makes the loading of a backup atomic. A marker file exists from before the first write until the last write
+ * is flushed. A store with the marker does not open, and the next attempt deletes its log.
+ */
+import { existsSync } from 'node:fs';
+import { open, readdir, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import process from 'node:process';
+import { RumeurError } from '../model/base/errors.js';
+import { toDiskError } from './disk-errors.js';
+import { lockDirectory } from './lock/directory-lock.js';
+import type { FileSystem } from './log/file-system.js';
+import { parseSegmentNumber } from './log/segment-frame-source.js';
+
+const MARKER = 'restoring';
+
+/** @throws RumeurError `INVALID_STATE` */
+export function rejectPartialRestore(fs: FileSystem, directory: string): void {
+  if (!fs.list().includes(MARKER)) return;
+  throw new RumeurError('INVALID_STATE', `${directory} holds only a part of a backup`, {
+    hint: 'the restore was interrupted: run "start --restore-from" again, or empty the directory',
+  });
+}
+
+/** The caller must hold the lock of the directory. @throws RumeurError `DISK_FULL`, `DISK_FAILED` */
+export async function setRestoreMarker(directory: string, isSet: boolean): Promise<void> {
+  try {
+    await (isSet ? writeFile(join(directory, MARKER), '') : rm(join(directory, MARKER)));
+    await flushDirectory(directory);
+  } catch (error) {
+    throw toDiskError(error, directory);
+  }
+}
+
+/** Deletes the log of an interrupted restore, if there is one. @throws RumeurError `IN_USE`, `DISK_FAILED` */
+export async function discardPartialRestore(directory: string): Promise<void> {
+  if (!existsSync(join(directory, MARKER))) return;
+  let lock;
+  try {
+    lock = await lockDirectory(directory);
+    const names = await readdir(directory);
+    // Another process may have finished the restore before this one got the lock.
+    if (!names.includes(MARKER)) return;
+    for (const name of names) if (parseSegmentNumber(name) !== undefined) await rm(join(directory, name));
+    await flushDirectory(directory);
+    await setRestoreMarker(directory, false);
+  } catch (error) {
+    throw toDiskError(error, directory);
+  } finally {
+    await lock?.release();
+  }
+}
+
+async function flushDirectory(directory: string): Promise<void> {
+  if (process.platform === 'win32') return;
+  const handle = await open(directory, 'r');
+  await handle.sync().finally(() => handle.close());
+}
