@@ -284,7 +284,7 @@ export const configSchema = z
         .array(addressField(checkSeed), { error: 'a list of addresses' })
         .default([])
         .describe(
-          'The peers to link to, as URLs, "host:port" or ports on this machine. "dns:name:port" stands for all A and AAAA records of a name, and "dns+srv:name" for its SRV records. The peer ignores its own address.',
+          'The peers to link to, as URLs, "host:port" or ports on this machine. "dns:name:port" resolves to all A and AAAA records of a name, and "dns+srv:name" to its SRV records. The peer ignores its own address.',
         ),
       allowedHosts: z
         .array(host, { error: 'a list of host names' })

@@ -11,7 +11,7 @@ import { id, listNeighbours, peerId, TestReplica } from '../unit/replica/builder
 const [ONE, TWO] = ['http://10.0.0.1:1', 'http://10.0.0.2:1'];
 
 describe('DNS entries in the config', () => {
-  test('are told apart from a host called dns, also in PEERS', () => {
+  test('are distinguished from a host called dns, also in PEERS', () => {
     const variables = { PORT: '1', PEERS: 'dns:Db.default.svc:3001, dns+srv:_rumeur._tcp.db, dns:3001' };
     const config = parseConfig({}, 'the config', undefined, new EnvironmentOverrides(variables, true));
     expect(config.peers.map((one) => parseDnsEntry(one) ?? one)).toEqual([

@@ -23,16 +23,11 @@ export function isUpToDate({ log, peers }: GroupContext, voter: Voter): boolean 
 
 /** Starts at most one voter change, which replaces a voter that lost its store or fills a vacant place. */
 export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn): void {
-  const { log, peers, options } = context;
+  const { core, log, peers, options } = context;
   const [current = [], next] = leader.voterSets;
   const hasVacancy = current.length < (options.voterCount ?? 0);
   if (next || (!hasVacancy && current.every(peers.isConnected))) return;
   if (!isMajority([current], (voter) => peers.isConnected(voter) && !context.isSuspect(voter.peer))) return;
-  const change = (kept: readonly Voter[], added: Voter, event: string, reason: string): void => {
-    leader.changeVoters(turn, kept);
-    const message = `${added.name} is now a voter of bucket '${log.bucket.name}': ${reason}`;
-    leader.whenConfirmed((later) => later.log('info', event, message, { peer: added.peer }));
-  };
   const isVoter = ({ voterId }: Voter): boolean => current.some((voter) => voter.voterId === voterId);
   const candidates = peers.listPermanent().filter((voter) => hasCaughtUp(context, leader, voter));
   for (const old of current) {
@@ -40,11 +35,22 @@ export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn
     if (!successor) continue;
     const replacement = isVoter(successor) ? [] : [{ ...successor, replaces: old.voterId }];
     const voters = current.flatMap((voter) => (voter === old ? replacement : [voter]));
-    return change(voters, successor, 'voter-replaced', `it replaces ${old.voterId}, which lost its store`);
+    leader.changeVoters(turn, voters);
+    const message = `${successor.name} has replaced the voter ${old.voterId} of bucket '${log.bucket.name}', which lost its store`;
+    return leader.whenConfirmed((later) =>
+      later.log('info', 'voter-replaced', message, { peer: successor.peer }),
+    );
   }
-  // A former voter was removed on purpose, for example because it is being decommissioned.
-  const [spare] = sortVoters(candidates).filter((one) => !isVoter(one) && !peers.pastVoters.get(one.peer));
-  if (hasVacancy && spare) change([...current, spare], spare, 'voter-added', 'it fills a vacant place');
+  // A former voter or an evicted member was removed on purpose, for example by a decommission.
+  const isWanted = ({ peer }: Voter): boolean => {
+    const record = core.members.get(peer);
+    return !(record && isEvicted(record)) && !peers.pastVoters.get(peer);
+  };
+  const [spare] = sortVoters(candidates).filter((one) => !isVoter(one) && isWanted(one));
+  if (!hasVacancy || !spare) return;
+  leader.changeVoters(turn, [...current, spare]);
+  const message = `${spare.name} has filled a vacant place among the voters of bucket '${log.bucket.name}'`;
+  leader.whenConfirmed((later) => later.log('info', 'voter-added', message, { peer: spare.peer }));
 }
 
 /** Whether the peer is up to date, and has every write that precedes this term (rule "catch up first"). */

@@ -240,7 +240,7 @@ export const MUTANTS: readonly LeaderMutant[] = [
   ]),
   mutant('cautious changes: adds a removed voter again', /removed voter added again/, [
     'voter-maintenance',
-    ' && !peers.pastVoters.get(one.peer)',
+    ' && !peers.pastVoters.get(peer)',
     '',
   ]),
   mutant('outside the fault model: a voter votes twice', /two leaders/, [
