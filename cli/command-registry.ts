@@ -126,6 +126,7 @@ export const COMMANDS = {
   whoami: { group: 'security', aliases: [], load: () => import('./commands/whoami.js') },
   addPeer: { group: 'cluster', aliases: [], load: () => import('./commands/add-peer.js') },
   removePeer: { group: 'cluster', aliases: [], load: () => import('./commands/remove-peer.js') },
+  decommission: { group: 'cluster', aliases: [], load: () => import('./commands/decommission.js') },
   getPeers: { group: 'cluster', aliases: ['members'], load: () => import('./commands/get-peers.js') },
   voters: {
     group: 'cluster',

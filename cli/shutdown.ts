@@ -7,6 +7,14 @@ import { formatError, printDiagnostic } from './output.js';
  */
 const CLOSE_TIMEOUT_MS = 2000;
 
+/** The further time that a temporary peer may spend on handing over its writes. */
+let handoverMs = 0;
+
+/** Extends the time limit for closing. Call it before the peer opens. */
+export function allowHandover(ms: number): void {
+  handoverMs = ms;
+}
+
 /** Resolves when a peer process should shut down: on a signal, or when one of `reasons` resolves. */
 export async function waitForShutdown(...reasons: readonly Promise<unknown>[]): Promise<void> {
   exitOnUncaughtErrors();
@@ -22,10 +30,12 @@ export async function waitForShutdown(...reasons: readonly Promise<unknown>[]): 
  * link can hang.
  */
 function exitWhenOverdue(): void {
+  const ms = CLOSE_TIMEOUT_MS + handoverMs;
+  const outcome = handoverMs > 0 ? 'the handover may be incomplete' : 'acknowledged writes are safe';
   setTimeout(() => {
-    printDiagnostic(`rumeur: closing took longer than ${CLOSE_TIMEOUT_MS} ms; acknowledged writes are safe`);
+    printDiagnostic(`rumeur: closing took longer than ${ms} ms; ${outcome}`);
     process.exit(EXIT.refused);
-  }, CLOSE_TIMEOUT_MS);
+  }, ms);
 }
 
 /**

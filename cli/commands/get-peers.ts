@@ -24,7 +24,7 @@ export const command: CommandModule = {
     const peers = value as readonly PeerInfo[];
     const hasKeys = client.url.startsWith('https:') || peers.some(({ fingerprint }) => fingerprint);
     const rows = peers.map((peer) => [
-      peer.url ?? '-',
+      peer.url ?? (peer.temporary ? '(temporary)' : '-'),
       peer.id ?? '-',
       peer.name ?? '-',
       formatPeerState(peer.state),

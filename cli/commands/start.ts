@@ -1,7 +1,10 @@
 import { type CommandModule, getTextOption } from '../command.js';
-import { waitForShutdown } from '../shutdown.js';
+import { allowHandover, waitForShutdown } from '../shutdown.js';
 import { printDiagnostic, print } from '../output.js';
 import { isSecure } from '../../src/config/security-mode.js';
+
+/** The longest time that a peer spends on its clients before the handover starts. */
+const MAX_DRAIN_MS = 5_000;
 
 export const command: CommandModule = {
   usage: {
@@ -16,7 +19,8 @@ export const command: CommandModule = {
       and notifies the other peers. A second Ctrl-C exits immediately. Logs go to stderr. RUMEUR_* environment
       variables override the config. You can omit the config if they set a port, or if the working directory
       contains rumeur.json. --restore-from needs an empty data directory. It may stay set: a restart, or a new
-      peer that reaches the rebuilt cluster, does not load the backup again.`,
+      peer that reaches the rebuilt cluster, does not load the backup again. A temporary peer hands over its
+      writes before it exits. If it cannot, it exits with code 5.`,
     examples: [
       'config1 start',
       'configs/config1.json start --json',
@@ -34,6 +38,7 @@ export const command: CommandModule = {
     for (const warning of new EnvironmentOverrides(process.env, false).warnings)
       printDiagnostic(`warning: ${warning}`);
     const config = await session.config();
+    if (config.temporary) allowHandover(MAX_DRAIN_MS + config.handoverTimeoutMs);
     const { Peer } = await import('../../src/index.js');
     const source = getTextOption(context, 'restoreFrom') ?? process.env['RUMEUR_RESTORE_FROM'];
     const peer = await Peer.open(config, { restoreFrom: source === '' ? undefined : source });

@@ -17,7 +17,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} is running, but is not ready for requests'
-          action: Request /readyz?verbose for the reason. Usually its disk has failed, or its store is recovering from corruption.
+          action: Request /readyz?verbose for the reason. Usually it is still catching up, its disk has failed, or it was decommissioned.
           runbook: docs/guides/troubleshooting.md#the-disk-fails
 
       - alert: RumeurReadOnly

@@ -312,7 +312,7 @@ export const configSchema = z
       handoverTimeoutMs: integerField(
         0,
         HOUR_MS,
-        'How long a temporary peer that is stopping waits until a permanent member has its writes on disk, in milliseconds. After that, it stops with HANDOVER_FAILED.',
+        'How long a temporary peer that is stopping waits until a permanent member has its writes on disk, in milliseconds. After that, it stops with QUORUM_NOT_REACHED and the number of writes at risk.',
       ).default(20_000),
       buckets: buckets.default({ default: { policy: 'lww' } }),
       backup: backup.optional(),

@@ -491,6 +491,8 @@ export interface Database extends KeyValueStore, Admin {
   /**
    * Closes the database, ending all streams and releasing all locks. A `Peer` also flushes its writes, leaves
    * the cluster and releases its port and store. A client disconnects. Calling `close` twice is safe.
+   * @throws `QUORUM_NOT_REACHED` if a temporary `Peer` could not hand over its writes within
+   *   `handoverTimeoutMs`. The peer is closed anyway, and `details.atRisk` is the number of those writes.
    */
   close(): Promise<void>;
   /** Closes the database at the end of an `await using` block. */

@@ -16,11 +16,12 @@ import type { HttpMux } from '../net/http/http-path-mux.js';
 import { StandaloneHttpServer, type StandaloneHttpServerOptions } from '../net/http/standalone-server.js';
 import { AttachedHttpServer, type AttachedHttpServerOptions } from '../net/http/attached-server.js';
 import type { TransportWrapper } from '../net/transport.js';
-import type { RumeurError } from '../model/base/errors.js';
+import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { attachHttp } from '../server/http/attach.js';
 import { attachSocketIo, type SocketIoServer } from '../server/socketio/attach.js';
 import { Dispatcher } from '../services/dispatcher.js';
 import type { BackupScheduler } from '../services/backup/schedule/backup-scheduler.js';
+import { type DecommissionStage, readDecommissionStage } from '../services/lifecycle/decommission-state.js';
 import { registerInstance } from './double-open-guard.js';
 import type { FaultInjector } from '../services/diagnostics/demo-fault-interface.js';
 import type { DnsDiscovery } from './dns-discovery.js';
@@ -60,6 +61,7 @@ interface NodeResources {
   readonly ownAddress: AdvertisedAddress;
   readonly security: SecurityModule | undefined;
   readonly dns: DnsDiscovery | undefined;
+  readonly decommissionStage: DecommissionStage | undefined;
 }
 
 /** The composition root of a running peer. It opens the components in order, and closes them in reverse. */
@@ -84,7 +86,7 @@ export class PeerNode {
 
   private constructor(
     config: Config,
-    { logger, opener, initialStore, http, ownAddress, security, dns }: NodeResources,
+    { logger, opener, initialStore, http, ownAddress, security, dns, decommissionStage }: NodeResources,
     clock: () => number,
     { faultInjector, wrapTransport }: NodeEnvironment,
   ) {
@@ -114,6 +116,7 @@ export class PeerNode {
       tables,
       security,
       dns,
+      decommissionStage,
       faultInjector,
     });
     dns?.start(engine);
@@ -202,19 +205,22 @@ export class PeerNode {
           : await (
               await import('./rebuild/open-rebuilt-store.js')
             ).openRebuiltStore(restoreFrom, { config, opener, security, clock, onLog });
-      const initialStore = await openInitialStore(
-        opener,
-        () => http.listen(config.host, config.port),
-        rebuilt,
-      );
+      let decommissionStage: DecommissionStage | undefined;
+      const listen = async (): Promise<void> => {
+        decommissionStage = await readDecommissionStage(config);
+        await http.listen(config.host, config.port);
+      };
+      const initialStore = await openInitialStore(opener, listen, rebuilt);
       const provenance = 'storage' in initialStore ? initialStore.storage.provenance : 'untouched';
       if (provenance !== 'untouched') logger.info({ provenance }, PROVENANCE_MESSAGES[provenance]);
       const node = new PeerNode(
         config,
-        { logger, opener, initialStore, http, ownAddress, security, dns },
+        { logger, opener, initialStore, http, ownAddress, security, dns, decommissionStage },
         clock,
         environment,
       );
+      const refusal = node.#engine.writeRefusal;
+      if (refusal) logger.warn({ event: 'decommissioned', hint: refusal.hint }, refusal.message);
       if (mayLead) await node.#prepareHttp();
       if (config.backup) await node.#scheduleBackups(config.backup);
       return node;
@@ -237,7 +243,10 @@ export class PeerNode {
     });
   }
 
-  /** Finishes pending requests, leaves the cluster, flushes, and releases the port and the store. */
+  /**
+   * Finishes pending requests, leaves the cluster, flushes, and releases the port and the store.
+   * @throws RumeurError `QUORUM_NOT_REACHED` afterwards, if the handover of a temporary peer failed
+   */
   close(): Promise<void> {
     this.#closed ??= this.#close();
     return this.#closed;
@@ -245,16 +254,34 @@ export class PeerNode {
 
   async #close(): Promise<void> {
     this.ownAddress.remember();
+    this.services.status.markStopping();
     if (this.#backupScheduler) await this.#backupScheduler.close();
     await this.#socketIo.close(500);
     await this.services.ephemeral.close();
     await this.services.cluster.handOverWrites();
+    const handoverError = this.config.temporary ? await this.#handOver() : undefined;
     const { supervisor } = this.#engine;
     await supervisor.leave();
     await Promise.all([supervisor.stop(), this.#http.close()]);
     this.#engine.close();
     await this.#security?.close();
     await supervisor.close().finally(this.#unregister);
+    if (handoverError) throw handoverError;
+  }
+
+  /** Refuses new writes, and waits until a member has the earlier ones on disk. Returns the error, if any. */
+  async #handOver(): Promise<RumeurError | undefined> {
+    const hint = 'use another peer';
+    this.#engine.writeRefusal = new RumeurError('READ_ONLY', 'this peer is stopping', { hint });
+    try {
+      const { handOver } = await import('../services/lifecycle/handover.js');
+      await handOver(this.#engine, 'all', this.config.handoverTimeoutMs);
+      return undefined;
+    } catch (thrown) {
+      const error = toRumeurError(thrown);
+      this.logger.error({ event: 'handover-failed', ...error.details, hint: error.hint }, error.message);
+      return error;
+    }
   }
 }
 

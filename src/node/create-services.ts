@@ -11,6 +11,7 @@ import { EphemeralService } from '../services/ephemeral/ephemeral-service.js';
 import { TtlTracker } from '../services/kv/ttl-tracker.js';
 import { KvService } from '../services/kv/kv-service.js';
 import { ReadContext } from '../services/kv/reads/reader-provider.js';
+import { type DecommissionStage, DecommissionState } from '../services/lifecycle/decommission-state.js';
 import { PubSubService } from '../services/pubsub/pubsub-service.js';
 import type { Services } from '../services/services.js';
 import { SessionService } from '../services/sessions/session-service.js';
@@ -33,6 +34,8 @@ export interface ServiceEnvironment {
   readonly security: SecurityModule | undefined;
   /** Absent if `peers` has no DNS entries. */
   readonly dns: DnsDiscovery | undefined;
+  /** Absent unless the data directory belongs to a peer whose decommission has started. */
+  readonly decommissionStage: DecommissionStage | undefined;
   /** Present only in a demo cluster. */
   readonly faultInjector: FaultInjector | undefined;
 }
@@ -66,6 +69,13 @@ export function createServices(environment: ServiceEnvironment): Services {
   // date.
   for (const listener of [diagnostics, ttl, ephemeral, kv, pubsub, sessions, watch])
     engine.addListener(listener);
+  const state = new DecommissionState(engine, config, environment.decommissionStage);
+  const decommission: Services['decommission'] = async (peer, isDryRun) =>
+    (await import('../services/lifecycle/decommission.js')).decommission(
+      { engine, cluster, consensus, state, isTemporary: config.temporary, admissions: security?.admissions },
+      peer,
+      isDryRun,
+    );
   const tokens: Services['tokens'] = () => requireSecurity(security).tokens;
   let restoreService: ReturnType<Services['restore']> | undefined;
   const restore: Services['restore'] = () =>
@@ -83,6 +93,7 @@ export function createServices(environment: ServiceEnvironment): Services {
     status,
     diagnostics,
     backupStreams,
+    decommission,
     tokens,
     restore,
   };

@@ -42,8 +42,8 @@ export interface Peer extends Database {
   readonly url: string;
   /**
    * Resolves when the local peer is ready, as reported by `/readyz`. The peer is ready once it has fetched
-   * the writes that the other peers had at the time of its startup, and knows the leaders of its buckets.
-   * Unresponsive peers delay readiness by at most 10 seconds.
+   * the writes of the peers that it can reach, and has caught up as a voter. Unreachable peers and a missing
+   * leader delay readiness by 10 seconds. An empty peer that reaches none of its `peers` is never ready.
    * @param options `timeoutMs` is the time limit. Default: none
    * @throws `TIMEOUT`
    */

@@ -359,6 +359,19 @@ export class AddressBook {
     return source === 'dns' || link || isDead ? undefined : record;
   }
 
+  /**
+   * Drops the addresses of an evicted peer. An address that the config or DNS lists stays, because a new peer
+   * may start there.
+   */
+  forgetPeer(id: PeerId): void {
+    for (const { record } of this.active()) {
+      if (record.id !== id || record.readmits || record.source === 'config' || record.source === 'dns')
+        continue;
+      this.#known.delete(record.url);
+      this.#changed = true;
+    }
+  }
+
   /** Drops a gossiped address that was unreachable. Configured, added and pinned addresses stay. */
   forget(url: string): void {
     const record = this.#known.get(url)?.record;

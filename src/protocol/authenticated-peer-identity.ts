@@ -1,3 +1,5 @@
+import type { TrustState } from '../model/security/membership-trust-state.js';
+
 // This type is separate from link.ts, because the public types import it and must not depend on Node.js
 // types.
 
@@ -7,4 +9,10 @@ export interface PeerIdentity {
   readonly key: string;
   /** The address that the remote peer appears to have. Used if that peer does not advertise an address. */
   readonly url: string | null;
+  /** Set for a temporary peer that has no admission record. */
+  readonly isGuest?: true | undefined;
 }
+
+/** Whether an authenticated peer may still use its connection. */
+export const isTrusted = (trust: TrustState, { key, isGuest }: PeerIdentity): boolean =>
+  isGuest ? !trust.isEvicted(key) : trust.isMember(key);

@@ -24,6 +24,8 @@ const profile = z.object({
   cluster: label.nullable(),
   /** Set if the peer listens on all interfaces and advertises no address. */
   port: z.int().min(1).max(65_535).optional(),
+  /** Set by a temporary peer. */
+  temporary: z.literal(true).optional(),
   /** Sent to an invited peer: the names of the other members, and the buckets in config format. */
   welcome: z.object({ members: failFastList(label), buckets: z.record(z.string(), z.unknown()) }).optional(),
 });
@@ -106,6 +108,11 @@ export interface HandshakeResult {
   readonly profile: PeerProfile;
   /** How the peer was authorized. */
   readonly by: 'record' | 'invitation' | 'secret' | 'config';
+  /**
+   * Set if the peer is temporary and was accepted for this connection only. Records are never deleted, so an
+   * admission for each temporary peer would fill the trust store.
+   */
+  readonly isGuest?: true;
 }
 
 /** The invitation that a dialer presents. */
@@ -225,6 +232,8 @@ function* admit(
 ): HandshakeSteps {
   const { key, by, profile: theirs } = result;
   if (cluster !== null && (theirs.cluster ?? cluster) !== cluster) return yield* refuse('cluster');
+  if (theirs.temporary && (by === 'secret' || by === 'config'))
+    return trustStore.state.isEvicted(key) ? yield* refuse('evicted') : { ...result, isGuest: true };
   // A dialer with an invitation gets a new admission record even if its public key already belongs to a
   // member. This lets an invitation reconnect two groups of members that an eviction has separated.
   if (by === 'invitation' || (by !== 'record' && !trustStore.state.isMember(key)))

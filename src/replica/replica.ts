@@ -275,6 +275,7 @@ function openCore(
     isPartialView: false,
     flushes: 0,
     isRecovered: !stored.isPartial,
+    isRetiring: false,
   };
 }
 

@@ -30,6 +30,7 @@ export class LocalEngine implements Engine {
   readonly supervisor: Supervisor;
   readonly inspector: ReplicaInspector;
   closedError: RumeurError | undefined;
+  writeRefusal: RumeurError | undefined;
   readonly #options: EngineOptions;
   readonly #listeners: EngineListener[] = [];
   readonly #dependencies = new Map<BucketName, Dependencies>();
@@ -123,6 +124,7 @@ export class LocalEngine implements Engine {
   ): Promise<T> {
     const { loop } = this.supervisor.incarnation;
     if (!loop) return Promise.reject(this.failure ?? closedError());
+    if (this.writeRefusal && ops.length > 0) return Promise.reject(this.writeRefusal);
     const after = this.#dependencies.size > 0 ? this.#dependencies.get(bucket) : undefined;
     return loop.writeAndMap(bucket, after ? ops.map((op) => Object.assign({}, op, { after })) : ops, map);
   }
@@ -137,6 +139,7 @@ export class LocalEngine implements Engine {
   }
 
   propose(bucket: BucketName, command: LeaderCommand, timeoutMs: number): Promise<ReplyTo<'command'>> {
+    if (this.writeRefusal && (command.do === 'write' || command.do === 'lock')) throw this.writeRefusal;
     return this.#loop.command(bucket, command, timeoutMs);
   }
 

@@ -34,6 +34,8 @@ export interface Engine {
    * accepts them.
    */
   readonly failure: RumeurError | undefined;
+  /** Set while the peer hands over its writes, and afterwards. New writes and locks fail with this error. */
+  writeRefusal: RumeurError | undefined;
 
   /**
    * Returns the local wall-clock time, corrected for this peer's clock offset from the cluster, in

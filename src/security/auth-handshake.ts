@@ -44,13 +44,13 @@ function logAdmission(
   result: HandshakeResult,
   { remoteAddress: from }: TLSSocket,
 ): HandshakeResult {
-  const { key: fingerprint, by, profile } = result;
+  const { key: fingerprint, by, profile, isGuest } = result;
   const fields = { fingerprint, by, from };
   if (by !== 'record')
     hooks.onLog({
       level: 'info',
       event: 'member-added',
-      message: `admitted ${profile.name} by ${by}`,
+      message: `admitted ${profile.name} by ${by}${isGuest ? ', for this connection only' : ''}`,
       fields,
     });
   return result;

@@ -74,8 +74,17 @@ export class Keyring {
    * @throws RumeurError `OVERLOADED`; `DISK_FULL` or `DISK_FAILED` if the statement may not survive a restart
    */
   async declare(statement: TrustStatement): Promise<void> {
+    this.checkPermanent();
     this.trustStore.declare(statement);
     await this.save();
+  }
+
+  /** @throws RumeurError `INVALID_STATE` at a temporary peer, whose records do not replicate */
+  checkPermanent(): void {
+    if (this.config.temporary)
+      throw new RumeurError('INVALID_STATE', 'a temporary peer cannot change the members or the tokens', {
+        hint: 'run the command at a permanent peer',
+      });
   }
 
   /** @throws RumeurError `DISK_FULL`, `DISK_FAILED` */

@@ -10,7 +10,7 @@ import {
   MAX_HANDSHAKE_BYTES,
   type HandshakeResult,
 } from '../protocol/peer-authentication.js';
-import type { PeerIdentity } from '../protocol/authenticated-peer-identity.js';
+import { isTrusted, type PeerIdentity } from '../protocol/authenticated-peer-identity.js';
 import { TLS_UPGRADE } from '../net/url-paths.js';
 import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
 import { acceptTls } from './inbound-tls.js';
@@ -53,8 +53,8 @@ export class PeerAuthenticator implements SecureChannelProvider {
   }
 
   get #profile(): PeerProfile {
-    const { name, cluster } = this.#keyring.config;
-    return { name, cluster: cluster.name, port: this.#port() };
+    const { name, cluster, temporary } = this.#keyring.config;
+    return { name, cluster: cluster.name, port: this.#port(), ...(temporary && { temporary }) };
   }
 
   getIdentity(socket: Duplex): PeerIdentity | undefined {
@@ -63,13 +63,17 @@ export class PeerAuthenticator implements SecureChannelProvider {
 
   isMemberConnection(socket: Duplex): boolean {
     const identity = this.#identities.get(socket);
-    return identity !== undefined && this.#keyring.trustStore.state.isMember(identity.key);
+    return identity !== undefined && isTrusted(this.#keyring.trustStore.state, identity);
   }
 
   async dial(url: string, signal: AbortSignal): Promise<TLSSocket | undefined> {
     try {
-      const { socket, key } = await dialMember(this.#keyring, { url, signal, profile: this.#profile });
-      this.#identities.set(socket, { key, url });
+      const { socket, key, isGuest } = await dialMember(this.#keyring, {
+        url,
+        signal,
+        profile: this.#profile,
+      });
+      this.#identities.set(socket, { key, url, isGuest });
       this.refusals.set(url, undefined);
       return socket;
     } catch (error) {
@@ -128,6 +132,10 @@ function closeAfterRejection(socket: TLSSocket): void {
   socket.once('end', () => socket.destroy()).resume();
 }
 
-function toIdentity({ key, profile: { port } }: HandshakeResult, host: string): PeerIdentity {
-  return { key, url: port === undefined ? null : `http://${isIPv6(host) ? `[${host}]` : host}:${port}` };
+function toIdentity({ key, isGuest, profile: { port } }: HandshakeResult, host: string): PeerIdentity {
+  return {
+    key,
+    isGuest,
+    url: port === undefined ? null : `http://${isIPv6(host) ? `[${host}]` : host}:${port}`,
+  };
 }

@@ -6,6 +6,7 @@
  * `contract/key-value-validation.ts`. Every failure is a `RumeurError`. A method that returns a promise may
  * also throw synchronously.
  */
+import type { DecommissionProgress } from '../contract/schemas/lock-and-admin-replies.js';
 import type { Tokens } from './auth/tokens.js';
 import type { BackupStreams } from './backup/backup-streams.js';
 import type { ClusterService } from './cluster/cluster-service.js';
@@ -30,6 +31,8 @@ export interface Services {
   readonly status: StatusService;
   readonly diagnostics: DiagnosticsService;
   readonly backupStreams: BackupStreams;
+  /** Performs the next step of a peer's decommission. See `lifecycle/decommission.ts`. */
+  decommission(peer: string, isDryRun: boolean): Promise<DecommissionProgress>;
   /** @throws RumeurError `SECURITY_DISABLED` if security is off */
   tokens(): Tokens;
   /** Loads the restore service on first use. */

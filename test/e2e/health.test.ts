@@ -70,7 +70,10 @@ test('a voter that lost its disk is reported, and the recommended commands repai
   const [one, , three] = await openAll();
   await three.close();
   rmSync(join(folder, 'node3'), { recursive: true });
-  await (await open(2)).whenSynced();
+  const wiped = await open(2);
+  await eventually('the peer has the data, but waits for its vote', async () =>
+    (await fetchText(wiped, '/readyz')).includes("catching up as a voter of 'default'"),
+  );
   await eventually('the voter is reported', async () =>
     (await one.voters()).voters.some(({ state }) => state === 'replaced'),
   );

@@ -115,6 +115,7 @@ const MATRIX: readonly Row[] = [
   ['', ['fault', {}], 'POST /fault', {}],
   ['', ['startBackup'], 'POST /backups'],
   ['', ['readBackup', 'x'], 'POST /backups/x/read'],
+  ['', ['decommission', 'unknown'], 'POST /peers/unknown/decommission'],
   ['', ['invite'], 'POST /invitations'],
   ['', ['join', 'no line'], 'POST /join', 'no line'],
   ['', ['createToken', 'x', { grants: ['read locks:*'] }], 'POST /tokens/x?grants=read,write+locks:*'],

@@ -1,7 +1,7 @@
-/* The replies about locks, quorum recovery, invitations and tokens. */
+/* The replies about locks, quorum recovery, invitations, tokens and decommissioning. */
 import * as z from 'zod';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
-import { count, type Infer } from './shared-reply-fields.js';
+import { count, type Infer, peerId } from './shared-reply-fields.js';
 
 export const lockGrant = z.strictObject({
   fencingToken: count.describe(
@@ -58,3 +58,17 @@ export const newToken = tokenInfo.extend({
 });
 /** A token that was just created. @interface */
 export type NewToken = Infer<typeof newToken>;
+
+export const decommissionProgress = z.strictObject({
+  /** The id and the name of the peer that is being retired. */
+  id: peerId,
+  name: z.string(),
+  /** The step that this call has performed. Absent in a dry run, and if no step was left. */
+  performed: z.string().exactOptional(),
+  /** The steps that further calls will perform. The peer is decommissioned when the list is empty. */
+  remaining: z.array(z.string()),
+  /** What may be lost, if the peer is unreachable. */
+  warning: z.string().exactOptional(),
+});
+/** The reply of `decommission`. @interface */
+export type DecommissionProgress = Infer<typeof decommissionProgress>;

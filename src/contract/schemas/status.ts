@@ -267,6 +267,8 @@ export const status = z.strictObject({
   /** Present if the config allows access to any client that can reach the port. */
   insecure: z.literal(true).exactOptional(),
   uptimeMs: number,
+  /** Present if this peer is temporary. */
+  temporary: z.literal(true).exactOptional(),
   storage: text,
   durability: text,
   /** True while the peer rejects all writes. `failure` gives the reason. */

@@ -32,7 +32,8 @@ export interface Health {
   /** Set if the store cannot be read. */
   readonly store: string | undefined;
   /**
-   * Set if the peer has not caught up since it started, or if replication is paused because the heap is full.
+   * Set if the peer has not caught up since it started, if it is stopping or decommissioned, or if
+   * replication is paused because the heap is full.
    */
   readonly sync: string | undefined;
   /** Set if writes to at least one bucket would fail. */

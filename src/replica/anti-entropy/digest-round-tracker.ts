@@ -96,12 +96,15 @@ export class DigestRounds {
   /** Replies to the callers whose round has ended. */
   completeRounds(turn: Turn): void {
     this.#running = this.#running.filter(({ requests, awaited, dueAt }) => {
-      const timedOut = [...awaited].filter(
-        ([link, round]) => !link.closing && (this.#sent.get(link)?.answered ?? 0) < round,
-      ).length;
-      if (timedOut > 0 && turn.now < dueAt) return true;
+      const silent = [...awaited].flatMap(([link, round]) =>
+        !link.closing && (this.#sent.get(link)?.answered ?? 0) < round ? link : [],
+      );
+      if (silent.length > 0 && turn.now < dueAt) return true;
+      // A temporary peer that does not respond counts as gone.
+      const timedOut = silent.filter(({ hello }) => !hello?.temporary).length;
       const isUnconfirmed = activeLinks(this.#core).some(
-        (link) => (this.#sent.get(link)?.confirmed ?? 0) < (awaited.get(link) ?? Infinity),
+        (link) =>
+          !silent.includes(link) && (this.#sent.get(link)?.confirmed ?? 0) < (awaited.get(link) ?? Infinity),
       );
       const details = timedOut > 0 ? { timedOut } : isUnconfirmed && { isUnconfirmed };
       for (const request of requests) turn.reply(request, { kind: 'done', ...details });

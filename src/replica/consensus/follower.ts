@@ -35,6 +35,11 @@ export class Follower {
     this.leaderRecord = leaderRecord;
   }
 
+  /** Whether this voter has reached the leader's commit index once, and so accepts new entries. */
+  get hasCaughtUp(): boolean {
+    return this.#accepted > 0;
+  }
+
   /** @throws MalformedMessage */
   onAppend(turn: Turn, link: Link, append: Append): void {
     const { log, options } = this.#context;

@@ -18,6 +18,7 @@ import type { LeaderRecord } from './system-keys.js';
 import { QuorumRecovery } from './quorum-recovery.js';
 import { buildLeadership, createNotLeaderError } from './status.js';
 import { isStillLeader } from './voter-health.js';
+import { awaitsVote } from './voter-maintenance.js';
 import { PinnedLinks } from './pinned-links.js';
 
 /**
@@ -99,6 +100,12 @@ export class RaftGroup {
   /** The follower role, or `undefined` if the current leader is presumed dead. */
   get #activeFollower(): Follower | undefined {
     return this.#follower?.heardAt === -Infinity ? undefined : this.#follower;
+  }
+
+  /** Whether this peer is a voter, or is about to become one, and cannot help to commit writes yet. */
+  get isCatchingUp(): boolean {
+    const hasCaughtUp = this.#leader?.hasCommittedInTerm ?? this.#activeFollower?.hasCaughtUp;
+    return hasCaughtUp === false || awaitsVote(this.context);
   }
 
   get leadership(): Leadership {

@@ -53,6 +53,15 @@ export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn
   leader.whenConfirmed((later) => later.log('info', 'voter-added', message, { peer: spare.peer }));
 }
 
+/** Whether this peer has lost its store, and the leader has yet to give it the vote of its former identity. */
+export function awaitsVote({ core, log, peers }: GroupContext): boolean {
+  const self = peers.toVoter(core.self.peer) as Voter;
+  if (core.options.temporary || log.voters.some(peers.isSelf)) return false;
+  return log.voters.some(
+    (old) => old.peer === self.peer || isSuccessor(core.members.get(old.peer) ?? old, self),
+  );
+}
+
 /** Whether the peer is up to date, and has every write that precedes this term (rule "catch up first"). */
 function hasCaughtUp(context: GroupContext, leader: Leader, voter: Voter): boolean {
   const { log, peers } = context;

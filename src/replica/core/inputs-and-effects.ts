@@ -46,6 +46,10 @@ export type ReplicaInput =
    * peer.
    */
   | { readonly kind: 'evict'; readonly request: number; readonly target: string }
+  /** Starts this peer's decommission: it stops counting for quorums and tombstone collection. */
+  | { readonly kind: 'retire' }
+  /** Evicts this peer from the cluster. Replies when a neighbour has applied the eviction. */
+  | { readonly kind: 'evictSelf'; readonly request: number }
   /** Exchanges digests with every neighbour now. Replies when all have responded or timed out. */
   | { readonly kind: 'compare'; readonly request: number }
   /**

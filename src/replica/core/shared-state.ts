@@ -200,7 +200,12 @@ export interface ReplicaCore {
    * deleted values, so all peers must keep their tombstones until the replay has finished.
    */
   isRecovered: boolean;
+  /** Whether this peer is being decommissioned. */
+  isRetiring: boolean;
 }
+
+/** Whether this peer announces its version vectors and acknowledges writes. */
+export const actsAsMember = ({ options, isRetiring }: ReplicaCore): boolean => options.durable && !isRetiring;
 
 /**
  * Returns the active link to each neighbour. If two links lead to the same peer, only the newer link is

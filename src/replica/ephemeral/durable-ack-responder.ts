@@ -2,7 +2,7 @@ import type { SessionId } from '../../model/base/ids.js';
 import { atLeast, type Intervals, NO_INTERVALS, subtract, union } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { AckRequest, AckResponse } from '../../protocol/messages.js';
-import type { ReplicaCore } from '../core/shared-state.js';
+import { actsAsMember, type ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
 
 /**
@@ -68,7 +68,7 @@ export class AckResponder {
     { now }: Turn,
     { sender, writes, timeoutMs }: Pick<AckRequest, 'sender' | 'writes' | 'timeoutMs'>,
   ): void {
-    if (!this.#core.options.durable) return;
+    if (!actsAsMember(this.#core)) return;
     this.#removeRequester(sender);
     const rows = writes
       .filter(({ bucket }) => this.#core.buckets.has(bucket))
@@ -93,7 +93,7 @@ export class AckResponder {
     this.nextAt = Infinity;
     const found: PendingAck[] = [];
     for (const [to, requester] of this.#requesters) {
-      if (requester.expiresAt <= turn.now) this.#removeRequester(to);
+      if (requester.expiresAt <= turn.now || this.#core.isRetiring) this.#removeRequester(to);
       else if (requester.throttledUntil <= turn.now) this.#collectAcks(turn, to, requester, found);
       else if (requester.rows.some((row) => this.#getCovered(row) !== row.seen))
         this.nextAt = Math.min(this.nextAt, requester.throttledUntil);

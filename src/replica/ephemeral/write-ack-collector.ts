@@ -3,7 +3,7 @@ import type { BucketName, WriterId, PeerId } from '../../model/base/ids.js';
 import { type Intervals, NO_INTERVALS, subtract, union } from '../../model/base/intervals.js';
 import { MAX_BUCKETS } from '../../protocol/limits.js';
 import type { AckRequest, AckResponse } from '../../protocol/messages.js';
-import type { ReplicaCore } from '../core/shared-state.js';
+import { actsAsMember, type ReplicaCore } from '../core/shared-state.js';
 import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn-context.js';
@@ -235,12 +235,12 @@ export class AckCollector implements Component {
 }
 
 /**
- * Returns whether a peer counts towards a write quorum. The local peer always counts, and so does every
- * member that is not evicted.
+ * Returns whether a peer counts towards a write quorum. Every member that is not evicted counts, and so does
+ * the local peer before its first announcement.
  */
-function isQuorumMember({ self, members }: ReplicaCore, peer: PeerId): boolean {
-  const record = members.get(peer);
-  return peer === self.peer || (record !== undefined && !isEvicted(record));
+function isQuorumMember(core: ReplicaCore, peer: PeerId): boolean {
+  const record = core.members.get(peer);
+  return peer === core.self.peer ? actsAsMember(core) : record !== undefined && !isEvicted(record);
 }
 
 /**
@@ -249,9 +249,10 @@ function isQuorumMember({ self, members }: ReplicaCore, peer: PeerId): boolean {
  * that address may be a member. An address from DNS counts only until another member is known, because DNS
  * also lists second addresses of the same peer, and peers that have stopped.
  */
-function countQuorumMembers({ self, members, addresses, links, options }: ReplicaCore): number {
+function countQuorumMembers(core: ReplicaCore): number {
+  const { self, members, addresses, links } = core;
   const known = new Set(members.listActive().map(({ peer }) => peer));
-  if (options.durable) known.add(self.peer);
+  if (actsAsMember(core)) known.add(self.peer);
   const linkedAt = new Set([...links.values()].flatMap(({ url, hello }) => [url, hello?.url]));
   let unreachedSeeds = 0;
   for (const { record } of addresses.active()) {

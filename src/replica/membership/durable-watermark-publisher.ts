@@ -11,7 +11,7 @@ import {
 } from '../../protocol/member-records.js';
 import { LogThrottle, trySpend } from '../core/rate-limits.js';
 import type { BucketState } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/shared-state.js';
+import { actsAsMember, type ReplicaCore } from '../core/shared-state.js';
 import {
   MAX_RECORD_INTERVALS,
   countIntervals,
@@ -138,7 +138,7 @@ export class DurableWatermarkPublisher {
   /** Publishes the pending announcement once its flush has completed. */
   onFlushed(turn: Turn, mark: number): void {
     const flushed = this.#flushing;
-    if (flushed?.mark !== mark) return;
+    if (flushed?.mark !== mark || this.#core.isRetiring) return;
     this.#flushing = undefined;
     if (flushed.vectorRollbacks !== this.#core.counters.vectorRollbacks) {
       // The version vector was rolled back during the flush, so the same versions may now belong to writes
@@ -178,7 +178,7 @@ export class DurableWatermarkPublisher {
   }
 
   nextWakeAt(): number {
-    return this.#core.options.durable && !this.#flushing ? this.#checkAt : Infinity;
+    return actsAsMember(this.#core) && !this.#flushing ? this.#checkAt : Infinity;
   }
 }
 

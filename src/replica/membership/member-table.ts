@@ -383,7 +383,7 @@ export class MemberTable {
  */
 export function evict(core: ReplicaCore, members: MemberTable, turn: Turn, target: string): MemberRecord {
   const peer = resolvePeerId(core, target);
-  const record = peer && (members.get(peer) ?? createEmptyRecord(core, peer));
+  const record = peer && (members.get(peer) ?? describeNonMember(core, peer));
   if (!record) {
     const hint =
       'only a peer that has connected before can be evicted. To forget an address, remove it without evicting';
@@ -400,17 +400,27 @@ export function evict(core: ReplicaCore, members: MemberTable, turn: Turn, targe
  * Creates a member record for a peer that has no durable store. Such a peer never announces itself, but it
  * needs a record in order to be evicted from the cluster.
  */
-function createEmptyRecord(core: ReplicaCore, peer: PeerId): MemberRecord | undefined {
+function describeNonMember(core: ReplicaCore, peer: PeerId): MemberRecord | undefined {
   const known = [...core.addresses.active()].find(({ record }) => record.id === peer)?.record;
   const hello = findLink(core, peer)?.hello;
   if (!known && !hello) return undefined;
-  return {
+  return createEmptyRecord({
     peer,
     name: hello?.name ?? known?.name ?? '',
     url: hello?.url ?? known?.url ?? null,
-    number: STAMP_ZERO,
-    writerIds: [],
-    vectors: [],
-    ...NO_STATUS_STAMPS,
-  };
+  });
 }
+
+export const createEmptyRecord = ({
+  peer,
+  name,
+  url,
+}: Pick<MemberRecord, 'peer' | 'name' | 'url'>): MemberRecord => ({
+  peer,
+  name,
+  url,
+  number: STAMP_ZERO,
+  writerIds: [],
+  vectors: [],
+  ...NO_STATUS_STAMPS,
+});

@@ -14,6 +14,7 @@ import { DurableWatermarkPublisher } from './durable-watermark-publisher.js';
 import { evict, ANNOUNCEMENTS_BEFORE_EVICTION, MemberTable } from './member-table.js';
 import { MembershipSync } from './membership-sync.js';
 import { ReplacedMembers } from './replaced-members.js';
+import { Retirement } from './retirement.js';
 import { TombstoneCollector } from './tombstone-collector.js';
 
 /** The maximum interval between checks for stale announcements. */
@@ -44,6 +45,7 @@ export class Membership implements Component {
     });
     const sync = new MembershipSync(core, members);
     const publisher = new DurableWatermarkPublisher(core, members, sync);
+    const retirement = new Retirement(core, members, sync);
     this.#core = core;
     this.members = core.members = members;
     this.#sync = sync;
@@ -56,6 +58,8 @@ export class Membership implements Component {
     };
     this.inputs = {
       evict: withReply((turn, { target }) => sync.publish(turn, evict(core, members, turn, target))),
+      retire: (turn) => retirement.retire(turn),
+      evictSelf: (turn, { request }) => retirement.evictSelf(turn, request),
       flushed: (turn, { mark }) => publisher.onFlushed(turn, mark),
     };
     this.on = {
@@ -66,7 +70,11 @@ export class Membership implements Component {
         this.#replaced.onLinked(turn, hello);
         sync.requestSync(turn, link);
       },
-      unlinked: (turn, { link }) => sync.linkDown(turn, link.id),
+      unlinked: (turn, { link }) => {
+        sync.linkDown(turn, link.id);
+        retirement.onUnlinked(turn, link);
+      },
+      trustChanged: (turn) => retirement.onTrustChanged(turn),
       membersDiffer: (turn, { link }) => sync.requestSync(turn, link),
       down: (turn, { peer }) => members.markDown(turn, peer),
       readmitted: (turn, { peer }) => {

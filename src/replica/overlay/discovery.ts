@@ -112,7 +112,8 @@ export class Discovery {
     const usable = addresses.filter(
       ({ url, id }) => id !== this.#core.self.peer && isCanonicalUrl(url) && isReachableFrom(from, url),
     );
-    for (const { url, id, name } of usable) this.#core.addresses.learn(url, id, name, limit);
+    for (const { url, id, name } of usable)
+      if (!this.#core.members.isBanned(id)) this.#core.addresses.learn(url, id, name, limit);
   }
 }
 

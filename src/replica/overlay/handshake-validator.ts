@@ -1,4 +1,5 @@
 import { RumeurError } from '../../model/base/errors.js';
+import { isTrusted } from '../../protocol/authenticated-peer-identity.js';
 import {
   type BucketMismatch,
   findBucketMismatches,
@@ -118,7 +119,7 @@ export class HelloValidator {
   checkTrust({ identity, hello }: Link): LinkRejection | undefined {
     const trust = this.#core.options.trustStore?.state;
     if (!trust) return undefined;
-    if (identity) return trust.isMember(identity.key) ? undefined : EVICTED;
+    if (identity) return isTrusted(trust, identity) ? undefined : EVICTED;
     // The link is not authenticated, so use the remote peer's name to guess whether that peer is now a member
     // of the secure cluster. A wrong guess only costs a redial.
     return hello && [...trust.members.values()].includes(hello.name) ? UPGRADE_TO_TLS : undefined;

@@ -138,6 +138,7 @@ export class Overlay implements Component {
         ),
       trustChanged: (turn) => core.links.forEach((link) => this.#recheckTrust(turn, link)),
       banned: (turn, { peer }) => {
+        core.addresses.forgetPeer(peer);
         for (const link of core.links.values())
           if (link.hello?.peer === peer && !link.closing)
             this.#refuse(

@@ -74,6 +74,8 @@ export class TrustReplication implements Component {
   }
 
   nextWakeAt(): number {
+    // A temporary peer only reads the records. Its own admissions of other peers stay local.
+    if (this.#core.options.temporary) return Infinity;
     return this.#storedCount < this.#trustStore.records.length ? this.#writeAt : Infinity;
   }
 }

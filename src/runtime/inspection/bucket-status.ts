@@ -29,7 +29,10 @@ export function buildBucketStatuses(
   members: MemberTable,
   view: StoreView | undefined,
 ): Record<string, BucketStatus> {
-  const isDisconnected = hasStopped || (links.length === 0 && [...core.addresses.active()].length > 0);
+  const knowsOthers = [...core.addresses.active()].some(
+    ({ record: { id, temporary } }) => !temporary && !(id && members.isBanned(id)),
+  );
+  const isDisconnected = hasStopped || (links.length === 0 && knowsOthers);
   return Object.fromEntries(
     listUserBuckets(core).map((bucket) => {
       const inSync = !isDisconnected && links.every((link) => isInSync(core, bucket, link));

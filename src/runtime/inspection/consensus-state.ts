@@ -35,6 +35,10 @@ export class ConsensusState {
     return this.#hasFailed ? undefined : this.#group.confirmedLeader?.name;
   }
 
+  get isCatchingUp(): boolean {
+    return !this.#hasFailed && this.#group.isCatchingUp;
+  }
+
   /** Builds a new report on every access. */
   get leadership(): Leadership {
     const { leadership } = this.#group;

@@ -1,7 +1,7 @@
 import type { LinkSummary } from '../../contract/schemas/diagnostics.js';
 import type { PeerRef, WriteError } from '../../contract/schemas/shared-reply-fields.js';
 import type { BucketInfo, PeerInfo, Status } from '../../contract/schemas/status.js';
-import { type WriterId, type PeerId, TRUST_BUCKET } from '../../model/base/ids.js';
+import { type BucketName, type WriterId, type PeerId, TRUST_BUCKET } from '../../model/base/ids.js';
 import type { TableUsage } from '../../model/base/table-size-metrics.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
 import type { MemoryState } from '../../model/heap-pressure-levels.js';
@@ -23,6 +23,7 @@ import {
   listPeerLags,
 } from './replication-lag.js';
 import { buildBucketInfo, buildBucketStatuses, findDeferredUntil, listUserBuckets } from './bucket-status.js';
+import { type CatchUpProgress, CatchUpTracker } from './catch-up-progress.js';
 import {
   addRefusedPeers,
   describeGeneration,
@@ -63,6 +64,7 @@ export interface KnownPeer extends PeerInfo {
 export class ReplicaInspector {
   readonly #supervisor: Pick<Supervisor, 'incarnation' | 'disk'>;
   readonly #wallClock: () => number;
+  readonly #catchUp = new CatchUpTracker();
 
   /** @param wallClock milliseconds since 1970 */
   constructor(supervisor: Pick<Supervisor, 'incarnation' | 'disk'>, wallClock: () => number) {
@@ -76,10 +78,14 @@ export class ReplicaInspector {
 
   /**
    * The active links. The list is empty after a failure, because the transport has closed the links even
-   * though the stopped replica still has records of them.
+   * though the stopped replica still has records of them. A temporary peer counts as gone as soon as it stops
+   * responding.
    */
   get #links(): readonly Link[] {
-    return this.#supervisor.incarnation.failure ? [] : activeLinks(this.#replica.core);
+    const { replica, failure } = this.#supervisor.incarnation;
+    const isGone = ({ hello }: Link): boolean =>
+      hello?.temporary === true && replica.liveness.isSuspect(hello.peer);
+    return failure ? [] : activeLinks(replica.core).filter((link) => !isGone(link));
   }
 
   /** The counters accumulated since the replica last started. */
@@ -194,6 +200,15 @@ export class ReplicaInspector {
     return this.#replica.core.members.get(id) !== undefined;
   }
 
+  /** Returns the id of the member with this name whose record changed last. It may be evicted. */
+  findMemberId(name: string): PeerId | undefined {
+    return [...this.#replica.members.all()].findLast((record) => record.name === name)?.peer;
+  }
+
+  isBanned(id: PeerId): boolean {
+    return this.#replica.members.isBanned(id);
+  }
+
   replacedMembers(): Pick<Status, 'replacedMembers'> {
     return listReplacedMembers(this.#replica.core, this.#links);
   }
@@ -297,6 +312,35 @@ export class ReplicaInspector {
           link.refused.has(bucket.name) ||
           (link.completeVectors.has(bucket.name) && findMissingDots(link, bucket).size === 0),
       ),
+    );
+  }
+
+  measureCatchUp(): CatchUpProgress {
+    return this.#catchUp.measure(this.#replica, this.#links);
+  }
+
+  /**
+   * Returns the writes that no other member has made or announced, by bucket. It omits leader buckets, whose
+   * writes are on the voters' disks.
+   */
+  listUnannouncedWrites(among: 'all' | 'linked'): { bucket: BucketName; dots: VersionVector }[] {
+    const { core, members } = this.#replica;
+    return [...core.buckets.values()].flatMap(({ name, policy, vector }) => {
+      if (policy.usesConsensus) return [];
+      let dots = vector.clone();
+      for (const [{ peer, writerIds }, announced] of members.listAnnouncedVectors(name)) {
+        if (peer === core.self.peer || (among === 'linked' && !findLink(core, peer))) continue;
+        dots = dots.minus(announced).minus(new VersionVector(writerIds.map((id) => [id, vector.get(id)])));
+      }
+      return dots.size > 0 ? { bucket: name, dots } : [];
+    });
+  }
+
+  /** Returns the members that store a bucket, among this peer and its neighbours. */
+  listLiveHolders(bucket: BucketName): { id: PeerId; name: string }[] {
+    const { members } = this.#replica;
+    return [...members.listAnnouncedVectors(bucket)].flatMap(([{ peer, name }]) =>
+      members.isSelfOrLinked(peer) ? { id: peer, name } : [],
     );
   }
 

@@ -136,10 +136,10 @@ export class Authorizer implements AuthContext {
       // mistake.
       const logsSubject =
         operation.access === 'admin' && outcome === 'ok' && operation.args[0]?.secret !== true;
-      const { grants, ttlMs, evict } = options;
+      const { grants, ttlMs, evict, dryRun } = options;
       this.record(
         AUDIT_CATEGORIES[operation.access],
-        logsSubject ? { ...event, subject: args[0], grants, ttlMs, evict } : event,
+        logsSubject ? { ...event, subject: args[0], grants, ttlMs, evict, dryRun } : event,
         outcome,
         outcome === 'ok' && operation.alwaysAudited,
       );

@@ -28,6 +28,7 @@ export class Admissions {
   }
 
   invite({ ttlMs = DEFAULT_INVITATION_TTL_MS, url: given }: InviteOptions): InviteResult {
+    this.#keyring.checkPermanent();
     if (!Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > MAX_INVITATION_TTL_MS)
       throw new RumeurError('ARGUMENT_INVALID', 'the TTL of an invitation must be between 1 ms and one day', {
         hint: 'to let peers join unattended at any time, use cluster.secretFile',
@@ -58,11 +59,17 @@ export class Admissions {
       const fingerprint =
         row.id && (linkFingerprints.has(row.id) ? linkFingerprints.get(row.id) : state.findKey(row.id));
       if (!fingerprint) return [row];
-      return state.isMember(fingerprint) ? [{ ...row, fingerprint }] : [];
+      return state.isMember(fingerprint) || row.temporary ? [{ ...row, fingerprint }] : [];
     });
     const listed = new Set(known.map(({ fingerprint }) => fingerprint));
     const unlisted = [...state.members].filter(([fingerprint]) => !listed.has(fingerprint));
     return [...known, ...unlisted.map(([fingerprint, name]) => ({ ...UNSEEN_MEMBER, name, fingerprint }))];
+  }
+
+  /** Evicts the local peer's key. The members and the tokens that it has admitted stay valid. */
+  async evictOwnKey(): Promise<void> {
+    const { self, state } = this.#keyring.trustStore;
+    if (!state.isEvicted(self)) await this.#keyring.declare(state.buildEviction(self));
   }
 
   /**
@@ -77,7 +84,8 @@ export class Admissions {
       throw new RumeurError('ARGUMENT_INVALID', `${quote(peer)} has the same public key as this peer`, {
         hint: 'run the eviction on another peer',
       });
-    if (trustStore.state.isMember(key)) return this.#keyring.declare(trustStore.state.buildEviction(key));
+    if (trustStore.state.isMember(key) || (row?.temporary && row.fingerprint))
+      return this.#keyring.declare(trustStore.state.buildEviction(key));
     // In permissive mode, a peer may have no public key, so evicting its id is enough. When authentication is
     // required, the peer's public key must also be evicted.
     if (allowsUnauthenticated(config) && row?.id) return;

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { PEER } from '../../contract/shared-arguments.js';
 import { pickOptions } from '../../contract/shared-options.js';
-import { defineArgument, textOption } from '../../contract/parameter-builders.js';
+import { defineArgument, flagOption, textOption } from '../../contract/parameter-builders.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 
 const ADDRESS = defineArgument({
@@ -47,6 +47,23 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
       await service.cluster.removePeer(String(peer), evict);
       return { value: null };
     },
+  }),
+  defineOperation({
+    name: 'decommission',
+    summary: 'retires a peer: hands over its writes and votes, and evicts it',
+    args: [PEER],
+    options: {
+      dryRun: flagOption(
+        'returns the remaining steps, and changes nothing. Otherwise each call performs one step: repeat the call until `remaining` is empty',
+      ),
+    },
+    output: ({ reply, decommissionProgress }) => reply(decommissionProgress),
+    access: 'admin',
+    resource: 'trust',
+    http: { method: 'POST', path: '/peers/{peer}/decommission' },
+    handler: async ({ service }, [peer], { dryRun = false }) => ({
+      value: await service.decommission(String(peer), dryRun),
+    }),
   }),
   defineOperation({
     name: 'getPeers',

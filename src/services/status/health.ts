@@ -1,43 +1,74 @@
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/heap-pressure-levels.js';
+import type { DnsStatus } from '../../contract/schemas/status.js';
 import type { Health } from '../../contract/types/health.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import { RumeurError } from '../../model/base/errors.js';
+import type { ConsensusService } from '../consensus/consensus-service.js';
 
-/** Milliseconds after which a starting peer counts as ready, even if it has not synced with other peers. */
-const MAX_SYNC_WAIT_MS = 10_000;
+/** How long a starting peer waits for peers that it cannot reach, or for a leader, in milliseconds. */
+const MAX_UNREACHABLE_WAIT_MS = 10_000;
 /**
  * The time that a peer has to recover from an internal error, in milliseconds. After that, its liveness check
  * fails.
  */
 const MAX_RECOVERY_MS = 60_000;
 
-/** Computes the liveness and readiness of a peer on demand. */
+const CATCHING_UP = 'the peer is still catching up';
+
+export interface HealthDependencies {
+  readonly engine: Engine;
+  readonly consensus: ConsensusService;
+  readonly dns: { readonly status: DnsStatus[] } | undefined;
+  /** Milliseconds since 1970. */
+  readonly wallClock: () => number;
+}
+
+/**
+ * Computes the liveness and readiness of a peer on demand. docs/guides/monitoring.md lists the rules. A peer
+ * that has caught up once does not depend on other peers again, so that their failure leaves it in service.
+ */
 export class HealthChecker {
-  readonly #startedAt: number;
+  isStopping = false;
+  readonly #dependencies: HealthDependencies;
+  /** The start of the bounded wait: the start of the peer, or the last check that found it behind. */
+  #waitingSince: number;
   #hasSynced = false;
 
-  /** @param startedAt milliseconds since 1970 */
-  constructor(startedAt: number) {
-    this.#startedAt = startedAt;
+  constructor(dependencies: HealthDependencies) {
+    this.#dependencies = dependencies;
+    this.#waitingSince = dependencies.wallClock();
   }
 
-  /**
-   * @param hasLeaders whether the leader of every leader bucket is known
-   * @param now milliseconds since 1970
-   */
-  check({ inspector, state }: Engine, hasLeaders: boolean, now: number): Omit<Health, 'writes'> {
+  check(): Omit<Health, 'writes'> {
+    const { engine, wallClock } = this.#dependencies;
+    const { inspector, state, writeRefusal } = engine;
     const { failure } = inspector.resources();
-    const isBroken = failure?.code === 'INTERNAL' && now - failure.since > MAX_RECOVERY_MS;
-    this.#hasSynced ||= now - this.#startedAt >= MAX_SYNC_WAIT_MS || (hasLeaders && inspector.isCaughtUp());
-    const syncReason = hasLeaders
-      ? 'the peer is still catching up with other peers'
-      : 'no leader is known yet';
+    const isBroken = failure?.code === 'INTERNAL' && wallClock() - failure.since > MAX_RECOVERY_MS;
+    const startup = this.#hasSynced ? undefined : this.#findStartupProblem(wallClock());
+    this.#hasSynced = startup === undefined;
     const isStale = inspector.memoryState === 'critical' && inspector.isBehind();
+    const leaving = this.isStopping ? 'the peer is stopping' : writeRefusal?.message;
     return {
       replica: isBroken ? 'the peer failed to recover from an internal error' : undefined,
       store: state.error?.message ?? (state.isComplete ? undefined : 'store is recovering from corruption'),
-      sync: isStale ? `${MEMORY_EFFECTS.critical}: ${MEMORY_HINT}` : this.#hasSynced ? undefined : syncReason,
+      sync: leaving ?? (isStale ? `${MEMORY_EFFECTS.critical}: ${MEMORY_HINT}` : startup),
     };
+  }
+
+  #findStartupProblem(now: number): string | undefined {
+    const { engine, consensus, dns } = this.#dependencies;
+    const { source, isWaiting, isCutOff, isEmpty } = engine.inspector.measureCatchUp();
+    const groups = [...consensus.buckets.values()];
+    const group = groups.find(({ state }) => state.leaderName !== undefined && state.isCatchingUp);
+    let behind: string | undefined;
+    if (source !== undefined) behind = `${CATCHING_UP} with ${source}`;
+    else if (group) behind = `${CATCHING_UP} as a voter of '${group.name}'`;
+    else if (isCutOff && isEmpty) behind = `${CATCHING_UP}: it has no data, and reaches none of its peers`;
+    if (behind !== undefined) this.#waitingSince = now;
+    if (behind !== undefined || now - this.#waitingSince >= MAX_UNREACHABLE_WAIT_MS) return behind;
+    if (isWaiting || isCutOff || dns?.status.some(({ resolvedAt }) => resolvedAt === null))
+      return `${CATCHING_UP}: it is waiting for other peers`;
+    return groups.every(({ state }) => state.leaderName !== undefined) ? undefined : 'no leader is known yet';
   }
 }
 

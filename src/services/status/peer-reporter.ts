@@ -61,6 +61,7 @@ export class PeerReporter {
     const writeError = inspector.findWriteError('', undefined);
     const rows = inspector
       .peers()
+      .filter(({ temporary }) => !temporary)
       .map((row) => ({ ...row, isReachable: row.state === 'connected' || row.state === 'alive' }));
     const peers = rows
       .sort((a, b) => Number(b.isReachable) - Number(a.isReachable))

@@ -41,10 +41,10 @@ export class StatusService {
   readonly #readiness: ReadinessWaiter;
 
   constructor(dependencies: StatusDependencies) {
-    const { engine, config, consensus, wallClock } = dependencies;
+    const { engine, config, consensus } = dependencies;
     this.reporter = new PeerReporter(engine, consensus, config.cluster.name, () => this.health());
     this.#dependencies = dependencies;
-    this.#checker = new HealthChecker(wallClock());
+    this.#checker = new HealthChecker(dependencies);
     this.#readiness = new ReadinessWaiter(
       () => this.health(),
       () => engine.closedError,
@@ -82,6 +82,7 @@ export class StatusService {
       ...(allowsUnauthenticated(config) && { insecure: true }),
       uptimeMs: this.uptimeMs,
       storage: config.storage,
+      ...(config.temporary && { temporary: true }),
       durability: config.durability,
       ...engine.inspector.resources(),
       ...replication,
@@ -99,16 +100,19 @@ export class StatusService {
   checkBucket(name: string): Pick<BucketStatus, 'leadership' | 'writeError'> {
     const { engine, consensus } = this.#dependencies;
     const leadership = consensus.buckets.get(name)?.state.leadership;
-    const writeError = engine.inspector.findWriteError(name, leadership);
+    const writeError = engine.writeRefusal?.toBody() ?? engine.inspector.findWriteError(name, leadership);
     return { ...(leadership && { leadership }), ...(writeError && { writeError }) };
   }
 
   health(): Health {
-    const { engine, consensus, wallClock } = this.#dependencies;
+    const { engine } = this.#dependencies;
     const [writeError] = engine.buckets().flatMap(({ name }) => this.checkBucket(name).writeError ?? []);
-    const hasLeaders = [...consensus.buckets.values()].every(({ state }) => state.leaderName !== undefined);
-    const health = this.#checker.check(engine, hasLeaders, wallClock());
-    return { ...health, writes: writeError && formatWriteError(writeError) };
+    return { ...this.#checker.check(), writes: writeError && formatWriteError(writeError) };
+  }
+
+  /** Makes `/readyz` fail from now on. */
+  markStopping(): void {
+    this.#checker.isStopping = true;
   }
 
   /** Resolves when `/readyz` would succeed. @throws RumeurError `TIMEOUT`, `CLOSED` */

@@ -1,0 +1,95 @@
+import { setTimeout as pause } from 'node:timers/promises';
+import { type Connection, isUnanswered } from '../../src/client/connection.js';
+import type { DecommissionProgress } from '../../src/contract/schemas/lock-and-admin-replies.js';
+import type { Status } from '../../src/contract/schemas/status.js';
+import { type ErrorCode, toRumeurError } from '../../src/model/base/errors.js';
+import { type CommandModule, getRestArguments } from '../command.js';
+import { print, printDiagnostic } from '../output.js';
+import { CliSession } from '../session.js';
+
+/** The command gives up when a step has failed with the same message for this long. */
+const MAX_STALL_MS = 60_000;
+const RETRY_MS = 250;
+/** The errors that are not `retryable` in general, but after which a step can be repeated. */
+const UNFINISHED: readonly ErrorCode[] = [
+  'TIMEOUT',
+  'OUTCOME_UNKNOWN',
+  'QUORUM_NOT_REACHED',
+  'PEER_UNREACHABLE',
+];
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [['[peer]', 'the address, name or id of the peer to retire (default: the addressed peer)']],
+    options: [['--dry-run', 'print the steps, and change nothing']],
+    details: `Drains the peer's clients, replaces it as a voter, hands over its writes, and evicts it. The peer
+      then stays alive but not ready, also after a restart, until you empty its data directory. If the peer is
+      unreachable, the command replaces and evicts it, and says what may be lost. It refuses to retire the last
+      copy of a bucket or its last voter. After an interruption, run it again. Progress goes to stderr.`,
+    examples: ['config3 decommission --dry-run', 'config3 decommission', 'config1 decommission config3'],
+  },
+
+  async run(context) {
+    const { session, options } = context;
+    const connection = await session.connect();
+    const [peer = ((await connection.call('status')).value as Status).id] = getRestArguments(context, 0);
+    const isDryRun = options['dryRun'] === true;
+    const result = await retire(connection, peer, isDryRun).catch(async (error: unknown) => {
+      const { url } = toRumeurError(error).details ?? {};
+      if (typeof url !== 'string') throw error;
+      // The peer is running, so it must retire itself. The admin token of a config is valid at one peer only.
+      const direct = new CliSession(undefined, { ...session.options, url }, undefined);
+      try {
+        return await retire(
+          await direct.connect().catch(() => Promise.reject(toRumeurError(error))),
+          peer,
+          isDryRun,
+        );
+      } finally {
+        direct.close();
+      }
+    });
+    const { name, remaining } = result;
+    const text = remaining.length > 0 ? `would decommission ${name}:` : `${name} is decommissioned`;
+    const lines = [text, ...remaining.map((step) => `  ${step}`)];
+    await print(`${session.json ? JSON.stringify(result) : lines.join('\n')}\n`);
+    return undefined;
+  },
+};
+
+async function retire(
+  connection: Connection,
+  peer: string,
+  isDryRun: boolean,
+): Promise<DecommissionProgress & { steps: string[] }> {
+  const plan = (await connection.call('decommission', peer, { dryRun: true })).value as DecommissionProgress;
+  if (plan.warning !== undefined) printDiagnostic(`warning: ${plan.warning}`);
+  const steps: string[] = [];
+  let { remaining } = plan;
+  while (!isDryRun && remaining.length > 0) {
+    printDiagnostic(`${plan.name}: ${remaining[0]}`);
+    const progress = await performStep(connection, plan.id);
+    if (progress.performed !== undefined) steps.push(progress.performed);
+    ({ remaining } = progress);
+  }
+  return { ...plan, remaining, steps };
+}
+
+async function performStep(connection: Connection, peer: string): Promise<DecommissionProgress> {
+  /** When each error message first occurred. */
+  const seen = new Map<string, number>();
+  for (; ; await pause(RETRY_MS)) {
+    try {
+      return (await connection.call('decommission', peer)).value as DecommissionProgress;
+    } catch (thrown) {
+      if (isUnanswered(thrown)) throw thrown;
+      const error = toRumeurError(thrown);
+      const since = seen.get(error.message);
+      const isStalled = performance.now() - (since ?? Infinity) > MAX_STALL_MS;
+      if (isStalled || !(error.retryable || UNFINISHED.includes(error.code))) throw error;
+      if (since !== undefined) continue;
+      seen.set(error.message, performance.now());
+      printDiagnostic(`  retrying: ${error.message}`);
+    }
+  }
+}

@@ -1,0 +1,60 @@
+import { isEvicted, type MemberRecord } from '../../protocol/member-records.js';
+import type { Link } from '../../protocol/link-state.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
+import { createEmptyRecord, type MemberTable } from './member-table.js';
+import type { MembershipSync } from './membership-sync.js';
+
+/** Lets a peer end its own membership. See "Decommissioning" in docs/internals/replication.md. */
+export class Retirement {
+  readonly #core: ReplicaCore;
+  readonly #members: MemberTable;
+  readonly #sync: MembershipSync;
+  /** The `evictSelf` request that waits for a neighbour's refusal. */
+  #request: number | undefined;
+
+  constructor(core: ReplicaCore, members: MemberTable, sync: MembershipSync) {
+    this.#core = core;
+    this.#members = members;
+    this.#sync = sync;
+  }
+
+  /** Stops counting for quorums and tombstone collection, but keeps replicating. */
+  retire(turn: Turn): void {
+    const members = this.#members;
+    this.#core.isRetiring = true;
+    if (members.own && !isEvicted(members.own)) members.evict(turn, members.own);
+    if (members.own) this.#sync.publish(turn, members.own);
+  }
+
+  /**
+   * Bans this peer in the whole cluster. A secure peer evicts its key instead, because a ban would close the
+   * links before that record has crossed them. Its neighbours then ban it in `onTrustChanged`.
+   */
+  evictSelf(turn: Turn, request: number): void {
+    const { self, options } = this.#core;
+    this.#request = request;
+    if (!options.trustStore) this.#ban(turn, { ...options, peer: self.peer });
+  }
+
+  /** Bans each neighbour that has evicted its own key. */
+  onTrustChanged(turn: Turn): void {
+    const evictions = this.#core.options.trustStore?.state.all('evict') ?? [];
+    const retired = new Set(evictions.flatMap(({ by, statement }) => (by === statement.subject ? by : [])));
+    for (const { hello, identity } of this.#core.links.values())
+      if (hello && identity && retired.has(identity.key) && !this.#members.isBanned(hello.peer))
+        this.#ban(turn, hello);
+  }
+
+  #ban(turn: Turn, peer: Pick<MemberRecord, 'peer' | 'name' | 'url'>): void {
+    const record = this.#members.get(peer.peer) ?? createEmptyRecord(peer);
+    this.#sync.publish(turn, this.#members.setBanStamp(turn, record, 'bannedAt'));
+  }
+
+  /** A neighbour that refuses this peer has applied its eviction. */
+  onUnlinked(turn: Turn, { goodbye }: Link): void {
+    if (this.#request === undefined || goodbye !== 'PEER_REFUSED') return;
+    turn.reply(this.#request, { kind: 'done' });
+    this.#request = undefined;
+  }
+}

@@ -1,0 +1,58 @@
+import { getOrCreate } from '../../model/base/collections.js';
+import type { BucketName } from '../../model/base/ids.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
+import type { Link } from '../../protocol/link-state.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
+import type { Replica } from '../../replica/replica.js';
+import { findMissingDots } from '../../replica/sync/remote-vectors.js';
+import { listUserBuckets } from './bucket-status.js';
+import { listPeers } from './peer-list.js';
+
+/** How far a starting peer has caught up with the permanent peers. Temporary neighbours do not count. */
+export interface CatchUpProgress {
+  /** The name of a responsive neighbour whose writes this peer is still fetching. */
+  readonly source: string | undefined;
+  /** Whether a first dial is unfinished, or an unresponsive neighbour may have further writes. */
+  readonly isWaiting: boolean;
+  /** Whether this peer expects other peers, but is linked to none. */
+  readonly isCutOff: boolean;
+  /** Whether this peer has no writes and knows no other member. */
+  readonly isEmpty: boolean;
+}
+
+/**
+ * Compares this peer with the first version vector that it has observed on each link. Under continuous
+ * writes, a peer may never cover the current vector of a neighbour, but it always reaches a fixed target.
+ */
+export class CatchUpTracker {
+  readonly #targets = new WeakMap<Link, Map<BucketName, VersionVector>>();
+
+  measure(replica: Replica, allLinks: readonly Link[]): CatchUpProgress {
+    const { core, liveness } = replica;
+    const links = allLinks.filter(({ hello }) => !hello?.temporary);
+    const buckets = [...core.buckets.values()];
+    // Visit every bucket, so that all targets are fixed at the first opportunity.
+    const ahead = links.filter((link) => buckets.filter((one) => this.#isBehind(link, one)).length > 0);
+    const source = ahead.find(({ hello }) => hello && !liveness.isSuspect(hello.peer));
+    const others = listPeers(core, allLinks, replica).filter(({ temporary }) => !temporary);
+    const isDialling = others.some(
+      ({ direction, url }) => direction === null && core.addresses.get(url ?? '')?.failures === 0,
+    );
+    // A DNS name that has yielded no address, not even that of this peer, may name other peers.
+    const expectsOthers = others.length > 0 || (core.options.usesDns === true && core.addresses.size === 0);
+    return {
+      source: source?.hello?.name,
+      isWaiting: ahead.length > 0 || (isDialling && !core.isPartialView),
+      isCutOff: links.length === 0 && expectsOthers,
+      isEmpty: !core.members.hasOthers && listUserBuckets(core).every(({ vector }) => vector.size === 0),
+    };
+  }
+
+  #isBehind(link: Link, bucket: BucketState): boolean {
+    if (link.refused.has(bucket.name)) return false;
+    if (!link.completeVectors.has(bucket.name)) return true;
+    const missing = findMissingDots(link, bucket);
+    const targets = getOrCreate(this.#targets, link, () => new Map<BucketName, VersionVector>());
+    return getOrCreate(targets, bucket.name, () => missing).intersect(missing).size > 0;
+  }
+}

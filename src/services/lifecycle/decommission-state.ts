@@ -1,0 +1,53 @@
+import { join } from 'node:path';
+import type { Config } from '../../config/config.js';
+import { RumeurError } from '../../model/base/errors.js';
+import type { Engine } from '../../runtime/replica-engine-interface.js';
+import { readIfExists, writeAtomically } from '../../security/key-files.js';
+
+const STAGES = ['draining', 'handed-over', 'done'] as const;
+export type DecommissionStage = (typeof STAGES)[number];
+
+const getPath = ({ dataDir }: Config): string => join(dataDir, 'decommissioned');
+
+/** Returns the stage that the data directory has reached, or `undefined` for a peer in service. */
+export async function readDecommissionStage(config: Config): Promise<DecommissionStage | undefined> {
+  const text = config.storage === 'memory' ? undefined : await readIfExists(getPath(config));
+  return text === undefined ? undefined : (STAGES.find((stage) => stage === text.trim()) ?? 'draining');
+}
+
+/**
+ * How far this peer's own decommission has advanced. The stage is stored in the data directory. A restarted
+ * peer therefore stays out of service, but does not exit, which would make its supervisor restart it forever.
+ */
+export class DecommissionState {
+  stage: DecommissionStage | undefined;
+  /** Resolves when a neighbour has applied the eviction of this peer. */
+  eviction: Promise<unknown> | undefined;
+  readonly #engine: Engine;
+  readonly #config: Config;
+
+  constructor(engine: Engine, config: Config, stage: DecommissionStage | undefined) {
+    this.#engine = engine;
+    this.#config = config;
+    if (stage) this.#apply(stage);
+  }
+
+  async enter(stage: DecommissionStage): Promise<void> {
+    if (this.#config.storage !== 'memory') await writeAtomically(getPath(this.#config), `${stage}\n`);
+    this.#apply(stage);
+  }
+
+  #apply(stage: DecommissionStage): void {
+    this.stage = stage;
+    this.#engine.writeRefusal =
+      stage === 'done'
+        ? new RumeurError('READ_ONLY', 'this peer was decommissioned', {
+            hint: 'use another peer. To join the cluster as a new peer, start with an empty data directory',
+          })
+        : new RumeurError('READ_ONLY', 'this peer is being decommissioned', {
+            hint: 'use another peer. If the decommission was interrupted, run `rumeur <config> decommission` again',
+          });
+    this.#engine.enqueue({ kind: 'retire' });
+    if (stage === 'done') this.#engine.enqueue({ kind: 'leave' });
+  }
+}

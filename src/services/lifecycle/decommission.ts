@@ -1,0 +1,212 @@
+/**
+ * Retires this peer, or a peer that is gone. Each call derives the remaining steps from the current state and
+ * performs the first of them, so the caller can repeat the call after any interruption.
+ */
+import { waitAtMost } from '../../contract/abort.js';
+import type { DecommissionProgress } from '../../contract/schemas/lock-and-admin-replies.js';
+import { RumeurError } from '../../model/base/errors.js';
+import type { PeerId } from '../../model/base/ids.js';
+import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { ClusterService } from '../cluster/cluster-service.js';
+import type { Admissions } from '../cluster/invite-and-evict.js';
+import type { ConsensusBucket } from '../consensus/consensus-bucket.js';
+import type { ConsensusService } from '../consensus/consensus-service.js';
+import type { DecommissionState } from './decommission-state.js';
+import { handOver } from './handover.js';
+
+/** The time limit of each wait within a step. A step that exceeds it fails, and the caller repeats it. */
+const WAIT_MS = 2_000;
+
+export interface DecommissionDependencies {
+  readonly engine: Engine;
+  readonly cluster: ClusterService;
+  readonly consensus: ConsensusService;
+  readonly state: DecommissionState;
+  readonly isTemporary: boolean;
+  /** Absent if security is off. */
+  readonly admissions: Admissions | undefined;
+}
+
+interface Target {
+  readonly id: PeerId;
+  readonly name: string;
+}
+
+interface Step {
+  readonly description: string;
+  readonly run: () => Promise<unknown>;
+}
+
+/**
+ * @param peer the name, id or address of the peer to retire
+ * @throws RumeurError `NOT_FOUND`; `INVALID_STATE` if the peer must not be retired. After any other error,
+ *   the call may be repeated.
+ */
+export async function decommission(
+  dependencies: DecommissionDependencies,
+  peer: string,
+  isDryRun: boolean,
+): Promise<DecommissionProgress> {
+  const { engine } = dependencies;
+  const target = resolveTarget(dependencies, peer);
+  const isSelf = target.id === engine.peerId;
+  const plan = (): Step[] => (isSelf ? planOwnSteps : planRemoval)(dependencies, target);
+  const [next] = plan();
+  const warning = next && !isSelf ? describeLoss(engine, target) : undefined;
+  const performed = isDryRun ? undefined : next;
+  await performed?.run();
+  return {
+    ...target,
+    ...(performed && { performed: performed.description }),
+    remaining: plan().map(({ description }) => description),
+    ...(warning !== undefined && { warning }),
+  };
+}
+
+function resolveTarget({ engine, cluster }: DecommissionDependencies, peer: string): Target {
+  const { inspector } = engine;
+  // The peer list omits evicted peers, so a repeated command finds its target in the member table.
+  const isListed = cluster.getPeers().some(({ name }) => name === peer);
+  const isSelf = inspector.identifyPeer(engine.peerId).name === peer;
+  const id = ((isListed || isSelf ? undefined : inspector.findMemberId(peer)) ??
+    cluster.resolvePeer(peer)) as PeerId;
+  const { name } = inspector.identifyPeer(id);
+  if (name !== null) return { id, name };
+  throw new RumeurError('NOT_FOUND', `no peer has ever connected as '${peer}'`, {
+    hint: 'getPeers lists the known peers',
+  });
+}
+
+function planOwnSteps(dependencies: DecommissionDependencies, target: Target): Step[] {
+  const { engine, state, isTemporary } = dependencies;
+  if (isTemporary) throw createTemporaryError(target);
+  if (state.stage === 'done') return [];
+  const evict = { description: 'evict it from the cluster', run: () => evictSelf(dependencies) };
+  if (state.stage === 'handed-over') return [evict];
+  const steps = [
+    ...planVoterChanges(dependencies, target),
+    { description: 'hand over its writes', run: () => handOverAll(dependencies, target) },
+    evict,
+  ];
+  if (state.stage === 'draining') return steps;
+  checkOtherCopies(engine, target);
+  return [
+    { description: 'drain its clients and refuse writes', run: () => state.enter('draining') },
+    ...steps,
+  ];
+}
+
+function planRemoval(dependencies: DecommissionDependencies, target: Target): Step[] {
+  const { engine, cluster } = dependencies;
+  const row = cluster.getPeers().find(({ id }) => id === target.id);
+  if (row?.temporary) throw createTemporaryError(target);
+  if (row && (row.direction !== null || row.state === 'alive'))
+    throw new RumeurError('INVALID_STATE', `${target.name} is running, so it must hand over its own writes`, {
+      hint: `run \`rumeur <config> decommission\` with the config of ${target.name}`,
+      details: { url: row.url },
+    });
+  const steps = planVoterChanges(dependencies, target);
+  if (engine.inspector.isBanned(target.id)) return steps;
+  checkOtherCopies(engine, target);
+  return [
+    ...steps,
+    { description: 'evict it from the cluster', run: () => cluster.removePeer(target.id, true) },
+  ];
+}
+
+function checkOtherCopies(engine: Engine, { id, name }: Target): void {
+  const last = engine
+    .buckets()
+    .find((bucket) => engine.inspector.listLiveHolders(bucket.name).every((holder) => holder.id === id));
+  if (last)
+    throw new RumeurError('INVALID_STATE', `${name} may have the last copy of bucket '${last.name}'`, {
+      hint: 'nothing was changed: first connect another permanent peer that stores this bucket on disk',
+    });
+}
+
+const isVoter = ({ state }: ConsensusBucket, { id }: Target): boolean =>
+  [...state.leadership.voters, ...(state.leadership.nextVoters ?? [])].some((voter) => voter.id === id);
+
+function planVoterChanges({ engine, consensus }: DecommissionDependencies, target: Target): Step[] {
+  const groups = [...consensus.buckets.values()].filter((group) => isVoter(group, target));
+  return groups.map((group) => {
+    const names = chooseVoters(engine, group, target).map(({ name }) => name);
+    return {
+      description: `change the voters of '${group.name}' to ${names.join(', ')}`,
+      run: async () => {
+        // The new list must derive from the committed voters.
+        await syncWithLeader(group);
+        if (group.state.leadership.nextVoters) throw createVoterChangeError(group);
+        if (!isVoter(group, target)) return;
+        const peers = chooseVoters(engine, group, target).map(({ id }) => id);
+        await group.propose({ do: 'voters', peers }, WAIT_MS);
+        await group.whenReadable(() => undefined, WAIT_MS);
+      },
+    };
+  });
+}
+
+/** Returns the voters without the target. The first live member by name that does not vote takes its place. */
+function chooseVoters(engine: Engine, group: ConsensusBucket, target: Target): Target[] {
+  const { voters } = group.state.leadership;
+  const kept = voters.filter(({ id }) => id !== target.id);
+  const spare = engine.inspector
+    .listLiveHolders(group.name)
+    .filter(({ id }) => id !== target.id && !voters.some((voter) => voter.id === id))
+    .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
+  if (kept.length + spare.length > 0) return [...kept, ...spare.slice(0, 1)];
+  throw new RumeurError('INVALID_STATE', `${target.name} is the last voter of bucket '${group.name}'`, {
+    hint: 'first connect another permanent peer that stores this bucket on disk',
+  });
+}
+
+async function syncWithLeader(group: ConsensusBucket): Promise<void> {
+  await group.propose({ do: 'read' }, WAIT_MS);
+  await group.whenReadable(() => undefined, WAIT_MS);
+}
+
+async function handOverAll(
+  { engine, consensus, state }: DecommissionDependencies,
+  self: Target,
+): Promise<void> {
+  // A replica that restarted after a disk failure would acknowledge its own writes again.
+  engine.enqueue({ kind: 'retire' });
+  // This peer must stay until the remaining voters have a leader, because they may need its vote to elect one.
+  for (const group of consensus.buckets.values()) {
+    if (group.state.leadership.voters.length > 0) await syncWithLeader(group);
+    if (isVoter(group, self)) throw createVoterChangeError(group);
+  }
+  await handOver(engine, 'linked', WAIT_MS);
+  await state.enter('handed-over');
+}
+
+async function evictSelf({ engine, state, admissions }: DecommissionDependencies): Promise<void> {
+  state.eviction ??= Promise.all([engine.request({ kind: 'evictSelf' }), admissions?.evictOwnKey()]).then(
+    () => state.enter('done'),
+  );
+  await waitAtMost(state.eviction, WAIT_MS).catch((error: unknown) => {
+    state.eviction = undefined;
+    throw error;
+  });
+  if (state.stage !== 'done')
+    throw new RumeurError('TIMEOUT', 'no other peer has confirmed the eviction', {
+      hint: 'the writes were handed over: stop this peer, and run `rumeur <config> decommission <name>` at another peer',
+    });
+}
+
+function describeLoss(engine: Engine, { id, name }: Target): string {
+  const { behind = 0, asOf } = engine.inspector.replication().peers.find((peer) => peer.id === id) ?? {};
+  const since = asOf ? ` Its last known state is from ${new Date(asOf.at).toISOString()}.` : '';
+  return (
+    `${name} is unreachable and cannot hand over its writes. Writes that reached no other peer are lost.` +
+    `${since} It is known to have ${behind} writes that this peer lacks.`
+  );
+}
+
+const createVoterChangeError = ({ name }: ConsensusBucket): RumeurError =>
+  new RumeurError('CONFIG_CHANGE_IN_PROGRESS', `the voters of '${name}' are changing`);
+
+const createTemporaryError = ({ name }: Target): RumeurError =>
+  new RumeurError('INVALID_STATE', `${name} is temporary, so it is not a member`, {
+    hint: 'stop the peer; it then hands over its writes',
+  });

@@ -1,0 +1,35 @@
+import { expect, test } from '@jest/globals';
+import { World } from '../../simulator/world.js';
+import { activeLinks } from '../../src/replica/core/shared-state.js';
+
+test.each([1, 2, 3])(
+  'a retiring peer replicates without counting, and is then forgotten (seed %i)',
+  (seed) => {
+    const world = new World(seed);
+    const first = world.addPeer();
+    const [second, leaver] = [world.addPeer({ peers: [first.url] }), world.addPeer({ peers: [first.url] })];
+    const others = [first, second].map(({ replica }) => replica);
+    world.run(2_000);
+    leaver.set('last', 'write');
+    leaver.take({ kind: 'retire' });
+    world.run(20_000);
+    expect(world.isConverged).toBe(true);
+    expect(others.map(({ members }) => members.listActive().length)).toEqual([2, 2]);
+
+    const replies: string[] = [];
+    world.observer.handled = (_peer, _input, effects) => {
+      for (const { outcome } of effects.replies)
+        replies.push('isReached' in outcome ? `${outcome.holders.length} holders` : 'evicted');
+    };
+    const { name: bucket, vector: dots } = leaver.bucket;
+    leaver.take({ kind: 'confirm', request: 1, bucket, dots, wanted: 3, withinMs: 1_000 });
+    world.run(22_000);
+    leaver.take({ kind: 'evictSelf', request: 2 });
+    world.run(60_000);
+    expect(replies).toEqual(['2 holders', 'evicted']);
+    for (const { core } of others) {
+      expect(core.members.isBanned(leaver.replica.peerId)).toBe(true);
+      expect([activeLinks(core).length, core.addresses.get(leaver.url)]).toEqual([1, undefined]);
+    }
+  },
+);
