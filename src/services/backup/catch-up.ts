@@ -40,10 +40,6 @@ export async function catchUp(
     ),
   );
   const unreachable = await fetchWrites(dependencies);
-  // An empty peer that reaches no other peer has probably lost its disk, and its backup would replace good ones.
-  if (unreachable.length > 0 && engine.inspector.linkCount === 0)
-    if (engine.buckets().every(({ vector }) => vector.size === 0))
-      throw createCatchingUpError(`it has no data, and cannot reach ${unreachable.join(', ')}`);
   return { unreachable, unconfirmed: (await Promise.all(barriers)).flat() };
 }
 
