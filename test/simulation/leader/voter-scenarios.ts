@@ -102,11 +102,13 @@ const voterMeetsOtherPeers: LeaderScenario = (cluster) => {
 const newPodsMeetFirst: LeaderScenario = (cluster) => {
   const { network, random } = cluster.world;
   const old = startPods(cluster);
-  const added = Array.from({ length: 3 }, () => addPod(cluster, [0, 3, 4, 5]));
+  const added = Array.from({ length: 3 }, () => addPod(cluster, [0, 3, 4, 5], { discovery: false }));
   const holdAnswers = (): void => {
     for (const from of old) for (const to of added) network.partitionOneWay(from, to, 'hold');
   };
-  cluster.world.after(random.integer(0, 40), holdAnswers);
+  // The group is slow, but no dial to it may fail: that would break the assumption of the bootstrap.
+  if (random.float() < 0.3) for (const pod of old) pod.stop(300);
+  else cluster.world.after(random.integer(10, 30), holdAnswers);
   cluster.within(500);
 };
 
