@@ -25,7 +25,11 @@ test('a commit does not compare the whole token of each waiting call again', asy
   const writers = listWriters(500);
   const vector = new VersionVector();
   for (const writerId of writers.slice(0, -1)) vector.add(writerId, 1, 1);
-  const engine = { bucket: () => ({ vector }), closedError: new RumeurError('CLOSED', 'closed') };
+  const engine = {
+    bucket: () => ({ vector }),
+    inspector: {},
+    closedError: new RumeurError('CLOSED', 'closed'),
+  };
   const dependencies = { engine, tables: new TableRegistry(), clusterName: 'c' };
   const service = new SessionService(dependencies as unknown as SessionDependencies);
   const waiting = service.waitFor(forge(writers), 'b', { auth: { isAllowed: () => true } });
