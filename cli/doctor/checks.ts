@@ -4,6 +4,8 @@ import { type HealthCode, runHealthCheck } from '../../console/network/health-ch
 import { listNames, listRespondingPeers } from '../../console/network/peer-conditions.js';
 import { allowsUnauthenticated } from '../../src/config/security-mode.js';
 import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
+import type { Status } from '../../src/contract/schemas/status.js';
+import { isBackupOverdue } from '../../src/contract/types/health.js';
 import { isLoopbackHost } from '../../src/model/base/address-checks.js';
 import { MEMORY_HINT } from '../../src/model/heap-pressure-levels.js';
 import { DIAL_FAILURES } from '../../src/net/disconnect-reasons.js';
@@ -31,7 +33,7 @@ const CLUSTER_FIXES = {
   BUCKET_MISMATCH: 'give all peers the same "buckets" setting, and restart the changed peer',
   DATA_DIFFERS: 'run `rumeur <config> verify`; if the difference remains, report a bug',
   CLOCK_OFFSET: 'run `timedatectl set-ntp true` on that machine',
-  WRITES_FAIL: 'run `rumeur <config> status` at that peer',
+  WRITES_FAIL: 'run the `status` command at that peer',
   PEER_BEHIND: 'run `rumeur <config> wait --synced`',
   MEMBER_REPLACED: 'run `rumeur <config> removePeer --evict <id>`',
 } satisfies Partial<Record<HealthCode & ProblemCode, string>>;
@@ -58,7 +60,9 @@ function* checkConfig({ local, configError, running, now }: Facts): Iterable<Fin
         `${setting}: ${error}`,
         'correct the path, permissions or content of the file',
       );
-    yield* checkExpiry(`the certificate in ${setting}`, setting, expiresAt, now);
+    // A running peer reports the certificate that it serves.
+    if (!running || setting !== 'tls.certFile')
+      yield* checkExpiry(`the certificate in ${setting}`, setting, expiresAt, now);
   }
   const isOpen = local
     ? allowsUnauthenticated(local.config) && !isLoopbackHost(local.config.host)
@@ -149,7 +153,28 @@ function* checkRunning({ cluster, status: own }: RunningFacts, now: number): Ite
   if (cluster.peers.length === 1)
     for (const check of ['network', 'clocks', 'replication'] as const)
       yield skip(check, 'the peer knows no other peer');
-  yield skip('backups', 'no backups are scheduled');
+  for (const [bucket, { leadership: raft }] of Object.entries(own.buckets))
+    if (raft?.leader && raft.warning !== undefined && raft.voters.every(({ state }) => state === 'up'))
+      yield report(
+        'VOTERS_UNSAFE',
+        `bucket ${bucket}: ${raft.warning}`,
+        `change the voters with \`rumeur <config> voters ${bucket}\``,
+      );
+  yield* checkBackups(own, now);
+}
+
+function* checkBackups({ backup, uptimeMs }: Status, now: number): Iterable<Finding> {
+  if (!backup) return yield skip('backups', 'this peer has no "backup" setting');
+  const { lastError, lastSuccessAt } = backup;
+  const fix =
+    'correct "backup.to" or its credentials, and test them with `rumeur <config> backup create <target>`';
+  if (lastError) yield report('BACKUP_FAILED', `the last backup failed: ${lastError.message}`, fix);
+  const age =
+    lastSuccessAt === null
+      ? 'no backup has succeeded yet'
+      : `the last good backup is ${formatDuration(now - lastSuccessAt)} old`;
+  if (isBackupOverdue(backup, now, uptimeMs)) yield report('BACKUP_OVERDUE', age, fix);
+  else if (lastSuccessAt === null) yield skip('backups', age);
 }
 
 function* checkNetwork({ peers, self }: ClusterStatus): Iterable<Finding> {

@@ -41,9 +41,12 @@ export const CODES = {
   VERSIONS_DIFFER: ['versions', 'warning'],
   NO_LEADER: ['voters', 'error'],
   VOTER_MISSING: ['voters', 'warning'],
+  VOTERS_UNSAFE: ['voters', 'warning'],
   DATA_DIFFERS: ['replication', 'error'],
   PEER_BEHIND: ['replication', 'warning'],
   MEMBER_REPLACED: ['replication', 'warning'],
+  BACKUP_FAILED: ['backups', 'error'],
+  BACKUP_OVERDUE: ['backups', 'error'],
 } as const satisfies Record<string, readonly [CheckName, 'error' | 'warning']>;
 export type ProblemCode = keyof typeof CODES;
 

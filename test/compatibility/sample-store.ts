@@ -110,6 +110,7 @@ export async function writeSampleStore(dataDir: string, otherDir: string): Promi
     const { inSync, peers } = await one.status();
     return inSync && peers.length > 0 && (await one.bucket('counter').get('k')) === 5;
   });
+  await one.whenSynced();
   await two.close();
   await one.removePeer(two.id, { evict: true });
   return one;

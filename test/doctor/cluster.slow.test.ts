@@ -7,7 +7,7 @@ import { CHECKS, CODES } from '../../cli/doctor/findings.js';
 import type { ClusterStatus } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 import { readPage } from '../tools/markdown.js';
-import { Cluster } from '../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../tools/peer-process.js';
 import { findFreePorts } from '../tools/ports.js';
 import { configurePair, getFinding, runDoctor, startAll, waitForCodes } from './helpers.js';
 
@@ -27,7 +27,7 @@ test('passes a healthy cluster with a temporary peer, then reports a dead voter 
   const peers = ports.map((port, i) =>
     cluster.configure(`peer${i}`, { port, peers: voters, buckets, temporary: i === 3 }),
   );
-  const [first, second, third] = peers as [(typeof peers)[0], (typeof peers)[0], (typeof peers)[0]];
+  const [first, second, third] = peers as [TestPeer, TestPeer, TestPeer];
   await startAll(peers);
   await eventually('every check but backups passes', async () => {
     const { passed, exitCode, healthy } = await waitForCodes(first);
@@ -66,6 +66,14 @@ test('reports a wrong advertise setting from both ends, and buckets that differ'
       `two cannot dial one at ${wrong.advertise}: connection refused`,
     );
   }
+}, 60_000);
+
+test('reports an even number of voters', async () => {
+  const ports = await findFreePorts(2);
+  const buckets = { seats: { policy: 'leader', voters: ports } } as const;
+  const peers = ports.map((port, i) => cluster.configure(`peer${i}`, { port, peers: ports, buckets }));
+  await startAll(peers);
+  await waitForCodes(peers[0] as TestPeer, 'VOTERS_UNSAFE');
 }, 60_000);
 
 test('reports an advertised address that belongs to another peer', async () => {

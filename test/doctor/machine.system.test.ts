@@ -112,3 +112,20 @@ test('reports names that do not resolve, at a stopped and at a running peer', as
     await dns.stop();
   }
 }, 120_000);
+
+test('reports a failed backup, and a last good backup that is too old', async () => {
+  const [p1 = 0, p2 = 0] = await findFreePorts(2);
+  writeFileSync(join(cluster.folder, 'file'), '');
+  const failing = cluster.configure('failing', { port: p1, backup: { to: 'file/backups' } });
+  const working = cluster.configure('working', { port: p2, backup: { to: 'backups' } });
+  await startAll([failing, working]);
+  await waitForCodes(failing, 'BACKUP_FAILED');
+  await eventually(
+    'the backup passes',
+    async () => (await waitForCodes(working)).passed.includes('backups'),
+    { everyMs: 500 },
+  );
+  const later = ['-f', '+3d', NODE, CLI, working.config, 'doctor'];
+  const { stdout } = spawnSync(requireProgram('faketime'), later, { encoding: 'utf8' });
+  expect(stdout).toContain('the last good backup is 3 d old (BACKUP_OVERDUE)');
+}, 60_000);
