@@ -180,7 +180,8 @@ function* checkBackups({ backup, uptimeMs }: Status, now: number): Iterable<Find
 function* checkNetwork({ peers, self }: ClusterStatus): Iterable<Finding> {
   for (const { id, name, url, status, lastError = 'no response' } of peers) {
     if (status) continue;
-    const fix = `start that peer and open its port. If it is gone for good, run \`rumeur <config> removePeer ${id === url ? id : `--evict -- ${id}`}\``;
+    const retire = `rumeur <config> ${id === url ? 'removePeer' : 'decommission --'} ${id}`;
+    const fix = `start that peer and open its port. If it is gone for good, run \`${retire}\``;
     yield reportDial(
       'PEER_UNREACHABLE',
       `cannot reach ${name}${url && url !== name ? ` at ${url}` : ''}`,
@@ -198,17 +199,15 @@ function* checkNetwork({ peers, self }: ClusterStatus): Iterable<Finding> {
     const [{ url, error = '' } = { url: undefined }] = failed;
     if (!status || url === undefined) continue;
     const message = `${formatList(failed.map(({ from }) => from))} cannot dial ${name} at ${url}`;
-    const fix = `in the config of ${name}, set "host" and "advertise" to an address that the others can reach, and open the port`;
+    const fix = `set "host" and "advertise" of ${name} to a reachable address, and open its port`;
     yield reportDial('ADDRESS_UNREACHABLE', message, url, error, fix);
   }
   const untried = peers.filter(
     ({ id, status }) => status && !status.checkup?.temporary && !dials.some(({ peer }) => peer === id),
   );
+  const requirement = `that needs an advertised address and a link with ${names.get(self)}`;
   if (peers.length > 1 && untried.length > 0)
-    yield skip(
-      'network',
-      `no peer dialled ${formatList(listNames(untried))}: that needs an advertised address and a link with ${names.get(self)}`,
-    );
+    yield skip('network', `no peer dialled ${formatList(listNames(untried))}: ${requirement}`);
 }
 
 function* checkDns(entries: readonly DnsEntry[]): Iterable<Finding> {
@@ -274,8 +273,8 @@ function* checkVersions(cluster: ClusterStatus): Iterable<Finding> {
   if (oldest && newest && oldest.max < newest.min)
     yield report(
       'PROTOCOL_MISMATCH',
-      `${oldest.name} supports protocols up to ${oldest.max}, but ${newest.name} needs at least ${newest.min}`,
-      `run the previous version on ${newest.name}, then upgrade one minor version at a time (docs/guides/upgrade.md)`,
+      `${oldest.name} supports protocol ${oldest.max} at most, but ${newest.name} needs ${newest.min}`,
+      `roll back ${newest.name}, then upgrade one minor version at a time (docs/guides/upgrade.md)`,
     );
   const versions = [...new Set(up.map(({ status }) => status.version))].map(
     (version) =>

@@ -41,7 +41,8 @@ export async function explainFailure(name: FormatName, check: () => unknown): Pr
     const action = isReleased(name, version)
       ? `Version ${version} is released. Keep reading it, raise ${CONSTANTS[name]}, and ${regenerate}`
       : `Version ${version} is not released. If the change is intended, ${regenerate}`;
-    const advice = `The ${name} format differs from its golden files. ${action}. See "Change a format" in CONTRIBUTING.md.`;
-    throw new Error(`${advice}\n\n${(cause as Error).message}`, { cause });
+    const guide = 'See "Change a format" in CONTRIBUTING.md.';
+    const advice = `The ${name} format differs from its golden files. ${action}.`;
+    throw new Error(`${advice} ${guide}\n\n${(cause as Error).message}`, { cause });
   }
 }

@@ -115,7 +115,7 @@ test('reads a backup of every format, including the current one', () =>
     }
   }));
 
-test('every release in the changelog has golden files, and this build still speaks its latest protocol', () => {
+test('every release has golden files, and this build supports the protocol of the latest one', () => {
   const releases = readReleases();
   const listed = [...readPage('CHANGELOG.md').text.matchAll(/^## \[(\d[^\]]*)\]/gm)].map(
     ([, name = '']) => name,

@@ -14,7 +14,10 @@ export interface MessageSample {
 
 const HASH = '000102030405060708090a0b0c0d0e0f';
 const PEER = 'peer-id-of-peer-one-1';
-const patches = [{ index: 0, base: HASH, removed: ['writer-of-peer-one-01'] }];
+const WRITER = 'writer-of-peer-one-01';
+const patches = [{ index: 0, base: HASH, removed: [WRITER] }];
+const generation = { id: 'backup', createdAt: 1_700_000_000_000, source: 's', leaderBuckets: ['seats'] };
+const voter = { peer: PEER, voterId: PEER, name: 'one', url: null };
 const lock = { name: 'report', id: 'holder-1' };
 
 /** A sample of each command. The compiler requires an entry for each. */
@@ -41,7 +44,20 @@ const COMMANDS: Record<LeaderCommand['do'], LeaderCommand> = {
 
 /** Further samples of a message type, as changes to its example. Add one for each optional field. */
 const VARIANTS: Readonly<Record<string, readonly object[]>> = {
-  hello: [{ large: ['default'], temporary: true }],
+  hello: [
+    { large: ['default'], temporary: true },
+    { generation, emptyAt: 1_800_000_000_000 },
+  ],
+  voterHello: [
+    {
+      bootstrapConfig: {
+        writerId: WRITER,
+        voters: [voter],
+        recoveries: [{ id: 'r', upTo: 3 }],
+        baseIndex: 7,
+      },
+    },
+  ],
   digest: [{ ttl: { cutoff: 29_000_000, hashes: [{ bucket: 'default', hash: HASH }] } }],
   vectors: [{ changes: true, patches }],
   deltaRequest: [{ patches }],

@@ -49,7 +49,7 @@ export async function regenerate(folder: string): Promise<string[]> {
     await writeSamples(scratch);
     return (Object.entries(CURRENT_FORMATS) as [FormatName, number][]).map(([name, version]) => {
       if (isReleased(name, version, releases))
-        return `${name}-${version}: not overwritten, because it is released. To change the format, raise its version`;
+        return `${name}-${version}: released, so not overwritten. To change the format, raise its version`;
       for (const [other, path] of listGolden(name, folder))
         if (!isReleased(name, other, releases)) rmSync(path, { recursive: true });
       cpSync(join(scratch, name), join(folder, `${name}-${version}`), { recursive: true });

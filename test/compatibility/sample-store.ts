@@ -174,6 +174,8 @@ const STORED_TYPES = {
   ],
   'replica/core/raft-hard-state': ['HardState', 'StoredRaftLog', 'RaftLogChange'],
   'protocol/address-book': ['AddressRecord'],
+  'protocol/generation': ['Generation'],
+  'protocol/raft-bootstrap-config': ['BootstrapConfig', 'Voter'],
   'model/entry-metadata': ['EntryMeta'],
 };
 

@@ -20,7 +20,7 @@ test('the guide lists every code', () => {
   expect(Object.keys(CODES).filter((code) => !text.includes(`\`${code}\``))).toEqual([]);
 });
 
-test('passes a healthy cluster with a temporary peer, then reports a dead voter and a lost quorum', async () => {
+test('passes a healthy cluster with a temporary peer, then reports dead voters', async () => {
   const ports = await findFreePorts(4);
   const voters = ports.slice(0, 3);
   const buckets = { seats: { policy: 'leader', voters } } as const;
@@ -45,7 +45,7 @@ test('passes a healthy cluster with a temporary peer, then reports a dead voter 
   const report = await waitForCodes(first, 'PEER_UNREACHABLE', 'VOTER_MISSING');
   expect(report).toMatchObject({ exitCode: 4, healthy: false });
   expect(getFinding(report, 'PEER_UNREACHABLE')?.fix).toContain(
-    `${first.config} removePeer --evict -- ${third.id}`,
+    `${first.config} decommission -- ${third.id}`,
   );
   for (const check of ['disk', 'clocks', 'versions', 'certificates'])
     expect(report.passed).not.toContain(check);
@@ -79,7 +79,7 @@ test('reports an even number of voters', async () => {
 test('reports an advertised address that belongs to another peer', async () => {
   const [p1 = 0, p2 = 0] = await findFreePorts(2);
   const one = await cluster.start('one', { port: p1, peers: [p2] });
-  const two = await cluster.start('two', { port: p2, advertise: one.url });
+  await cluster.start('two', { port: p2, advertise: one.url });
   await one.connected(1);
   const { findings } = await eventually('doctor does not pass the network', async () => {
     const report = await runDoctor([one.config]);
@@ -99,8 +99,8 @@ test('a checkup dials no address outside the address book, and is rate-limited',
     const advertise = `http://127.0.0.1:${(bait.address() as AddressInfo).port}`;
     const [one, two] = await configurePair(
       cluster,
-      { peers: [], gossip: { discovery: false } },
-      { advertise },
+      { storage: 'memory', peers: [], gossip: { discovery: false } },
+      { storage: 'memory', advertise },
     );
     await startAll([one, two]);
     await one.connected(1);
