@@ -8,7 +8,10 @@ import type { CliSession } from '../session.js';
 export async function printBackups(session: CliSession, location: string): Promise<void> {
   const backups = await listBackups(location);
   if (session.json) return print(`${JSON.stringify(backups)}\n`);
-  if (backups.length === 0) return printDiagnostic(`there is no backup in ${formatName(location)}`);
+  if (backups.length === 0) {
+    printDiagnostic(`there is no backup in ${formatName(location)}`);
+    return;
+  }
   const rows = backups.map((backup) => [
     new Date(backup.createdAt).toISOString(),
     formatSize(backup.size),

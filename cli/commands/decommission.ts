@@ -78,7 +78,7 @@ async function retire(
 async function performStep(connection: Connection, peer: string): Promise<DecommissionProgress> {
   /** When each error message first occurred. */
   const seen = new Map<string, number>();
-  for (; ; await pause(RETRY_MS)) {
+  for (;;) {
     try {
       return (await connection.call('decommission', peer)).value as DecommissionProgress;
     } catch (thrown) {
@@ -87,9 +87,9 @@ async function performStep(connection: Connection, peer: string): Promise<Decomm
       const since = seen.get(error.message);
       const isStalled = performance.now() - (since ?? Infinity) > MAX_STALL_MS;
       if (isStalled || !(error.retryable || UNFINISHED.includes(error.code))) throw error;
-      if (since !== undefined) continue;
-      seen.set(error.message, performance.now());
-      printDiagnostic(`  retrying: ${error.message}`);
+      if (since === undefined) printDiagnostic(`  retrying: ${error.message}`);
+      seen.set(error.message, since ?? performance.now());
     }
+    await pause(RETRY_MS);
   }
 }

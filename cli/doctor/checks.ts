@@ -164,7 +164,10 @@ function* checkRunning({ cluster, status: own }: RunningFacts, now: number): Ite
 }
 
 function* checkBackups({ backup, uptimeMs }: Status, now: number): Iterable<Finding> {
-  if (!backup) return yield skip('backups', 'this peer has no "backup" setting');
+  if (!backup) {
+    yield skip('backups', 'this peer has no "backup" setting');
+    return;
+  }
   const { lastError, lastSuccessAt } = backup;
   const fix =
     'correct "backup.to" or its credentials, and test them with `rumeur <config> backup create <target>`';

@@ -50,9 +50,12 @@ export async function waitUntilCaughtUp(
   selection: Selection,
   timeoutMs: number,
 ): Promise<void> {
-  for (const deadline = performance.now() + timeoutMs; performance.now() < deadline; await pause(POLL_MS)) {
+  for (const deadline = performance.now() + timeoutMs; performance.now() < deadline;) {
     const { isCaughtUp, unreachable } = await checkRange(client, selection);
-    if (!isCaughtUp) continue;
+    if (!isCaughtUp) {
+      await pause(POLL_MS);
+      continue;
+    }
     if (unreachable > 0)
       printDiagnostic(`unreachable peers: ${unreachable}; the restore cannot see writes that only they have`);
     return;

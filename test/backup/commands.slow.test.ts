@@ -12,7 +12,8 @@ import { eventually } from '../tools/eventually.js';
 import { CLI, cli, Cluster, NODE, type TestPeer } from '../tools/peer-process.js';
 import { findFreePorts } from '../tools/ports.js';
 
-let [cluster, folder] = [{} as Cluster, ''];
+let cluster: Cluster;
+let folder: string;
 beforeEach(() => {
   cluster = new Cluster();
   folder = join(cluster.folder, 'backups/');

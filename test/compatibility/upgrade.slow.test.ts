@@ -133,7 +133,9 @@ test('a rolling upgrade from this build to a simulated next release, and back, l
 const OLD_BUILD = findOldBuild();
 (OLD_BUILD === undefined ? test.skip : test)(
   `a rolling upgrade from an older build (${OLD_BUILD ?? 'none found'}), and back, loses no write`,
-  async () => void (await upgradeAndRollBack(buildOld(join(cluster.folder, 'old'), OLD_BUILD ?? ''), CLI)),
+  async () => {
+    await upgradeAndRollBack(buildOld(join(cluster.folder, 'old'), OLD_BUILD ?? ''), CLI);
+  },
   900_000,
 );
 

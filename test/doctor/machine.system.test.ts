@@ -90,7 +90,7 @@ test('reports names that do not resolve, at a stopped and at a running peer', as
     peers: [`dns:rumeur.default.svc:${port}`, 'gone.invalid:3001'],
   });
   peer.launcher = dns.launcher;
-  const [program = '', ...words] = [...dns.launcher, NODE, CLI, peer.config, 'doctor'];
+  const [program, ...words] = [...dns.launcher, NODE, CLI, peer.config, 'doctor'];
   const waitForFailures = (count: number): Promise<boolean> =>
     eventually(
       `doctor reports ${count} DNS failures`,

@@ -94,9 +94,9 @@ describe('the /docs page', () => {
       if (example.includes('"revokeToken"')) await peer.createToken('backup', { grants: ['read *:*'] });
       const event = /emitWithAck\((.*)\)$/.exec(example)?.[1];
       // Skip the examples that cannot run here: endless streams, and calls that require a lost voter, the
-      // demo cluster, a watch id or an invitation.
+      // demo cluster, a second peer, a watch id or an invitation.
       if (
-        /recover-?[qQ]uorum|[/"](fault|join)\b|\/changes|curl .*\/topics\/orders\.\*|"un(watch|subscribe)"/.test(
+        /recover-?[qQ]uorum|[/"](fault|join|decommission)\b|\/changes|curl .*\/topics\/orders\.\*|"un(watch|subscribe)"/.test(
           example,
         )
       )

@@ -24,6 +24,7 @@ const PAGES = readPages().filter(({ path }) =>
 const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/guides/client.md js': 'test/smoke/remote-client.test.ts',
   'docs/guides/failover.md js': 'test/failover/client.slow.test.ts',
+  'docs/guides/backup.md bash': 'test/backup/targets/s3.system.test.ts',
   'docs/guides/changes.md html': 'test/browser/feed.test.ts',
   'docs/guides/proxies.md nginx': 'test/e2e/proxies.system.test.ts',
   'docs/guides/proxies.md haproxy': 'test/e2e/proxies.system.test.ts',

@@ -80,7 +80,7 @@ test('a failed handover counts the writes at risk, and the next run hands them o
   const first = await processes.start('sidecar', { ...config, handoverTimeoutMs: 2500 });
   for (const key of ['a', 'b', 'c']) await first.set(key, key);
   expect(await first.kill('SIGTERM')).toBe(5);
-  await eventually('the log is complete', () => /"event":"handover-failed","atRisk":3/.test(first.log));
+  await eventually('the log is complete', () => first.log.includes('"event":"handover-failed","atRisk":3'));
   const second = await processes.start('sidecar', config);
   const exited = second.kill('SIGTERM');
   proxy.heal();

@@ -28,7 +28,8 @@ test('a restarted voter is catching up until it has the committed writes', () =>
   const [leader, , lagging] = [cluster.add([0, 1, 2]), cluster.add([0, 1, 2]), cluster.add([0, 1, 2])];
   cluster.within(2_000);
   lagging.leave();
-  for (let i = 0; i < 300; i++) cluster.send(leader, { do: 'write', ops: [{ key: `k${i}`, value: '1' }] });
+  for (let i = 0; i < 300; i++)
+    cluster.send(leader, { do: 'write', ops: [{ key: `k${i}`, value: '1' }], leaderOnlyAck: false });
   cluster.within(1_000);
   lagging.start();
   const group = getRaftGroup(lagging);

@@ -90,7 +90,8 @@ class Rebuild {
           },
         );
       const message = `not restoring: this peer was already rebuilt from backup ${stored.generation.id}`;
-      return void onLog({ level: 'info', event: 'restore-skipped', message });
+      onLog({ level: 'info', event: 'restore-skipped', message });
+      return undefined;
     }
     for (const generation of await probeSeeds(config, security?.secureChannels)) {
       if (!(await this.#isSourceOf(generation))) continue;

@@ -20,11 +20,11 @@ type Chunk = Pick<BackupChunk, 'bucket' | 'cells'>;
  * each write to the bucket's vector, because a session would wait forever for a cause that is lost.
  */
 export function buildEntryBatch({ bucket: { name, policy, vector }, cells }: Chunk): StoreBatch {
-  const { isReserved } = getPolicy(policy);
+  const rules = getPolicy(policy);
   const puts = [];
   for (const cell of cells) {
     const key = getCellKey(cell);
-    if (isReserved?.(key) === true || cell.some(({ meta }) => meta?.owner)) continue;
+    if (rules.isReserved?.(key) === true || cell.some(({ meta }) => meta?.owner)) continue;
     for (const { meta } of cell) for (const cause of meta?.after ?? []) vector.add(...cause);
     puts.push({ bucket: name, key, before: EMPTY_CELL, after: cell });
   }

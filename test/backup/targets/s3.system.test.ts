@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { inspect } from 'node:util';
@@ -8,6 +9,7 @@ import { S3Client } from '../../../src/backup/targets/s3-client.js';
 import { PART_BYTES, S3Target } from '../../../src/backup/targets/s3-target.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli, Cluster } from '../../tools/peer-process.js';
+import { findFreePorts } from '../../tools/ports.js';
 import { Seaweed } from '../../tools/seaweed.js';
 import { waitForSuccess } from '../schedule/helpers.js';
 
@@ -93,6 +95,24 @@ test('a peer stores and prunes scheduled backups, which the commands list and ve
     expect(peer.log).not.toMatch(/s3cr3t|"backup-(cleanup-)?failed"/);
     expect((await cli(['backup', 'list', to], { env })).stdout).toContain(`${to}/`);
     expect(await cli(['backup', 'verify', to], { env })).toMatchObject({ code: 0 });
+  } finally {
+    await cluster.stop();
+  }
+});
+
+test('the S3 commands of the guide work', async () => {
+  const guide = readFileSync('docs/guides/backup.md', 'utf8');
+  const commands = [...guide.matchAll(/^node cli\.js (.*s3:\/\/my-bucket.*)$/gm)];
+  const cluster = new Cluster();
+  try {
+    const peer = cluster.configure('config1', { port: (await findFreePorts(1))[0] ?? 0 });
+    await peer.start();
+    expect(commands).not.toEqual([]);
+    for (const [, command = ''] of commands) {
+      const args = command.replace('my-bucket', 'backups').replace('config1', peer.config).split(' ');
+      const { code, stdout, stderr } = await cli(args, { env: server.variables() });
+      expect([code, stdout + stderr]).toEqual([0, expect.stringContaining('s3://backups/shop/')]);
+    }
   } finally {
     await cluster.stop();
   }
