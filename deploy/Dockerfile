@@ -1,26 +1,30 @@
 # From the root of the repository: docker build --file deploy/Dockerfile --tag rumeur .
-FROM node:24-slim AS build
+# The base image needs Node.js 20.19 or later, npm and a POSIX shell.
+ARG BASE_IMAGE=node:24-slim
+
+FROM $BASE_IMAGE AS build
 WORKDIR /rumeur
 COPY package.json package-lock.json .npmrc ./
-RUN npm ci --ignore-scripts
+RUN npm ci --ignore-scripts --no-audit
 COPY . .
-RUN npm run build && npm prune --omit=dev --ignore-scripts
+RUN npm run build && npm prune --omit=dev --ignore-scripts --no-audit && rm dist/bin/*.map
 
-FROM node:24-slim
-WORKDIR /rumeur
-COPY --from=build /rumeur/node_modules node_modules
-COPY --from=build /rumeur/dist/bin dist/bin
-COPY --from=build /rumeur/dist/console dist/console
-COPY cli.js package.json LICENSE ./
-RUN mkdir /data && chown node:node /data
-USER node
+FROM $BASE_IMAGE
+COPY --from=build /rumeur/node_modules /rumeur/node_modules
+COPY --from=build /rumeur/dist/bin /rumeur/dist/bin
+COPY --from=build /rumeur/dist/console/*.gz /rumeur/dist/console/LICENSES.txt /rumeur/dist/console/
+COPY cli.js package.json LICENSE /rumeur/
+RUN chmod +x /rumeur/cli.js && ln -s /rumeur/cli.js /usr/local/bin/rumeur \
+    && mkdir /data && chown 1000:1000 /data
+# Kubernetes can enforce runAsNonRoot only for a numeric user.
+USER 1000:1000
+# The peer writes only here, so the root file system can be read-only. `import` and `restore` may need /tmp.
 VOLUME /data
+WORKDIR /data
 # A peer that listens beyond loopback enables security, so it accepts only members and clients with a token.
-ENV PORT=4001 \
-    RUMEUR_HOST=0.0.0.0 \
-    RUMEUR_DATA_DIR=/data \
-    RUMEUR_BUCKETS='{"default":{"policy":"leader"}}'
+ENV PORT=3001 RUMEUR_HOST=0.0.0.0 RUMEUR_DATA_DIR=/data
+EXPOSE 3001
 HEALTHCHECK --interval=5s --timeout=3s --start-period=30s \
-    CMD ["node", "-e", "fetch(`http://127.0.0.1:${process.env.PORT}/readyz`).then(({ ok }) => process.exit(ok ? 0 : 1))"]
-# The Host header check accepts the advertised name. `exec` replaces the shell, so that the peer receives signals.
-CMD ["sh", "-c", "export RUMEUR_ADVERTISE=\"${RUMEUR_ADVERTISE:-http://${NODE_ID:-$HOSTNAME}:$PORT}\" && exec node cli.js start"]
+    CMD ["node", "-e", "fetch(`http://127.0.0.1:${process.env.RUMEUR_PORT ?? process.env.PORT}/readyz`).then(({ ok }) => process.exit(ok ? 0 : 1))"]
+ENTRYPOINT ["rumeur"]
+CMD ["start"]

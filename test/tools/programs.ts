@@ -24,6 +24,7 @@ export const PACKAGES = {
   dnsmasq: 'dnsmasq-base',
   etcd: 'etcd-server',
   ip: 'iproute2',
+  buildah: 'buildah',
 } as const;
 
 /** The same for programs that come from conda-forge, because Debian has no recent package of them. */
