@@ -26,6 +26,10 @@ const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/guides/failover.md js': 'test/failover/client.slow.test.ts',
   'docs/guides/backup.md bash': 'test/backup/targets/s3.system.test.ts',
   'docs/guides/changes.md html': 'test/browser/feed.test.ts',
+  'docs/guides/kubernetes.md sh': 'test/kubernetes/cluster.long.test.ts',
+  'docs/guides/kubernetes.md js': 'test/kubernetes/cluster.long.test.ts',
+  'docs/guides/sidecar.md sh': 'test/kubernetes/cluster.long.test.ts',
+  'docs/guides/sidecar.md js': 'test/kubernetes/cluster.long.test.ts',
   'docs/guides/proxies.md nginx': 'test/e2e/proxies.system.test.ts',
   'docs/guides/proxies.md haproxy': 'test/e2e/proxies.system.test.ts',
 };
@@ -202,13 +206,16 @@ async function perform({ kind, text, line, prints }: DocStep): Promise<void> {
 
 describe.each(PAGES)('$path', (page) => {
   const runsPrograms = !(`${page.path} js` in RUN_ELSEWHERE);
-  const steps = parseSteps(page.text).filter(({ kind }) => kind !== 'program' || runsPrograms);
+  const runsCommands = !(`${page.path} sh` in RUN_ELSEWHERE);
+  const steps = parseSteps(page.text).filter(({ kind }) =>
+    kind === 'program' ? runsPrograms : runsCommands,
+  );
   beforeAll(resetClone);
 
   test('has no untested code block', () => {
     const blocks = parseCodeBlocks(page);
     const untested = blocks.filter(({ language, text }, i) => {
-      if (language === 'sh' || (language === 'js' && runsPrograms)) return false;
+      if ((language === 'sh' && runsCommands) || (language === 'js' && runsPrograms)) return false;
       if (language === 'text')
         return blocks[i - 1]?.language !== 'sh' || !steps.some(({ prints }) => prints === text);
       // Config examples are checked by test/repository/docs.test.ts instead.
