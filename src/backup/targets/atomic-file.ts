@@ -30,7 +30,8 @@ export class AtomicFile {
   }
 
   /**
-   * @param newMode the permissions of a new file, before the umask. A replaced file keeps its permissions.
+   * @param newMode the permissions of a new file, before the umask. A replaced file keeps those of
+   *   them that it has.
    * @throws RumeurError `ARGUMENT_INVALID` if the directory is not writable
    */
   static async create(name: string, newMode = 0o666): Promise<AtomicFile> {
@@ -42,7 +43,7 @@ export class AtomicFile {
       }
       const temporary = join(dirname(path), `.${basename(path)}.${randomBytes(4).toString('hex')}.tmp`);
       const handle = await open(temporary, 'wx', newMode);
-      if (mode !== undefined) await handle.chmod(mode);
+      if (mode !== undefined) await handle.chmod(mode & newMode);
       return new AtomicFile(name, path, temporary, handle.createWriteStream({ flush: true }));
     } catch (cause) {
       throw fileError(`cannot write ${name}`, cause);

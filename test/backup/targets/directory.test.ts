@@ -24,6 +24,13 @@ test('a backup in a new directory is private, listed, and readable twice', async
   expect([await text(source.read()), await text(source.read())]).toEqual(['data', 'data']);
 });
 
+test('a backup that replaces a readable file is private', async () => {
+  const file = join(folder, 'nightly');
+  writeFileSync(file, 'old', { mode: 0o644 });
+  await (await openDestination(file)).write(toBytes('a private key'));
+  expect(statSync(file).mode & 0o777).toBe(0o600);
+});
+
 test('a failed write keeps the existing file and leaves no other', async () => {
   const file = join(folder, 'nightly');
   writeFileSync(file, 'old');
