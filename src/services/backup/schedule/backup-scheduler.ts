@@ -53,6 +53,8 @@ export class BackupScheduler {
   #failure: ScheduleRecords['failure'];
   /** When this peer first saw that the next backup is due, as a `performance.now()` value. */
   #dueSince: number | undefined;
+  /** Set while a stalled backup has not ended. Each retry would block another thread that flushes need. */
+  #stall: RumeurError | undefined;
 
   constructor(dependencies: SchedulerDependencies) {
     this.#dependencies = dependencies;
@@ -158,20 +160,25 @@ export class BackupScheduler {
   #watchProgress(work: (watch: Watch) => Promise<void>): Promise<void> {
     const { signal } = this.#closing;
     return new Promise((resolve, reject) => {
-      let stall: RumeurError | undefined;
+      if (this.#stall) throw this.#stall;
       const timer = setTimeout(() => {
         const hint = 'check the storage that backup.to names';
-        reject((stall = new RumeurError('TIMEOUT', `no progress for ${MAX_STALL_MS} ms`, { hint })));
+        reject((this.#stall = new RumeurError('TIMEOUT', `no progress for ${MAX_STALL_MS} ms`, { hint })));
       }, MAX_STALL_MS).unref();
+      const getStall = (): RumeurError | undefined => this.#stall;
       work(async function* (bytes) {
         for await (const chunk of bytes) {
           signal.throwIfAborted();
+          const stall = getStall();
           if (stall) throw stall;
           timer.refresh();
           yield chunk;
         }
       })
-        .finally(() => clearTimeout(timer))
+        .finally(() => {
+          clearTimeout(timer);
+          this.#stall = undefined;
+        })
         .then(resolve, reject);
     });
   }
