@@ -65,7 +65,7 @@ export async function printSummary(
     warn(`the backup may lack the latest writes of these unreachable peers: ${unreachable.join(', ')}`);
   if (unconfirmed.length > 0)
     warn(
-      `the backup may lack the latest writes of these buckets without a leader: ${unconfirmed.join(', ')}`,
+      `the backup may lack writes of these buckets, which have no leader or which the peer does not replicate: ${unconfirmed.join(', ')}`,
     );
   if (sections.includes(PRIVATE_KEY_SECTION))
     warn('the backup contains the private key of a member: anyone who can read it can join the cluster');

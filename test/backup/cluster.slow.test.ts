@@ -2,8 +2,9 @@ import { afterEach, expect, test } from '@jest/globals';
 import { verifyBackup } from '../../src/backup/format/read-backup.js';
 import { Peer } from '../../src/index.js';
 import { streamBytes, takeBackup } from '../tools/backup.js';
+import { eventually } from '../tools/eventually.js';
 import { findFreePorts } from '../tools/ports.js';
-import { waitUntilLinked } from '../tools/secure-peers.js';
+import { isLinked, waitUntilLinked } from '../tools/secure-peers.js';
 import { getOutcomeCode, openVoters } from '../tools/voters.js';
 import { readCells } from './sample-data.js';
 
@@ -50,6 +51,17 @@ test('a backup names the unreachable peers and the buckets without a leader', as
   const { header, buckets } = await verifyBackup(streamBytes(await takeBackup(one)));
   expect(header).toMatchObject({ unreachable: ['node2', 'node3'], unconfirmed: ['default'] });
   expect(buckets['plain']?.keys).toBe(1);
+}, 120_000);
+
+test('a backup names the buckets of other peers that this peer does not replicate', async () => {
+  const config = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
+  const full = await Peer.open({ ...config, buckets: { orders: { policy: 'lww' } } });
+  const partial = await Peer.open({ ...config, peers: [full.url] });
+  peers = [full, partial];
+  await full.set('first', 1, { bucket: 'orders' });
+  await eventually('the peers are linked', () => isLinked(partial, full));
+  const { header } = await verifyBackup(streamBytes(await takeBackup(partial)));
+  expect(header).toMatchObject({ unreachable: [], unconfirmed: ['orders'] });
 }, 120_000);
 
 test.concurrent(

@@ -34,7 +34,7 @@ export interface BackupHeader {
   readonly peer: { readonly id: string; readonly name: string };
   /** The names of the peers whose latest writes could not be fetched, and so may be missing. */
   readonly unreachable: readonly string[];
-  /** The leader buckets whose leader did not confirm that the snapshot has all committed writes. */
+  /** The buckets that may lack writes: no leader confirmed them, or the peer does not replicate them. */
   readonly unconfirmed: readonly string[];
   readonly buckets: readonly BackupBucket[];
   /** Named texts that the format does not interpret. See `key-sections.ts`. */

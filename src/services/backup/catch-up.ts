@@ -6,6 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BackupHeader } from '../../backup/format/header.js';
 import { RumeurError } from '../../model/base/errors.js';
+import { isBucketName } from '../../model/base/ids.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 import type { BackupDependencies } from './backup-dependencies.js';
@@ -16,18 +17,18 @@ export const POLL_MS = 10;
 /** A status query is repeated while a connected peer has not answered, up to this number of rounds. */
 const MAX_ROUNDS = 4;
 
+type Gaps = Pick<BackupHeader, 'unreachable' | 'unconfirmed'>;
+
 const createCatchingUpError = (reason: string): RumeurError =>
   new RumeurError('CATCHING_UP', `this peer cannot take a backup yet: ${reason}`, {
     hint: 'retry when "status" shows that the peer is in sync, or back up another peer',
   });
 
 /**
- * Returns the peers and the leader buckets for which this peer could not confirm that it is up to date.
+ * Returns the peers and the buckets for which this peer could not confirm that it is up to date.
  * @throws RumeurError `CATCHING_UP`
  */
-export async function catchUp(
-  dependencies: BackupDependencies,
-): Promise<Pick<BackupHeader, 'unreachable' | 'unconfirmed'>> {
+export async function catchUp(dependencies: BackupDependencies): Promise<Gaps> {
   const { engine, status, consensus } = dependencies;
   await status.whenReady(MAX_STALL_MS).catch((error: unknown) => {
     const { store, sync } = status.health();
@@ -39,12 +40,12 @@ export async function catchUp(
       () => [bucket.name],
     ),
   );
-  const unreachable = await fetchWrites(dependencies);
-  return { unreachable, unconfirmed: (await Promise.all(barriers)).flat() };
+  const { unreachable, unconfirmed } = await fetchWrites(dependencies);
+  return { unreachable, unconfirmed: [...new Set(unconfirmed.concat(...(await Promise.all(barriers))))] };
 }
 
-/** Waits for the current writes of all other peers. Returns the names of the peers that did not supply them. */
-async function fetchWrites({ engine, diagnostics }: BackupDependencies): Promise<string[]> {
+/** Waits for the current writes of all other peers. Returns the peers and buckets that are lacking. */
+async function fetchWrites({ engine, diagnostics }: BackupDependencies): Promise<Gaps> {
   const isConnected = (peer: { id: string }): boolean =>
     engine.inspector.peers().some(({ id, state }) => id === peer.id && state === 'connected');
   let round = await diagnostics.monitor.queryPeers();
@@ -59,7 +60,11 @@ async function fetchWrites({ engine, diagnostics }: BackupDependencies): Promise
   const stalled = ahead.find(isConnected);
   if (stalled) throw createCatchingUpError(`the writes of ${stalled.name} have stopped arriving`);
   const others = [...round.silent, ...failed, ...ahead].filter(({ id }) => id !== engine.peerId);
-  return others.map(({ name, url, id }) => name ?? url ?? id).sort();
+  const policies = new Map<string, string>(engine.buckets().map(({ name, policy }) => [name, policy.name]));
+  const unconfirmed = round.responses.flatMap(({ status: { buckets } }) =>
+    Object.keys(buckets).filter((name) => isBucketName(name) && buckets[name]?.policy !== policies.get(name)),
+  );
+  return { unreachable: others.map(({ name, url, id }) => name ?? url ?? id).sort(), unconfirmed };
 }
 
 /** Waits as long as missing writes arrive. Returns the peers whose writes are still missing. */
