@@ -89,7 +89,7 @@ export const Peer = {
    *   directory
    * @throws RumeurError `CONFIG_INVALID`, `IN_USE` (port or data directory), `DISK_FAILED`. With
    *   `restoreFrom`: `NOT_FOUND`, `BACKUP_INVALID`, `INVALID_STATE` (the data directory has other data),
-   *   `CLUSTER_MISMATCH`, `BUCKET_UNKNOWN`, `CLOCK_DRIFT`
+   *   `CLUSTER_MISMATCH`, `BUCKET_UNKNOWN`, `CLOCK_DRIFT`, `PEER_UNREACHABLE` (DNS failed)
    */
   async open(config: string | ConfigInput | AttachedServerConfig, options: OpenOptions = {}): Promise<Peer> {
     const { config: own, server } = extractServer(config);

@@ -4,7 +4,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ConfigInput, Leadership, Status } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
-import { Cluster, type TestPeer } from '../tools/peer-process.js';
+import { cli, Cluster, type TestPeer } from '../tools/peer-process.js';
 import { findFreePorts } from '../tools/ports.js';
 import { DnsServer } from './dns-server.js';
 
@@ -173,3 +173,26 @@ test('secure voters from DNS survive a lost volume and a change of all addresses
   await waitFor(other, 'set row 7', Boolean);
   await waitFor(moved, 'get seat --consistency linearizable', (stdout) => stdout === 'Ada\n');
 }, 300_000);
+
+test('an empty peer with --restore-from restores nothing during a DNS outage, and then joins', async () => {
+  const backups = join(cluster.folder, 'backups/');
+  const configure = (name: string, host: string): TestPeer => {
+    const peer = cluster.configure(name, { host, port, peers: [`dns:rumeur.default.svc:${port}`] });
+    return Object.assign(peer, { launcher: dns.launcher, env: { RUMEUR_RESTORE_FROM: backups } });
+  };
+  const old = await cluster.start('old', { port: 0 });
+  await old.set('city', 'Lyon');
+  await cli(['--url', old.url, 'backup', 'create', backups]);
+  await publish(['127.0.1.1']);
+  const [first, second] = [configure('pod-0', '127.0.1.1'), configure('pod-1', '127.0.1.2')];
+  const startWithDns = (peer: TestPeer): Promise<boolean> =>
+    eventually('the DNS server answers', () => peer.start().then(() => true), PATIENT);
+  await startWithDns(first);
+  // The directory now has a newer backup. A peer that restored it could never join `first`.
+  expect(await cli(['--url', old.url, 'backup', 'create', backups])).toMatchObject({ code: 0 });
+  await dns.stop();
+  await expect(second.start()).rejects.toThrow('PEER_UNREACHABLE');
+  await publish(['127.0.1.1']);
+  await startWithDns(second);
+  await waitForStatus([first, second], 'both are linked', (status) => hasLinks(status, 1));
+}, 120_000);

@@ -1,5 +1,6 @@
 import type { Config } from '../../config/config.js';
 import { parseDnsEntry } from '../../config/dns-peers.js';
+import { RumeurError } from '../../model/base/errors.js';
 import { type DialOptions, dialPeer } from '../../net/peer-dial.js';
 import { resolvePeers } from '../../net/resolve-dns-peers.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
@@ -18,7 +19,11 @@ export async function probeSeeds(
   const voters = Object.values(buckets).flatMap(({ voters: urls }) => (typeof urls === 'object' ? urls : []));
   const resolved = peers.map(async (seed) => {
     const name = parseDnsEntry(seed);
-    return name ? resolvePeers(name, new AbortController().signal).catch(() => []) : [seed];
+    if (!name) return [seed];
+    return resolvePeers(name, new AbortController().signal).catch((cause: unknown) => {
+      const hint = 'nothing was restored, because the cluster may be running: start again when DNS works';
+      throw new RumeurError('PEER_UNREACHABLE', `DNS failed for ${seed}`, { cause, hint });
+    });
   });
   const urls = new Set([...(await Promise.all(resolved)).flat(), ...voters]);
   const hellos = await Promise.all(Array.from(urls, (url) => fetchHello(url, options)));

@@ -133,3 +133,18 @@ test.each([
   expect(error).toMatchObject({ code, hint: expect.any(String) });
   expect(inspect(error)).not.toMatch(/s3cr3t|-key/);
 });
+
+test('a peer rebuilds its cluster from the newest backup under a prefix', async () => {
+  const [cluster, prefix] = [new Cluster(), 's3://backups/rebuild'];
+  try {
+    const old = await cluster.start('old', { port: 0 });
+    await old.set('city', 'Lyon');
+    await cli(['--url', old.url, 'backup', 'create', prefix], { env: server.variables() });
+    const rebuilt = cluster.configure('new', { port: 0 });
+    rebuilt.env = { RUMEUR_RESTORE_FROM: prefix };
+    await rebuilt.start();
+    expect(await rebuilt.get('city')).toBe('Lyon');
+  } finally {
+    await cluster.stop();
+  }
+});
