@@ -1,11 +1,12 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { readFileSync, rmSync } from 'node:fs';
+import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../src/client/connect.js';
 import type { ConfigInput, Peer } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 import { cli, type CliResult } from '../tools/peer-process.js';
 import { findFreePorts } from '../tools/ports.js';
+import { Proxy } from '../tools/proxy.js';
 import { SecurePeers, waitUntilLinked } from '../tools/secure-peers.js';
 import { http, waitForLeader } from '../tools/voters.js';
 
@@ -145,4 +146,45 @@ test('a secure peer revokes its key, and the members and tokens that it admitted
   await inviter.close();
   const audit = readFileSync(join(peers.folder, 'inviter', 'audit', 'administration.ndjson'), 'utf8');
   expect(audit).toContain('"act":"decommission"');
+}, 90_000);
+
+test.each(['running', 'dead'])(
+  'a %s copy of a secure peer retires, and the original stays',
+  async (state) => {
+    const original = await peers.open('original');
+    const other = await peers.openInvited('other', original);
+    cpSync(join(peers.folder, 'original', 'keys'), join(peers.folder, 'copy', 'keys'), { recursive: true });
+    const copy = await peers.open('copy', { peers: [original.url, other.url] });
+    await waitUntilAllAreMembers([original, other, copy]);
+    if (state === 'dead') await copy.close();
+    const at = state === 'dead' ? other : copy;
+    const config = { name: at.name, port: at.port, dataDir: at.name, security: { mode: 'required' } };
+    const path = peers.write('at.json', JSON.stringify(config));
+    await eventually(
+      'the command succeeds',
+      async () => (await cli([path, 'decommission', 'copy'])).code === 0,
+    );
+    expect(peers.read(at, 'trustStore')).not.toContain('evict');
+    await waitUntilForgotten(copy, [other]);
+    await waitUntilAllAreMembers([original, other]);
+  },
+  90_000,
+);
+
+test('a peer is not evicted while no other member has its last write', async () => {
+  const config = { buckets: {}, gossip: { discovery: false } };
+  const stayer = await open(0, 1, config);
+  const proxy = await Proxy.to(stayer.port);
+  try {
+    const leaver = await open(1, 1, { ...config, peers: [proxy.port] });
+    await waitUntilAllAreMembers([stayer, leaver]);
+    proxy.hold('both');
+    await leaver.set('last', 'write');
+    const step = async (): Promise<string> =>
+      (await fetch(`${leaver.url}/peers/p1/decommission`, { method: 'POST' })).text();
+    expect(await step()).toContain('drain its clients');
+    expect(await step()).toContain('QUORUM_NOT_REACHED');
+  } finally {
+    await proxy.close();
+  }
 }, 90_000);

@@ -4,7 +4,7 @@ import { connect } from '../../src/client/connect.js';
 import { eventually } from '../tools/eventually.js';
 import { Cluster } from '../tools/peer-process.js';
 import { Proxy } from '../tools/proxy.js';
-import { isLinked, SecurePeers } from '../tools/secure-peers.js';
+import { isLinked, SecurePeers, waitUntilLinked } from '../tools/secure-peers.js';
 
 const gossip = { dialBackoffMs: [20, 200] as [number, number], durableWatermarkIntervalMs: 100 };
 const insecure = { security: { mode: 'off' }, gossip } as const;
@@ -117,4 +117,25 @@ test('temporary peers add no security records, accept tokens, and can be evicted
     'a peer without the secret is refused',
     async () => (await stranger.getPeers())[0]?.lastError,
   );
+});
+
+test('a peer that reaches only its sidecar is not in sync', async () => {
+  const other = await peers.open('other', insecure);
+  const main = await peers.open('main', { ...insecure, peers: [other.url] });
+  const sidecar = await peers.open('sidecar', { ...insecure, peers: [main.url], temporary: true });
+  await waitUntilLinked(main, other, sidecar);
+  await other.close();
+  await eventually('the link has closed', async () => !(await isLinked(main, other)));
+  await main.set('key', 1);
+  await eventually('the sidecar has the write', () => sidecar.get('key'));
+  expect(await main.checkSync()).toEqual({ inSync: false });
+});
+
+test('a temporary peer that has only read stops without a member', async () => {
+  const main = await peers.open('main', { ...insecure, storage: 'memory' });
+  const config = { ...insecure, peers: [main.url], temporary: true, handoverTimeoutMs: 0 };
+  const reader = await peers.open('reader', config);
+  await main.set('key', 1);
+  await eventually('the reader has the write', () => reader.get('key'));
+  await expect(reader.close()).resolves.toBeUndefined();
 });

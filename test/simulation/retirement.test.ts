@@ -33,3 +33,17 @@ test.each([1, 2, 3])(
     }
   },
 );
+
+test('a peer on another machine with the same name and loopback address replaces no member', () => {
+  const world = new World(1);
+  const hub = world.addPeer();
+  const take = hub.take.bind(hub);
+  hub.take = (input) => take(input.kind === 'linkOpened' ? { ...input, remote: '192.0.2.1' } : input);
+  const options = { peers: [hub.url], settings: { name: 'app', url: 'http://127.0.0.1:3001' } };
+  const offline = world.addPeer(options);
+  world.run(10_000);
+  offline.crash();
+  world.addPeer(options);
+  world.run(70_000);
+  expect(hub.replica.members.listActive()).toHaveLength(3);
+});

@@ -49,7 +49,7 @@ export type ReplicaInput =
   /** Starts this peer's decommission: it stops counting for quorums and tombstone collection. */
   | { readonly kind: 'retire' }
   /** Evicts this peer from the cluster. Replies when a neighbour has applied the eviction. */
-  | { readonly kind: 'evictSelf'; readonly request: number }
+  | { readonly kind: 'evictSelf'; readonly request: number; readonly evictsKey?: boolean }
   /** Exchanges digests with every neighbour now. Replies when all have responded or timed out. */
   | { readonly kind: 'compare'; readonly request: number }
   /**

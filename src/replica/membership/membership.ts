@@ -59,7 +59,7 @@ export class Membership implements Component {
     this.inputs = {
       evict: withReply((turn, { target }) => sync.publish(turn, evict(core, members, turn, target))),
       retire: (turn) => retirement.retire(turn),
-      evictSelf: (turn, { request }) => retirement.evictSelf(turn, request),
+      evictSelf: (turn, { request, evictsKey }) => retirement.evictSelf(turn, request, evictsKey),
       flushed: (turn, { mark }) => publisher.onFlushed(turn, mark),
     };
     this.on = {

@@ -4,6 +4,7 @@ import { isSuccessor } from '../../protocol/member-records.js';
 import type { Hello } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
+import { isReachableFrom } from '../core/remote-host.js';
 import type { MemberTable } from './member-table.js';
 import type { MembershipSync } from './membership-sync.js';
 
@@ -38,7 +39,10 @@ export class ReplacedMembers {
   wake(turn: Turn): void {
     if (turn.now < this.dueAt) return;
     const members = this.#members;
-    const hellos = activeLinks(this.#core).flatMap(({ hello }) => hello ?? []);
+    // Peers on different machines may have the same default name and loopback address.
+    const hellos = activeLinks(this.#core).flatMap((link) =>
+      link.hello?.url && isReachableFrom(link, link.hello.url) ? link.hello : [],
+    );
     const replaced = members.listActive().filter((one) => hellos.some((hello) => isSuccessor(one, hello)));
     const reported = this.#reported;
     this.#reported = new Map();

@@ -28,13 +28,13 @@ export class Retirement {
   }
 
   /**
-   * Bans this peer in the whole cluster. A secure peer evicts its key instead, because a ban would close the
-   * links before that record has crossed them. Its neighbours then ban it in `onTrustChanged`.
+   * Bans this peer in the whole cluster. If the caller evicts the key, a ban would close the links before
+   * that record has crossed them. The neighbours then ban this peer in `onTrustChanged` instead.
    */
-  evictSelf(turn: Turn, request: number): void {
+  evictSelf(turn: Turn, request: number, evictsKey = false): void {
     const { self, options } = this.#core;
     this.#request = request;
-    if (!options.trustStore) this.#ban(turn, { ...options, peer: self.peer });
+    if (!evictsKey) this.#ban(turn, { ...options, peer: self.peer });
   }
 
   /** Bans each neighbour that has evicted its own key. */

@@ -3,6 +3,7 @@ import type { PeerId } from '../../model/base/ids.js';
 import { isLoopbackHost } from '../../model/base/address-checks.js';
 import type { AddressBook } from '../../protocol/address-book.js';
 import type { Link } from '../../protocol/link-state.js';
+import { getRemoteHost } from '../core/remote-host.js';
 
 /** Counts the links from one peer or host that were closed for abuse. */
 interface Score {
@@ -74,10 +75,6 @@ export class BanList {
     return isUnknown ? Math.max(peerBanMs, hostBanMs) : peerBanMs;
   }
 }
-
-/** Returns the host at the remote end of a link. */
-export const getRemoteHost = ({ remote }: Link): string =>
-  remote.replace(/ port \d+$/, '').replace(/^::ffff:/, '');
 
 const toPeerKey = (host: string, peer: PeerId): string => `${peer} ${host}`;
 

@@ -1,5 +1,4 @@
-import { isIP } from 'node:net';
-import { isCanonicalUrl, isLoopbackHost } from '../../model/base/address-checks.js';
+import { isCanonicalUrl } from '../../model/base/address-checks.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { MAX_ADDRESSES } from '../../protocol/limits.js';
@@ -7,7 +6,7 @@ import type { Link } from '../../protocol/link-state.js';
 import type { PeerAddress, Hello } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore, linkedPeers } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
-import { getRemoteHost } from './ban-list.js';
+import { isReachableFrom } from '../core/remote-host.js';
 import { trySpend } from '../core/rate-limits.js';
 import type { Liveness } from './failure-detector.js';
 import type { PartialView } from './partial-view.js';
@@ -131,13 +130,3 @@ export function toAddresses(
 
 const toPeerAddresses = ({ record: { url, id, name, temporary } }: KnownAddress): PeerAddress[] =>
   temporary ? [] : toAddresses(url, id, name);
-
-/**
- * Returns `false` for a loopback address received from another machine, because this peer cannot use such an
- * address.
- */
-export function isReachableFrom(link: Link, url: string): boolean {
-  const host = new URL(url).hostname.replace(/^\[|\]$/g, '');
-  const from = getRemoteHost(link);
-  return !isLoopbackHost(host) || isLoopbackHost(from) || !isIP(from);
-}

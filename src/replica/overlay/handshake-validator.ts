@@ -99,6 +99,9 @@ export class HelloValidator {
       if (hello.peer === self.peer && self.session < hello.session) throw createDuplicateIdError();
       return check.self ? { ...check, level: 'debug' } : check;
     }
+    // Otherwise a member without an admission record could vote, and could be neither listed nor evicted.
+    if (link.identity?.isGuest && !hello.temporary)
+      return { code: 'PEER_REFUSED', reason: 'the peer was admitted as a temporary peer' };
     if (link.url !== undefined && addresses.identify(link.url, hello.peer, hello.name))
       turn.emit({ kind: 'readmitted', peer: hello.peer });
     if (addresses.isRemoved(hello.url, hello.peer) || members.isBanned(hello.peer))

@@ -32,7 +32,7 @@ export function buildBucketStatuses(
   const knowsOthers = [...core.addresses.active()].some(
     ({ record: { id, temporary } }) => !temporary && !(id && members.isBanned(id)),
   );
-  const isDisconnected = hasStopped || (links.length === 0 && knowsOthers);
+  const isDisconnected = hasStopped || (knowsOthers && links.every(({ hello }) => hello?.temporary));
   return Object.fromEntries(
     listUserBuckets(core).map((bucket) => {
       const inSync = !isDisconnected && links.every((link) => isInSync(core, bucket, link));

@@ -10,7 +10,7 @@ import type { Generation } from '../../protocol/generation.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { activeLinks, findLink, type ReplicaCounters } from '../../replica/core/shared-state.js';
-import { isReachableFrom } from '../../replica/overlay/discovery.js';
+import { isReachableFrom } from '../../replica/core/remote-host.js';
 import { isUnjoined } from '../../replica/overlay/generation-check.js';
 import type { Replica } from '../../replica/replica.js';
 import { findMissingDots, countUnconfirmed, remoteHas } from '../../replica/sync/remote-vectors.js';
@@ -325,6 +325,8 @@ export class ReplicaInspector {
    */
   listUnannouncedWrites(among: 'all' | 'linked'): { bucket: BucketName; dots: VersionVector }[] {
     const { core, members } = this.#replica;
+    // A temporary peer that started empty and only read has received every write from a permanent peer.
+    if (core.options.temporary && core.emptyAt && core.counters.writes === 0) return [];
     return [...core.buckets.values()].flatMap(({ name, policy, vector }) => {
       if (policy.usesConsensus) return [];
       let dots = vector.clone();

@@ -66,6 +66,12 @@ export class Admissions {
     return [...known, ...unlisted.map(([fingerprint, name]) => ({ ...UNSEEN_MEMBER, name, fingerprint }))];
   }
 
+  /** Whether several peers use a key, as copies of a data directory do. The default is the local key. */
+  isShared(rows: readonly PeerInfo[], key = this.#keyring.trustStore.self): boolean {
+    const keys = [this.#keyring.trustStore.self, ...rows.map(({ fingerprint }) => fingerprint)];
+    return keys.filter((other) => other === key).length > 1;
+  }
+
   /** Evicts the local peer's key. The members and the tokens that it has admitted stay valid. */
   async evictOwnKey(): Promise<void> {
     const { self, state } = this.#keyring.trustStore;

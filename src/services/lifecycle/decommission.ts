@@ -97,7 +97,7 @@ function planOwnSteps(dependencies: DecommissionDependencies, target: Target): S
 }
 
 function planRemoval(dependencies: DecommissionDependencies, target: Target): Step[] {
-  const { engine, cluster } = dependencies;
+  const { engine, cluster, admissions } = dependencies;
   const row = cluster.getPeers().find(({ id }) => id === target.id);
   if (row?.temporary) throw createTemporaryError(target);
   if (row && (row.direction !== null || row.state === 'alive'))
@@ -108,10 +108,11 @@ function planRemoval(dependencies: DecommissionDependencies, target: Target): St
   const steps = planVoterChanges(dependencies, target);
   if (engine.inspector.isBanned(target.id)) return steps;
   checkOtherCopies(engine, target);
-  return [
-    ...steps,
-    { description: 'evict it from the cluster', run: () => cluster.removePeer(target.id, true) },
-  ];
+  const run = (): Promise<unknown> =>
+    row?.fingerprint && admissions?.isShared(cluster.getPeers(), row.fingerprint)
+      ? engine.request({ kind: 'evict', target: target.id })
+      : cluster.removePeer(target.id, true);
+  return [...steps, { description: 'evict it from the cluster', run }];
 }
 
 function checkOtherCopies(engine: Engine, { id, name }: Target): void {
@@ -180,10 +181,12 @@ async function handOverAll(
   await state.enter('handed-over');
 }
 
-async function evictSelf({ engine, state, admissions }: DecommissionDependencies): Promise<void> {
-  state.eviction ??= Promise.all([engine.request({ kind: 'evictSelf' }), admissions?.evictOwnKey()]).then(
-    () => state.enter('done'),
-  );
+async function evictSelf({ engine, cluster, state, admissions }: DecommissionDependencies): Promise<void> {
+  const evictsKey = admissions?.isShared(cluster.getPeers()) === false;
+  state.eviction ??= Promise.all([
+    engine.request({ kind: 'evictSelf', evictsKey }),
+    evictsKey && admissions.evictOwnKey(),
+  ]).then(() => state.enter('done'));
   await waitAtMost(state.eviction, WAIT_MS).catch((error: unknown) => {
     state.eviction = undefined;
     throw error;
