@@ -7,7 +7,7 @@ import { formatError, printDiagnostic } from './output.js';
  */
 const CLOSE_TIMEOUT_MS = 2000;
 
-/** The further time that a temporary peer may spend on handing over its writes. */
+/** The additional time that a temporary peer may spend on handing over its writes. */
 let handoverMs = 0;
 
 /** Extends the time limit for closing. Call it before the peer opens. */

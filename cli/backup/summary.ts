@@ -9,7 +9,7 @@ import type { CliSession } from '../session.js';
 /** Progress appears only after this many milliseconds. */
 const QUIET_MS = 1000;
 
-/** Passes bytes on, and shows on stderr how many have passed. */
+/** Yields the bytes of `source`, and shows their count on stderr. */
 export async function* showProgress(
   label: string,
   source: AsyncIterable<Uint8Array>,

@@ -10,8 +10,8 @@ import { CliSession } from '../session.js';
 /** The command gives up when a step has failed with the same message for this long. */
 const MAX_STALL_MS = 60_000;
 const RETRY_MS = 250;
-/** The errors that are not `retryable` in general, but after which a step can be repeated. */
-const UNFINISHED: readonly ErrorCode[] = [
+/** A step is idempotent, so the command also retries after these errors, which are not `retryable`. */
+const RETRIED_ERRORS: readonly ErrorCode[] = [
   'TIMEOUT',
   'OUTCOME_UNKNOWN',
   'QUORUM_NOT_REACHED',
@@ -86,7 +86,7 @@ async function performStep(connection: Connection, peer: string): Promise<Decomm
       const error = toRumeurError(thrown);
       const since = seen.get(error.message);
       const isStalled = performance.now() - (since ?? Infinity) > MAX_STALL_MS;
-      if (isStalled || !(error.retryable || UNFINISHED.includes(error.code))) throw error;
+      if (isStalled || !(error.retryable || RETRIED_ERRORS.includes(error.code))) throw error;
       if (since === undefined) printDiagnostic(`  retrying: ${error.message}`);
       seen.set(error.message, since ?? performance.now());
     }

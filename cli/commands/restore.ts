@@ -1,4 +1,4 @@
-import { readBackup } from '../../src/backup/format/read-backup.js';
+import { readHeader } from '../../src/backup/format/read-backup.js';
 import { openSource } from '../../src/backup/targets/locations.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import {
@@ -30,8 +30,8 @@ export const command: CommandModule = {
     ],
     details: `Restores every bucket of the backup, unless --bucket selects one. The values become new writes, which
       replicate to all peers. Nothing is written unless the whole backup is valid and fits the cluster. You can
-      interrupt a restore and run it again at the same peer. The exit code is 4 if replace could not change a
-      key of a first-writer-wins bucket.`,
+      interrupt a restore and run it again at the same peer. The exit code is 4 if --mode replace could not
+      change a key of a first-writer-wins bucket.`,
     examples: [
       'config1 restore backups/ --prefix user: --dry-run',
       'config1 restore backups/ --bucket orders --mode replace',
@@ -87,13 +87,11 @@ async function prepare(context: CommandContext): Promise<RestorePlan> {
   const client = await session.connect();
   const peer = await checkRange(client, { bucket, prefix });
   const source = await openSource(getArgument(context, 0), peer.cluster);
-  const backup = await readBackup(source.read());
-  await backup.close();
-  const { header } = backup;
+  const header = await readHeader(source.read());
   if (header.cluster !== peer.cluster && options['allowOtherCluster'] !== true)
     throw new RumeurError(
       'CLUSTER_MISMATCH',
-      `the backup is of the cluster '${header.cluster}', but the peer is in the cluster '${peer.cluster}'`,
+      `the backup belongs to cluster '${header.cluster}', but the peer is in cluster '${peer.cluster}'`,
       { hint: 'to restore it anyway, pass --allow-other-cluster' },
     );
   const buckets = await checkBuckets(client, header, { bucket, prefix });

@@ -16,7 +16,7 @@ import { isOnLoopback } from '../target-peer.js';
 import { CHECKS, type CheckName, type Finding, type ProblemCode, report, skip } from './findings.js';
 import type { DnsEntry, Facts, RunningFacts } from './gather-facts.js';
 
-/** A disk is low below this space, or below the size of the store, which a repair needs a second time. */
+/** The minimum free space. A store that is larger than this needs as much free space as it uses. */
 const MIN_FREE_BYTES = 128 * 2 ** 20;
 /** A hard disk flushes in about 10 ms. Ten times that allows only ten durable commits per second. */
 const MAX_FLUSH_MS = 100;
@@ -77,7 +77,7 @@ function* checkConfig({ local, configError, running, now }: Facts): Iterable<Fin
 
 function* checkStopped({ local, stopped, statusError }: Facts): Iterable<Finding> {
   const { listenError, storeError, seeds = [], dns = [] } = stopped ?? {};
-  // A peer that rejects the caller is running, and rightly holds its port.
+  // A peer that rejects the caller is running, so its port is expected to be in use.
   const isSilent = statusError?.code === 'PEER_UNREACHABLE';
   if (listenError && (isSilent || listenError.code !== 'IN_USE'))
     yield report(

@@ -1,4 +1,4 @@
-/** Collects what `doctor` judges. All I/O of the command is in this file. It changes no data. */
+/** Collects the facts that `doctor` checks. All I/O of the command is in this file. It changes no data. */
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -38,7 +38,7 @@ export interface Facts {
   readonly stopped?: StoppedFacts;
 }
 
-export interface LocalFacts {
+interface LocalFacts {
   readonly config: Config;
   readonly variableWarnings: readonly string[];
   /** The credential files that the config names. Certificates have `expiresAt`. */
@@ -52,7 +52,7 @@ export interface RunningFacts {
 
 export type DnsEntry = Omit<DnsStatus, 'resolvedAt'>;
 
-export interface StoppedFacts extends DiskCheckup {
+interface StoppedFacts extends DiskCheckup {
   readonly dns: readonly DnsEntry[];
   readonly listenError: RumeurError | undefined;
   readonly storeError: RumeurError | undefined;
@@ -104,7 +104,7 @@ async function readLocalFacts(config: Config): Promise<LocalFacts> {
   return { config, files, variableWarnings: new EnvironmentOverrides(process.env, false).warnings };
 }
 
-/** A chain expires with its first certificate. A bundle of CAs may keep an old CA beside its successor. */
+/** A chain expires when any certificate does. A bundle of CAs may keep an old CA beside its successor. */
 function readExpiry(pem: string, isBundle: boolean): number {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [pem];
   const times = blocks.map((block) => Date.parse(new X509Certificate(block).validTo));

@@ -60,11 +60,7 @@ export async function waitUntilCaughtUp(
       printDiagnostic(`unreachable peers: ${unreachable}; the restore cannot see writes that only they have`);
     return;
   }
-  throw new RumeurError(
-    'CATCHING_UP',
-    `the peer did not reach the other peers and catch up within ${timeoutMs} ms`,
-    {
-      hint: 'nothing was written. Start them, increase --timeout, or pass --allow-unsynced',
-    },
-  );
+  throw new RumeurError('CATCHING_UP', `the peer did not catch up with the others within ${timeoutMs} ms`, {
+    hint: 'nothing was written. Start the other peers, increase --timeout, or pass --allow-unsynced',
+  });
 }

@@ -46,8 +46,8 @@ export interface RestorePlan {
   readonly timeoutMs: number;
 }
 
-/** The selected keys of one block of the backup. */
-interface Block {
+/** The selected keys of one chunk of the backup. */
+interface SelectedKeys {
   readonly bucket: string;
   readonly policy: Policy;
   /** The entries of each key that can be restored. */
@@ -60,7 +60,7 @@ export class RestoreJob {
   readonly reports: ReadonlyMap<string, RestoreReport>;
   readonly #plan: RestorePlan;
   readonly #pipeline = new CallPipeline();
-  /** The keys for `replace`. The first character of each is the index of its bucket. */
+  /** The keys that `replace` must keep. Each is prefixed with its bucket's index, as one character. */
   readonly #sorter = new KeySorter();
   #keyCount = 0;
 
@@ -83,10 +83,11 @@ export class RestoreJob {
     }
   }
 
-  #checkLimits(bucket: string, policy: Policy, entries: Block['keys'][number]): void {
+  #checkLimits(bucket: string, policy: Policy, entries: SelectedKeys['keys'][number]): void {
     const { limits } = this.#plan.peer;
     const [{ key, value }] = entries;
-    // The reader has validated the syntax, so a short key and value need no check. A character has up to 3 bytes.
+    // The reader has validated the syntax, so a short entry cannot exceed a limit. One UTF-16 code unit takes
+    // at most 3 bytes in UTF-8.
     const isShort =
       3 * key.length <= limits.keyBytes && value.length <= Math.min(limits.valueBytes / 3, limits.valueDepth);
     if (isShort && entries.length === 1 && !policy.aggregate) return;
@@ -157,7 +158,7 @@ export class RestoreJob {
   }
 
   /** Reads the whole backup and shows the progress. Every read selects the same keys. */
-  async *#read(label: string): AsyncGenerator<Block> {
+  async *#read(label: string): AsyncGenerator<SelectedKeys> {
     const { source, header } = this.#plan;
     let [position, count] = [0, 0];
     async function* countBytes(): AsyncGenerator<Uint8Array> {
@@ -166,26 +167,21 @@ export class RestoreJob {
         yield part;
       }
     }
-    const backup = await readBackup(countBytes());
+    const { chunks } = await readBackup(countBytes(), header.id);
     const progress = new TransferProgress({ label, total: source.size });
     try {
-      if (backup.header.id !== header.id)
-        throw new RumeurError('INVALID_STATE', `${source.location} was replaced by another backup`, {
-          hint: 'nothing was written; run the command again',
-        });
-      for await (const { bucket, cells } of backup.chunks) {
+      for await (const { bucket, cells } of chunks) {
         if (this.reports.has(bucket.name)) yield this.#select(bucket.name, getPolicy(bucket.policy), cells);
         progress.update(position, (count += cells.length));
       }
     } finally {
       progress.end();
-      await backup.close();
     }
   }
 
-  #select(bucket: string, policy: Policy, cells: readonly Cell[]): Block {
+  #select(bucket: string, policy: Policy, cells: readonly Cell[]): SelectedKeys {
     const { prefix = '', peer } = this.#plan;
-    const [keys, skipped]: [Block['keys'][number][], Block['skipped'][number][]] = [[], []];
+    const [keys, skipped]: [SelectedKeys['keys'][number][], SelectedKeys['skipped'][number][]] = [[], []];
     const now = (): number => peer.now;
     for (const cell of cells) {
       const key = getCellKey(cell);
@@ -204,7 +200,7 @@ export class RestoreJob {
 }
 
 /** Groups keys into calls. The siblings of a key stay in one call, so that they are written atomically. */
-function* splitIntoCalls(keys: Block['keys']): Generator<{ entries: RestoreEntry[]; bytes: number }> {
+function* splitIntoCalls(keys: SelectedKeys['keys']): Generator<{ entries: RestoreEntry[]; bytes: number }> {
   let call = { entries: new Array<RestoreEntry>(), bytes: 0 };
   for (const entries of keys) {
     let bytes = 0;

@@ -11,7 +11,7 @@ import { VersionVector } from './vector/version-vector.js';
 /** The maximum number of intervals in the dependencies of one write. It keeps them below 16 kB. */
 export const MAX_DEPENDENCIES = 256;
 
-/** Converts a vector, and omits the intervals beyond `MAX_DEPENDENCIES`. Returns `undefined` if it is empty. */
+/** Returns the first `MAX_DEPENDENCIES` intervals of a vector, or `undefined` if it is empty. */
 export function toDependencies(dots: VersionVector): Dependencies | undefined {
   const rows: [WriterId, number, number][] = [];
   for (const [writerId, seqs] of dots.entries())
@@ -29,7 +29,7 @@ export function addDependencies(dots: VersionVector, after: Dependencies = []): 
 /**
  * Returns the dependencies of a write that builds on earlier entries, such as an increment or a renewal. The
  * write replaces those entries, so it takes over their dependencies. It omits the ones that this peer lacks,
- * because they may be lost, and a key that is renewed for ever would then block its readers for ever.
+ * because they may be lost, and a regularly renewed key would then block its readers permanently.
  */
 export function inheritDependencies(
   own: Dependencies | undefined,

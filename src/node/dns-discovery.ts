@@ -35,7 +35,7 @@ export class DnsDiscovery {
       // This is `Infinity` while a resolution is in progress.
       let dueAt = 0;
       const tick = (): void => {
-        if (dueAt === Infinity || (performance.now() < dueAt && engine.inspector.hasLinks)) return;
+        if (dueAt === Infinity || (performance.now() < dueAt && engine.inspector.linkCount > 0)) return;
         dueAt = Infinity;
         void this.#resolve(name, engine, stop.signal).then(() => {
           dueAt = performance.now() + LINKED_INTERVAL_MS;

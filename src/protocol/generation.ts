@@ -8,7 +8,7 @@ import { MAX_BUCKETS } from './limits.js';
  * format.
  */
 export interface Generation {
-  /** The id of the backup, so that peers that restore it at the same time agree without a message. */
+  /** The id of the backup. Peers that restore the same backup therefore get the same generation. */
   readonly id: string;
   /** When the backup was taken, in milliseconds since 1970. */
   readonly createdAt: number;

@@ -47,7 +47,7 @@ import {
   uint,
   vector,
   vectorField,
-  withLast,
+  withOptional,
   withWriterIds,
   uint32,
 } from './codec/fields.js';
@@ -120,7 +120,7 @@ const patches = listOf(
   record<PatchRef>({ index: uint, base: hash, removed: eachWriterId(writerId, MAX_WRITER_IDS) }),
   MAX_WRITER_IDS,
 );
-const withPatches = <T extends object>(fields: Field<T>) => withLast(fields, 'patches', patches);
+const withPatches = <T extends object>(fields: Field<T>) => withOptional(fields, { patches });
 
 const digest = record({ bucket, vectorHash: hash, stateHash: orNull(hash) });
 const address = record({ url: text, id: peer, name: text });
@@ -175,48 +175,36 @@ const statusText = checked(content, (json) => {
 export const MESSAGE_TABLE = {
   hello: [
     1,
-    withLast(
-      withLast(
-        withLast(
-          withLast(
-            record({
-              protocol: inList(pair(uint, uint)),
-              cluster: text,
-              peer,
-              session,
-              name: text,
-              url: orNull(text),
-              clock: uint,
-              version: text,
-              buckets: eachBucket(
-                record({ bucket, policy: text, vectorHash: hash, stateHash: orNull(hash) }),
-              ),
-              // These fields are optional so that a protocol version 2 `hello` can still be decoded, and then
-              // rejected with a protocol mismatch error.
-              links: orElse(uint, 0),
-              partialViewPeers: orElse(uint, 0),
-            }),
-            'large',
-            uniqueList(bucket, MAX_BUCKETS, 'a bucket', (name) => name),
-          ),
-          'temporary',
-          flag,
-        ),
-        'generation',
+    withOptional(
+      record({
+        protocol: inList(pair(uint, uint)),
+        cluster: text,
+        peer,
+        session,
+        name: text,
+        url: orNull(text),
+        clock: uint,
+        version: text,
+        buckets: eachBucket(record({ bucket, policy: text, vectorHash: hash, stateHash: orNull(hash) })),
+        // These fields are optional so that a protocol version 2 `hello` can still be decoded, and then
+        // rejected with a protocol mismatch error.
+        links: orElse(uint, 0),
+        partialViewPeers: orElse(uint, 0),
+      }),
+      {
+        large: uniqueList(bucket, MAX_BUCKETS, 'a bucket', (name) => name),
+        temporary: flag,
         generation,
-      ),
-      'emptyAt',
-      uint,
+        emptyAt: uint,
+      },
     ),
   ],
   goodbye: [2, record({ code: text, reason })],
   digest: [
     4,
-    withLast(
-      record({ round: uint, buckets: eachBucket(digest), membersHash: hash }),
-      'ttl',
-      record({ cutoff: uint, hashes: eachBucket(record({ bucket, hash })) }),
-    ),
+    withOptional(record({ round: uint, buckets: eachBucket(digest), membersHash: hash }), {
+      ttl: record({ cutoff: uint, hashes: eachBucket(record({ bucket, hash })) }),
+    }),
   ],
   same: [5, record({ round: uint })],
   vectors: [
@@ -333,10 +321,9 @@ export const MESSAGE_TABLE = {
   forwardResult: [40, record({ bucket, request: uint, upTo: uint, response: commandResponse })],
   statusRequest: [
     41,
-    withLast(
+    withOptional(
       record({ sender: session, round: uint, hops: uint, traced: listOf(traced, MAX_TRACED_WRITES) }),
-      'checkupFor',
-      peer,
+      { checkupFor: peer },
     ),
   ],
   statusResponse: [42, record({ to: session, round: uint, text: statusText })],

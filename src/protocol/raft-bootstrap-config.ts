@@ -10,7 +10,7 @@ import {
   uniqueList,
   text,
   uint,
-  withLast,
+  withOptional,
   MalformedMessage,
 } from './codec/fields.js';
 import { MAX_RECOVERIES, MAX_VOTERS } from './limits.js';
@@ -47,7 +47,7 @@ export interface BootstrapConfig {
 const voter = record<Omit<Voter, 'replaces'>>({ peer, voterId: text, name: text, url: orNull(text) });
 
 export const bootstrapConfig = inList<BootstrapConfig>(
-  withLast(
+  withOptional(
     record<Omit<BootstrapConfig, 'baseIndex'>>({
       writerId,
       voters: checked(
@@ -58,7 +58,6 @@ export const bootstrapConfig = inList<BootstrapConfig>(
       ),
       recoveries: listOf(record({ id: text, upTo: uint }), MAX_RECOVERIES),
     }),
-    'baseIndex',
-    uint,
+    { baseIndex: uint },
   ),
 );

@@ -48,9 +48,8 @@ import { TrustReplication } from './trust/trust-replication.js';
 export interface BucketSettings {
   readonly policy: PolicyName;
   /**
-   * These apply only to leader buckets. `voters` lists the canonical URLs of the initial voters, or
-   * gives their number. `forward`
-   * says whether followers forward writes to the leader.
+   * These apply only to leader buckets. `voters` lists the canonical URLs of the initial voters, or gives
+   * their number. `forward` says whether followers forward writes to the leader.
    */
   readonly voters?: readonly string[] | number | undefined;
   readonly forward?: boolean | undefined;

@@ -1,6 +1,5 @@
-import { mkdir, open as openFile, writeFile } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import process from 'node:process';
 import { RumeurError } from '../model/base/errors.js';
 import type { StoredState, StoreView } from '../replica/state/store-interface.js';
 import {
@@ -12,7 +11,7 @@ import {
 } from './disk-errors.js';
 import { lockDirectory } from './lock/directory-lock.js';
 import { CorruptionError } from './log/corruption-error.js';
-import { DiskFileSystem } from './log/disk-file-system.js';
+import { DiskFileSystem, flushDirectory } from './log/disk-file-system.js';
 import { Log } from './log/log.js';
 import { MemoryFileSystem } from './log/memory-file-system.js';
 import type { FileSystem } from './log/file-system.js';
@@ -213,11 +212,9 @@ class ReadableLog implements ReadableStore {
 /** Creates the directory and flushes its parents, so that it survives a power loss. */
 async function makeDirectory(directory: string): Promise<void> {
   const topmost = await mkdir(directory, { recursive: true });
-  if (topmost === undefined || process.platform === 'win32') return;
-  for (let made = directory; made.length >= topmost.length; made = dirname(made)) {
-    const parent = await openFile(dirname(made), 'r');
-    await parent.sync().finally(() => parent.close());
-  }
+  if (topmost === undefined) return;
+  for (let made = directory; made.length >= topmost.length; made = dirname(made))
+    await flushDirectory(dirname(made));
 }
 
 function directoryError(thrown: unknown, directory: string): RumeurError {

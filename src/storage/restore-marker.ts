@@ -3,12 +3,12 @@
  * is flushed. A store with the marker does not open, and the next attempt deletes its log.
  */
 import { existsSync } from 'node:fs';
-import { open, readdir, rm, writeFile } from 'node:fs/promises';
+import { readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import process from 'node:process';
 import { RumeurError } from '../model/base/errors.js';
 import { toDiskError } from './disk-errors.js';
 import { lockDirectory } from './lock/directory-lock.js';
+import { flushDirectory } from './log/disk-file-system.js';
 import type { FileSystem } from './log/file-system.js';
 import { parseSegmentNumber } from './log/segment-frame-source.js';
 
@@ -49,10 +49,4 @@ export async function discardPartialRestore(directory: string): Promise<void> {
   } finally {
     await lock?.release();
   }
-}
-
-async function flushDirectory(directory: string): Promise<void> {
-  if (process.platform === 'win32') return;
-  const handle = await open(directory, 'r');
-  await handle.sync().finally(() => handle.close());
 }

@@ -91,11 +91,12 @@ test('a voter that lost its disk is reported, and the recommended commands repai
   for (const line of stdout.split('\n').filter((text) => text.includes('`rumeur')))
     await runAdvice(one, line);
   await waitUntilHealthy(one);
+  await wiped.whenSynced();
   expect((await one.voters()).failureTolerance).toBe(1);
   expect((await one.set('seat', 'Eve', { acks: 'all' })).ackedBy).toHaveLength(3);
 });
 
-/** Performs steps 1 and 2 of "Restoring the whole cluster" in docs/guides/backup.md. */
+/** Restores the whole cluster from copies, as in "Copy the data directory" in docs/guides/backup.md. */
 async function restoreFiles(peers: readonly Peer[]): Promise<void> {
   await Promise.all(peers.map((peer) => peer.close()));
   cpSync(join(folder, 'node1'), join(folder, 'backup'), { recursive: true });

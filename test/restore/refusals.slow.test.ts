@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { KeySorter } from '../../cli/restore/key-sorter.js';
 import { RestoreJob, type RestorePlan } from '../../cli/restore/restore-job.js';
-import { readBackup } from '../../src/backup/format/read-backup.js';
+import { readHeader } from '../../src/backup/format/read-backup.js';
 import { openSource } from '../../src/backup/targets/locations.js';
 import type { ConfigInput, Peer } from '../../src/index.js';
 import { compareUtf8 } from '../../src/model/base/bytes.js';
@@ -88,9 +88,8 @@ test('a token must cover all selected keys', async () => {
 
 test('writes nothing if the file is replaced after it was verified', async () => {
   const source = await openSource(await saveBackup(await open(), peers.folder));
-  const backup = await readBackup(source.read());
-  await backup.close();
-  const job = new RestoreJob({ source, header: backup.header, buckets: [] } as unknown as RestorePlan);
+  const header = await readHeader(source.read());
+  const job = new RestoreJob({ source, header, buckets: [] } as unknown as RestorePlan);
   await job.verify();
   writeFileSync(source.location, readFileSync(file));
   await expect(job.write()).rejects.toThrow('was replaced by another backup');

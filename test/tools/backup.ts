@@ -8,5 +8,5 @@ export const takeBackup = (peer: Peer, options?: BackupOptions): Promise<Buffer>
   buffer(peer.backup(options));
 
 /** Returns a stream of these bytes, as `readBackup` and `verifyBackup` take it. */
-export const streamBytes = (bytes: Uint8Array): AsyncIterable<Uint8Array> =>
+export const streamBytes = (bytes: Uint8Array | string): AsyncIterable<Uint8Array> =>
   Readable.from([Buffer.from(bytes)]);

@@ -18,7 +18,7 @@ export interface BackupBucket {
   readonly gcWatermark: VersionVector;
   /** The greatest timestamp of any garbage-collected tombstone. */
   readonly droppedUpTo: Stamp;
-  /** The commit index of a leader bucket, which no fencing token in the backup exceeds. Otherwise 0. */
+  /** The commit index of a leader bucket, and 0 for other buckets. No fencing token in the backup exceeds it. */
   readonly commitIndex: number;
   /** The peer's own hash of the bucket, in hex. A reader computes it again from the entries. */
   readonly hash: string;
@@ -42,10 +42,10 @@ export interface BackupHeader {
 }
 
 /** A list that is rejected at its first invalid item. `z.array` would build an error for each of them. */
-const listOf = <T>(isItem: (item: unknown) => boolean): z.ZodType<T[]> =>
+const failFastListOf = <T>(isItem: (item: unknown) => boolean): z.ZodType<T[]> =>
   z.custom<T[]>((list) => Array.isArray(list) && list.every(isItem));
 
-const vector = listOf<[WriterId, Intervals]>(
+const vector = failFastListOf<[WriterId, Intervals]>(
   (row) => Array.isArray(row) && isId(row[0]) && isIntervals(row[1]),
 ).transform((rows) => new VersionVector(rows));
 
@@ -70,8 +70,8 @@ const HEADER = z.object({
     .max(2 ** 48),
   cluster: z.string(),
   peer: z.object({ id: z.custom<string>(isId), name: z.string() }),
-  unreachable: listOf<string>((name) => typeof name === 'string'),
-  unconfirmed: listOf<string>(isBucketName),
+  unreachable: failFastListOf<string>((name) => typeof name === 'string'),
+  unconfirmed: failFastListOf<string>(isBucketName),
   buckets: z
     .custom((list) => Array.isArray(list) && list.length <= MAX_BUCKETS)
     .pipe(z.array(bucket))

@@ -1,7 +1,6 @@
 /*
- * The sections that `backup create --with-keys` adds. With the records alone, a rebuilt peer can accept the
- * old client tokens. With the private key too, it is the same member as before, so the cluster fingerprint
- * that clients have pinned stays valid.
+ * The sections that `backup create --with-keys` adds. The trust records let a rebuilt peer accept the old
+ * client tokens. The private key admits the rebuilt peer, so that the cluster fingerprint stays valid.
  */
 import { BLOCK_KINDS, type BackupBlock, decodeBlocks, encodeBlocks } from './blocks.js';
 import { decodeHeader, encodeHeader } from './header.js';
@@ -11,7 +10,7 @@ export const TRUST_SECTION = 'trust';
 /** The peer's private key in PEM. A peer never sends it: the CLI reads it from the data directory. */
 export const PRIVATE_KEY_SECTION = 'private-key';
 
-/** Yields a copy of a backup with a private key, unless that key is not the key of the backup's peer. */
+/** Yields a copy of a backup. It adds the private key only if the key belongs to the backup's peer. */
 export function addPrivateKey(
   bytes: AsyncIterable<Uint8Array>,
   key: { readonly pem: string; readonly fingerprint: string },

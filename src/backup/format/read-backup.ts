@@ -1,9 +1,10 @@
 /**
- * Reads and validates backups. A defect can be anywhere in the file, and the reader reports it only when it
- * gets there. A caller that writes the data must therefore run `verifyBackup` first.
+ * Reads and validates backups. The reader detects a defect only when it reaches the affected block, so a
+ * caller that writes the data must run `verifyBackup` first.
  */
 import type { Buffer } from 'node:buffer';
 import { isIdempotencyRecordKey } from '../../model/base/idempotency-key-prefix.js';
+import { RumeurError } from '../../model/base/errors.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { type Cell, getCellKey, isLive } from '../../model/cell.js';
 import { isTombstoneChecksum } from '../../model/entry-checksum.js';
@@ -26,19 +27,15 @@ const MAX_BLOCK_ENTRIES = 2 * MAX_OPERATIONS;
 export interface BackupChunk {
   readonly bucket: BackupBucket;
   readonly cells: readonly Cell[];
-  /** The same entries as validated frames. */
-  readonly frames: readonly Frame[];
 }
 
-export interface OpenBackup {
+interface OpenBackup {
   readonly header: BackupHeader;
-  /** The chunks, bucket by bucket in the order of the header. It can be iterated once. */
+  /** The chunks, in the order of the header's buckets. The caller must iterate it, and only once. */
   readonly chunks: AsyncIterable<BackupChunk>;
-  /** Closes the source. Needed only if the caller does not iterate `chunks`. */
-  close(): Promise<unknown>;
 }
 
-export interface BucketCounts {
+interface BucketCounts {
   readonly policy: PolicyName;
   /** The user keys that have a stored value, even an expired one. Each member of a set counts as a key. */
   keys: number;
@@ -53,18 +50,36 @@ export interface BackupSummary {
   readonly buckets: Readonly<Record<string, Readonly<BucketCounts>>>;
 }
 
-/** @throws RumeurError `BACKUP_INVALID`, here or while the caller iterates `chunks` */
-export async function readBackup(bytes: AsyncIterable<Uint8Array>): Promise<OpenBackup> {
+/** Reads only the header, and closes the source. @throws RumeurError `BACKUP_INVALID` */
+export async function readHeader(bytes: AsyncIterable<Uint8Array>): Promise<BackupHeader> {
+  const blocks = decodeBlocks(bytes);
+  return takeHeader(blocks).finally(() => blocks.return());
+}
+
+/**
+ * @param expectedId the id that an earlier read of the same location has returned
+ * @throws RumeurError `BACKUP_INVALID`, here or while the caller iterates `chunks`; `INVALID_STATE` if the
+ *   backup has another id
+ */
+export async function readBackup(bytes: AsyncIterable<Uint8Array>, expectedId?: string): Promise<OpenBackup> {
   const blocks = decodeBlocks(bytes);
   try {
-    const { value: first } = await blocks.next();
-    if (first?.kind !== BLOCK_KINDS.header) throw createInvalidError('corrupt', 'it has no header');
-    const header = decodeHeader(first.content);
-    return { header, chunks: readChunks(header, blocks), close: () => blocks.return() };
+    const header = await takeHeader(blocks);
+    if (expectedId !== undefined && header.id !== expectedId)
+      throw new RumeurError('INVALID_STATE', 'the backup was replaced by another backup during the restore', {
+        hint: 'nothing was written; run the command again',
+      });
+    return { header, chunks: readChunks(header, blocks) };
   } catch (error) {
     await blocks.return();
     throw error;
   }
+}
+
+async function takeHeader(blocks: AsyncGenerator<BackupBlock, void>): Promise<BackupHeader> {
+  const { value: first } = await blocks.next();
+  if (first?.kind !== BLOCK_KINDS.header) throw createInvalidError('corrupt', 'it has no header');
+  return decodeHeader(first.content);
 }
 
 async function* readChunks(
@@ -85,7 +100,7 @@ async function* readChunks(
         if (isLive(entry)) hash.add(hashWrite(entry.writerId, entry.seq, entry.key, entry.check));
         getOrCreate(cells, entry.key, () => []).push(entry);
       }
-    yield { bucket, frames, cells: Array.from(cells.values(), (cell) => cell.sort(compareEntries)) };
+    yield { bucket, cells: Array.from(cells.values(), (cell) => cell.sort(compareEntries)) };
   }
   const wrong = buckets.find(({ hash }, i) => hash !== hashes[i]?.toText());
   if (wrong) throw createInvalidError('corrupt', `the entries of '${wrong.name}' do not match its hash`);

@@ -68,7 +68,7 @@ export class AtomicFile {
       });
       if (this.#path === undefined) return;
       await rename(this.#temporary, this.#path);
-      await syncDirectory(dirname(this.#path));
+      await flushDirectory(dirname(this.#path));
     } catch (cause) {
       throw fileError(`cannot write ${this.#name}`, cause);
     }
@@ -93,7 +93,7 @@ async function resolveOutputPath(name: string): Promise<{ path?: string; mode?: 
 }
 
 /** Makes the entries of a directory durable. Windows cannot open a directory. */
-export async function syncDirectory(path: string): Promise<void> {
+export async function flushDirectory(path: string): Promise<void> {
   if (process.platform === 'win32') return;
   const handle = await open(path, 'r');
   await handle.sync().finally(() => handle.close());

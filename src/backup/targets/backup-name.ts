@@ -3,10 +3,10 @@ import { unescape } from 'node:querystring';
 
 export const BACKUP_EXTENSION = '.backup';
 
-/** What the name of a backup in a directory records, so that listing and retention open no file. */
+/** The fields of a backup's file name. Listing and retention use only these, and open no file. */
 export interface BackupName {
   readonly cluster: string;
-  /** When the backup began, in milliseconds since the epoch. */
+  /** When the backup began, in milliseconds since 1970. */
   readonly createdAt: number;
   /** The series of scheduled backups that it belongs to, as 8 hex digits. A manual backup has none. */
   readonly series?: string;

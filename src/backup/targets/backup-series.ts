@@ -21,7 +21,7 @@ export class BackupSeries {
   }
 
   /**
-   * Call it before a backup of an empty cluster, which would become the newest backup and hide the others.
+   * Call it before backing up an empty cluster. A restore selects the newest backup, which would be empty.
    * @throws RumeurError `INVALID_STATE` if the target has a backup of a cluster with this name
    */
   async requireNoBackups(): Promise<void> {
@@ -32,7 +32,7 @@ export class BackupSeries {
       });
   }
 
-  /** Removes what interrupted backups have left. A recent file may still be written by another peer. */
+  /** Removes the partial files of interrupted backups. It skips recent ones, which may still be in progress. */
   async removePartial(now: number, everyMs: number): Promise<void> {
     for (const { name, remove } of await this.#target.listPartial()) {
       const { cluster, series, createdAt = now } = parseBackupName(name) ?? {};
@@ -43,17 +43,17 @@ export class BackupSeries {
 
   /**
    * Stores a backup, reads it back and verifies it. Removes a backup that it could not verify.
-   * @param watch wraps each stream of bytes
+   * @param guard wraps the upload and the download, so that the caller can interrupt them
    */
   async add(
     createdAt: number,
     bytes: AsyncIterable<Uint8Array>,
-    watch: (bytes: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>,
+    guard: (bytes: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>,
   ): Promise<{ name: string; header: BackupHeader }> {
     const name = createBackupName({ cluster: this.#cluster, createdAt, series: this.#series });
-    await this.#target.write(name, watch(bytes));
+    await this.#target.write(name, guard(bytes));
     try {
-      const { header } = await verifyBackup(watch(this.#target.read(name)));
+      const { header } = await verifyBackup(guard(this.#target.read(name)));
       return { name, header };
     } catch (error) {
       // The caller reports the first error, which is the more useful one.
@@ -63,7 +63,7 @@ export class BackupSeries {
   }
 
   /** Deletes the oldest backups until `keep` remain. It keeps `added`, even if the clock has gone back. */
-  async prune(added: string, keep: number): Promise<void> {
+  async deleteOldest(added: string, keep: number): Promise<void> {
     const others = (await listTarget(this.#target)).filter(
       ({ name, cluster, series }) => cluster === this.#cluster && series === this.#series && name !== added,
     );

@@ -1,11 +1,11 @@
 import { createReadStream } from 'node:fs';
 import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { AtomicFile, fileError, parseTemporaryName, syncDirectory } from './atomic-file.js';
+import { AtomicFile, fileError, parseTemporaryName, flushDirectory } from './atomic-file.js';
 import type { Target } from './target.js';
 
 /** A backup contains all data, so only its owner may read it. */
-const PRIVATE_FILE = 0o600;
+const PRIVATE_FILE_MODE = 0o600;
 
 /** Stores files in a local directory, which the first write creates. */
 export class DirectoryTarget implements Target {
@@ -40,11 +40,11 @@ export class DirectoryTarget implements Target {
   async write(name: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
     try {
       const created = await mkdir(this.#path, { recursive: true });
-      if (created !== undefined) await syncDirectory(dirname(created));
+      if (created !== undefined) await flushDirectory(dirname(created));
     } catch (cause) {
       throw fileError(`cannot create the directory ${this.#path}`, cause);
     }
-    const file = await AtomicFile.create(this.locate(name), PRIVATE_FILE);
+    const file = await AtomicFile.create(this.locate(name), PRIVATE_FILE_MODE);
     try {
       for await (const chunk of bytes) await file.write(chunk);
       await file.finish();

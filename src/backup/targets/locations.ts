@@ -29,7 +29,7 @@ export interface Source {
   read(): AsyncIterable<Uint8Array>;
 }
 
-export interface ListedBackup extends BackupName {
+interface ListedBackup extends BackupName {
   readonly name: string;
   readonly location: string;
   /** The size in bytes. */
@@ -45,7 +45,7 @@ export async function openTarget(location: string): Promise<Target> {
   });
 }
 
-/** @param cluster the cluster name, with which the name of a backup in a directory starts */
+/** @param cluster the cluster name. It is the prefix of the file name if `location` is a directory. */
 export async function openDestination(location: string, cluster = 'rumeur'): Promise<Destination> {
   const { target, file } = await resolveLocation(location);
   return {
@@ -102,13 +102,9 @@ function selectNewest(backups: ListedBackup[], location: string, cluster?: strin
   if (newest) return newest;
   if (clusters.length === 0)
     throw new RumeurError('NOT_FOUND', `there is no backup in ${location}`, {
-      hint: 'check the location; to use a backup that has a name of your own, pass its full path',
+      hint: 'check the location; if you chose the name of the backup yourself, pass its full path',
     });
-  throw new RumeurError(
-    'ARGUMENT_INVALID',
-    `${location} has backups of the clusters ${clusters.join(', ')}`,
-    {
-      hint: 'pass the full path of one backup; "backup list" shows them',
-    },
-  );
+  const message = `${location} has backups of the clusters ${clusters.join(', ')}`;
+  const hint = 'pass the full path of one backup; "backup list" shows them';
+  throw new RumeurError('ARGUMENT_INVALID', message, { hint });
 }

@@ -123,13 +123,8 @@ function getBucketUrl(bucket: string, region: string, endpoint: string | undefin
   if (endpoint === undefined && !bucket.includes('.')) return `https://${bucket}.s3.${region}.amazonaws.com`;
   const url = endpoint ?? `https://s3.${region}.amazonaws.com`;
   if (/^https?:\/\/[^@?#]+$/.test(url) && URL.canParse(url)) return `${url.replace(/\/$/, '')}/${bucket}`;
-  throw new RumeurError(
-    'CONFIG_INVALID',
-    'AWS_ENDPOINT_URL must be an HTTP or HTTPS URL without a password',
-    {
-      hint: 'use a URL such as https://s3.example.com:9000',
-    },
-  );
+  const message = 'AWS_ENDPOINT_URL must be an HTTP or HTTPS URL without a password';
+  throw new RumeurError('CONFIG_INVALID', message, { hint: 'use a URL such as https://s3.example.com:9000' });
 }
 
 /** Returns the raw content of each XML element with this name. The responses of S3 need no full parser. */

@@ -120,13 +120,9 @@ export class S3Target implements Target {
       if (readText(page, 'IsTruncated') !== 'true') return found;
       for (const [parameter, next] of Object.entries(markers)) query[parameter] = readText(page, next);
     }
-    throw new RumeurError(
-      'BACKUP_TARGET_FAILED',
-      `the listing of ${this.locate('')} is invalid or too long`,
-      {
-        hint: 'check that AWS_ENDPOINT_URL names an S3 server, and use a prefix that holds only backups',
-      },
-    );
+    const message = `the listing of ${this.locate('')} is invalid or too long`;
+    const hint = 'check that AWS_ENDPOINT_URL names an S3 server, and use a prefix that holds only backups';
+    throw new RumeurError('BACKUP_TARGET_FAILED', message, { hint });
   }
 }
 

@@ -8,6 +8,6 @@ export interface Target {
   /** The file appears under its name only when it is complete and durable. A failed write leaves nothing. */
   write(name: string, bytes: AsyncIterable<Uint8Array>): Promise<void>;
   remove(name: string): Promise<void>;
-  /** Lists what unfinished writes have stored, with the names that the files would have had. */
+  /** Lists the partial files of unfinished writes, each under its intended final name. */
   listPartial(): Promise<{ name: string; remove: () => Promise<void> }[]>;
 }

@@ -14,7 +14,7 @@ export const describeReplacedMember = ({ id, name }: ReplacedMember): string =>
 
 /**
  * Whether two scheduled backups in a row are missing, with a minute of tolerance.
- * @param uptimeMs takes the place of the age if no backup has succeeded yet
+ * @param uptimeMs is used as the age if no backup has succeeded yet
  */
 export const isBackupOverdue = (
   { everyMs, lastSuccessAt }: BackupStatus,

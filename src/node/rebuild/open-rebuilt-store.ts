@@ -6,7 +6,7 @@ import { hash } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { BackupHeader } from '../../backup/format/header.js';
 import { TRUST_SECTION } from '../../backup/format/key-sections.js';
-import { readBackup, verifyBackup } from '../../backup/format/read-backup.js';
+import { readBackup, readHeader, verifyBackup } from '../../backup/format/read-backup.js';
 import { openSource, type Source } from '../../backup/targets/locations.js';
 import type { Config } from '../../config/config.js';
 import { RumeurError } from '../../model/base/errors.js';
@@ -28,7 +28,7 @@ import { restoreTrust } from './restore-trust.js';
 const MAX_BACKLOG_BYTES = 4 * 2 ** 20;
 const PROGRESS_INTERVAL_MS = 1000;
 
-export interface RebuildContext {
+interface RebuildContext {
   readonly config: Config;
   readonly opener: StoreOpener;
   readonly security: SecurityModule | undefined;
@@ -75,20 +75,16 @@ class Rebuild {
     this.#context = context;
   }
 
-  /** Makes all checks. Returns the function that fills the store, or `undefined` to leave it as it is. */
+  /** Runs all checks. Returns the function that fills the store, or `undefined` if the store is already rebuilt. */
   async prepare(
     stored: StoredState | undefined,
   ): Promise<((store: Store) => Promise<void> | void) | undefined> {
     const { config, security, onLog } = this.#context;
     if (stored && hasData(stored)) {
       if (!stored.generation || !(await this.#isSourceOf(stored.generation)))
-        throw new RumeurError(
-          'INVALID_STATE',
-          `cannot restore into ${config.dataDir}, which has other data`,
-          {
-            hint: 'nothing was changed: empty the directory, or start without --restore-from. To restore into a running cluster, use the "restore" command',
-          },
-        );
+        throw new RumeurError('INVALID_STATE', `cannot restore: ${config.dataDir} has other data`, {
+          hint: 'nothing was changed: empty the directory, or start without --restore-from. To restore into a running cluster, use the "restore" command',
+        });
       const message = `not restoring: this peer was already rebuilt from backup ${stored.generation.id}`;
       onLog({ level: 'info', event: 'restore-skipped', message });
       return undefined;
@@ -99,20 +95,17 @@ class Rebuild {
       onLog({ level: 'warn', event: 'restore-skipped', message });
       return (store) => store.commit({ ...EMPTY_BATCH, generation });
     }
-    checkCompatible(await this.#readHeader(), this.#context);
+    checkCompatible(await readHeader(this.#read('reading')), this.#context);
     const { header } = await verifyBackup(this.#read('verifying'));
     return (store) => this.#load(store, header.id);
   }
 
-  /** Reads the backup only if the location differs, so that a restart works after the backup is deleted. */
+  /**
+   * Whether a generation was rebuilt from this location or this backup. It compares the location first, so
+   * that a restart works after the backup is deleted.
+   */
   async #isSourceOf({ source, id }: Generation): Promise<boolean> {
-    return source === this.#sourceHash || id === (await this.#readHeader()).id;
-  }
-
-  async #readHeader(): Promise<BackupHeader> {
-    const backup = await readBackup(this.#read('reading'));
-    await backup.close();
-    return backup.header;
+    return source === this.#sourceHash || id === (await readHeader(this.#read('reading'))).id;
   }
 
   async *#read(action: string): AsyncIterable<Uint8Array> {
@@ -132,20 +125,11 @@ class Rebuild {
   async #load(store: Store, verifiedId: string): Promise<void> {
     const { config, security, onLog } = this.#context;
     const checkMemory = createLoadCheck(processHeap, config.limits.heapPercent);
-    const backup = await readBackup(this.#read('loading'));
-    const { header } = backup;
-    try {
-      if (header.id !== verifiedId)
-        throw new RumeurError('INVALID_STATE', 'the backup was replaced during the restore', {
-          hint: 'start again',
-        });
-      for await (const chunk of backup.chunks) {
-        store.commit(buildEntryBatch(chunk));
-        if (store.backlog > MAX_BACKLOG_BYTES) await store.committed();
-        await checkMemory(store.indexBytes);
-      }
-    } finally {
-      await backup.close();
+    const { header, chunks } = await readBackup(this.#read('loading'), verifiedId);
+    for await (const chunk of chunks) {
+      store.commit(buildEntryBatch(chunk));
+      if (store.backlog > MAX_BACKLOG_BYTES) await store.committed();
+      await checkMemory(store.indexBytes);
     }
     if (security) await restoreTrust(security.keyring, header);
     store.commit(buildFinalBatch(header, this.#sourceHash));
@@ -184,11 +168,7 @@ function checkCompatible(
   }
   // Timestamps and fencing tokens after the rebuild derive from this clock.
   if (createdAt > clock() + config.gossip.maxClockDriftMs)
-    throw new RumeurError(
-      'CLOCK_DRIFT',
-      `the backup is from the future: ${new Date(createdAt).toISOString()}`,
-      {
-        hint: 'correct the clock of this machine',
-      },
-    );
+    throw new RumeurError('CLOCK_DRIFT', `the backup is from the future: ${new Date(createdAt).toJSON()}`, {
+      hint: 'correct the clock of this machine',
+    });
 }

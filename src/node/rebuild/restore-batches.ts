@@ -13,13 +13,11 @@ import type { StoreBatch, VectorRow } from '../../replica/state/store-interface.
 
 export const EMPTY_BATCH: StoreBatch = { puts: [], vectors: [], gcWatermarks: [], dropped: [], members: [] };
 
-type Chunk = Pick<BackupChunk, 'bucket' | 'cells'>;
-
 /**
  * Omits ephemeral keys and the system keys of a leader bucket, such as locks and voters. Adds the causes of
  * each write to the bucket's vector, because a session would wait forever for a cause that is lost.
  */
-export function buildEntryBatch({ bucket: { name, policy, vector }, cells }: Chunk): StoreBatch {
+export function buildEntryBatch({ bucket: { name, policy, vector }, cells }: BackupChunk): StoreBatch {
   const rules = getPolicy(policy);
   const puts = [];
   for (const cell of cells) {
@@ -49,7 +47,10 @@ export function buildFinalBatch(
   };
 }
 
-/** Adds one version that no older cursor covers. A leader bucket has only one writer id, and no gaps. */
+/**
+ * Returns the bucket's vector with one extra version, which no older feed cursor covers. A leader bucket must
+ * keep a single writer id without gaps, so its extra version is the next index.
+ */
 function buildVectorRows({ name: bucket, policy, vector }: BackupBucket, backupId: string): VectorRow[] {
   const rows = Array.from(vector.entries(), ([writerId, intervals]) => ({ bucket, writerId, intervals }));
   return getPolicy(policy).usesConsensus

@@ -10,10 +10,10 @@ import { KeyPair } from '../../security/key-pair.js';
 const TRUST = z.object({ self: z.string(), records: failFastList(z.string()) });
 
 /**
- * Continues the trust store of the lost cluster, if the backup has it. This peer admits the peer that took
- * the backup, so that a chain of admissions leads to the signers of old tokens. That peer's private key
- * admits this peer, so that a chain also leads here from the anchor of an old cluster fingerprint. The old
- * key is not stored, because each peer needs a key of its own.
+ * Imports the trust records of the lost cluster, if the backup has them, and signs two admissions:
+ * - This peer admits the peer that took the backup, so that old tokens stay valid.
+ * - If the backup has that peer's private key, the key admits this peer, so that the old cluster fingerprint
+ *   verifies this peer. The old key is not stored, because each peer needs its own.
  * @throws RumeurError `BACKUP_INVALID`, `DISK_FULL`, `DISK_FAILED`
  */
 export async function restoreTrust(keyring: Keyring, { sections, peer }: BackupHeader): Promise<void> {

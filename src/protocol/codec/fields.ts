@@ -191,21 +191,29 @@ export function trimAbsent(list: unknown[]): unknown[] {
   return list;
 }
 
-/** Adds an optional last field. If the sender omits it, the decoded object does not have the property. */
-export const withLast = <T extends object, K extends string, V>(
+/**
+ * Appends optional fields, in the order of `members`. If the sender omits one, the decoded object does not have
+ * that property.
+ */
+export const withOptional = <T extends object, O extends object>(
   fields: Field<T>,
-  name: K,
-  last: Field<V>,
-): Field<T & Readonly<Partial<Record<K, V>>>> => {
-  const optional = orElse(last, undefined);
+  members: { readonly [K in keyof O]: Field<O[K]> },
+): Field<T & Readonly<Partial<O>>> => {
+  const optional = Object.entries<Field<unknown>>(members).map(
+    ([name, field]) => [name, orElse(field, undefined)] as const,
+  );
   return {
     write(value, to) {
       fields.write(value, to);
-      optional.write(value[name], to);
+      for (const [name, field] of optional) field.write(value[name as keyof O], to);
     },
     read(from) {
-      const [value, found] = [fields.read(from), optional.read(from)];
-      return (found === undefined ? value : { ...value, [name]: found }) as T & Partial<Record<K, V>>;
+      let value = fields.read(from);
+      for (const [name, field] of optional) {
+        const found = field.read(from);
+        if (found !== undefined) value = { ...value, [name]: found };
+      }
+      return value as T & Partial<O>;
     },
   };
 };

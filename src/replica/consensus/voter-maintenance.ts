@@ -21,7 +21,7 @@ export function isUpToDate({ log, peers }: GroupContext, voter: Voter): boolean 
   return log.commitIndex - count(link.vectors.get(log.bucket.name)?.get(log.writerId) ?? []) <= MAX_VOTER_LAG;
 }
 
-/** Starts at most one voter change, which replaces a voter that lost its store or fills a vacant place. */
+/** Starts at most one voter change, which replaces a voter that lost its store or adds a missing voter. */
 export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn): void {
   const { core, log, peers, options } = context;
   const [current = [], next] = leader.voterSets;
@@ -53,7 +53,7 @@ export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn
   leader.whenConfirmed((later) => later.log('info', 'voter-added', message, { peer: spare.peer }));
 }
 
-/** Whether this peer has lost its store, and the leader has yet to give it the vote of its former identity. */
+/** Whether this peer has lost its store, and waits for the leader to make it a voter again. */
 export function awaitsVote({ core, log, peers }: GroupContext): boolean {
   const self = peers.toVoter(core.self.peer) as Voter;
   if (core.options.temporary || log.voters.some(peers.isSelf)) return false;
@@ -69,7 +69,7 @@ function hasCaughtUp(context: GroupContext, leader: Leader, voter: Voter): boole
   return peers.isSelf(voter) || (prefix(covered) >= leader.firstIndex && isUpToDate(context, voter));
 }
 
-/** Whether `candidate` is the voter `old` with a new store, and `old` is gone (rule "replace only the dead"). */
+/** Whether `candidate` is `old` with a new store, and `old` is gone (rule "replace only the dead"). */
 function mayReplace(
   context: GroupContext,
   leader: Leader,

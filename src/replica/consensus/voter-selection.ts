@@ -3,7 +3,7 @@ import type { Voter } from '../../protocol/raft-bootstrap-config.js';
 import type { Turn } from '../core/turn-context.js';
 import type { GroupContext } from './group-context.js';
 
-/** Sorts voters by name. All peers arrive at the same order, because the peer id breaks ties. */
+/** Sorts voters by name. All peers compute the same order, because the peer id breaks ties. */
 export const sortVoters = (voters: readonly Voter[]): Voter[] =>
   voters.toSorted((a, b) => (`${a.name} ${a.peer}` < `${b.name} ${b.peer}` ? -1 : 1));
 
@@ -32,14 +32,14 @@ export function selectVoters(context: GroupContext, turn: Turn, count: number): 
   if (voters.some(({ peer }, i) => peer !== before[i]?.peer))
     log.saveHardState(turn, { selectedVoters: voters });
   if (!log.isDurable) return 'this peer is saving its selection of voters';
-  return isStillMeetingPeers(context) ? 'this peer is still connecting to other peers' : voters;
+  return isStillConnecting(context) ? 'this peer is still connecting to other peers' : voters;
 }
 
 /**
  * Whether a first dial or a handshake is in progress. The peer at the other end may already have a bootstrap
  * config, or may sort before the selected voters (rule "meet before bootstrap").
  */
-function isStillMeetingPeers({ core, log, peers }: GroupContext): boolean {
+function isStillConnecting({ core, log, peers }: GroupContext): boolean {
   for (const { dialing, failures } of core.addresses.active()) if (dialing && failures === 0) return true;
   return [...core.links.values()].some(
     (link) => link.hello && !link.closing && !link.refused.has(log.bucket.name) && !peers.getHello(link),

@@ -7,7 +7,7 @@ import type { Hello } from '../../protocol/messages.js';
 import type { ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
 
-/* Keeps the generations of a cluster apart. See "Generations" in docs/internals/replication.md. */
+/* Refuses links between different generations. See "Generations" in docs/internals/replication.md. */
 
 /** A refused peer is reported for this long after its last handshake, plus the longest dial backoff. */
 const REPORT_MS = 30_000;
@@ -22,7 +22,7 @@ export const reportsData = ({ buckets }: Hello): boolean =>
       !isSystemBucket(bucket) && !equalBytes(vectorHash, new VersionVector().hash()),
   );
 
-/** Whether this peer is in no cluster yet: it has no writes of other peers, and is not about to get any. */
+/** Whether this peer is in no cluster yet: it has no writes of other peers, and no neighbour with data. */
 export const isUnjoined = ({ generation, isRecovered, buckets, links, writerId }: ReplicaCore): boolean =>
   !generation &&
   isRecovered &&
@@ -33,7 +33,7 @@ export const isUnjoined = ({ generation, isRecovered, buckets, links, writerId }
 
 /**
  * Returns the `emptyAt` field of a `hello`. A new peer may write before its first handshake. It can still
- * join a generation if it started after the backup was taken, because it was then no part of the old cluster.
+ * join a generation if it started empty after the backup was taken, because it has no data of the old cluster.
  */
 export const findEmptyAt = (core: ReplicaCore): number | undefined =>
   hasData(core) && isUnjoined(core) ? (core.emptyAt ?? undefined) : undefined;

@@ -15,7 +15,7 @@ export interface CatchUpProgress {
   /** Whether a first dial is unfinished, or an unresponsive neighbour may have further writes. */
   readonly isWaiting: boolean;
   /** Whether this peer expects other peers, but is linked to none. */
-  readonly isCutOff: boolean;
+  readonly isIsolated: boolean;
   /** Whether this peer has no writes and knows no other member. */
   readonly isEmpty: boolean;
 }
@@ -38,12 +38,12 @@ export class CatchUpTracker {
     const isDialling = others.some(
       ({ direction, url }) => direction === null && core.addresses.get(url ?? '')?.failures === 0,
     );
-    // A DNS name that has yielded no address, not even that of this peer, may name other peers.
+    // Until DNS has returned an address, assume that the name lists other peers.
     const expectsOthers = others.length > 0 || (core.options.usesDns === true && core.addresses.size === 0);
     return {
       source: source?.hello?.name,
       isWaiting: ahead.length > 0 || (isDialling && !core.isPartialView),
-      isCutOff: links.length === 0 && expectsOthers,
+      isIsolated: links.length === 0 && expectsOthers,
       isEmpty: !core.members.hasOthers && listUserBuckets(core).every(({ vector }) => vector.size === 0),
     };
   }

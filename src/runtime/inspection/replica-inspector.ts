@@ -213,10 +213,6 @@ export class ReplicaInspector {
     return listReplacedMembers(this.#replica.core, this.#links);
   }
 
-  get hasLinks(): boolean {
-    return this.#links.length > 0;
-  }
-
   /** Returns one row for each peer that is currently connected, or is disconnected but still known. */
   peers(): PeerInfo[] {
     const { core } = this.#replica;

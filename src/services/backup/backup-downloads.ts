@@ -3,8 +3,7 @@ import { nanoid } from 'nanoid';
 import { waitAtMost } from '../../contract/abort.js';
 import { RumeurError } from '../../model/base/errors.js';
 
-/** Each download keeps log files on disk, so their number and their idle time are limited. */
-export const MAX_DOWNLOADS = 4;
+/** Each download keeps log files on disk, so its idle time is limited. */
 const MAX_IDLE_MS = 600_000;
 /** A read returns once it has this many bytes, or after `MAX_READ_MS`. */
 const PAGE_BYTES = 128 * 2 ** 10;
@@ -20,13 +19,18 @@ interface Download {
   readonly bytes: AsyncGenerator<Uint8Array, void>;
   readonly idleTimer: NodeJS.Timeout;
   readonly end: () => void;
-  /** A page that took longer than its read waited. */
+  /** The page in progress. If it takes longer than `MAX_READ_MS`, a later read returns it. */
   next?: Promise<BackupPage> | undefined;
 }
 
 /** The backups that remote callers are reading. The peer produces a page only when the caller asks for it. */
 export class BackupDownloads {
   readonly #open = new Map<string, Download>();
+  readonly #limit: number;
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
 
   get size(): number {
     return this.#open.size;
@@ -38,8 +42,8 @@ export class BackupDownloads {
    * @throws RumeurError `OVERLOADED`
    */
   start(bytes: Download['bytes'], disconnected: AbortSignal | undefined): string {
-    if (this.#open.size >= MAX_DOWNLOADS)
-      throw new RumeurError('OVERLOADED', `too many backups are running: the limit is ${MAX_DOWNLOADS}`, {
+    if (this.#open.size >= this.#limit)
+      throw new RumeurError('OVERLOADED', `too many backups are running: the limit is ${this.#limit}`, {
         hint: 'wait until one of them has finished',
       });
     const id = nanoid();
@@ -52,6 +56,7 @@ export class BackupDownloads {
     const idleTimer = setTimeout(end, MAX_IDLE_MS).unref();
     disconnected?.addEventListener('abort', end);
     this.#open.set(id, { bytes, idleTimer, end });
+    if (disconnected?.aborted) end();
     return id;
   }
 

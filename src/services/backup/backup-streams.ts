@@ -1,23 +1,31 @@
 import type { BackupOptions } from '../../contract/types/options.js';
 import type { BackupDependencies } from './backup-dependencies.js';
-import { BackupDownloads, MAX_DOWNLOADS } from './backup-downloads.js';
+import type { BackupDownloads } from './backup-downloads.js';
 
-/** Produces backups of this peer. The code that takes a backup is loaded on first use. */
+/** Each download keeps log files on disk, so their number is limited. */
+const MAX_DOWNLOADS = 4;
+
+/** Produces backups of this peer. The code that takes and serves a backup is loaded on first use. */
 export class BackupStreams {
-  readonly downloads = new BackupDownloads();
   readonly #dependencies: BackupDependencies;
+  #downloads: BackupDownloads | undefined;
 
   constructor(dependencies: BackupDependencies) {
     this.#dependencies = dependencies;
-    dependencies.tables.register('backup_downloads', MAX_DOWNLOADS, () => this.downloads.size);
+    dependencies.tables.register('backup_downloads', MAX_DOWNLOADS, () => this.#downloads?.size ?? 0);
   }
 
-  /** Starts a backup that a remote caller reads from `downloads`. @throws RumeurError `OVERLOADED` */
-  startDownload(
+  async loadDownloads(): Promise<BackupDownloads> {
+    const { BackupDownloads } = await import('./backup-downloads.js');
+    return (this.#downloads ??= new BackupDownloads(MAX_DOWNLOADS));
+  }
+
+  /** Starts a backup that a remote caller reads page by page. @throws RumeurError `OVERLOADED` */
+  async startDownload(
     options: BackupOptions,
     disconnected: AbortSignal | undefined,
-  ): { id: string; cluster: string } {
-    const id = this.downloads.start(this.create(options), disconnected);
+  ): Promise<{ id: string; cluster: string }> {
+    const id = (await this.loadDownloads()).start(this.create(options), disconnected);
     return { id, cluster: this.#dependencies.config.cluster.name };
   }
 

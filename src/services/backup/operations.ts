@@ -22,10 +22,10 @@ export const BACKUP_OPERATIONS: readonly Operation[] = [
     resource: 'everything',
     alwaysAudited: true,
     http: { method: 'POST', path: '/backups' },
-    handler: (caller, _args, options) => {
+    handler: async (caller, _args, options) => {
       // An HTTP caller has no lasting connection, so only the idle timeout ends its backup.
       const disconnected = caller.watches && caller.disconnectSignal?.();
-      return { value: caller.service.backupStreams.startDownload(options, disconnected) };
+      return { value: await caller.service.backupStreams.startDownload(options, disconnected) };
     },
   }),
   defineOperation({
@@ -37,6 +37,8 @@ export const BACKUP_OPERATIONS: readonly Operation[] = [
     access: 'admin',
     resource: 'everything',
     http: { method: 'POST', path: '/backups/{id}/read' },
-    handler: async ({ service }, [id]) => ({ value: await service.backupStreams.downloads.read(id) }),
+    handler: async ({ service }, [id]) => ({
+      value: await (await service.backupStreams.loadDownloads()).read(id),
+    }),
   }),
 ];

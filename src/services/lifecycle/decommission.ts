@@ -1,6 +1,6 @@
 /**
- * Retires this peer, or a peer that is gone. Each call derives the remaining steps from the current state and
- * performs the first of them, so the caller can repeat the call after any interruption.
+ * Decommissions this peer, or an unreachable peer. Each call derives the remaining steps from the current
+ * state and performs the first of them, so the caller can repeat the call after any interruption.
  */
 import { waitAtMost } from '../../contract/abort.js';
 import type { DecommissionProgress } from '../../contract/schemas/lock-and-admin-replies.js';
@@ -15,9 +15,9 @@ import type { DecommissionState } from './decommission-state.js';
 import { handOver } from './handover.js';
 
 /** The time limit of each wait within a step. A step that exceeds it fails, and the caller repeats it. */
-const WAIT_MS = 2_000;
+const MAX_WAIT_MS = 2_000;
 
-export interface DecommissionDependencies {
+interface DecommissionDependencies {
   readonly engine: Engine;
   readonly cluster: ClusterService;
   readonly consensus: ConsensusService;
@@ -27,7 +27,7 @@ export interface DecommissionDependencies {
   readonly admissions: Admissions | undefined;
 }
 
-interface Target {
+interface NamedPeer {
   readonly id: PeerId;
   readonly name: string;
 }
@@ -38,8 +38,8 @@ interface Step {
 }
 
 /**
- * @param peer the name, id or address of the peer to retire
- * @throws RumeurError `NOT_FOUND`; `INVALID_STATE` if the peer must not be retired. After any other error,
+ * @param peer the name, id or address of the peer to decommission
+ * @throws RumeurError `NOT_FOUND`; `INVALID_STATE` if the peer cannot be decommissioned. After any other error,
  *   the call may be repeated.
  */
 export async function decommission(
@@ -63,7 +63,7 @@ export async function decommission(
   };
 }
 
-function resolveTarget({ engine, cluster }: DecommissionDependencies, peer: string): Target {
+function resolveTarget({ engine, cluster }: DecommissionDependencies, peer: string): NamedPeer {
   const { inspector } = engine;
   // The peer list omits evicted peers, so a repeated command finds its target in the member table.
   const isListed = cluster.getPeers().some(({ name }) => name === peer);
@@ -77,7 +77,7 @@ function resolveTarget({ engine, cluster }: DecommissionDependencies, peer: stri
   });
 }
 
-function planOwnSteps(dependencies: DecommissionDependencies, target: Target): Step[] {
+function planOwnSteps(dependencies: DecommissionDependencies, target: NamedPeer): Step[] {
   const { engine, state, isTemporary } = dependencies;
   if (isTemporary) throw createTemporaryError(target);
   if (state.stage === 'done') return [];
@@ -96,7 +96,7 @@ function planOwnSteps(dependencies: DecommissionDependencies, target: Target): S
   ];
 }
 
-function planRemoval(dependencies: DecommissionDependencies, target: Target): Step[] {
+function planRemoval(dependencies: DecommissionDependencies, target: NamedPeer): Step[] {
   const { engine, cluster, admissions } = dependencies;
   const row = cluster.getPeers().find(({ id }) => id === target.id);
   if (row?.temporary) throw createTemporaryError(target);
@@ -115,7 +115,7 @@ function planRemoval(dependencies: DecommissionDependencies, target: Target): St
   return [...steps, { description: 'evict it from the cluster', run }];
 }
 
-function checkOtherCopies(engine: Engine, { id, name }: Target): void {
+function checkOtherCopies(engine: Engine, { id, name }: NamedPeer): void {
   const last = engine
     .buckets()
     .find((bucket) => engine.inspector.listLiveHolders(bucket.name).every((holder) => holder.id === id));
@@ -125,10 +125,10 @@ function checkOtherCopies(engine: Engine, { id, name }: Target): void {
     });
 }
 
-const isVoter = ({ state }: ConsensusBucket, { id }: Target): boolean =>
+const isVoter = ({ state }: ConsensusBucket, { id }: NamedPeer): boolean =>
   [...state.leadership.voters, ...(state.leadership.nextVoters ?? [])].some((voter) => voter.id === id);
 
-function planVoterChanges({ engine, consensus }: DecommissionDependencies, target: Target): Step[] {
+function planVoterChanges({ engine, consensus }: DecommissionDependencies, target: NamedPeer): Step[] {
   const groups = [...consensus.buckets.values()].filter((group) => isVoter(group, target));
   return groups.map((group) => {
     const names = chooseVoters(engine, group, target).map(({ name }) => name);
@@ -140,15 +140,15 @@ function planVoterChanges({ engine, consensus }: DecommissionDependencies, targe
         if (group.state.leadership.nextVoters) throw createVoterChangeError(group);
         if (!isVoter(group, target)) return;
         const peers = chooseVoters(engine, group, target).map(({ id }) => id);
-        await group.propose({ do: 'voters', peers }, WAIT_MS);
-        await group.whenReadable(() => undefined, WAIT_MS);
+        await group.propose({ do: 'voters', peers }, MAX_WAIT_MS);
+        await group.whenReadable(() => undefined, MAX_WAIT_MS);
       },
     };
   });
 }
 
-/** Returns the voters without the target. The first live member by name that does not vote takes its place. */
-function chooseVoters(engine: Engine, group: ConsensusBucket, target: Target): Target[] {
+/** Returns the new voters. If there are linked non-voters, the first by name replaces the target. */
+function chooseVoters(engine: Engine, group: ConsensusBucket, target: NamedPeer): NamedPeer[] {
   const { voters } = group.state.leadership;
   const kept = voters.filter(({ id }) => id !== target.id);
   const spare = engine.inspector
@@ -162,13 +162,13 @@ function chooseVoters(engine: Engine, group: ConsensusBucket, target: Target): T
 }
 
 async function syncWithLeader(group: ConsensusBucket): Promise<void> {
-  await group.propose({ do: 'read' }, WAIT_MS);
-  await group.whenReadable(() => undefined, WAIT_MS);
+  await group.propose({ do: 'read' }, MAX_WAIT_MS);
+  await group.whenReadable(() => undefined, MAX_WAIT_MS);
 }
 
 async function handOverAll(
   { engine, consensus, state }: DecommissionDependencies,
-  self: Target,
+  self: NamedPeer,
 ): Promise<void> {
   // A replica that restarted after a disk failure would acknowledge its own writes again.
   engine.enqueue({ kind: 'retire' });
@@ -177,7 +177,7 @@ async function handOverAll(
     if (group.state.leadership.voters.length > 0) await syncWithLeader(group);
     if (isVoter(group, self)) throw createVoterChangeError(group);
   }
-  await handOver(engine, 'linked', WAIT_MS);
+  await handOver(engine, 'linked', MAX_WAIT_MS);
   await state.enter('handed-over');
 }
 
@@ -187,7 +187,7 @@ async function evictSelf({ engine, cluster, state, admissions }: DecommissionDep
     engine.request({ kind: 'evictSelf', evictsKey }),
     evictsKey && admissions.evictOwnKey(),
   ]).then(() => state.enter('done'));
-  await waitAtMost(state.eviction, WAIT_MS).catch((error: unknown) => {
+  await waitAtMost(state.eviction, MAX_WAIT_MS).catch((error: unknown) => {
     state.eviction = undefined;
     throw error;
   });
@@ -197,7 +197,7 @@ async function evictSelf({ engine, cluster, state, admissions }: DecommissionDep
     });
 }
 
-function describeLoss(engine: Engine, { id, name }: Target): string {
+function describeLoss(engine: Engine, { id, name }: NamedPeer): string {
   const { behind = 0, asOf } = engine.inspector.replication().peers.find((peer) => peer.id === id) ?? {};
   const since = asOf ? ` Its last known state is from ${new Date(asOf.at).toISOString()}.` : '';
   return (
@@ -209,7 +209,7 @@ function describeLoss(engine: Engine, { id, name }: Target): string {
 const createVoterChangeError = ({ name }: ConsensusBucket): RumeurError =>
   new RumeurError('CONFIG_CHANGE_IN_PROGRESS', `the voters of '${name}' are changing`);
 
-const createTemporaryError = ({ name }: Target): RumeurError =>
+const createTemporaryError = ({ name }: NamedPeer): RumeurError =>
   new RumeurError('INVALID_STATE', `${name} is temporary, so it is not a member`, {
     hint: 'stop the peer; it then hands over its writes',
   });

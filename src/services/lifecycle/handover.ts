@@ -3,15 +3,15 @@ import type { Engine } from '../../runtime/replica-engine-interface.js';
 
 /**
  * Waits until other members have the writes of this peer on disk. The caller must refuse new writes first.
- * @param members the members whose announcements count. An offline member may never return, so `linked` is
- *   the stricter choice.
+ * @param members which members may confirm a write by an earlier announcement. `linked` excludes offline
+ *   members, which may never return.
  * @throws RumeurError `QUORUM_NOT_REACHED`, with the number of unconfirmed writes in `details.atRisk`
  */
 export async function handOver(engine: Engine, members: 'all' | 'linked', withinMs: number): Promise<void> {
   await engine.whenApplied();
   const counts = await Promise.all(
     engine.inspector.listUnannouncedWrites(members).map(async ({ bucket, dots }) => {
-      // This peer acknowledges no writes any more, so the one holder is another member.
+      // This peer no longer acknowledges writes, so the one acknowledgement comes from another member.
       const request = { kind: 'confirm', bucket, dots, wanted: 1, withinMs } as const;
       const reply = engine.failure ? undefined : await engine.request(request).catch(() => undefined);
       return reply?.isReached ? 0 : dots.count();

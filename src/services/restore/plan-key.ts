@@ -1,4 +1,4 @@
-/* Decides what a restore does to one key. Applying the same plan again finds the key unchanged. */
+/* Decides what a restore does to one key. After the plan is applied, a second plan writes nothing. */
 import type { Cell } from '../../model/cell.js';
 import type { Policy } from '../../model/policies/policy.js';
 import { STAMP_ZERO } from '../../model/timestamp.js';
@@ -7,7 +7,7 @@ import type { LocalOp, WriteContext } from '../../model/write-op.js';
 import type { RestoreEntry, RestoreOutcome } from './restore-types.js';
 import { toRestoreEntries } from './restore-entries.js';
 
-export interface KeyPlan {
+interface KeyPlan {
   readonly outcome: RestoreOutcome;
   /** The writes, which must be committed atomically. */
   readonly ops?: readonly LocalOp[];
@@ -19,7 +19,7 @@ const EMPTY_CONTEXT: WriteContext = { dots: new VersionVector(), stamp: STAMP_ZE
 /**
  * @param visible the key's current values
  * @param wanted the key's values in the backup; empty if the backup lacks the key
- * @returns `undefined` if the restore does not concern the key
+ * @returns `undefined` if there is nothing to write or report
  */
 export function planKey(
   policy: Policy,

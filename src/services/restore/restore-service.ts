@@ -23,7 +23,7 @@ import { addOutcome, parseKeyEntries, type RestoreLimits } from './restore-entri
 /** The number of stored keys that one call of `prune` visits. It keeps the commit short. */
 const MAX_SCANNED_KEYS = 256;
 
-export interface RestoreOptions {
+interface RestoreOptions {
   readonly bucket?: string;
   readonly prefix?: string;
   /** The exclusive lower bound of the range. */
@@ -40,7 +40,7 @@ export interface RestoreResult {
   readonly after?: string;
 }
 
-/** The reply of `checkRestore`, which describes the fields. */
+/** The reply of `checkRestore`. Its schema in `operations.ts` describes the fields. */
 export interface RestoreCheck {
   readonly cluster: string;
   readonly policy: PolicyName;

@@ -28,9 +28,9 @@ export function listWrittenDots({ value }: Reply): (Dot | undefined)[] {
 /**
  * Returns the writes that a call has made or read in a gossip bucket. The caller must not modify the result.
  *
- * A call that names keys depends on the entries of those keys, including tombstones, and on their
- * causes. A call that covers a
- * range or a set depends on the whole bucket, because listing its entries would double its cost.
+ * A call that names keys depends on the entries of those keys, including tombstones, and on their causes. A
+ * call that covers a range or a set depends on the whole bucket, because listing its entries would double its
+ * cost.
  * @param collected the collected tombstones on which an absent key depends, or `undefined` to omit them
  */
 export function findDependencies(

@@ -15,7 +15,7 @@ import type { Engine } from '../../runtime/replica-engine-interface.js';
 /** In a cluster without members, a cause that no neighbour has reported for this long is lost. */
 const LOST_AFTER_MS = 30_000;
 
-/** The causes of a writer's entries up to `seq`, as far as this peer lacked them when the entries arrived. */
+/** The causes that this peer lacked when a writer's entries up to `seq` arrived. */
 interface EarlyWrites {
   seq: number;
   missing: VersionVector;
@@ -107,7 +107,7 @@ export class ReadCauses {
   }
 }
 
-/** Errs towards `true` if the local vector has a gap. */
+/** Whether this peer may lack a dependency. A gap earlier in the vector can cause a false positive. */
 const isMissing = (vector: VersionVector, [writerId, , hi]: Dependencies[number]): boolean =>
   hi > prefix(vector.get(writerId));
 

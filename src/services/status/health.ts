@@ -57,16 +57,16 @@ export class HealthChecker {
 
   #findStartupProblem(now: number): string | undefined {
     const { engine, consensus, dns } = this.#dependencies;
-    const { source, isWaiting, isCutOff, isEmpty } = engine.inspector.measureCatchUp();
+    const { source, isWaiting, isIsolated, isEmpty } = engine.inspector.measureCatchUp();
     const groups = [...consensus.buckets.values()];
     const group = groups.find(({ state }) => state.leaderName !== undefined && state.isCatchingUp);
     let behind: string | undefined;
     if (source !== undefined) behind = `${CATCHING_UP} with ${source}`;
     else if (group) behind = `${CATCHING_UP} as a voter of '${group.name}'`;
-    else if (isCutOff && isEmpty) behind = `${CATCHING_UP}: it has no data, and reaches none of its peers`;
+    else if (isIsolated && isEmpty) behind = `${CATCHING_UP}: it has no data, and reaches none of its peers`;
     if (behind !== undefined) this.#waitingSince = now;
     if (behind !== undefined || now - this.#waitingSince >= MAX_UNREACHABLE_WAIT_MS) return behind;
-    if (isWaiting || isCutOff || dns?.status.some(({ resolvedAt }) => resolvedAt === null))
+    if (isWaiting || isIsolated || dns?.status.some(({ resolvedAt }) => resolvedAt === null))
       return `${CATCHING_UP}: it is waiting for other peers`;
     return groups.every(({ state }) => state.leaderName !== undefined) ? undefined : 'no leader is known yet';
   }

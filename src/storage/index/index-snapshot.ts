@@ -7,11 +7,11 @@ import type { FrameLocation } from './frames-by-sequence.js';
 /** The maximum number of saved keys with several entries. Each takes about 400 bytes. */
 const MAX_SAVED_CELLS = 2 ** 18;
 
-/** The states of a slot. `UNCHANGED` means that the live index still has the answer for it. */
+/** The states of a slot. `UNCHANGED` means that the live index still describes the slot. */
 const [UNCHANGED, SAVED, SKIPPED] = [0, 1, 2];
 
 /** The live index from which a snapshot is taken. */
-export interface LiveIndex {
+interface LiveIndex {
   isCurrent(slot: number): boolean;
   getSlots(bucket: BucketName, key: string): readonly number[];
   get(bucket: BucketName, key: string): Cell;
@@ -30,13 +30,13 @@ export class IndexSnapshot implements StoreSnapshot {
   readonly #frames: ReadonlyMap<BucketName, readonly (readonly FrameLocation[])[]>;
   readonly #firstSlot: number;
   readonly #states: Uint8Array;
-  /** The former entries of changed keys that had several, by their first slot. The values are on disk. */
+  /** The saved cells with several entries, by their first slot. Their values stay on disk. */
   readonly #cells = new Map<number, Cell>();
   #hasOverflowed = false;
 
   /**
    * @param frames a copy of the frame lists of each bucket
-   * @param extent the slots (without `endSlot`) and the last segment that the log has now
+   * @param extent the log's current range of slots (`endSlot` is exclusive) and its last segment
    */
   constructor(
     live: LiveIndex,
@@ -52,7 +52,7 @@ export class IndexSnapshot implements StoreSnapshot {
     this.close = close;
   }
 
-  /** Must be called before the current writes of a key change, also by compaction. */
+  /** Must be called before a commit or a compaction changes the current writes of a key. */
   saveKey(bucket: BucketName, key: string): void {
     const slots = this.#live.getSlots(bucket, key);
     const [first] = slots;

@@ -11,7 +11,7 @@ import {
   unlinkSync,
   writev,
 } from 'node:fs';
-import { stat } from 'node:fs/promises';
+import { open, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { getErrorCode, ShortWriteError } from '../disk-errors.js';
@@ -214,4 +214,11 @@ function readSome(fd: number, bytes: Buffer, offset: number, length: number, at:
     bytes.fill(0, offset, offset + length);
     return length;
   }
+}
+
+/** Makes the names in a directory durable. Windows cannot open a directory, and does not need the flush. */
+export async function flushDirectory(directory: string): Promise<void> {
+  if (process.platform === 'win32') return;
+  const handle = await open(directory, 'r');
+  await handle.sync().finally(() => handle.close());
 }

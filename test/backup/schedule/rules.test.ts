@@ -74,7 +74,7 @@ describe('a series', () => {
     const foreign = [manual, nameAt(0, '0000bbbb'), nameAt(0, OWN, 'blog'), `${nameAt(0)}.copy`, 'notes'];
     const [added, newest] = [nameAt(1), nameAt(4)];
     create(...foreign, added, nameAt(2), nameAt(3), newest);
-    await series.prune(added, 2);
+    await series.deleteOldest(added, 2);
     expectFiles(...foreign, added, newest);
   });
 

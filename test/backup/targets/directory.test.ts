@@ -2,22 +2,21 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { createBackupName, parseBackupName } from '../../../src/backup/targets/backup-name.js';
 import { listBackups, openDestination, openSource } from '../../../src/backup/targets/locations.js';
+import { streamBytes } from '../../tools/backup.js';
 
 let folder: string;
 beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), 'rumeur-targets-'))));
 afterEach(() => rmSync(folder, { recursive: true }));
 
-const toBytes = (content: string): Readable => Readable.from([Buffer.from(content)]);
 const addBackup = (cluster: string, createdAt: number): void =>
   writeFileSync(join(folder, createBackupName({ cluster, createdAt })), `${cluster} ${createdAt}`);
 
 test('a backup in a new directory is private, listed, and readable twice', async () => {
   const directory = join(folder, 'a/b/');
-  const location = await (await openDestination(directory, 'shop')).write(toBytes('data'));
+  const location = await (await openDestination(directory, 'shop')).write(streamBytes('data'));
   expect(statSync(location).mode & 0o777).toBe(0o600);
   expect(await listBackups(directory)).toMatchObject([{ location, cluster: 'shop', size: 4 }]);
   const source = await openSource(location);
@@ -35,7 +34,7 @@ test('a failed write keeps the existing file and leaves no other', async () => {
   const file = join(folder, 'nightly');
   writeFileSync(file, 'old');
   async function* fail(): AsyncGenerator<Uint8Array> {
-    yield* toBytes('new');
+    yield* streamBytes('new');
     throw new Error('the peer stopped');
   }
   await expect((await openDestination(file)).write(fail())).rejects.toThrow('the peer stopped');

@@ -7,6 +7,7 @@ import { inspect } from 'node:util';
 import { listBackups, openDestination, openSource } from '../../../src/backup/targets/locations.js';
 import { S3Client } from '../../../src/backup/targets/s3-client.js';
 import { PART_BYTES, S3Target } from '../../../src/backup/targets/s3-target.js';
+import { streamBytes } from '../../tools/backup.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli, Cluster } from '../../tools/peer-process.js';
 import { findFreePorts } from '../../tools/ports.js';
@@ -21,8 +22,6 @@ beforeAll(async () => {
 });
 afterAll(() => server.stop());
 
-const toBytes = (content: string): Readable => Readable.from([Buffer.from(content)]);
-
 test.each([PART_BYTES, 2 * PART_BYTES + 7])('stores %d bytes in parts and reads them back', async (size) => {
   const data = randomBytes(size);
   const target = new S3Target(`s3://backups/parts-${size}`);
@@ -33,8 +32,8 @@ test.each([PART_BYTES, 2 * PART_BYTES + 7])('stores %d bytes in parts and reads 
 
 test('a prefix with special characters means its newest backup', async () => {
   const prefix = 's3://backups/a b+c&é';
-  const location = await (await openDestination(prefix, 'shöp')).write(toBytes('one'));
-  await (await openDestination(`${prefix}/nested/own.backup`)).write(toBytes('two'));
+  const location = await (await openDestination(prefix, 'shöp')).write(streamBytes('one'));
+  await (await openDestination(`${prefix}/nested/own.backup`)).write(streamBytes('two'));
   expect(await listBackups(prefix)).toMatchObject([{ location, cluster: 'shöp', size: 3 }]);
   expect(await text((await openSource(prefix)).read())).toBe('one');
   expect(await text((await openSource(location)).read())).toBe('one');
@@ -128,7 +127,7 @@ test.each([
   const error: unknown = await (async () => {
     const target = new S3Target(`s3://${bucket}/x`, { variables: { ...server.variables(), ...changed } });
     await target.list();
-    await target.write('a', toBytes('data'));
+    await target.write('a', streamBytes('data'));
   })().catch((thrown: unknown) => thrown);
   expect(error).toMatchObject({ code, hint: expect.any(String) });
   expect(inspect(error)).not.toMatch(/s3cr3t|-key/);

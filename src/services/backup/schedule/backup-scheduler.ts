@@ -25,12 +25,12 @@ import {
 
 /** How often the peer checks the schedule, and how long it waits for a competing lease to arrive. */
 const TICK_MS = 1000;
-/** A backup that moves no bytes for this long has failed, for example on a hung network file system. */
+/** A backup that transfers no bytes for this long has failed, for example on a hung network file system. */
 const MAX_STALL_MS = 600_000;
 /** How long `close` waits for an interrupted backup to remove its partial file. */
 const MAX_CLOSE_MS = 2000;
 
-export interface SchedulerDependencies {
+interface SchedulerDependencies {
   readonly engine: Engine;
   readonly config: Config;
   readonly schedule: NonNullable<Config['backup']>;
@@ -39,7 +39,7 @@ export interface SchedulerDependencies {
   readonly onLog: (event: LogEvent) => void;
 }
 
-/** Takes this peer's share of the scheduled backups, from its construction until `close`. */
+/** Takes a scheduled backup whenever one is due and this peer gets the lease. It runs until `close`. */
 export class BackupScheduler {
   /** The number of failures at this peer since it started. */
   failures = 0;
@@ -49,7 +49,7 @@ export class BackupScheduler {
   readonly #loop: Promise<void>;
   /** The records as last read. They remain available while the store is not. */
   #stored: ScheduleRecords = {};
-  /** This peer's last failure, which a full disk may keep out of the store. */
+  /** This peer's last failure. It is kept in memory too, because a full disk cannot store it. */
   #failure: ScheduleRecords['failure'];
   /** When this peer first saw that the next backup is due, as a `performance.now()` value. */
   #dueSince: number | undefined;
@@ -94,7 +94,7 @@ export class BackupScheduler {
     for (;;) {
       try {
         await sleep(TICK_MS, undefined, { signal, ref: false });
-        if (this.#isOwnTurn()) await this.#runWithLease();
+        if (this.#shouldStart()) await this.#runWithLease();
       } catch (error) {
         if (signal.aborted) return;
         await this.#reportFailure(toRumeurError(error));
@@ -102,7 +102,7 @@ export class BackupScheduler {
     }
   }
 
-  #isOwnTurn(): boolean {
+  #shouldStart(): boolean {
     const { engine, status } = this.#dependencies;
     const records = this.#read();
     const { store, sync } = status.health();
@@ -128,14 +128,14 @@ export class BackupScheduler {
     // A lease that cannot be renewed or released expires. At worst, that causes one additional backup.
     const timer = setInterval(() => void renew().catch(() => undefined), leaseMs / 3).unref();
     try {
-      await this.#watchProgress((watch) => this.#backUp(readSeries(engine.state.view) ?? newSeries, watch));
+      await this.#runGuarded((guard) => this.#backUp(readSeries(engine.state.view) ?? newSeries, guard));
     } finally {
       clearInterval(timer);
       await renew(0).catch(() => undefined);
     }
   }
 
-  async #backUp(seriesId: string, watch: Watch): Promise<void> {
+  async #backUp(seriesId: string, guard: StreamGuard): Promise<void> {
     const { engine, config, schedule, status, createBackup, onLog } = this.#dependencies;
     const at = Math.floor(engine.now());
     const target = await openTarget(schedule.to);
@@ -147,17 +147,17 @@ export class BackupScheduler {
       const message = `cannot remove partial backups: ${toRumeurError(error).message}`;
       onLog({ level: 'warn', event: 'backup-cleanup-failed', message });
     });
-    const { name, header } = await series.add(at, createBackup(), watch);
+    const { name, header } = await series.add(at, createBackup(), guard);
     await this.#write(toOps({ success: { peer: engine.peerId, at, isEmpty } }));
     const location = target.locate(name);
     const gaps = [...header.unreachable, ...header.unconfirmed].join(', ');
     const message = `stored and verified ${location}${gaps && `; it may lack the latest writes of ${gaps}`}`;
     onLog({ level: gaps ? 'warn' : 'info', event: 'backup-succeeded', message, fields: { location } });
-    await series.prune(name, schedule.keep);
+    await series.deleteOldest(name, schedule.keep);
   }
 
-  /** Runs `work`. The streams that it passes to `watch` throw once the peer closes or the work stalls. */
-  #watchProgress(work: (watch: Watch) => Promise<void>): Promise<void> {
+  /** Runs `work`. The streams that it passes to `guard` throw once the peer closes or the work stalls. */
+  #runGuarded(work: (guard: StreamGuard) => Promise<void>): Promise<void> {
     const { signal } = this.#closing;
     return new Promise((resolve, reject) => {
       if (this.#stall) throw this.#stall;
@@ -213,4 +213,4 @@ export class BackupScheduler {
   }
 }
 
-type Watch = (bytes: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
+type StreamGuard = (bytes: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;

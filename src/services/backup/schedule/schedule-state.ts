@@ -2,7 +2,7 @@
  * The state that the peers share about scheduled backups, and the rule that decides when a peer takes one.
  *
  * The state is a few last-write-wins keys in a system bucket, so it survives restarts and needs no leader.
- * The lease is advisory: peers that cannot hear each other may each take a backup, which loses nothing.
+ * The lease is advisory: peers that cannot reach each other may each take a backup, which loses nothing.
  */
 import * as z from 'zod';
 import { WRITERS_BUCKET } from '../../../model/base/ids.js';
@@ -78,7 +78,7 @@ export function isDue({ lease, success, failure }: ScheduleRecords, self: Candid
 }
 
 /**
- * Returns how long a peer leaves a due backup to the others. The peer of the last good backup goes first,
+ * Returns how long a peer waits before it takes a due backup. The peer of the last good backup goes first,
  * which keeps the backups in one directory. A peer that has just failed goes after the others, and temporary
  * peers go last.
  */
