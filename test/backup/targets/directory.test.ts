@@ -26,7 +26,7 @@ test('a backup in a new directory is private, listed, and readable twice', async
 test('a backup that replaces a readable file is private', async () => {
   const file = join(folder, 'nightly');
   writeFileSync(file, 'old', { mode: 0o644 });
-  await (await openDestination(file)).write(toBytes('a private key'));
+  await (await openDestination(file)).write(streamBytes('a private key'));
   expect(statSync(file).mode & 0o777).toBe(0o600);
 });
 
