@@ -122,7 +122,7 @@ test('checks a stopped peer without creating its data directory', async () => {
   expect(getFinding(report, 'PEER_NOT_RUNNING')?.fix).toContain(`${one.config} start`);
   expect(report.passed.filter((name) => name !== 'disk')).toEqual(['config', 'dns']);
   expect(existsSync(one.dataDir)).toBe(false);
-  expect((await runDoctor([one.config], { [`RUMEUR_POTR`]: '1' })).codes).toContain('VARIABLE_UNKNOWN');
+  expect((await runDoctor([one.config], { RUMEUR_POTR: '1' })).codes).toContain('VARIABLE_UNKNOWN');
 });
 
 test('reports an invalid config, a missing file, an open port and a URL without a peer', async () => {

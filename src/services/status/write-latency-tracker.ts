@@ -13,6 +13,7 @@ export const PEER_FAULTS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'READ_ONLY',
   'DISK_FULL',
   'DISK_FAILED',
+  'BACKUP_TARGET_FAILED',
   'MEMORY_FULL',
   'OVERLOADED',
   'WATCH_OVERFLOW',
