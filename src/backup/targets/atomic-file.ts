@@ -103,6 +103,7 @@ const REASONS: Readonly<Record<string, string>> = {
   ENOENT: 'no such file or directory',
   EACCES: 'permission denied',
   EISDIR: 'is a directory',
+  ENOTDIR: 'a part of the path is a file, not a directory',
   ENOSPC: 'the disk is full',
 };
 

@@ -33,7 +33,7 @@ const ENDPOINT_HINT = 'check AWS_ENDPOINT_URL, AWS_REGION, the network and the S
 const ERRORS: readonly (readonly [RegExp, ErrorCode, hint: string])[] = [
   [/AccessKey|Signature|Token/, 'UNAUTHENTICATED', CREDENTIALS_HINT],
   [/AccessDenied/, 'FORBIDDEN', 'allow these credentials to list, read, write and delete under the prefix'],
-  [/NoSuchBucket/, 'BUCKET_UNKNOWN', 'create the S3 bucket, or correct its name'],
+  [/NoSuchBucket|InvalidBucketName/, 'BUCKET_UNKNOWN', 'create the S3 bucket, or correct its name'],
   [/NoSuchKey/, 'NOT_FOUND', '"backup list" shows the backups under a prefix'],
   [/PreconditionFailed/, 'BACKUP_TARGET_FAILED', 'the object was replaced while it was read; try again'],
 ];
