@@ -106,7 +106,8 @@ test('temporary peers add no security records, accept tokens, and can be evicted
   // The two records are the id of the permanent peer, and the token.
   await eventually('no record was added', () => peers.read(main, 'trustStore').split('\n').length === 2);
 
-  const stolen = await peers.open('stolen', config);
+  // The error appears at the next dial, which follows a refusal only after the longest backoff.
+  const stolen = await peers.open('stolen', { ...config, gossip });
   await eventually('the peer is linked', () => isLinked(main, stolen));
   await main.removePeer('stolen', { evict: true });
   await eventually('its key is refused', async () =>

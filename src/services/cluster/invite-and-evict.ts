@@ -59,7 +59,12 @@ export class Admissions {
       const fingerprint =
         row.id && (linkFingerprints.has(row.id) ? linkFingerprints.get(row.id) : state.findKey(row.id));
       if (!fingerprint) return [row];
-      return state.isMember(fingerprint) || row.temporary ? [{ ...row, fingerprint }] : [];
+      // An evicted peer no longer trusts the members that it admitted, but must show why they refuse it.
+      const isListed =
+        state.isMember(fingerprint) ||
+        row.temporary === true ||
+        state.isEvicted(this.#keyring.trustStore.self);
+      return isListed ? [{ ...row, fingerprint }] : [];
     });
     const listed = new Set(known.map(({ fingerprint }) => fingerprint));
     const unlisted = [...state.members].filter(([fingerprint]) => !listed.has(fingerprint));
