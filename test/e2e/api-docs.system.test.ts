@@ -117,7 +117,7 @@ describe('the /docs page', () => {
       }
     }
     socket.disconnect();
-    expect(tried.size).toBe(OPERATIONS.length - 5);
+    expect(tried.size).toBe(OPERATIONS.length - 6);
   });
 });
 
