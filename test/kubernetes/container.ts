@@ -70,9 +70,10 @@ export class Container {
   /** Yields true after each success, and false when the failures reach the threshold. */
   async *#probe(probe: ProbeSpec | undefined): AsyncGenerator<boolean> {
     if (probe === undefined) yield true;
-    for (let failures = 0; probe && !this.#isStopping; await pause(probe.periodSeconds * 1000)) {
+    for (let failures = 0; probe && !this.#isStopping;) {
       failures = (await this.#request(probe)) ? 0 : failures + 1;
       if (failures === 0 || failures === probe.failureThreshold) yield failures === 0;
+      await pause(probe.periodSeconds * 1000);
     }
   }
 

@@ -58,7 +58,7 @@ export class Kubelet {
   async start(): Promise<void> {
     await this.#plane.call('/api/v1/nodes', 'POST', { metadata: { name: 'node' } });
     this.#loop = (async () => {
-      for (; !this.#isStopped; await pause(POLL_MS)) await this.#poll();
+      while (!this.#isStopped) await this.#poll().then(() => pause(POLL_MS));
     })();
   }
 
@@ -112,11 +112,12 @@ export class Kubelet {
     const waiting = [...sidecars, ...containers];
     const running: Container[] = [];
     try {
-      for (let wasReady: boolean | undefined; isWanted(); await pause(POLL_MS)) {
+      for (let wasReady: boolean | undefined; isWanted();) {
         const isReady = waiting.length === 0 && running.every((one) => one.isReady);
         if (isReady !== wasReady) await this.#reportStatus(name, place.address, (wasReady = isReady));
         const next = running.every((one) => one.isStarted) ? waiting.shift() : undefined;
         if (next) running.push(await this.#startContainer(pod, next, place));
+        await pause(POLL_MS);
       }
       if (!this.#listed.has(uid)) return;
       for (const container of running.toReversed()) await container.stop(terminationGracePeriodSeconds);
