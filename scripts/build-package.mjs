@@ -1,6 +1,6 @@
 // Builds the library that users import: dist/lib (ES modules), dist/*.cjs (CommonJS) and dist/types.
 // The entry points come from "exports" in package.json: ./dist/types/x.d.ts is the export of src/x.ts.
-import { copyFileSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { copyFileSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
@@ -54,7 +54,16 @@ export async function bundleModules(external) {
   const current = new Set(Object.keys(metafile.outputs).map((path) => basename(path)));
   for (const file of readdirSync(LIB))
     if (!current.has(file) && !file.endsWith('.cjs')) rmSync(join(LIB, file));
+  for (const file of current) if (file.endsWith('.map')) removeMapIfEmpty(join(LIB, file));
   return metafile;
+}
+
+/** A chunk that only re-exports has no source, so its map would only add a file to the package. */
+function removeMapIfEmpty(map) {
+  if (JSON.parse(readFileSync(map, 'utf8')).sources.length > 0) return;
+  const chunk = map.slice(0, -'.map'.length);
+  writeFileSync(chunk, readFileSync(chunk, 'utf8').replace(/^\/\/# sourceMappingURL=.*\n/m, ''));
+  rmSync(map);
 }
 
 /** esbuild cannot split CommonJS. All bundles require one errors.cjs, so that `instanceof` works. */

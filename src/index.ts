@@ -67,7 +67,7 @@ export { VERSION } from './model/base/package-version.js';
 export { type ErrorBody, type ErrorCode, RumeurError } from './model/base/errors.js';
 export type { PeerId } from './model/base/ids.js';
 export type { LinkDirection } from './net/transport.js';
-export type { AddressSource } from './protocol/address-book.js';
+export type { AddressSource } from './model/base/addresses.js';
 export type { ConfigInput } from './config/config.js';
 
 export type { InviteResult } from './contract/schemas/lock-and-admin-replies.js';

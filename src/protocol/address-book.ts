@@ -1,3 +1,4 @@
+import type { AddressSource } from '../model/base/addresses.js';
 import type { PeerId, SessionId } from '../model/base/ids.js';
 import type { Random } from '../model/base/random.js';
 import { isCanonicalUrl } from '../model/base/address-checks.js';
@@ -6,9 +7,6 @@ import type { Voter } from './raft-bootstrap-config.js';
 
 /** With DNS discovery, an address that another peer announced is dropped after this many failed dials. */
 const MAX_FAILURES_OUTSIDE_DNS = 3;
-
-/** Where an address came from: `peers` in the config, a DNS answer, an `addPeer` call, or another peer. */
-export type AddressSource = 'config' | 'dns' | 'added' | 'gossip';
 
 /**
  * A stored address. If `removed` is set, the address and its peer are blocked until the address is added

@@ -1,5 +1,3 @@
-import type { TrustState } from '../model/security/membership-trust-state.js';
-
 // This type is separate from link.ts, because the public types import it and must not depend on Node.js
 // types.
 
@@ -13,6 +11,9 @@ export interface PeerIdentity {
   readonly isGuest?: true | undefined;
 }
 
+/** The part of a `TrustState` that `isTrusted` uses. */
+type KeyChecks = Record<'isEvicted' | 'isMember', (key: string) => boolean>;
+
 /** Whether an authenticated peer may still use its connection. */
-export const isTrusted = (trust: TrustState, { key, isGuest }: PeerIdentity): boolean =>
+export const isTrusted = (trust: KeyChecks, { key, isGuest }: PeerIdentity): boolean =>
   isGuest ? !trust.isEvicted(key) : trust.isMember(key);

@@ -1,5 +1,8 @@
 import { RumeurError } from './errors.js';
 
+/** Where an address came from: `peers` in the config, a DNS answer, an `addPeer` call, or another peer. */
+export type AddressSource = 'config' | 'dns' | 'added' | 'gossip';
+
 /**
  * The Socket.IO path at which every peer accepts clients. A peer with its own port also accepts them at
  * Socket.IO's default path. A peer that shares an HTTP server leaves the default path to the application.
