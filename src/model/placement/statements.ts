@@ -1,0 +1,45 @@
+import * as z from 'zod';
+import { isBucketName, isId, isSystemBucket, type PeerId } from '../base/ids.js';
+import { POLICIES } from '../policies/policy.js';
+import { BUCKET_ID, CONFIG_ID, MAX_SHARDS } from './stored-names.js';
+
+export const MAX_REPLICAS = 15;
+
+const ref = {
+  name: z.string().refine((name) => isBucketName(name) && !isSystemBucket(name)),
+  id: z.string().regex(BUCKET_ID),
+};
+const revision = z.int().positive();
+const peer = z.custom<PeerId>(isId);
+
+const define = z
+  .object({
+    kind: z.literal('define'),
+    ...ref,
+    revision,
+    /** Milliseconds since 1970. It is only displayed. */
+    createdAt: z.int().nonnegative(),
+    policy: z.enum(POLICIES),
+    /** Leader buckets only: the number of voters, and whether followers forward writes. */
+    voters: z.int().min(1).max(MAX_REPLICAS).optional(),
+    forward: z.boolean().optional(),
+    /** Selectors such as `shop=lyon`. A peer must match one of them. An empty list selects every peer. */
+    on: z.array(z.string().max(256)).max(64),
+    /** Sharded buckets only. */
+    shards: z.int().min(1).max(MAX_SHARDS).optional(),
+    replicas: z.int().min(1).max(MAX_REPLICAS).optional(),
+    /** The peer that starts the first, empty copies. It does so once for each `epoch`. */
+    founder: peer,
+    epoch: revision,
+  })
+  .refine(({ id, shards }) => id !== CONFIG_ID || shards === undefined);
+
+/** A statement of the bucket catalog. */
+export const catalogStatement = z.discriminatedUnion('kind', [
+  define,
+  /** Deletes a definition permanently. */
+  z.object({ kind: z.literal('delete'), ...ref }),
+]);
+
+export type CatalogStatement = z.output<typeof catalogStatement>;
+export type BucketDefinition = Extract<CatalogStatement, { kind: 'define' }>;

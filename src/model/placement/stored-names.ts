@@ -1,0 +1,56 @@
+/**
+ * The names under which peers store and replicate buckets.
+ *
+ * | user's name | stored name | for |
+ * |---|---|---|
+ * | `orders` | `orders` | an unsharded bucket from a config file |
+ * | `orders` | `orders@k3x9ab12` | a bucket that was created at run time |
+ * | `events` | `events@k3x9ab12.7` | shard 7 of a sharded bucket |
+ *
+ * Two definitions of one name have different ids. Their writes, version vectors and cursors therefore never
+ * mix.
+ */
+import type { BucketName } from '../base/ids.js';
+
+/** The id of an unsharded bucket that a config file declares. Its stored name has no suffix. */
+export const CONFIG_ID = 'config';
+export const BUCKET_ID = /^[a-z0-9]{1,12}$/;
+export const MAX_SHARDS = 256;
+
+const STORED_NAME = /^([a-z0-9][a-z0-9_-]{0,63})(?:@(?!config\b)([a-z0-9]{1,12})(?:\.(0|[1-9]\d{0,2}))?)?$/;
+
+/** Identifies one definition of a bucket. */
+export interface BucketRef {
+  readonly name: string;
+  readonly id: string;
+}
+
+/** Returns `name@id`, with which a user selects one of several definitions of a name. */
+export const toQualifiedName = ({ name, id }: BucketRef): string => `${name}@${id}`;
+
+/** Returns the user's name of a stored or qualified name. */
+export function toUserName(name: string): string {
+  const at = name.indexOf('@');
+  return at < 0 ? name : name.slice(0, at);
+}
+
+export const toStoredName = (bucket: BucketRef, shard?: number): BucketName =>
+  (bucket.id === CONFIG_ID
+    ? bucket.name
+    : `${toQualifiedName(bucket)}${shard === undefined ? '' : `.${shard}`}`) as BucketName;
+
+/** Lists the stored name of each shard in order, or the one stored name of an unsharded bucket. */
+export const listStoredNames = (
+  bucket: BucketRef & { readonly shards?: number | undefined },
+): BucketName[] =>
+  bucket.shards === undefined
+    ? [toStoredName(bucket)]
+    : Array.from({ length: bucket.shards }, (_, shard) => toStoredName(bucket, shard));
+
+export const isStoredName = (text: unknown): text is BucketName =>
+  typeof text === 'string' && STORED_NAME.test(text);
+
+export function parseStoredName(stored: BucketName): BucketRef & { readonly shard: number | undefined } {
+  const [, name = stored, id = CONFIG_ID, shard] = STORED_NAME.exec(stored) ?? [];
+  return { name, id, shard: shard === undefined ? undefined : Number(shard) };
+}
