@@ -16,7 +16,13 @@ import type { MemberRecord } from '../../protocol/member-records.js';
 import type { PeerMessage } from '../../protocol/messages.js';
 import { compress, hasLargeVector, LinkPatches, mapVectors } from '../../protocol/vector-patches.js';
 import type { Stamp } from '../../model/timestamp.js';
-import type { StoreBatch, VectorRow, StoreView } from '../state/store-interface.js';
+import {
+  type CopyRow,
+  type StoreBatch,
+  type VectorRow,
+  type StoreView,
+  wipesBucket,
+} from '../state/store-interface.js';
 import { countEntry, countFrameWrite } from '../state/write-totals.js';
 import type { BucketState } from './bucket-state.js';
 import { FrameUpdate } from './frame-update.js';
@@ -76,6 +82,7 @@ export class Turn {
   /** The outcome of each write in a `ReplicaInput` of kind `writes`, in order. */
   writeOutcomes: readonly WriteOutcome[] | undefined;
   #raftLogChanges: RaftLogChange[] | undefined;
+  #copies: CopyRow[] | undefined;
   #deliveries: Delivery[] | undefined;
   /** The changes to report to watchers. */
   readonly changes: (CellUpdate | FrameUpdate)[] = [];
@@ -319,6 +326,22 @@ export class Turn {
     (this.#raftLogChanges ??= []).push(row);
   }
 
+  /**
+   * Records the state of this peer's copy of a bucket.
+   *
+   * The states `dropped` and `deleted` wipe the bucket, including the changes to it that the current
+   * `Replica.handle` call has made so far. The caller must discard the `BucketState`. It must not open the
+   * bucket again during the same call, because `StoreView` still shows the wiped entries.
+   */
+  putCopy(row: CopyRow): void {
+    (this.#copies ??= []).push(row);
+    if (!wipesBucket(row)) return;
+    if (this.#puts?.delete(row.bucket) === true) this.#otherChanges++;
+    for (const changed of [this.#vectors, this.#gcWatermarks, this.#dropped])
+      for (const bucket of changed?.keys() ?? []) if (bucket.name === row.bucket) changed?.delete(bucket);
+    this.#raftLogChanges = this.#raftLogChanges?.filter(({ bucket }) => bucket !== row.bucket);
+  }
+
   removeMember(peer: PeerId): void {
     (this.#members ??= new Map()).set(peer, undefined);
   }
@@ -435,6 +458,7 @@ export class Turn {
       this.#dropped,
       this.#members,
       this.#raftLogChanges,
+      this.#copies,
     ];
     const isIdle = changed.every((collection) => collection === undefined);
     if (isIdle && (more.clock ?? more.writerId ?? more.generation ?? more.addresses) === undefined)
@@ -463,6 +487,7 @@ export class Turn {
       generation: more.generation,
       addresses: more.addresses,
       raftLogChanges: this.#raftLogChanges,
+      copies: this.#copies,
     };
   }
 }

@@ -3,6 +3,7 @@ import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import type { IndexRange } from '../../model/key-range.js';
 import type { Intervals } from '../../model/base/intervals.js';
+import type { PolicyName } from '../../model/policies/policy.js';
 import type { Stamp } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { AddressRecord } from '../../protocol/address-book.js';
@@ -106,7 +107,33 @@ export interface StoreBatch {
    * order.
    */
   readonly raftLogChanges?: readonly RaftLogChange[] | undefined;
+  /**
+   * The changes to this peer's copies of buckets, in order. The store applies them before the rest of the
+   * batch.
+   */
+  readonly copies?: readonly CopyRow[] | undefined;
 }
+
+/** What a store records about its copy of a bucket. See docs/internals/placement.md. */
+export interface StoredCopy {
+  readonly policy: PolicyName;
+  /**
+   * - `joining`: the copy has not caught up with a complete copy yet.
+   * - `complete`: the copy has caught up, or this peer founded it.
+   * - `dropped`: the copy was wiped, and only this marker remains.
+   */
+  readonly state: 'joining' | 'complete' | 'dropped';
+  /** The epoch of the bucket's definition. The store does not interpret it. */
+  readonly epoch: number;
+}
+
+/**
+ * The new state of a copy. `dropped` and `deleted` both wipe the bucket's entries, version vector, GC
+ * watermark and Raft state. `deleted` leaves no marker.
+ */
+export type CopyRow = { readonly bucket: BucketName } & (StoredCopy | { readonly state: 'deleted' });
+
+export const wipesBucket = ({ state }: CopyRow): boolean => state === 'dropped' || state === 'deleted';
 
 /**
  * The stored versions of a key before and after the replica handled a `ReplicaInput`. The store saves
@@ -164,4 +191,6 @@ export interface StoredBucket {
   readonly recentWriters?: readonly WriterId[];
   /** The Raft state. Only leader buckets have it. */
   readonly raftLog?: StoredRaftLog | undefined;
+  /** Absent if no batch has named the bucket in `copies`, as for a plain config bucket. */
+  readonly copy?: StoredCopy | undefined;
 }
