@@ -1,5 +1,6 @@
 import { TokenBucket, type Rate } from '../model/base/token-bucket.js';
 import type { BucketName, LinkId, PeerId, SessionId } from '../model/base/ids.js';
+import type { CopyState } from '../model/placement/copy-state.js';
 import type { VersionVector } from '../model/vector/version-vector.js';
 import { MAX_ADDRESSES, MAX_WRITER_IDS, PUSH_WINDOW_BYTES } from './limits.js';
 import type { Hello } from './messages.js';
@@ -53,6 +54,8 @@ export interface Link {
   goodbye: string | undefined;
   /** For each bucket that is out of sync, the local wall-clock time when the difference was first seen. */
   readonly differsSince: Map<BucketName, number>;
+  /** The buckets that this link replicates, each with the state of the remote peer's copy. */
+  readonly shared: Map<BucketName, CopyState>;
   /** The buckets that this link does not replicate because the configs disagree, each with the reason. */
   readonly refused: Map<BucketName, string>;
   /**
@@ -224,6 +227,7 @@ export function openLink(
     completeVectors: new Set(),
     goodbye: undefined,
     differsSince: new Map(),
+    shared: new Map(),
     refused: new Map(),
     partialViewPeers: 0,
     pendingProbes: 0,

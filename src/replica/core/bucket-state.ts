@@ -1,5 +1,6 @@
 import type { BucketName, LinkId } from '../../model/base/ids.js';
 import type { SetHash } from '../../model/state-hash.js';
+import type { CopyState } from '../../model/placement/copy-state.js';
 import { getPolicy } from '../../model/policies/registry.js';
 import type { Policy, PolicyName } from '../../model/policies/policy.js';
 import { RecentWriters, VersionVector } from '../../model/vector/version-vector.js';
@@ -31,6 +32,8 @@ export interface DeferredWrites {
 export interface BucketState {
   readonly name: BucketName;
   readonly policy: Policy;
+  /** The state of this peer's copy. Once the bucket is open, only `setCopyState` changes it. */
+  copy: CopyState;
   readonly vector: VersionVector;
   readonly recentWriters: RecentWriters;
   /** The set of versions whose tombstones this peer may have garbage-collected (rule "watermark update"). */
@@ -86,6 +89,7 @@ export function openBucket(
   return {
     name,
     policy: getPolicy(policy),
+    copy: 'serving',
     vector: stored?.vector.clone() ?? new VersionVector(),
     recentWriters: new RecentWriters(stored?.recentWriters),
     gcWatermark,

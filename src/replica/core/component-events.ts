@@ -34,6 +34,20 @@ export type ReplicaEvent =
   | { readonly kind: 'violation'; readonly link: Link; readonly what: string; readonly weight: number }
   /** The remote peer has sent a malformed message, so the link must be closed. */
   | { readonly kind: 'malformed'; readonly link: Link; readonly reason: string }
+  /**
+   * This peer has started or stopped holding a bucket, and `ReplicaCore.buckets` already reflects the change.
+   * The buckets that exist at the start have no `bucketOpened` event.
+   */
+  | { readonly kind: 'bucketOpened'; readonly bucket: BucketState }
+  | { readonly kind: 'bucketClosed'; readonly bucket: BucketState }
+  /** `bucket.copy` has changed. */
+  | { readonly kind: 'copyChanged'; readonly bucket: BucketState }
+  /**
+   * An active link has started or stopped replicating a bucket, because one end has opened or closed it. The
+   * buckets that a link shares from its handshake on have no `shared` event.
+   */
+  | { readonly kind: 'shared'; readonly link: Link; readonly bucket: BucketState }
+  | { readonly kind: 'unshared'; readonly link: Link; readonly bucket: BucketState }
   /** This peer has made local writes. The entries are sorted by sequence number. */
   | {
       readonly kind: 'wrote';

@@ -165,7 +165,8 @@ export interface ReplicaCore {
   readonly view: StoreView;
   readonly clock: HybridClock;
   readonly pauses: PauseDetector;
-  readonly buckets: ReadonlyMap<BucketName, BucketState>;
+  /** The stored buckets that this peer holds. Only `addBucket` and `removeBucket` change the map. */
+  readonly buckets: Map<BucketName, BucketState>;
   readonly links: Map<LinkId, Link>;
   readonly addresses: AddressBook;
   readonly counters: ReplicaCounters;

@@ -146,6 +146,7 @@ export class HelloValidator {
 
   /** Excludes a bucket from the link if only one peer has it, or if the policies differ. */
   #excludeMismatchedBuckets(turn: Turn, link: Link, hello: Hello): void {
+    for (const { bucket } of hello.buckets) if (this.#core.buckets.has(bucket)) link.shared.set(bucket, 'serving');
     for (const { bucket, ours, theirs } of findBucketMismatches(hello, this.#core.buckets)) {
       if (bucket === TRUST_BUCKET) continue;
       link.refused.set(bucket, describeMismatch({ ours, theirs }));
