@@ -55,6 +55,10 @@ export function createDatabase(guard: CallGuard): Database {
 
 const createAdmin = (guard: CallGuard): Admin => ({
   status: (options) => guard.call(READ, 'status', [], options),
+  createBucket: (name, options) => guard.call(LONG_WRITE, 'createBucket', [name], options),
+  showBucket: (name, options) => guard.call(READ, 'showBucket', [name], options),
+  updateBucket: (name, options) => guard.call(WRITE, 'updateBucket', [name], options),
+  deleteBucket: (name, options) => guard.call(WRITE, 'deleteBucket', [name], options),
   getPeers: (options) => guard.call(READ, 'getPeers', [], options),
   addPeer: (url, options) => guard.call(WRITE, 'addPeer', [url], options, toNothing),
   removePeer: (peer, options) => guard.call(WRITE, 'removePeer', [peer], options, toNothing),

@@ -6,6 +6,8 @@ import type { InvalidateFilter } from './wildcard-pattern.js';
 import type { InviteOptions, JoinResult } from './types/invitations.js';
 import type { InviteResult, NewToken, TokenInfo } from './schemas/lock-and-admin-replies.js';
 import type { BucketComparison, BucketInfo, PeerInfo, Status, SyncCheck } from './schemas/status.js';
+import type { BucketDetails, BucketIdentity } from './schemas/buckets.js';
+import type { CreateBucketOptions, UpdateBucketOptions } from './types/buckets.js';
 import type { VerifyOptions } from './types/verify-options.js';
 import type { ClusterStatus, RecentMetrics, Trace } from './schemas/diagnostics.js';
 import type { LeaderOption, Lock, LockOptions, LockState } from './types/locks.js';
@@ -341,13 +343,39 @@ export interface Locks {
 }
 
 /**
- * The methods for membership, tokens, voters and diagnostics. In their descriptions, "the peer" means the
- * embedded peer, or the peer that the client is connected to. The methods for invitations and tokens fail
- * with `SECURITY_DISABLED` if security is off at that peer.
+ * The methods for buckets, membership, tokens, voters and diagnostics. In their descriptions, "the peer"
+ * means the embedded peer, or the peer that the client is connected to. The methods for invitations and
+ * tokens fail with `SECURITY_DISABLED` if security is off at that peer.
  */
 export interface Admin {
   /** Returns the state of the peer, and the replication lag between the peer and each of its neighbours. */
   status(options?: AbortOption): Promise<Status>;
+  /**
+   * Creates a bucket in the whole cluster, and resolves when it is usable through the peer. Other peers learn
+   * of it by gossip. If two peers create one name concurrently, the name fails with `BUCKET_CONFLICT` until
+   * you delete one of the definitions. Check the `warnings` of the result.
+   * @param name 1 to 64 characters from `a-z 0-9 _ -`
+   * @throws `BUCKET_EXISTS`, `ARGUMENT_INVALID`; `TIMEOUT` if the bucket was created but is not usable yet
+   */
+  createBucket(name: string, options?: AbortOption & CreateBucketOptions): Promise<BucketDetails>;
+  /**
+   * Returns the definition and the holders of a bucket. If the name has several definitions, returns the
+   * oldest, and lists the others in `conflicts`.
+   * @throws `BUCKET_UNKNOWN`
+   */
+  showBucket(name: string, options?: AbortOption): Promise<BucketDetails>;
+  /**
+   * Changes the placement of a bucket. The data then moves in the background: see `showBucket`.
+   * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`, `ARGUMENT_INVALID`; `INVALID_STATE` for a bucket that only
+   *   config files declare, or for a change of the policy or of the number of shards
+   */
+  updateBucket(name: string, options: AbortOption & UpdateBucketOptions): Promise<BucketDetails>;
+  /**
+   * Deletes a bucket and its data at every peer, permanently. A peer that is offline deletes its copy when it
+   * returns.
+   * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`; `INVALID_STATE` for a bucket that only config files declare
+   */
+  deleteBucket(name: string, options?: AbortOption): Promise<BucketIdentity>;
   /** Lists the other known peers, whether or not they are currently connected, sorted by URL. */
   getPeers(options?: AbortOption): Promise<PeerInfo[]>;
   /** Connects to another peer, and reconnects to it after a restart. @param url a URL or `host:port` */

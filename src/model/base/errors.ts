@@ -18,6 +18,10 @@ export const ERROR_CODES = [
   'SECURITY_DISABLED',
   'INVALID_STATE',
   'BUCKET_UNKNOWN',
+  'BUCKET_EXISTS',
+  'BUCKET_CONFLICT',
+  'BUCKET_UNAVAILABLE',
+  'CROSS_SHARD',
   'PEER_UNREACHABLE',
   'CLOSED',
   'PEER_REFUSED',
@@ -69,6 +73,7 @@ const RETRYABLE: ReadonlySet<ErrorCode> = new Set([
   'CONFIG_CHANGE_IN_PROGRESS',
   'CATCHING_UP',
   'SESSION_BEHIND',
+  'BUCKET_UNAVAILABLE',
 ]);
 
 /** An error as it is sent to a remote client. `hint` suggests a fix. */
@@ -104,7 +109,7 @@ export class RumeurError extends Error {
   /**
    * Whether the same request may succeed later. True for `OVERLOADED`, `RATE_LIMITED`,
    * `IDEMPOTENCY_LIMIT`, `DISK_FULL`, `DISK_FAILED`, `MEMORY_FULL`, `IN_USE`, `NOT_LEADER`,
-   * `CONFIG_CHANGE_IN_PROGRESS`, `CATCHING_UP`, `SESSION_BEHIND`.
+   * `CONFIG_CHANGE_IN_PROGRESS`, `CATCHING_UP`, `SESSION_BEHIND`, `BUCKET_UNAVAILABLE`.
    */
   get retryable(): boolean {
     return RETRYABLE.has(this.code);

@@ -5,6 +5,7 @@ import { type ErrorCode, toRumeurError } from '../../model/base/errors.js';
 /** The errors that count as failures in the success rate. Client errors and `NOT_LEADER` are not counted. */
 export const PEER_FAULTS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'PEER_UNREACHABLE',
+  'BUCKET_UNAVAILABLE',
   'CLOSED',
   'PEER_REFUSED',
   'CLUSTER_MISMATCH',

@@ -18,6 +18,7 @@ describe('errors', () => {
   test('marks exactly the temporary failures as retryable', () => {
     const retryable = ERROR_CODES.filter((code) => new RumeurError(code, 'x').toBody().retryable === true);
     expect(retryable).toEqual([
+      'BUCKET_UNAVAILABLE',
       'DISK_FULL',
       'DISK_FAILED',
       'MEMORY_FULL',

@@ -1,0 +1,34 @@
+import type { BucketPolicy } from './bucket-policy.js';
+
+/** The options of `createBucket`. */
+export interface CreateBucketOptions {
+  /** How concurrent writes to a key are resolved. Default: `lww`. It cannot be changed later. */
+  readonly policy?: BucketPolicy | undefined;
+  /**
+   * Up to 64 label selectors, such as `shop=lyon`. The peers that match any of them hold the bucket. Default:
+   * every peer.
+   */
+  readonly on?: readonly string[] | undefined;
+  /**
+   * Spreads the keys over 1 to 256 shards. The number cannot be changed later. Leader buckets cannot be
+   * sharded.
+   */
+  readonly shards?: number | undefined;
+  /** How many peers hold each shard, from 1 to 15. Default: 2. Requires `shards`. */
+  readonly replicas?: number | undefined;
+  /** Leader buckets only: the number of voters. Default: 3. */
+  readonly voters?: number | undefined;
+  /** Leader buckets only: whether followers forward writes to the leader. Default: true. */
+  readonly forward?: boolean | undefined;
+}
+
+/** The options of `updateBucket`. An omitted option keeps its value. */
+export interface UpdateBucketOptions extends Pick<CreateBucketOptions, 'on' | 'replicas'> {
+  /** Removes all selectors, so that every peer matches. */
+  readonly everywhere?: boolean | undefined;
+  /**
+   * Starts an empty copy of the bucket, or of each shard, that no member holds any more. Use it after you
+   * have evicted all holders. Then restore the data from a backup.
+   */
+  readonly recover?: boolean | undefined;
+}
