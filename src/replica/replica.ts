@@ -43,6 +43,7 @@ import type { RaftGroup } from './consensus/raft-group.js';
 import type { ConsensusOptions } from './consensus/group-context.js';
 import { Consensus } from './consensus/consensus.js';
 import { MAX_TRUST_RECORDS } from '../model/security/trust-store.js';
+import { PlacementState } from './placement/placement-state.js';
 import { TrustReplication } from './trust/trust-replication.js';
 
 export interface BucketSettings {
@@ -96,7 +97,9 @@ export class Replica {
     view: StoreView,
     seed: readonly [number, number, number, number],
   ) {
-    const core = openCore(settings, stored, view, new Random(seed));
+    const placement = new PlacementState(() => this.core, Object.keys(settings.buckets));
+    const core = openCore(settings, stored, view, new Random(seed), placement);
+    this.core = core;
     const broadcast = (settings.broadcast ?? plumtree)(() => !core.isPartialView && isFullMesh(core));
     const ephemeral = new EphemeralBroadcast(core);
     const consensus = new Consensus(
@@ -105,7 +108,6 @@ export class Replica {
       (bucket) => buildConsensusOptions(settings, bucket),
       (peer) => this.liveness.isSuspect(peer),
     );
-    this.core = core;
     registerCoreTables(core, settings);
     this.raftGroups = consensus.groups;
     this.#overlay = new Overlay(core);
@@ -236,6 +238,7 @@ function openCore(
   stored: StoredState,
   view: StoreView,
   random: Random,
+  placement: PlacementState,
 ): ReplicaCore {
   const backoff = { ownUrl: settings.url, capacity: settings.addresses, backoffMs: settings.dialBackoffMs };
   const initialVoters = Object.values(settings.buckets).flatMap(({ voters }) =>
@@ -254,6 +257,7 @@ function openCore(
     clock: new HybridClock(stored.clock, settings.maxClockDriftMs),
     pauses: new PauseDetector(),
     buckets: openBuckets(settings, stored),
+    placement,
     links: new Map(),
     addresses: new AddressBook(
       [...settings.peers, ...initialVoters, ...(settings.trustStore?.inviters ?? [])],

@@ -5,6 +5,7 @@ import type { LeaderCommand } from '../model/consensus/leader-command-types.js';
 import { toRecordId } from '../model/idempotency-record-keys.js';
 import { hasValue } from '../model/ttl.js';
 import type { Dependencies } from '../model/entry-metadata.js';
+import type { PlacementView } from '../model/placement/placement-view.js';
 import type { LocalOp } from '../model/write-op.js';
 import type { BucketState } from '../replica/core/bucket-state.js';
 import { getClockOffset } from '../replica/core/clock-offset.js';
@@ -20,7 +21,7 @@ import { closedError, type ReplicaLoop } from './replica-loop.js';
 import type { ReplicaRequest, ReplyTo } from './loop-queues.js';
 import { Supervisor, type SupervisorOptions } from './replica-supervisor.js';
 
-export type EngineOptions = Omit<SupervisorOptions, 'onChange' | 'onDelivery' | 'onLoss'>;
+export type EngineOptions = Omit<SupervisorOptions, 'onChange' | 'onCopyChange' | 'onDelivery' | 'onLoss'>;
 
 /**
  * Implements `Engine` by delegating to the supervisor's current store and replica (the current
@@ -46,6 +47,7 @@ export class LocalEngine implements Engine {
     this.supervisor = new Supervisor(first, {
       ...options,
       onChange: (change, at) => this.#emitChange(change, at),
+      onCopyChange: (change) => this.#listeners.forEach((listener) => listener.onCopyChange?.(change)),
       onDelivery: (delivery) => this.#listeners.forEach((listener) => listener.onDelivery?.(delivery)),
       onLoss: (error) => this.#listeners.forEach((listener) => listener.onFailure?.(error)),
     });
@@ -71,6 +73,10 @@ export class LocalEngine implements Engine {
     };
     this.#state = { incarnation, state };
     return state;
+  }
+
+  get placement(): PlacementView {
+    return this.#core.placement;
   }
 
   get failure(): RumeurError | undefined {

@@ -227,6 +227,7 @@ export type ReplicaRequest = Unnumbered<ReplicaInput>;
 
 /** Maps request kinds to their reply kinds. Requests that are not listed get the reply `done`. */
 interface ReplyKinds {
+  changeBucket: 'bucketChanged';
   verify: 'verified';
   confirm: 'confirmed';
   restore: 'restored';

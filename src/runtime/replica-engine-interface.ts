@@ -11,6 +11,7 @@ import type { RumeurError } from '../model/base/errors.js';
 import type { BucketName, PeerId } from '../model/base/ids.js';
 import type { LeaderCommand } from '../model/consensus/leader-command-types.js';
 import type { Dependencies } from '../model/entry-metadata.js';
+import type { CopyChange, PlacementView } from '../model/placement/placement-view.js';
 import type { LocalOp } from '../model/write-op.js';
 import type { BucketState } from '../replica/core/bucket-state.js';
 import type { ChangeList, Delivery, ReplicaInput, OpResult } from '../replica/core/inputs-and-effects.js';
@@ -27,6 +28,8 @@ export interface Engine {
   readonly inspector: ReplicaInspector;
   /** The stored data. This object is replaced whenever the store is reopened. */
   readonly state: ReadableState;
+  /** The bucket definitions and their holders. This object is replaced whenever the store is reopened. */
+  readonly placement: PlacementView;
   /** The `CLOSED` error, once the peer is closed. */
   readonly closedError: RumeurError | undefined;
   /**
@@ -99,6 +102,11 @@ export interface EngineListener {
    * called.
    */
   onCollect?(list: ChangeList): void;
+  /**
+   * This peer has opened a copy of a stored bucket, changed its state or wiped it. A wipe is not reported to
+   * `onChanges`. The copies that exist when the store is opened are not reported.
+   */
+  onCopyChange?(change: CopyChange): void;
   /** An ephemeral message has arrived. */
   onDelivery?(delivery: Delivery): void;
   /**

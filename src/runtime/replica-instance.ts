@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { RumeurError } from '../model/base/errors.js';
-import { WRITERS_BUCKET } from '../model/base/ids.js';
+import { CATALOG_BUCKET, WRITERS_BUCKET } from '../model/base/ids.js';
 import type { Config } from '../config/config.js';
 import { isDnsEntry } from '../config/dns-peers.js';
 import type { StoredState, StoreView } from '../replica/state/store-interface.js';
@@ -60,7 +60,11 @@ export function createReplica(
     ...config,
     ...config.gossip,
     ...config.limits,
-    buckets: { ...config.buckets, [WRITERS_BUCKET]: { policy: 'lww' as const } },
+    buckets: {
+      ...config.buckets,
+      [WRITERS_BUCKET]: { policy: 'lww' as const },
+      [CATALOG_BUCKET]: { policy: 'fww' as const },
+    },
     // Cap idempotency records at 1/16 of the heap. Deletes also create idempotency records, so there must
     // still be room for the records when memory pressure is `critical`.
     idempotencyBytes: Math.min(config.limits.idempotencyBytes, Math.floor(processHeap.maxBytes / 16)),

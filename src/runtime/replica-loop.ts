@@ -3,6 +3,7 @@ import type { BucketName } from '../model/base/ids.js';
 import type { Durability } from '../config/config.js';
 import type { LeaderCommand } from '../model/consensus/leader-command-types.js';
 import { type LocalOp, estimateOpSize } from '../model/write-op.js';
+import type { CopyChange } from '../model/placement/placement-view.js';
 import type { Replica } from '../replica/replica.js';
 import type {
   CellUpdate,
@@ -53,6 +54,7 @@ export interface LoopOptions {
    *   always before the change was sent to another peer.
    */
   readonly onChange: (change: CellUpdate | ChangeList, at: number) => void;
+  readonly onCopyChange?: (change: CopyChange) => void;
   readonly onDelivery: (delivery: Delivery) => void;
   readonly onLog: (event: LogEvent) => void;
   /** The store or the replica has failed, and the loop has stopped. */
@@ -282,6 +284,7 @@ export class ReplicaLoop {
     if (effects.writeOutcomes) this.#acknowledge(effects.writeOutcomes);
     for (const reply of effects.replies) this.#requests.reply(reply);
     for (const change of effects.changes) this.#options.onChange(change, wall);
+    if (effects.copyChanges) for (const change of effects.copyChanges) this.#options.onCopyChange?.(change);
     for (const delivery of effects.deliveries ?? []) this.#options.onDelivery(delivery);
     for (const event of effects.logEvents) this.#options.onLog(event);
     this.#wakeAt = effects.wakeAt;

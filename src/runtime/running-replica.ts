@@ -20,7 +20,10 @@ import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
 import type { TableRegistry } from '../model/base/table-size-metrics.js';
 import { MAX_BACKLOG_BYTES } from '../net/peer-link.js';
 
-type LoopHooks = Pick<LoopOptions, 'wallClock' | 'onChange' | 'onDelivery' | 'onLog' | 'onFailure'>;
+type LoopHooks = Pick<
+  LoopOptions,
+  'wallClock' | 'onChange' | 'onCopyChange' | 'onDelivery' | 'onLog' | 'onFailure'
+>;
 
 /** The options that all incarnations of a peer share. */
 export interface RunningReplicaOptions extends IncarnationOptions, LoopHooks {

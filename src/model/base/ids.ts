@@ -36,7 +36,11 @@ export const TRUST_BUCKET = 'rumeur-trust' as BucketName;
  */
 export const WRITERS_BUCKET = 'rumeur-writers' as BucketName;
 
-/** Internal buckets. They cannot be declared in a config or accessed by clients. */
-export const SYSTEM_BUCKETS: readonly string[] = [TRUST_BUCKET, WRITERS_BUCKET];
+/** The internal bucket that stores the definitions of buckets. See docs/internals/placement.md. */
+export const CATALOG_BUCKET = 'rumeur-catalog' as BucketName;
 
-export const isSystemBucket = (name: string): boolean => name === TRUST_BUCKET || name === WRITERS_BUCKET;
+/** Internal buckets. They cannot be declared in a config or accessed by clients. */
+export const SYSTEM_BUCKETS: readonly string[] = [TRUST_BUCKET, WRITERS_BUCKET, CATALOG_BUCKET];
+
+export const isSystemBucket = (name: string): boolean =>
+  name === TRUST_BUCKET || name === WRITERS_BUCKET || name === CATALOG_BUCKET;

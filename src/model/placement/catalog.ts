@@ -2,6 +2,8 @@ import type { BucketName } from '../base/ids.js';
 import type { BucketDefinition, CatalogStatement } from './statements.js';
 import { type BucketRef, parseStoredName, toQualifiedName } from './stored-names.js';
 
+const NO_DEFINITIONS: readonly BucketDefinition[] = [];
+
 /**
  * The bucket definitions of a cluster, computed from a set of statements. The result does not depend on the
  * order of the statements, so peers with the same statements agree.
@@ -10,6 +12,7 @@ export class Catalog {
   /** The definitions that are not deleted, by qualified name. */
   readonly #definitions = new Map<string, BucketDefinition>();
   readonly #deleted = new Set<string>();
+  readonly #byName = new Map<string, readonly BucketDefinition[]>();
   #version = 0;
 
   /** Increases whenever the catalog changes. */
@@ -26,6 +29,14 @@ export class Catalog {
       this.#definitions.delete(key);
     } else if (supersedes(statement, this.#definitions.get(key))) this.#definitions.set(key, statement);
     else return false;
+    const others = this.find(statement.name).filter(({ id }) => id !== statement.id);
+    const named = statement.kind === 'define' ? [...others, statement] : others;
+    if (named.length === 0) this.#byName.delete(statement.name);
+    else
+      this.#byName.set(
+        statement.name,
+        named.sort((a, b) => (a.id < b.id ? -1 : 1)),
+      );
     this.#version++;
     return true;
   }
@@ -36,8 +47,8 @@ export class Catalog {
   }
 
   /** Lists the definitions of a name. Several definitions are a conflict. */
-  find(name: string): BucketDefinition[] {
-    return this.list().filter((definition) => definition.name === name);
+  find(name: string): readonly BucketDefinition[] {
+    return this.#byName.get(name) ?? NO_DEFINITIONS;
   }
 
   get(bucket: BucketRef): BucketDefinition | undefined {

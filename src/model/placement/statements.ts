@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { isBucketName, isId, isSystemBucket, type PeerId } from '../base/ids.js';
-import { POLICIES } from '../policies/policy.js';
+import { POLICIES, type PolicyName } from '../policies/policy.js';
 import { BUCKET_ID, CONFIG_ID, MAX_SHARDS } from './stored-names.js';
 
 export const MAX_REPLICAS = 15;
@@ -11,6 +11,14 @@ const ref = {
 };
 const revision = z.int().positive();
 const peer = z.custom<PeerId>(isId);
+
+/**
+ * Returns the id of a definition. Its last three characters encode the policy and the shard count. No revision
+ * can therefore change them, in whatever order the statements arrive.
+ * @param prefix up to 9 characters from `a-z 0-9`
+ */
+export const createBucketId = (prefix: string, policy: PolicyName, shards = 0): string =>
+  `${prefix}${POLICIES.indexOf(policy).toString(36)}${shards.toString(36).padStart(2, '0')}`;
 
 const define = z
   .object({
@@ -32,7 +40,9 @@ const define = z
     founder: peer,
     epoch: revision,
   })
-  .refine(({ id, shards }) => id !== CONFIG_ID || shards === undefined);
+  .refine(({ id, policy, shards }) =>
+    id === CONFIG_ID ? shards === undefined : id.endsWith(createBucketId('', policy, shards)),
+  );
 
 /** A statement of the bucket catalog. */
 export const catalogStatement = z.discriminatedUnion('kind', [

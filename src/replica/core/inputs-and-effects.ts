@@ -11,6 +11,8 @@ import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import type { TracedWrite, StatusResponse, StatusRequest } from '../../protocol/messages.js';
 import type { PeerIdentity } from '../../protocol/authenticated-peer-identity.js';
+import type { BucketChange, CopyChange } from '../../model/placement/placement-view.js';
+import type { BucketDefinition } from '../../model/placement/statements.js';
 import type { MemoryState } from '../../model/heap-pressure-levels.js';
 
 /** One or more local operations in one commit. Either all of `ops` are applied or none. */
@@ -50,6 +52,11 @@ export type ReplicaInput =
   | { readonly kind: 'retire' }
   /** Evicts this peer from the cluster. Replies when a neighbour has applied the eviction. */
   | { readonly kind: 'evictSelf'; readonly request: number; readonly evictsKey?: boolean }
+  /**
+   * Creates, updates or deletes a bucket. Replies when the change is on this peer's disk. Fails with `EXISTS`,
+   * `BUCKET_UNKNOWN`, `ARGUMENT_INVALID` or `INVALID_STATE`.
+   */
+  | { readonly kind: 'changeBucket'; readonly request: number; readonly change: BucketChange }
   /** Exchanges digests with every neighbour now. Replies when all have responded or timed out. */
   | { readonly kind: 'compare'; readonly request: number }
   /**
@@ -151,6 +158,8 @@ export type RequestOutcome =
   | { readonly kind: 'verified'; readonly comparisons: readonly VerifyResult[] }
   | { readonly kind: 'commandResult'; readonly result: CommandResult }
   | { readonly kind: 'quorumRecovered'; readonly result: QuorumRecoveryResult }
+  /** The new definition, or the last definition of a deleted bucket. */
+  | { readonly kind: 'bucketChanged'; readonly definition: BucketDefinition }
   /** `members` is the cluster size on which the quorum is based. */
   | {
       readonly kind: 'confirmed';
@@ -244,7 +253,7 @@ export interface LogEvent {
  * 1. Commit `persist` to the store as one transaction. Reads through `StoreView` must include it at once.
  * 2. If `flushMark` is set, start a flush.
  * 3. Perform `sends`, then `closes`, then `dials`. Messages on one link must keep their order.
- * 4. Pass on `writeOutcomes`, `replies`, `changes`, `deliveries` and `logEvents`.
+ * 4. Pass on `writeOutcomes`, `replies`, `changes`, `copyChanges`, `deliveries` and `logEvents`.
  * 5. Schedule a `wake` input for `wakeAt`.
  *
  * Nothing may be sent before `persist` is committed, but sends need not wait for the disk. The replica itself
@@ -265,6 +274,7 @@ export interface Effects {
   readonly writeOutcomes: readonly WriteOutcome[] | undefined;
   /** The changes that readers can notice, in order. */
   readonly changes: readonly (CellUpdate | ChangeList)[];
+  readonly copyChanges?: readonly CopyChange[] | undefined;
   readonly deliveries: readonly Delivery[] | undefined;
   readonly logEvents: readonly LogEvent[];
   /**

@@ -13,6 +13,7 @@ import type { IdempotencyTable } from '../state/idempotency-table.js';
 import type { PauseDetector } from './pause-detector.js';
 import type { StoreView } from '../state/store-interface.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
+import type { PlacementView } from '../../model/placement/placement-view.js';
 import type { MemoryState } from '../../model/heap-pressure-levels.js';
 
 /** The configuration of a replica. docs/reference/config.md describes the user-facing options. */
@@ -122,6 +123,8 @@ export type ReplicaCounters = ReturnType<typeof createCounters>;
 
 /** Read-only access to the member table, for the other components. */
 export interface MemberDirectory {
+  /** Increases whenever a record changes. */
+  readonly version: number;
   get(peer: PeerId): MemberRecord | undefined;
   /** Whether the member was confirmed down and has not announced itself since. `false` for non-members. */
   isDown(peer: PeerId): boolean;
@@ -139,6 +142,7 @@ export interface MemberDirectory {
 }
 
 export const NO_MEMBERS: MemberDirectory = {
+  version: 0,
   get: () => undefined,
   isDown: () => false,
   isBanned: () => false,
@@ -167,6 +171,7 @@ export interface ReplicaCore {
   readonly pauses: PauseDetector;
   /** The stored buckets that this peer holds. Only `addBucket` and `removeBucket` change the map. */
   readonly buckets: Map<BucketName, BucketState>;
+  readonly placement: PlacementView;
   readonly links: Map<LinkId, Link>;
   readonly addresses: AddressBook;
   readonly counters: ReplicaCounters;

@@ -15,6 +15,7 @@ import type { Link } from '../../protocol/link-state.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
 import type { PeerMessage } from '../../protocol/messages.js';
 import { compress, hasLargeVector, LinkPatches, mapVectors } from '../../protocol/vector-patches.js';
+import type { CopyChange } from '../../model/placement/placement-view.js';
 import type { Stamp } from '../../model/timestamp.js';
 import {
   type CopyRow,
@@ -86,6 +87,8 @@ export class Turn {
   #deliveries: Delivery[] | undefined;
   /** The changes to report to watchers. */
   readonly changes: (CellUpdate | FrameUpdate)[] = [];
+  /** The changes of this peer's copies, to report to the services. */
+  copyChanges: CopyChange[] | undefined;
   readonly #logEvents: LogEvent[] = [];
   /**
    * The frames whose writes were all applied during this `Replica.handle` call. `#framedWrites` counts those
@@ -442,6 +445,7 @@ export class Turn {
       replies: this.#replies,
       writeOutcomes: this.writeOutcomes,
       changes: this.changes,
+      copyChanges: this.copyChanges,
       deliveries: this.#deliveries,
       logEvents: this.#logEvents,
       flushMark: this.#flushMark,

@@ -1,0 +1,71 @@
+import type { BucketName, PeerId } from '../base/ids.js';
+import type { Catalog } from './catalog.js';
+import type { CopyState } from './copy-state.js';
+import type { BucketDefinition } from './statements.js';
+import type { BucketRef } from './stored-names.js';
+
+/** Labels such as `{ shop: 'lyon' }`. */
+export type Labels = Readonly<Record<string, string>>;
+
+/** A member that announces a copy of a stored bucket. */
+export interface AnnouncedCopy {
+  readonly peer: PeerId;
+  readonly name: string;
+  readonly url: string | null;
+  readonly state: CopyState;
+  /** Whether the member was confirmed down, and has announced nothing since. */
+  readonly isDown: boolean;
+}
+
+/**
+ * What one peer knows about the buckets of the cluster and their holders. Other peers may know more or less.
+ * See docs/internals/placement.md.
+ */
+export interface PlacementView {
+  readonly catalog: Omit<Catalog, 'add'>;
+  /** Increases whenever the catalog, a local copy or a member record changes. Use it to invalidate caches. */
+  readonly version: number;
+  /**
+   * Lists the buckets that have a user's name: its definitions, and the plain bucket of the local config.
+   * Several results are a conflict.
+   */
+  findBuckets(name: string): readonly BucketRef[];
+  /** Whether `name` is a bucket of the local config without a definition or a conflict. It is one lookup. */
+  isPlain(name: string): boolean;
+  /** Whether a stored bucket is sharded or has `on` selectors, so that some peers may not hold it. */
+  isPlaced(stored: BucketName): boolean;
+  /** Returns the state of this peer's copy, or `undefined` if it has none. */
+  getCopyState(stored: BucketName): CopyState | undefined;
+  /**
+   * Lists the members that should hold a stored bucket, sorted by id. For a plain config bucket, these are
+   * the members that announce it.
+   */
+  listAssigned(stored: BucketName): readonly PeerId[];
+  /**
+   * Lists the copies that members announce, sorted by peer id. If this peer is a member, the list has the
+   * current state of its copy.
+   */
+  listCopies(stored: BucketName): readonly AnnouncedCopy[];
+  /** Returns the labels that count for the placement of a peer. An unknown peer has none. */
+  getLabels(peer: PeerId): Labels;
+}
+
+/** This peer has opened a copy (`before` is undefined), wiped it (`after` is undefined) or changed its state. */
+export interface CopyChange {
+  readonly bucket: BucketName;
+  readonly before: CopyState | undefined;
+  readonly after: CopyState | undefined;
+}
+
+type Optional<T> = { readonly [K in keyof T]?: T[K] | undefined };
+
+/** The settings of a bucket that an update can change. */
+type MutableSettings = Optional<Pick<BucketDefinition, 'on' | 'replicas'>>;
+
+/** A change of the catalog. The replica chooses the id, the revision and the founder. */
+export type BucketChange =
+  | ({ readonly do: 'create' } & Pick<BucketDefinition, 'name' | 'policy' | 'voters' | 'forward' | 'shards'> &
+      MutableSettings)
+  /** `recover` lets a new founder start the shards that have no complete copy again, empty. */
+  | ({ readonly do: 'update'; readonly recover?: boolean | undefined } & BucketRef & MutableSettings)
+  | ({ readonly do: 'delete' } & BucketRef);

@@ -1,0 +1,70 @@
+import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.js';
+import { Catalog } from '../../model/placement/catalog.js';
+import type { CopyState } from '../../model/placement/copy-state.js';
+import type { AnnouncedCopy, Labels, PlacementView } from '../../model/placement/placement-view.js';
+import { type BucketRef, CONFIG_ID } from '../../model/placement/stored-names.js';
+import { isDown } from '../../protocol/member-records.js';
+import { actsAsMember, type ReplicaCore } from '../core/shared-state.js';
+
+/** Derives the placement of each bucket from the catalog, the member records and the local copies. */
+export class PlacementState implements PlacementView {
+  readonly catalog = new Catalog();
+  /** Counts the changes of local copies. */
+  copyChanges = 0;
+  readonly #getCore: () => ReplicaCore;
+  readonly #configured: ReadonlySet<string>;
+
+  /** @param configured the names of the buckets in the local config */
+  constructor(getCore: () => ReplicaCore, configured: readonly string[]) {
+    this.#getCore = getCore;
+    this.#configured = new Set(configured.filter((name) => !isSystemBucket(name)));
+  }
+
+  get version(): number {
+    return this.catalog.version + this.copyChanges + this.#getCore().members.version;
+  }
+
+  findBuckets(name: string): readonly BucketRef[] {
+    const defined = this.catalog.find(name);
+    const plain = { name, id: CONFIG_ID };
+    return this.#configured.has(name) && !this.catalog.get(plain) ? [plain, ...defined] : defined;
+  }
+
+  isPlain(name: string): boolean {
+    return this.#configured.has(name) && this.catalog.find(name).length === 0;
+  }
+
+  isPlaced(stored: BucketName): boolean {
+    const definition = this.catalog.findOwner(stored);
+    return definition !== undefined && (definition.on.length > 0 || definition.shards !== undefined);
+  }
+
+  getCopyState(stored: BucketName): CopyState | undefined {
+    return this.#getCore().buckets.get(stored)?.copy;
+  }
+
+  listAssigned(stored: BucketName): readonly PeerId[] {
+    const members = this.catalog.findOwner(stored)
+      ? this.#getCore().members.listActive()
+      : this.listCopies(stored);
+    return members.map(({ peer }) => peer).sort();
+  }
+
+  listCopies(stored: BucketName): readonly AnnouncedCopy[] {
+    const core = this.#getCore();
+    const copies: AnnouncedCopy[] = [];
+    for (const record of core.members.listActive()) {
+      const { peer, name, url, vectors } = record;
+      if (peer !== core.self.peer && vectors.some(([bucket]) => bucket === stored))
+        copies.push({ peer, name, url, state: 'serving', isDown: isDown(record) });
+    }
+    const state = actsAsMember(core) ? this.getCopyState(stored) : undefined;
+    const { name, url } = core.options;
+    if (state) copies.push({ peer: core.self.peer, name, url, state, isDown: false });
+    return copies.sort((a, b) => (a.peer < b.peer ? -1 : 1));
+  }
+
+  getLabels(): Labels {
+    return {};
+  }
+}
