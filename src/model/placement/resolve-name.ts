@@ -17,7 +17,7 @@ export function findBuckets(
   given: string,
 ): NamedBucket[] {
   const name = toUserName(given);
-  const found: NamedBucket[] = catalog.find(name);
+  const found: NamedBucket[] = [...catalog.find(name)];
   const plain = { name, id: CONFIG_ID };
   if (isConfigured(name) && !catalog.get(plain) && !catalog.isDeleted(plain)) found.push(plain);
   return found
