@@ -3,7 +3,13 @@ import type { BucketName, WriterId, PeerId } from '../src/model/base/ids.js';
 import { type Cell, EMPTY_CELL, isLive, without } from '../src/model/cell.js';
 import type { Entry } from '../src/model/entry.js';
 import { STAMP_ZERO } from '../src/model/timestamp.js';
-import type { StoreBatch, StoredState, DotOrder, StoreView } from '../src/replica/state/store-interface.js';
+import {
+  type StoreBatch,
+  type StoredState,
+  type DotOrder,
+  type StoreView,
+  wipesBucket,
+} from '../src/replica/state/store-interface.js';
 import { toKeyBounds, type IndexRange } from '../src/model/key-range.js';
 import type { SimStore } from './sim-store.js';
 
@@ -69,6 +75,7 @@ export class SimMemoryStore implements SimStore, StoreView {
   }
 
   commit(batch: StoreBatch): void {
+    for (const row of batch.copies ?? []) if (wipesBucket(row)) this.#buckets.delete(row.bucket);
     for (const { bucket, key, before, after } of batch.puts) {
       const { cells, dots } = this.#rows(bucket);
       if (after.length > 0) cells.set(key, after);

@@ -11,7 +11,7 @@ export function* loadStoredState(
   { peer, writerId }: { readonly peer: PeerId; readonly writerId: WriterId },
 ): Generator<undefined, StoredState, undefined> {
   const buckets = new Map<BucketName, StoredBucket>();
-  for (const [name, { vector, gcWatermark, recentWriters, droppedUpTo, raftLog }] of state.buckets) {
+  for (const [name, { vector, gcWatermark, recentWriters, droppedUpTo, raftLog, copy }] of state.buckets) {
     const counts = yield* totals.finish(name, raftLog !== undefined, (key) => index.get(name, key));
     buckets.set(name, {
       vector: vector.clone(),
@@ -21,6 +21,7 @@ export function* loadStoredState(
       ...counts,
       findSiblingCells: () => index.siblingCells(name),
       ...(raftLog && { raftLog }),
+      ...(copy && { copy }),
     });
   }
   return {

@@ -129,7 +129,8 @@ export interface StoredCopy {
 
 /**
  * The new state of a copy. `dropped` and `deleted` both wipe the bucket's entries, version vector, GC
- * watermark and Raft state. `deleted` leaves no marker.
+ * watermark and Raft state. `deleted` leaves no marker. Do not use `dropped` while a salvage is pending,
+ * because the salvage may still restore writes that no other peer has.
  */
 export type CopyRow = { readonly bucket: BucketName } & (StoredCopy | { readonly state: 'deleted' });
 

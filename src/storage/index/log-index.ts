@@ -25,6 +25,8 @@ export interface IndexObserver {
   onWrite(by: 1 | -1, frame: Frame, i: number, key: string, check: number): void;
   /** The key now has several current writes. */
   onSiblings(bucket: BucketName, key: string): void;
+  /** All writes of the bucket have stopped being current. `onWrite` is not called for them. */
+  onWipe(bucket: BucketName): void;
 }
 
 /** The heap bytes that the index uses per frame. Compaction reduces the total by merging frames. */
@@ -45,6 +47,8 @@ export class LogIndex implements StoreView {
   /** Set during replay. */
   observer: IndexObserver | undefined;
   #liveBytes = 0;
+  /** The size of the frames of wiped buckets, by segment. */
+  readonly #wipedBytes = new Map<number, number>();
   /**
    * The frame that was most recently opened to look up writes by version. It is cached because the next
    * versions are usually in the same frame.
@@ -54,6 +58,13 @@ export class LogIndex implements StoreView {
   /** The approximate number of bytes that the current writes occupy in the log. */
   get liveBytes(): number {
     return this.#liveBytes;
+  }
+
+  /** The number of bytes that the frames of wiped buckets still occupy in the log. */
+  get wipedBytes(): number {
+    let sum = 0;
+    for (const bytes of this.#wipedBytes.values()) sum += bytes;
+    return sum;
   }
 
   get frameCount(): number {
@@ -144,6 +155,22 @@ export class LogIndex implements StoreView {
     this.#keepOnly(bucket, key, rest);
   }
 
+  /** Removes all writes and keys of a bucket. Open snapshots still see them. */
+  wipe(name: BucketName): void {
+    const bucket = this.#buckets.get(name);
+    if (!bucket) return;
+    if (this.#snapshots.size > 0) for (const [key] of bucket.slots) this.#saveKey(name, key);
+    for (const location of bucket.copyFrames().flat()) {
+      const { frame, base, segment, liveCount } = location;
+      for (let i = 0; i < frame.count; i++) this.#slots.markSuperseded(base + i);
+      this.#liveBytes -= (frame.length * liveCount) / frame.count;
+      location.liveCount = location.tombstones = 0;
+      this.#wipedBytes.set(segment, (this.#wipedBytes.get(segment) ?? 0) + frame.length);
+    }
+    this.#buckets.delete(name);
+    this.observer?.onWipe(name);
+  }
+
   /** Removes all current writes of the key except those in `rest`. */
   #keepOnly(bucket: BucketIndex, key: string, rest: readonly number[]): void {
     const former = toSlotList(bucket.slots.get(key));
@@ -211,6 +238,7 @@ export class LogIndex implements StoreView {
       this.#frames.length,
       (i) => (this.#frames[i] as FrameLocation).segment !== segment,
     );
+    this.#wipedBytes.delete(segment);
     this.#frames = this.#frames.slice(from);
     this.#bases = this.#bases.slice(from);
     this.#slots.forgetBelow(this.#bases[0] ?? this.#slots.end);

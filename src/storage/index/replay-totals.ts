@@ -48,6 +48,10 @@ export class ReplayTotals implements IndexObserver {
     if (!isIdempotencyRecordKey(key)) getOrCreate(this.#buckets, bucket, createTotals).siblingKeys.add(key);
   }
 
+  onWipe(bucket: BucketName): void {
+    this.#buckets.delete(bucket);
+  }
+
   /** Returns the totals of a bucket. Call it after the replay. Yields regularly so that other work can run. */
   *finish(
     bucket: BucketName,

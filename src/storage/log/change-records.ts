@@ -1,10 +1,27 @@
 import { without } from '../../model/cell.js';
 import type { Frame } from '../../protocol/frame/write-frame.js';
 import { FrameBuilder } from '../../protocol/frame/frame-builder.js';
-import type { CellChange } from '../../replica/state/store-interface.js';
+import { type CellChange, type StoreBatch, wipesBucket } from '../../replica/state/store-interface.js';
 import type { LogIndex } from '../index/log-index.js';
 import type { FrameLocation } from '../index/frames-by-sequence.js';
+import type { StoreMetadata } from '../metadata/checkpointed-store-metadata.js';
 import type { ChangeMetadata } from '../metadata/metadata-records.js';
+
+/** Applies a batch to the index and the metadata. Returns the content of its change record. */
+export function commitBatch(
+  index: LogIndex,
+  state: StoreMetadata,
+  segment: number,
+  batch: StoreBatch,
+): { frames: readonly Frame[]; metadata: ChangeMetadata } {
+  const { frames, metadata }: ReturnType<typeof commitBatch> = batch.frames
+    ? { frames: batch.frames, metadata: {} }
+    : buildChange(batch.puts);
+  if (batch.copies) state.putCopies((metadata.copyStates = batch.copies));
+  applyChange(index, segment, frames, metadata, batch.areNew);
+  for (const frame of frames) state.cover(frame);
+  return { frames, metadata: { ...metadata, ...state.applyBatch(batch) } };
+}
 
 /** Converts changes of keys to the frames and metadata of one change record. */
 export function buildChange(puts: readonly CellChange[]): { frames: Frame[]; metadata: ChangeMetadata } {
@@ -35,9 +52,10 @@ export function applyChange(
   index: LogIndex,
   segment: number,
   frames: readonly Frame[],
-  { siblingFrames = 0, removed = [] }: ChangeMetadata,
+  { siblingFrames = 0, removed = [], copyStates = [] }: ChangeMetadata,
   isNew = false,
 ): FrameLocation[] {
+  for (const row of copyStates) if (wipesBucket(row)) index.wipe(row.bucket);
   for (const [bucket, key, writerId, seq] of removed) index.remove(bucket, key, { writerId, seq });
   const firstSiblingFrame = frames.length - siblingFrames;
   return frames.map((frame, i) =>

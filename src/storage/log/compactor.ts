@@ -26,6 +26,7 @@ export class Compactor {
   readonly #index: LogIndex;
   readonly #limits: CompactionLimits;
   #budget = 0;
+  #isPurging = false;
 
   constructor(index: LogIndex, limits: CompactionLimits) {
     this.#index = index;
@@ -41,10 +42,27 @@ export class Compactor {
     const { slackBytes, maxSegments } = this.#limits;
     const isNeeded = used > 2 * this.#index.liveBytes + slackBytes || segments > maxSegments;
     this.#budget = isNeeded ? this.#budget + COMPACTION_RATIO * bytes : 0;
+    const { wipedBytes } = this.#index;
+    this.#isPurging ||= wipedBytes > 0 && used <= COMPACTION_RATIO * wipedBytes + slackBytes;
+  }
+
+  /**
+   * Whether compaction must continue without new writes, until no frame of a wiped bucket remains. A purge
+   * starts only if its cost is in proportion to the wiped bytes.
+   */
+  get isPurging(): boolean {
+    return this.#isPurging;
+  }
+
+  /** Call this after the index has forgotten a segment. Returns whether that segment completed a purge. */
+  finishPurge(): boolean {
+    if (!this.#isPurging || this.#index.wipedBytes > 0) return false;
+    this.#isPurging = false;
+    return true;
   }
 
   get isDue(): boolean {
-    return this.#budget > 0;
+    return this.#budget > 0 || this.#isPurging;
   }
 
   /** Returns the next group of current writes to copy from the oldest segment, or `undefined` when done. */
@@ -57,7 +75,7 @@ export class Compactor {
       bytes += location.frame.length;
       this.#collect(location, copies);
     }
-    this.#budget -= Math.max(bytes, 1);
+    if (!this.#isPurging) this.#budget -= Math.max(bytes, 1);
     return bytes === 0 ? undefined : copies.frames();
   }
 

@@ -1,11 +1,11 @@
 import { Buffer } from 'node:buffer';
 import { type WriterId, type PeerId } from '../../model/base/ids.js';
-import type { StoreBatch } from '../../replica/state/store-interface.js';
+import { type StoreBatch, wipesBucket } from '../../replica/state/store-interface.js';
 import { FRAME_BYTES, type LogIndex } from '../index/log-index.js';
 import type { StoreMetadata } from '../metadata/checkpointed-store-metadata.js';
 import { LOG_FORMAT } from '../metadata/metadata-records.js';
 import type { CorruptionHandler } from './corruption-error.js';
-import { applyChange, buildChange } from './change-records.js';
+import { applyChange, commitBatch } from './change-records.js';
 import { type CompactionLimits, Compactor } from './compactor.js';
 import { type IoCallback, FileRemovedError, type FileSystem } from './file-system.js';
 import type { LogContents } from './replay.js';
@@ -130,13 +130,12 @@ export class Log {
    */
   commit(batch: StoreBatch): void {
     if (this.#failure !== undefined) throw this.#failure;
-    const { frames, metadata } = batch.frames
-      ? { frames: batch.frames, metadata: {} }
-      : buildChange(batch.puts);
-    applyChange(this.index, this.#segment, frames, metadata, batch.areNew);
-    for (const frame of frames) this.state.cover(frame);
+    const { frames, metadata } = commitBatch(this.index, this.state, this.#segment, batch);
     this.#unmergedFrames += frames.length;
-    this.#write(frames, { ...metadata, ...this.state.applyBatch(batch) });
+    this.#write(frames, metadata);
+    // Compaction can then process the wiped frames. The checkpoint also records the wipe a second time, which
+    // salvage needs if the change record becomes unreadable.
+    if (batch.copies?.some(wipesBucket) === true && this.index.wipedBytes > 0) this.#roll();
   }
 
   /** Deletes the segments that were set aside as corrupt. Call it after committing the recovered writes. */
@@ -176,7 +175,7 @@ export class Log {
   #compactSoon(): void {
     if (this.#isCompacting) return;
     this.#isCompacting = true;
-    this.#fs.defer(() => {
+    const step = (): void => {
       this.#isCompacting = false;
       if (this.#failure !== undefined || this.#isClosing) return;
       try {
@@ -184,7 +183,10 @@ export class Log {
       } catch (error) {
         this.#fail(error, false);
       }
-    });
+    };
+    // No budget limits a purge, so each step waits for the disk. Otherwise its copies would fill the memory.
+    if (this.#compactor.isPurging) this.#writer.when('written', () => this.#fs.defer(step));
+    else this.#fs.defer(step);
   }
 
   /** Compacts one piece of the oldest segment. Returns `false` if only the active segment remains. */
@@ -200,6 +202,11 @@ export class Log {
       this.index.forget(oldest);
       this.#writer.retire(oldest);
       this.#segments.shift();
+      if (this.#compactor.finishPurge()) {
+        // The files are deleted once a flushed checkpoint omits them.
+        this.#roll();
+        this.#writer.when('flushed', () => undefined);
+      }
     }
     return true;
   }

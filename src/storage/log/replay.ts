@@ -120,9 +120,11 @@ export class Replay {
     }
     const former = [...this.#state.buckets];
     this.#state.buckets.clear();
-    for (const [name, { policy, raftLog }] of former) {
+    for (const [name, { policy, raftLog, copy }] of former) {
       const bucket = this.#state.bucket(name);
       bucket.policy = policy;
+      // The copy has lost its writes, so it must catch up again before it serves clients.
+      bucket.copy = copy?.state === 'complete' ? { ...copy, state: 'joining' } : copy;
       // Discard the Raft term and vote too, because the latest vote may be in the unreadable part of the log.
       bucket.raftLog = raftLog && {
         hardState: { ...EMPTY_HARD_STATE, bootstrapConfig: raftLog.hardState.bootstrapConfig },
@@ -220,6 +222,7 @@ export class Replay {
     }
     const { metadata, frames } = record;
     if (metadata.restored === true) this.#quarantined = [];
+    if (metadata.copyStates) this.#state.putCopies(metadata.copyStates);
     if (metadata.copies !== true) for (const frame of frames) this.#state.cover(frame);
     this.#state.replay(metadata);
   }

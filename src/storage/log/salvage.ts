@@ -1,13 +1,15 @@
-import type { BucketName } from '../../model/base/ids.js';
+import { type BucketName, isSystemBucket } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
 import type { Intervals } from '../../model/base/intervals.js';
 import { lww } from '../../model/policies/lww.js';
 import type { Policy } from '../../model/policies/policy.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { scanMissing } from '../../replica/anti-entropy/delta-source.js';
+import { wipesBucket } from '../../replica/state/store-interface.js';
 import { BatchCutter } from '../../protocol/atomic-batch-size.js';
 import { type Frame, FrameEntry } from '../../protocol/frame/write-frame.js';
 import { LogIndex } from '../index/log-index.js';
+import type { Checkpoint } from '../metadata/metadata-records.js';
 import { CorruptionError, CorruptionHandler } from './corruption-error.js';
 import { FrameBuilder } from '../../protocol/frame/frame-builder.js';
 import { applyChange } from './change-records.js';
@@ -63,7 +65,7 @@ export class Salvage {
       const reader = new RecordReader(this.#fs, segmentFileName(segment));
       const source = new SegmentFrameSource(this.#fs, segment, this.corruptionHandler);
       for (const { at, record } of reader.all(length, false)) {
-        if (record?.kind === 'checkpoint') this.#selectIndex(record.metadata.segments.length === 0);
+        if (record?.kind === 'checkpoint') this.#applyCheckpoint(record.metadata);
         else if (record) this.#applyRecord(record, segment, source, reader.read(at, true) !== undefined);
         else this.unreadable++;
         yield;
@@ -75,10 +77,22 @@ export class Salvage {
     if (isNewIncarnation || this.#indexes.length === 0) this.#indexes.push(new LogIndex());
   }
 
+  /** Repeats the wipes that the checkpoint shows, because their change records may be unreadable. */
+  #applyCheckpoint({ segments, buckets, quarantined }: Checkpoint): void {
+    this.#selectIndex(segments.length === 0);
+    // During an earlier salvage, a bucket may have been absent because the corruption had hidden it.
+    if (quarantined) return;
+    const index = this.#indexes.at(-1) as LogIndex;
+    const held = new Set(buckets.flatMap(({ name, copy }) => (copy?.state === 'dropped' ? [] : name)));
+    for (const bucket of [...index.buckets]) if (!held.has(bucket)) index.wipe(bucket);
+  }
+
   #applyRecord(record: ChangeRecord, segment: number, source: SegmentFrameSource, isWhole: boolean): void {
     this.#selectIndex(false);
     unloadFrames(record, source);
     const index = this.#indexes.at(-1) as LogIndex;
+    for (const row of record.metadata.copyStates ?? [])
+      if (wipesBucket(row)) for (const one of this.#indexes) one.wipe(row.bucket);
     if (isWhole) applyChange(index, segment, record.frames, record.metadata);
     else {
       const frames = this.#findReadableFrames(record, segment);
@@ -104,21 +118,24 @@ export class Salvage {
   /**
    * Yields the recovered entries in parts that are small enough to apply in one step. As in a delta, a write
    * comes before the writes that it supersedes. No part ends inside an atomic batch, so the store never holds
-   * half a batch.
+   * half a batch. System buckets come first, because the catalog determines which other buckets exist.
    * @param buckets the policy of each bucket. A bucket that is not listed is treated as last-writer-wins.
    */
   *listParts(
     buckets?: ReadonlyMap<BucketName, { readonly policy: Policy }>,
   ): Generator<SalvagedEntries, void> {
-    for (const index of this.#indexes)
-      for (const bucket of index.buckets) {
-        const policy = buckets?.get(bucket)?.policy ?? lww;
-        const vector = new VersionVector(
-          Array.from(index.writerIds(bucket), (writerId) => [writerId, ALL_SEQS]),
-        );
-        const all = scanMissing(index, { name: bucket, vector, policy }, new VersionVector(), new Map());
-        for (const entries of splitIntoParts(all)) yield { bucket, entries };
-      }
+    const sources = this.#indexes.flatMap((index) =>
+      Array.from(index.buckets, (bucket) => ({ index, bucket })),
+    );
+    sources.sort((a, b) => Number(isSystemBucket(b.bucket)) - Number(isSystemBucket(a.bucket)));
+    for (const { index, bucket } of sources) {
+      const policy = buckets?.get(bucket)?.policy ?? lww;
+      const vector = new VersionVector(
+        Array.from(index.writerIds(bucket), (writerId) => [writerId, ALL_SEQS]),
+      );
+      const all = scanMissing(index, { name: bucket, vector, policy }, new VersionVector(), new Map());
+      for (const entries of splitIntoParts(all)) yield { bucket, entries };
+    }
   }
 }
 

@@ -5,7 +5,12 @@ import { type Stamp, STAMP_ZERO, stampToText } from '../../model/timestamp.js';
 import type { AddressRecord } from '../../protocol/address-book.js';
 import type { Frame } from '../../protocol/frame/write-frame.js';
 import type { Generation } from '../../protocol/generation.js';
-import type { StoreBatch } from '../../replica/state/store-interface.js';
+import {
+  type CopyRow,
+  type StoreBatch,
+  type StoredCopy,
+  wipesBucket,
+} from '../../replica/state/store-interface.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
 import {
   type BaseVectors,
@@ -28,10 +33,11 @@ export interface BucketMetadata {
   readonly recentWriters: RecentWriters;
   readonly gcWatermark: VersionVector;
   droppedUpTo: Stamp;
-  /** The policy under which the data was written, or `undefined` if the bucket was never in the config. */
+  /** The policy under which the data was written, or `undefined` if it was never recorded. */
   policy: string | undefined;
   /** Present only for a leader bucket. */
   raftLog?: StoredRaftLog | undefined;
+  copy?: StoredCopy | undefined;
 }
 
 /**
@@ -62,6 +68,16 @@ export class StoreMetadata {
       this.buckets.set(name, bucket);
     }
     return bucket;
+  }
+
+  /** Records the states of copies, and wipes the metadata of dropped buckets. Call it before `cover()`. */
+  putCopies(rows: readonly CopyRow[]): void {
+    for (const row of rows) {
+      if (wipesBucket(row)) this.buckets.delete(row.bucket);
+      if (row.state === 'deleted') continue;
+      const { bucket, ...copy } = row;
+      Object.assign(this.bucket(bucket), { copy, policy: copy.policy });
+    }
   }
 
   /**
@@ -147,7 +163,7 @@ export class StoreMetadata {
       ...(this.cluster === undefined ? {} : { cluster: this.cluster }),
       ...(this.generation && { generation: this.generation }),
       buckets: [...this.buckets].map(
-        ([name, { vector, gcWatermark, recentWriters, droppedUpTo, policy, raftLog }]) => ({
+        ([name, { vector, gcWatermark, recentWriters, droppedUpTo, policy, raftLog, copy }]) => ({
           name,
           vector: toVectorRows(vector),
           gcWatermark: encodeVector(gcWatermark, vector),
@@ -155,6 +171,7 @@ export class StoreMetadata {
           droppedUpTo: stampToText(droppedUpTo),
           ...(policy === undefined ? {} : { policy }),
           ...(raftLog === undefined ? {} : { raftLog }),
+          ...(copy && { copy }),
         }),
       ),
       addresses: this.addresses,
@@ -174,10 +191,12 @@ export class StoreMetadata {
       droppedUpTo,
       policy,
       raftLog,
+      copy,
     } of checkpoint.buckets) {
       const vector = new VersionVector(rows);
       this.buckets.set(name, {
         raftLog,
+        copy,
         policy,
         vector,
         recentWriters: new RecentWriters(recentWriters),

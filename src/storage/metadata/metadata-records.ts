@@ -6,6 +6,7 @@ import type { AddressRecord } from '../../protocol/address-book.js';
 import type { Generation } from '../../protocol/generation.js';
 import { type MemberRecord, STATUS_FIELDS, type StatusStamps } from '../../protocol/member-records.js';
 import type { RaftLogChange, StoredRaftLog } from '../../replica/core/raft-hard-state.js';
+import type { CopyRow, StoredCopy } from '../../replica/state/store-interface.js';
 
 /*
  * The metadata of log records. It is JSON so that other tools can read a log. docs/internals/log-format.md
@@ -33,6 +34,8 @@ type BucketRow = readonly [bucket: BucketName, writerId: WriterId, seqs: Interva
 
 /** The JSON part of a change record. An absent field means no change of that kind. */
 export interface ChangeMetadata {
+  /** The new states of this peer's copies of buckets. They apply before the rest of the record. */
+  copyStates?: readonly CopyRow[];
   /**
    * The number of sibling frames, which come last in the record. Their writes are added next to the existing
    * writes of the same keys. The writes in all other frames replace the existing writes.
@@ -90,6 +93,7 @@ export interface EncodedBucket {
   readonly droppedUpTo: string;
   readonly policy?: string;
   readonly raftLog?: StoredRaftLog;
+  readonly copy?: StoredCopy;
 }
 
 /**
@@ -117,7 +121,7 @@ export interface Checkpoint {
   readonly quarantined?: readonly (readonly [number: number, length: number])[];
 }
 
-export const LOG_FORMAT = 4;
+export const LOG_FORMAT = 5;
 
 export const toVectorRows = (vector: VersionVector): VectorRows => [...vector.entries()];
 

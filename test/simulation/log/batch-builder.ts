@@ -7,7 +7,12 @@ import { getPolicy } from '../../../src/model/policies/registry.js';
 import type { AddressRecord } from '../../../src/protocol/address-book.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import { Frame } from '../../../src/protocol/frame/write-frame.js';
-import type { StoreBatch, StoreView } from '../../../src/replica/state/store-interface.js';
+import {
+  type CopyRow,
+  type StoreBatch,
+  type StoreView,
+  wipesBucket,
+} from '../../../src/replica/state/store-interface.js';
 import type { ModelStore } from './model-store.js';
 import { Violation } from '../violation.js';
 
@@ -26,6 +31,7 @@ export class BatchBuilder {
   readonly #vectors = new Map<string, readonly [BucketName, WriterId]>();
   readonly #watermarks = new Map<string, readonly [BucketName, WriterId]>();
   readonly #dropped = new Set<BucketName>();
+  readonly #copies: CopyRow[] = [];
   readonly #members: MemberRecord[] = [];
   readonly #forgotten: PeerId[] = [];
   /**
@@ -82,6 +88,7 @@ export class BatchBuilder {
   }
 
   cover(bucket: BucketName, writerId: WriterId, seqs: Intervals): void {
+    if (this.model.bucket(bucket).copy?.state === 'dropped') this.putCopy(bucket, 'joining', 1);
     this.model.bucket(bucket).vector.addAll(writerId, seqs);
     this.#vectors.set(`${bucket}/${writerId}`, [bucket, writerId]);
   }
@@ -106,6 +113,15 @@ export class BatchBuilder {
     if (entry.stamp <= model.droppedUpTo) return;
     model.droppedUpTo = entry.stamp;
     this.#dropped.add(bucket);
+  }
+
+  /** A batch that wipes a bucket must not change that bucket in any other way. */
+  putCopy(bucket: BucketName, state: CopyRow['state'], epoch: number): void {
+    const policy = getBucketPolicy(bucket).name;
+    const row: CopyRow = state === 'deleted' ? { bucket, state } : { bucket, state, policy, epoch };
+    this.#copies.push(row);
+    if (wipesBucket(row)) this.model.buckets.delete(bucket);
+    if (state !== 'deleted') this.model.bucket(bucket).copy = { state, policy, epoch };
   }
 
   putMember(record: MemberRecord): void {
@@ -149,6 +165,7 @@ export class BatchBuilder {
       members: this.#members,
       removedMembers: this.#forgotten,
       clock: this.model.clock,
+      ...(this.#copies.length > 0 ? { copies: this.#copies } : {}),
       ...(this.#addresses ? { addresses: this.#addresses } : {}),
       ...(this.#writerId === undefined ? {} : { writerId: this.#writerId }),
     };

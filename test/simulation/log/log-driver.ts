@@ -54,6 +54,7 @@ export class LogDriver {
       [3, () => this.#turn((turn) => writers.uncover(turn))],
       [2, () => this.#turn((turn) => writers.reuseDot(turn))],
       [1, () => this.#turn((turn) => (this.#writerId = writers.changeWriterId(turn, writerId, first)))],
+      [3, () => this.#turn((turn) => this.#changeCopy(turn))],
       [12, () => this.#wait('flushed')],
       [6, () => this.#wait('written')],
       [6, () => this.#salvage()],
@@ -74,6 +75,17 @@ export class LogDriver {
     this.#log.commit(turn.batch(this.#world.drawBoolean(0.5)));
     this.#world.history.states.push(turn.model);
     this.#world.count('turns');
+  }
+
+  /** Completes, drops or deletes a bucket. Later writes use the same bucket name again. */
+  #changeCopy(turn: BatchBuilder): void {
+    const { random, writers } = this.#world;
+    const states = ['complete', 'dropped', 'deleted'] as const;
+    const state = (this.#log.quarantined.length === 0 ? random.pick(states) : undefined) ?? 'complete';
+    turn.putCopy(random.pick(writers.buckets) as BucketName, state, random.integer(1, 3));
+    if (state === 'complete') return;
+    turn.setWriterId((this.#writerId = random.id() as WriterId));
+    this.#world.count('wiped');
   }
 
   #wait(state: 'written' | 'flushed'): void {

@@ -32,7 +32,15 @@ test(
       for (const [what, n] of simulation.tally) tally.set(what, (tally.get(what) ?? 0) + n);
     }
     // Check that the rare events occurred, because an idle run would satisfy every invariant.
-    const rare = ['corrupted', 'corruption detected', 'restored', 'empty restarts', 'salvaged', 'closed'];
+    const rare = [
+      'corrupted',
+      'corruption detected',
+      'restored',
+      'empty restarts',
+      'salvaged',
+      'closed',
+      'wiped',
+    ];
     if (SEEDS >= 100) expect(rare.filter((what) => (tally.get(what) ?? 0) < SEEDS / 10)).toEqual([]);
     expect(tally.get('turns')).toBeGreaterThan(SEEDS * 20);
   },

@@ -7,14 +7,17 @@ import { type Stamp, STAMP_ZERO } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import type { AddressRecord } from '../../../src/protocol/address-book.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
+import type { StoredCopy } from '../../../src/replica/state/store-interface.js';
 import type { LogIndex } from '../../../src/storage/index/log-index.js';
 import type { StoreMetadata } from '../../../src/storage/metadata/checkpointed-store-metadata.js';
+import { Violation } from '../violation.js';
 
 export interface ModelBucket {
   readonly cells: Map<string, Cell>;
   readonly vector: VersionVector;
   readonly gcWatermark: VersionVector;
   droppedUpTo: Stamp;
+  copy?: StoredCopy | undefined;
 }
 
 /** An in-memory model of a store. Copies are cheap, so the history keeps one per state. */
@@ -50,7 +53,11 @@ export class ModelStore {
   }
 
   /** Copies the metadata that a store keeps when it restarts empty. */
-  inheritMetadata({ memberRecords, clock, addresses }: StoreMetadata): void {
+  inheritMetadata({ memberRecords, clock, addresses, buckets }: StoreMetadata): void {
+    for (const [name, { copy }] of buckets) {
+      if (copy?.state === 'complete') throw new Violation('state', `the empty copy of ${name} is complete`);
+      this.bucket(name).copy = copy;
+    }
     for (const record of memberRecords) this.members.set(record.peer, record);
     this.clock = clock;
     this.addresses = addresses;
@@ -58,12 +65,12 @@ export class ModelStore {
 
   clone(): ModelStore {
     const copy = new ModelStore();
-    for (const [name, { cells, vector, gcWatermark, droppedUpTo }] of this.buckets)
+    for (const [name, { cells, vector, gcWatermark, ...rest }] of this.buckets)
       copy.buckets.set(name, {
+        ...rest,
         cells: new Map(cells),
         vector: vector.clone(),
         gcWatermark: gcWatermark.clone(),
-        droppedUpTo,
       });
     for (const [peer, record] of this.members) copy.members.set(peer, record);
     copy.clock = this.clock;
@@ -112,7 +119,8 @@ function formatState(
   for (const peer of [...members.keys()].sort())
     lines.push(`member ${peer} ${String((members.get(peer) as MemberRecord).number)}`);
   for (const name of [...buckets.keys()].sort()) {
-    const { vector, gcWatermark, droppedUpTo } = buckets.get(name) as ModelBucket;
+    const { vector, gcWatermark, droppedUpTo, copy } = buckets.get(name) as ModelBucket;
+    if (copy) lines.push(`${name} is ${copy.state} in epoch ${copy.epoch}`);
     const about = `${vector.toText()} gcWatermark ${gcWatermark.toText()} dropped ${droppedUpTo}`;
     if (about !== ' gcWatermark  dropped 0') lines.push(`${name} covers ${about}`);
     for (const cell of listCells(name)) lines.push(`${name} ${formatCell(cell)}`);

@@ -11,7 +11,7 @@ import type {
 import type { IndexRange } from '../../../src/model/key-range.js';
 import { LogIndex } from '../../../src/storage/index/log-index.js';
 import { ReplayTotals } from '../../../src/storage/index/replay-totals.js';
-import { applyChange, buildChange } from '../../../src/storage/log/change-records.js';
+import { applyChange, buildChange, commitBatch } from '../../../src/storage/log/change-records.js';
 import { StoreMetadata } from '../../../src/storage/metadata/checkpointed-store-metadata.js';
 import { loadStoredState } from '../../../src/storage/load-replica-state.js';
 
@@ -57,12 +57,7 @@ export class TestStore implements StoreView {
   }
 
   commit(batch: StoreBatch): void {
-    const { frames, metadata } = batch.frames
-      ? { frames: batch.frames, metadata: {} }
-      : buildChange(batch.puts);
-    applyChange(this.#index, 1, frames, metadata, batch.areNew);
-    for (const frame of frames) this.#state.cover(frame);
-    this.#state.applyBatch(batch);
+    commitBatch(this.#index, this.#state, 1, batch);
   }
 
   get(bucket: BucketName, key: string): Cell {

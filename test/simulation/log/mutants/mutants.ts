@@ -144,6 +144,12 @@ export const LOG_MUTANTS: readonly LogMutant[] = [
     patch: patches.ignoreRemovalsInSalvage,
     expected: /salvage/,
   },
+  { name: 'logged wipe: a wipe is not recorded', patch: patches.omitWipes, expected: WRONG_STATE },
+  {
+    name: 'salvage wipes: salvage misses a wipe whose record is unreadable',
+    patch: patches.ignoreCheckpointsInSalvage,
+    expected: /salvage/,
+  },
 ];
 
 /** Runs seeds until one causes the expected violation. Returns it and the number of seeds that were run. */

@@ -1,3 +1,4 @@
+import { wipesBucket } from '../../../../src/replica/state/store-interface.js';
 import { Compactor } from '../../../../src/storage/log/compactor.js';
 import { type LogRecord, RecordReader } from '../../../../src/storage/log/record-codec.js';
 import { Replay } from '../../../../src/storage/log/replay.js';
@@ -146,6 +147,21 @@ const patchChanges =
 
 export const omitRemovals = patchChanges((write, frames, metadata) =>
   write(frames, without(metadata, 'removed')),
+);
+
+export const omitWipes = patchChanges((write, frames, metadata) =>
+  write(frames, { ...metadata, copyStates: metadata.copyStates?.filter((row) => !wipesBucket(row)) ?? [] }),
+);
+
+/** Makes salvage skip the wipes that checkpoints show, as it does for the checkpoints of a quarantine. */
+export const ignoreCheckpointsInSalvage = within(
+  Salvage.prototype,
+  'read',
+  patchReads((_, read, at, how) => {
+    const record = read(at, how);
+    if (record?.kind !== 'checkpoint') return record;
+    return { ...record, metadata: { ...record.metadata, quarantined: [] } };
+  }),
 );
 
 export const omitCopyFlag = patchChanges((write, frames, metadata) =>
