@@ -9,7 +9,6 @@ import type { RowChange, FeedBatch } from '../contract/types/watch-and-topic-eve
 import type { Caller, Dispatcher } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
 import { Bookmark } from '../services/watch/cursor-cache.js';
-import { createWatchEndedError } from '../services/watch/watchers.js';
 
 /**
  * The page size for embedded peers. Small pages keep the event loop responsive, and extra pages are cheap
@@ -75,7 +74,7 @@ function openWatch({ watch }: Services, bucket: string, prefix: string): StreamS
         bookmark.countDelivery();
         push(toItem(change), change.key.length + (change.value?.length ?? 0));
       };
-      return watch.watch(bucket, prefix, onChange, (error) => buffer.fail(createWatchEndedError(error)));
+      return watch.watch(bucket, prefix, onChange, (error) => buffer.fail(error));
     },
     { getCursor: () => bookmark.cursor },
   );

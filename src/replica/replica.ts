@@ -40,7 +40,7 @@ import { PubSub } from './ephemeral/pubsub.js';
 import { EphemeralBroadcast } from './ephemeral/ephemeral-broadcast.js';
 import { WritePath } from './writes/write-path.js';
 import type { RaftGroup } from './consensus/raft-group.js';
-import type { ConsensusOptions } from './consensus/group-context.js';
+import { type ConsensusOptions, followDefinition } from './consensus/group-context.js';
 import { Consensus } from './consensus/consensus.js';
 import { MAX_TRUST_RECORDS } from '../model/security/trust-store.js';
 import { PlacementState } from './placement/placement-state.js';
@@ -105,7 +105,7 @@ export class Replica {
     const consensus = new Consensus(
       core,
       stored,
-      (bucket) => buildConsensusOptions(settings, bucket),
+      (bucket) => buildConsensusOptions(settings, core, bucket),
       (peer) => this.liveness.isSuspect(peer),
     );
     registerCoreTables(core, settings);
@@ -117,7 +117,7 @@ export class Replica {
       new PastWriters(core),
       // The consensus component must come before every component that sends writes, so that a newly connected
       // peer receives the bootstrap config before any write.
-      ...(consensus.groups.size > 0 ? [consensus] : []),
+      consensus,
       new AntiEntropy(core),
       new Broadcast(core, broadcast),
       new Repair(core),
@@ -225,8 +225,10 @@ function createTrustReplication(core: ReplicaCore): TrustReplication[] {
 
 function buildConsensusOptions(
   { leader, buckets, peers }: ReplicaSettings,
+  { placement: { catalog } }: ReplicaCore,
   bucket: BucketName,
 ): ConsensusOptions {
+  if (!Object.hasOwn(buckets, bucket)) return followDefinition(leader, () => catalog.findOwner(bucket));
   const { voters, forward = false } = buckets[bucket] ?? {};
   if (typeof voters === 'number')
     return { ...leader, forward, initialVoters: [], hasExplicitVoters: true, voterCount: voters };

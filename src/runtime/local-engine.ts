@@ -162,7 +162,8 @@ export class LocalEngine implements Engine {
   }
 
   #emitChange(change: CellUpdate | ChangeList, at: number): void {
-    if (isSystemBucket(change.bucket)) return;
+    // The commit that contains the change may also have wiped the bucket.
+    if (isSystemBucket(change.bucket) || !this.#core.buckets.has(change.bucket)) return;
     const { bucket, from } = change;
     const list = 'changes' in change ? change : { bucket, from, changes: [change] };
     if ('changes' in change || !isGarbageCollection(change))

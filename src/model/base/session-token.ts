@@ -8,7 +8,7 @@
  * damage, not forgery. A forged token grants nothing: it can only make its calls wait and then fail.
  */
 import { RumeurError } from './errors.js';
-import { isBucketName, isId, type WriterId } from './ids.js';
+import type { WriterId } from './ids.js';
 import { type Intervals, isIntervals, NO_INTERVALS, subtract, union } from './intervals.js';
 
 /** The token of a session that has seen nothing. */
@@ -36,6 +36,9 @@ export interface Session {
   /** The rows, keyed by `bucket.writer`. No row is empty. */
   readonly rows: ReadonlyMap<string, SessionRow>;
 }
+
+/** A stored bucket name, a writer id and the bounds. The name of a shard contains a dot. */
+const ROW = /^([a-z0-9][a-z0-9_-]{0,63}(?:@[a-z0-9.]{1,16})?)\.([\w-]{21})\.(.+)$/;
 
 const NEW_SESSION: Session = { cluster: '', isPruned: false, rows: new Map() };
 
@@ -85,9 +88,9 @@ function parseText(token: string): Session | undefined {
   if (token.slice(end + 1) !== hashText(text) || !/^1[ep]\w{1,7}$/.test(header)) return undefined;
   const rows = new Map<string, SessionRow>();
   for (const rowText of texts) {
-    const [bucket, writerId, ...bounds] = rowText.split('.');
-    const seqs = bounds.map((bound) => parseInt(bound, 36));
-    if (!isBucketName(bucket) || !isId(writerId) || seqs.length === 0 || !isIntervals(seqs)) return undefined;
+    const [, bucket = '', writerId, bounds = ''] = ROW.exec(rowText) ?? [];
+    const seqs = bounds.split('.').map((bound) => parseInt(bound, 36));
+    if (!writerId || !isIntervals(seqs)) return undefined;
     const row = { bucket, writerId: writerId as WriterId, seqs };
     rows.set(toRowKey(row), row);
   }

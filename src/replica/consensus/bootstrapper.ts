@@ -11,7 +11,8 @@ import type { Turn } from '../core/turn-context.js';
 import type { GroupContext } from './group-context.js';
 import { chooseBaseIndex } from './raft-log.js';
 import { LEADER_KEY } from './system-keys.js';
-import { selectVoters, sortVoters } from './voter-selection.js';
+import { selectFounder, selectVoters, sortVoters } from './voter-selection.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 
 /**
  * The allowed numbers of voters when the config lists none. In that case, this peer and its seed peers are
@@ -50,7 +51,9 @@ export class Bootstrapper {
 
   sendHello(turn: Turn, link: Link): void {
     const { bucket, voterId, hardState } = this.#context.log;
-    if (!link.hello || link.refused.has(bucket.name)) return;
+    if (!link.hello || !link.shared.has(bucket.name)) return;
+    // A new bucket has no writes that could overtake the hello, which follows after the flush.
+    if (this.#isUnflushed && this.#context.options.founder && bucket.vector.size === 0) return;
     if (this.#isUnflushed) turn.close(link, 'a leader bucket is being bootstrapped');
     else
       turn.send(link, {
@@ -95,6 +98,7 @@ export class Bootstrapper {
     const { bucket } = this.#context.log;
     this.#context.peers.remove(link);
     link.refused.set(bucket.name, reason);
+    link.shared.delete(bucket.name);
     clearRemoteVector(link, bucket);
     const message = `bucket '${bucket.name}' is not replicated with ${link.hello?.name}: ${reason}`;
     turn.log('warn', 'group-id-mismatch', message, { peer: link.hello?.peer });
@@ -184,8 +188,9 @@ export class Bootstrapper {
     if (vector.size > 0 && (!isRestored || core.view.get(name, LEADER_KEY).length > 0))
       return (
         'the bootstrap config was lost when the store was corrupted; if no other peer has a copy, ' +
-        `run \`rumeur <config> voters ${log.bucket.name} --recover-quorum\``
+        `run \`rumeur <config> voters ${toUserName(log.bucket.name)} --recover-quorum\``
       );
+    if (options.founder) return selectFounder(this.#context, options.founder);
     if (options.voterCount !== undefined) return selectVoters(this.#context, turn, options.voterCount);
     if (!options.hasExplicitVoters && core.options.usesDns)
       return 'with DNS discovery, the config must set "voters" for the bucket, for example to 3';

@@ -10,14 +10,24 @@ import { GroupPeers, type GroupContext, type ConsensusOptions } from './group-co
 import { RaftLog } from './raft-log.js';
 import { findLargest } from '../../model/base/table-size-metrics.js';
 import { MAX_LOCKS, MAX_PENDING_REQUESTS, MAX_PENDING_BYTES } from './limits.js';
+import { createNotServingError } from '../../model/placement/not-serving-error.js';
+import { toUserName } from '../../model/placement/stored-names.js';
+import type { BucketState } from '../core/bucket-state.js';
+import type { StoredRaftLog } from '../core/raft-hard-state.js';
 
 /**
  * The replica component for leader buckets. It routes peer messages and local requests to the `RaftGroup` of
- * each bucket. It is only installed on peers that have a leader bucket.
+ * each bucket.
  */
 export class Consensus implements Component {
   readonly name = 'leader';
   readonly groups = new Map<BucketName, RaftGroup>();
+  readonly #core: ReplicaCore;
+  readonly #getOptions: (bucket: BucketName) => ConsensusOptions;
+  readonly #isSuspect: GroupContext['isSuspect'];
+  /** The stored Raft state of the buckets that have not been opened yet. */
+  readonly #storedLogs = new Map<BucketName, StoredRaftLog>();
+  #hasTables = false;
 
   readonly handlers: MessageHandlers = {
     voterHello: (turn, link, hello) =>
@@ -58,6 +68,15 @@ export class Consensus implements Component {
     purge: (turn, { bucket, remote }) => this.#markDirty(bucket.name)?.context.log.onPurged(turn, remote),
     linked: (turn, { link }) => this.#forEachGroup(({ bootstrapper }) => bootstrapper.sendHello(turn, link)),
     unlinked: (turn, { link }) => this.#forEachGroup((group) => group.onLinkDown(turn, link)),
+    // An earlier component may emit `shared` before this one has received `bucketOpened`.
+    shared: (turn, { link, bucket }) => this.#open(bucket)?.bootstrapper.sendHello(turn, link),
+    unshared: (turn, { link, bucket }) => this.#markDirty(bucket.name)?.onLinkDown(turn, link),
+    bucketOpened: (_turn, { bucket }) => this.#open(bucket),
+    copyChanged: (_turn, { bucket }) => this.#markDirty(bucket.name),
+    bucketClosed: (turn, { bucket: { name } }) => {
+      this.groups.get(name)?.close(turn, createNotServingError(this.#core.placement.catalog, name));
+      this.groups.delete(name);
+    },
   };
 
   constructor(
@@ -66,24 +85,29 @@ export class Consensus implements Component {
     getOptions: (bucket: BucketName) => ConsensusOptions,
     isSuspect: GroupContext['isSuspect'],
   ) {
-    for (const [name, bucket] of core.buckets) {
-      if (!bucket.policy.usesConsensus) continue;
-      const log = new RaftLog(core, bucket, stored.buckets.get(name)?.raftLog);
-      this.groups.set(
-        name,
-        new RaftGroup({
-          core,
-          log,
-          options: getOptions(name),
-          peers: new GroupPeers(core, log),
-          isSuspect,
-        }),
-      );
-    }
-    if (this.groups.size > 0) this.#registerTables(core);
+    this.#core = core;
+    this.#getOptions = getOptions;
+    this.#isSuspect = isSuspect;
+    for (const [name, { raftLog }] of stored.buckets) if (raftLog) this.#storedLogs.set(name, raftLog);
+    for (const bucket of core.buckets.values()) this.#open(bucket);
+  }
+
+  /** Returns the group of a leader bucket, and creates it if necessary. */
+  #open(bucket: BucketState): RaftGroup | undefined {
+    const { name, policy } = bucket;
+    if (!policy.usesConsensus || this.groups.has(name)) return this.#markDirty(name);
+    const core = this.#core;
+    const log = new RaftLog(core, bucket, this.#storedLogs.get(name));
+    this.#storedLogs.delete(name);
+    const peers = new GroupPeers(core, log);
+    const options = this.#getOptions(name);
+    this.groups.set(name, new RaftGroup({ core, log, options, peers, isSuspect: this.#isSuspect }));
+    if (!this.#hasTables) this.#registerTables(core);
+    return this.groups.get(name);
   }
 
   #registerTables({ tables }: ReplicaCore): void {
+    this.#hasTables = true;
     const largest = (readSize: (group: RaftGroup) => number) => (): number =>
       findLargest(this.groups.values(), readSize);
     tables.register(
@@ -119,7 +143,7 @@ export class Consensus implements Component {
   }
 
   #findSharedGroup(link: Link, { bucket }: { readonly bucket: BucketName }): RaftGroup | undefined {
-    return link.refused.has(bucket) ? undefined : this.#markDirty(bucket);
+    return link.shared.has(bucket) ? this.#markDirty(bucket) : undefined;
   }
 
   /**
@@ -137,12 +161,12 @@ export class Consensus implements Component {
     { bucket, request }: { readonly bucket: BucketName; readonly request: number },
   ): RaftGroup | undefined {
     const group = this.#markDirty(bucket);
-    if (!group)
-      turn.reply(
-        request,
-        new RumeurError('UNSUPPORTED_BY_POLICY', `bucket '${bucket}' is not a leader bucket`),
-      );
-    return group;
+    if (group) return group;
+    const error = this.#core.buckets.has(bucket)
+      ? new RumeurError('UNSUPPORTED_BY_POLICY', `bucket '${toUserName(bucket)}' is not a leader bucket`)
+      : createNotServingError(this.#core.placement.catalog, bucket);
+    turn.reply(request, error);
+    return undefined;
   }
 
   end(turn: Turn): void {

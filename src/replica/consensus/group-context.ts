@@ -6,6 +6,7 @@ import type { RaftLog } from './raft-log.js';
 import type { Voter } from '../../protocol/raft-bootstrap-config.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { VoterHello } from '../../protocol/messages.js';
+import type { BucketDefinition } from '../../model/placement/statements.js';
 
 /** The settings of a leader bucket. See docs/reference/config.md. */
 export interface ConsensusOptions {
@@ -16,11 +17,32 @@ export interface ConsensusOptions {
    */
   readonly hasExplicitVoters: boolean;
   /** The number of voters, if the config gives a number instead of a list. */
-  readonly voterCount?: number;
+  readonly voterCount?: number | undefined;
+  /** The peer that bootstraps a bucket that was created at run time. */
+  readonly founder?: PeerId | undefined;
   readonly forward: boolean;
   readonly heartbeatMs: number;
   readonly electionTimeoutMs: number;
 }
+
+/** Returns the settings of a bucket from the catalog. They change whenever its definition is updated. */
+export const followDefinition = (
+  timing: Pick<ConsensusOptions, 'heartbeatMs' | 'electionTimeoutMs'>,
+  getDefinition: () => BucketDefinition | undefined,
+): ConsensusOptions => ({
+  ...timing,
+  initialVoters: [],
+  hasExplicitVoters: true,
+  get founder() {
+    return getDefinition()?.founder;
+  },
+  get voterCount() {
+    return getDefinition()?.voters;
+  },
+  get forward() {
+    return getDefinition()?.forward ?? true;
+  },
+});
 
 /** The state that all roles of one consensus group share. */
 export interface GroupContext {

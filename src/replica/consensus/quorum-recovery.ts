@@ -28,13 +28,13 @@ const LISTEN_TIMEOUTS = 3;
 export class QuorumRecovery {
   readonly dueAt: number;
   readonly #context: GroupContext;
-  readonly #request: number;
+  readonly request: number;
   /** The name of a surviving voter whose log is more up to date. */
   #newerVoter: string | undefined;
 
   constructor(context: GroupContext, { now }: Turn, request: number) {
     this.#context = context;
-    this.#request = request;
+    this.request = request;
     this.dueAt = now + LISTEN_TIMEOUTS * context.options.electionTimeoutMs;
   }
 
@@ -53,7 +53,7 @@ export class QuorumRecovery {
   finish(turn: Turn, bootstrapper: Bootstrapper, hearsLeader: boolean): void {
     const { log, peers } = this.#context;
     const error = this.#findError(hearsLeader);
-    if (error) return turn.reply(this.#request, error);
+    if (error) return turn.reply(this.request, error);
     const [config, kept] = [this.#buildNextConfig(turn), this.#listUncommitted(turn)];
     const [{ writerId }, base] = [config, getBaseIndex(config)];
     const missing = listVoters(log.voterSets).flatMap((voter) =>
@@ -72,7 +72,7 @@ export class QuorumRecovery {
     });
     if (base > 0) turn.cover(log.bucket, writerId, [1, base]);
     bootstrapper.bootstrap(turn, config, buildFrames(log.bucket.name, entries));
-    log.whenDurable(turn, (later) => later.reply(this.#request, { kind: 'quorumRecovered', result }));
+    log.whenDurable(turn, (later) => later.reply(this.request, { kind: 'quorumRecovered', result }));
   }
 
   /**

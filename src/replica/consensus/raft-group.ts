@@ -20,6 +20,7 @@ import { buildLeadership, createNotLeaderError } from './status.js';
 import { isStillLeader } from './voter-health.js';
 import { awaitsVote } from './voter-maintenance.js';
 import { PinnedLinks } from './pinned-links.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 
 /**
  * The largest term increase that this peer accepts in one message. No real peer misses this many elections.
@@ -52,7 +53,7 @@ export class RaftGroup {
     this.#pinnedLinks = new PinnedLinks(context);
     this.readBarrier = new ReadBarrier(context);
     this.queue = new ProposalQueue(context, this.readBarrier, () =>
-      createNotLeaderError(context.log.bucket.name, this.leadership),
+      createNotLeaderError(toUserName(context.log.bucket.name), this.leadership),
     );
     this.#election = new Election(context, (turn, voterSets) => this.#becomeLeader(turn, voterSets));
     this.bootstrapper = new Bootstrapper(context, (turn, isOwn) => {
@@ -223,6 +224,14 @@ export class RaftGroup {
     );
   }
 
+  /** Answers every waiting request. Call it when this peer drops its copy. */
+  close(turn: Turn, error: RumeurError): void {
+    this.queue.failAll(turn, error);
+    this.readBarrier.failAll(turn, error);
+    if (this.#quorumRecovery) turn.reply(this.#quorumRecovery.request, error);
+    turn.emit({ kind: 'linksPinned', bucket: this.context.log.bucket, peers: [] });
+  }
+
   onForward(turn: Turn, link: Link, forward: Forward): void {
     if (this.#leader && link.hello) this.#pinnedLinks.pin(turn, link.hello.peer);
     this.queue.submitForwarded(turn, link, forward);
@@ -310,7 +319,8 @@ export class RaftGroup {
     if (!log.refresh(turn)) return;
     const { voters, bucket } = log;
     for (const { peer } of voters) this.context.peers.pastVoters.set(peer, true);
-    const warning = voters.length === before ? undefined : describeEvenVoters(voters.length);
+    const isGrowing = voters.length < (this.context.options.voterCount ?? 0);
+    const warning = voters.length === before || isGrowing ? undefined : describeEvenVoters(voters.length);
     if (warning !== undefined) turn.log('warn', 'even-voters', `bucket '${bucket.name}': ${warning}`);
   }
 }

@@ -118,7 +118,11 @@ export class RaftLog {
     // Use a new voter id if this peer may have lost the record of a vote, or if its store is a copy of
     // another peer's store. With the old id, this peer could vote twice in one term (rule "voter identity").
     const [{ voterId }, { peer }] = [this.#hardState, core.self];
-    const mayHaveForgotten = stored !== undefined || !core.isRecovered;
+    // A peer may also have voted with an earlier copy of a bucket from the catalog.
+    const mayHaveForgotten =
+      stored !== undefined ||
+      !core.isRecovered ||
+      core.placement.catalog.findOwner(bucket.name) !== undefined;
     this.voterId =
       voterId?.startsWith(peer) === true ? voterId : mayHaveForgotten ? `${peer}/${core.random.id()}` : peer;
   }

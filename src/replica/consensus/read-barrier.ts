@@ -4,6 +4,7 @@ import { activeLinks } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
 import { MAX_PENDING_REQUESTS } from './limits.js';
 import type { GroupContext } from './group-context.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 
 /** How long to wait before fetching missing writes. They are usually already on their way. */
 const FETCH_DELAY_MS = 100;
@@ -68,6 +69,10 @@ export class ReadBarrier {
     this.dueAt = turn.hasWritten && this.#waiting.length > 0 ? turn.now : this.#fetchAt;
   }
 
+  failAll(turn: Turn, error: RumeurError): void {
+    for (const { request } of this.#waiting.splice(0)) turn.reply(request, error);
+  }
+
   #releaseReads(turn: Turn): void {
     const { commitIndex, isConsistent } = this.#context.log;
     this.#waiting = this.#waiting.filter(({ request, upTo, until }) => {
@@ -81,7 +86,7 @@ export class ReadBarrier {
   #createCatchingUpError(): RumeurError {
     return new RumeurError(
       'CATCHING_UP',
-      `bucket '${this.#context.log.bucket.name}' is still catching up on this peer and cannot serve a consistent read`,
+      `bucket '${toUserName(this.#context.log.bucket.name)}' is still catching up on this peer and cannot serve a consistent read`,
       {
         hint: 'try again, or read from another peer',
       },

@@ -9,6 +9,7 @@ import type { Voter } from '../../protocol/raft-bootstrap-config.js';
 import type { GroupContext } from './group-context.js';
 import type { LeaderRecord } from './system-keys.js';
 import { countFailureTolerance, describeMissingVoters, getVoterState } from './voter-health.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 
 const IN_MEMORY_VOTER_WARNING =
   'this voter keeps its data in memory: after a restart it has a new peer id and cannot vote';
@@ -37,7 +38,8 @@ export function buildLeadership(
   const votedFor = log.voters.find(({ voterId }) => voterId === log.hardState.votedFor);
   const isInMemoryVoter = !core.options.durable && log.voters.some(peers.isSelf);
   const warning = log.hardState.bootstrapConfig
-    ? (describeMissingVoters(log.bucket.name, voters) ??
+    ? (describeMissingVoters(toUserName(log.bucket.name), voters) ??
+      describeVacancies(context) ??
       describeEvenVoters(voters.length) ??
       (isInMemoryVoter ? IN_MEMORY_VOTER_WARNING : undefined))
     : `it is not bootstrapped yet: ${blockedReason}`;
@@ -55,6 +57,12 @@ export function buildLeadership(
     uncommitted: log.lastIndex - log.commitIndex,
     ...(warning === undefined ? {} : { warning }),
   };
+}
+
+function describeVacancies({ log: { voters }, options }: GroupContext): string | undefined {
+  const { founder, voterCount = 0 } = options;
+  if (!founder || voters.length >= voterCount) return undefined;
+  return `it has only ${voters.length} of ${voterCount} voters: the leader adds permanent holders once they have caught up`;
 }
 
 /**

@@ -2,10 +2,21 @@ import { isEvicted, isSuccessor } from '../../protocol/member-records.js';
 import type { Voter } from '../../protocol/raft-bootstrap-config.js';
 import type { Turn } from '../core/turn-context.js';
 import type { GroupContext } from './group-context.js';
+import type { PeerId } from '../../model/base/ids.js';
 
 /** Sorts voters by name. All peers compute the same order, because the peer id breaks ties. */
 export const sortVoters = (voters: readonly Voter[]): Voter[] =>
   voters.toSorted((a, b) => (`${a.name} ${a.peer}` < `${b.name} ${b.peer}` ? -1 : 1));
+
+/**
+ * Selects the only initial voter of a bucket that was created at run time, or returns the reason to wait. The
+ * definition names one founder, so no partition can produce a second group. The leader adds the other voters.
+ * A founder whose copy is not serving has learned of a complete copy, and must adopt its bootstrap config.
+ */
+export function selectFounder({ core, log, peers }: GroupContext, founder: PeerId): Voter[] | string {
+  if (founder === core.self.peer && log.bucket.copy === 'serving') return [peers.toVoter(founder) as Voter];
+  return `waiting for a holder, or for the founder ${core.members.get(founder)?.name ?? founder}`;
+}
 
 /**
  * Selects the initial voters when the config gives only their number: the first `count` permanent peers by
@@ -42,6 +53,6 @@ export function selectVoters(context: GroupContext, turn: Turn, count: number): 
 function isStillConnecting({ core, log, peers }: GroupContext): boolean {
   for (const { dialing, failures } of core.addresses.active()) if (dialing && failures === 0) return true;
   return [...core.links.values()].some(
-    (link) => link.hello && !link.closing && !link.refused.has(log.bucket.name) && !peers.getHello(link),
+    (link) => link.hello && !link.closing && link.shared.has(log.bucket.name) && !peers.getHello(link),
   );
 }

@@ -4,8 +4,12 @@ import type { Dot } from '../../model/vector/dot.js';
 import type { RaftGroup } from '../../replica/consensus/raft-group.js';
 import { countFailureTolerance } from '../../replica/consensus/voter-health.js';
 import type { Supervisor } from '../replica-supervisor.js';
+import { createNotServingError } from '../../model/placement/not-serving-error.js';
 
-/** A read-only view of one bucket's Raft group. It always reflects the peer's current replica. */
+/**
+ * A read-only view of one bucket's Raft group. It always reflects the peer's current replica, and throws once
+ * the peer has dropped its copy.
+ */
 export class ConsensusState {
   readonly #supervisor: Pick<Supervisor, 'incarnation'>;
   readonly #bucket: BucketName;
@@ -16,7 +20,10 @@ export class ConsensusState {
   }
 
   get #group(): RaftGroup {
-    return this.#supervisor.incarnation.replica.raftGroups.get(this.#bucket) as RaftGroup;
+    const { raftGroups, core } = this.#supervisor.incarnation.replica;
+    const group = raftGroups.get(this.#bucket);
+    if (group) return group;
+    throw createNotServingError(core.placement.catalog, this.#bucket);
   }
 
   /**

@@ -5,6 +5,7 @@ import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { BucketLocks } from './bucket-locks.js';
 import type { ConsensusState, Engine } from '../../runtime/replica-engine-interface.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 
 const READ_BARRIER: LeaderCommand = { do: 'read' };
 
@@ -86,7 +87,7 @@ export class ConsensusBucket {
 const createCatchingUpError = (bucket: string): RumeurError =>
   new RumeurError(
     'CATCHING_UP',
-    `bucket '${bucket}' is still catching up on this peer and cannot serve a consistent read`,
+    `bucket '${toUserName(bucket)}' is still catching up on this peer and cannot serve a consistent read`,
     {
       hint: 'retry (with a new snapshot, if you read from one), or use another peer',
     },

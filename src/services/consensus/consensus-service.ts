@@ -1,9 +1,13 @@
 import type { Config } from '../../config/config.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { DEFAULT_BUCKET } from '../../model/base/ids.js';
+import { type BucketName, DEFAULT_BUCKET } from '../../model/base/ids.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import { DEFAULT_ACK_TIMEOUT_MS } from '../kv/writes/write-quorum.js';
 import { ConsensusBucket } from './consensus-bucket.js';
+import type { PlacementView } from '../../model/placement/placement-view.js';
+import { toUserName } from '../../model/placement/stored-names.js';
+import type { PolicyName } from '../../model/policies/policy.js';
+import { getPolicy } from '../../model/policies/registry.js';
 
 /** How long a snapshot waits for leader buckets to become readable, in milliseconds. */
 const MAX_SNAPSHOT_WAIT_MS = 250;
@@ -13,47 +17,65 @@ const EXAMPLE_CONFIG =
 
 /** Gives access to the leader buckets of this peer: their voters, locks and read barriers. */
 export class ConsensusService {
-  /** The leader buckets by name. Empty if the config has no leader bucket. */
-  readonly buckets: ReadonlyMap<string, ConsensusBucket>;
   readonly #engine: Engine;
+  readonly #config: Config;
+  #buckets = new Map<string, ConsensusBucket>();
+  /** The state from which `#buckets` was built. A reopened store may have other copies. */
+  #builtFrom: { readonly placement: PlacementView; readonly version: number } | undefined;
 
   constructor(engine: Engine, config: Config) {
-    const timeoutMs = Math.max(DEFAULT_ACK_TIMEOUT_MS, 4 * config.leader.electionTimeoutMs);
     this.#engine = engine;
-    this.buckets = new Map(
-      engine
-        .buckets()
-        .filter(({ policy }) => policy.usesConsensus)
-        .map(({ name }) => [name, new ConsensusBucket(name, engine, config.name, timeoutMs)]),
-    );
+    this.#config = config;
+  }
+
+  /** The leader buckets of which this peer has a copy, by stored name. */
+  get buckets(): ReadonlyMap<string, ConsensusBucket> {
+    const { placement } = this.#engine;
+    if (this.#builtFrom?.placement === placement && this.#builtFrom.version === placement.version)
+      return this.#buckets;
+    const { name: peerName, leader } = this.#config;
+    const timeoutMs = Math.max(DEFAULT_ACK_TIMEOUT_MS, 4 * leader.electionTimeoutMs);
+    const open = (name: BucketName): ConsensusBucket =>
+      this.#buckets.get(name) ?? new ConsensusBucket(name, this.#engine, peerName, timeoutMs);
+    const held = this.#engine.buckets().filter(({ policy }) => policy.usesConsensus);
+    this.#builtFrom = { placement, version: placement.version };
+    return (this.#buckets = new Map(held.map(({ name }) => [name, open(name)])));
   }
 
   /**
    * Returns a leader bucket.
-   * @param name the bucket name. If it is omitted and there is only one leader bucket, that bucket is used.
-   *   Otherwise the default is the bucket named `locks`, or failing that, the bucket named `default`.
+   * @param name the stored name. See `findDefaultName` for the default.
    * @throws RumeurError `BUCKET_UNKNOWN`; `UNSUPPORTED_BY_POLICY` if the bucket is not a leader bucket
    */
   bucket(name = this.findDefaultName()): ConsensusBucket {
     const bucket = name === undefined ? undefined : this.buckets.get(name);
     if (bucket) return bucket;
-    const names = [...this.buckets.keys()].join(', ');
+    const names = [...this.buckets.keys()].map(toUserName).join(', ');
     const message =
       name === undefined
         ? 'this operation requires a leader bucket'
-        : `the bucket '${this.#engine.bucket(name).name}' is not a leader bucket`;
+        : `the bucket '${toUserName(this.#engine.bucket(name).name)}' is not a leader bucket`;
     throw new RumeurError('UNSUPPORTED_BY_POLICY', message, {
       hint:
         names === ''
-          ? `add one to the config of each peer: ${EXAMPLE_CONFIG}`
+          ? `run \`rumeur <config> bucket create locks --policy leader\`, or add one to the config of each peer: ${EXAMPLE_CONFIG}`
           : `specify one of the leader buckets: ${names}`,
     });
   }
 
-  /** Returns the leader bucket for a request that names none. */
+  /**
+   * Returns the user's name of the leader bucket for a request that names none: the only one in the config,
+   * or the one named `locks` or `default`. A bucket from the catalog counts only if it is named `locks` and
+   * the config has no default. Otherwise creating a bucket could change the default, and a held lock could be
+   * granted again in the new bucket.
+   */
   findDefaultName(): string | undefined {
-    const names = [...this.buckets.keys()];
-    return names.length === 1 ? names[0] : ['locks', DEFAULT_BUCKET].find((name) => names.includes(name));
+    const isLeader = ({ policy }: { readonly policy: PolicyName }): boolean =>
+      getPolicy(policy).usesConsensus;
+    const names = Object.entries(this.#config.buckets).flatMap(([name, one]) => (isLeader(one) ? name : []));
+    const configured =
+      names.length === 1 ? names[0] : ['locks', DEFAULT_BUCKET].find((name) => names.includes(name));
+    return configured ?? this.#engine.placement.catalog.find('locks').find(isLeader)?.name;
   }
 
   /**
@@ -75,7 +97,8 @@ export class ConsensusService {
    * @throws RumeurError `INVALID_STATE` if the peer is a connected voter
    */
   checkEvictable(peer: string): void {
-    for (const [bucket, { state }] of this.buckets) {
+    for (const [stored, { state }] of this.buckets) {
+      const bucket = toUserName(stored);
       const voter = state.leadership.voters.find(({ id, linked }) => id === peer && linked);
       if (voter)
         throw new RumeurError(

@@ -17,6 +17,7 @@ import type { FaultInjector } from './demo-fault-interface.js';
 import { MetricsRecorder } from './metrics-history-recorder.js';
 import { ProvenanceLog } from './provenance-log.js';
 import type { LocalState } from './node-summary.js';
+import type { CopyChange } from '../../model/placement/placement-view.js';
 
 /** The dependencies of `DiagnosticsService`. */
 export interface DiagnosticsDependencies extends Pick<
@@ -90,6 +91,10 @@ export class DiagnosticsService implements EngineListener {
     const isReplicated = from !== undefined && from.via !== 'repair';
     const delayMs = isReplicated ? this.#dependencies.latency.recordArrivals(count, stamp, at) : undefined;
     this.#recorder.addWrites(count, delayMs);
+  }
+
+  onCopyChange({ bucket, after }: CopyChange): void {
+    if (after === undefined) this.#provenance.forget(bucket);
   }
 
   onDelivery(delivery: Delivery): void {

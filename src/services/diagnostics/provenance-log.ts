@@ -86,7 +86,7 @@ const TOMBSTONE: Preview = { preview: null, bytes: 0 };
  * `explain`.
  */
 export class ProvenanceLog {
-  readonly #runs: Run[] = [];
+  #runs: Run[] = [];
   readonly #replaced = new Map<string, LruMap<string, readonly StoredEntry[]>>();
 
   registerTables(tables: TableRegistry): void {
@@ -131,6 +131,12 @@ export class ProvenanceLog {
     const replaced = superseded.map((old) => (isOverwrite ? retainValue(old, key, at) : omitValue(old, at)));
     const earlier = byKey.get(key);
     byKey.set(key, earlier ? replaced.concat(earlier).slice(0, MAX_REPLACED) : replaced);
+  }
+
+  /** Removes the records of a dropped copy, including the previews of its values. */
+  forget(bucket: BucketName): void {
+    this.#replaced.delete(bucket);
+    this.#runs = this.#runs.filter((run) => run.bucket !== bucket);
   }
 
   #erasePreviews(bucket: BucketName, key: string): void {

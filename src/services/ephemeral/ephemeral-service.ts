@@ -21,6 +21,7 @@ import { getHostPeer, HOST_TIMEOUT_MS, HostMonitor, MAX_HOSTS } from './host-mon
 import { type EphemeralKey, EphemeralKeyIndex } from './key-index.js';
 import { LocalOwner, MAX_KEYS_PER_CLIENT, toKeyId } from './local-owner.js';
 import { ReleaseQueue } from './release-queue.js';
+import type { CopyChange } from '../../model/placement/placement-view.js';
 
 /** The maximum number of ephemeral keys that one peer hosts. */
 const MAX_HOSTED_KEYS = 100_000;
@@ -170,6 +171,12 @@ export class EphemeralService implements EngineListener {
 
   onCollect(list: ChangeList): void {
     this.onChanges(list);
+  }
+
+  onCopyChange({ bucket, after }: CopyChange): void {
+    if (after !== undefined) return;
+    for (const key of [...(this.#index.inBucket(bucket)?.values() ?? [])])
+      this.#remove(key, undefined, undefined);
   }
 
   onDelivery(delivery: Delivery): void {

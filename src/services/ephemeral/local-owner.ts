@@ -1,10 +1,12 @@
 import type { Owner } from '../../model/entry-metadata.js';
 import type { EphemeralKey } from './key-index.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 
 /** The maximum number of ephemeral keys of one client connection. */
 export const MAX_KEYS_PER_CLIENT = 10_000;
 
-export const toKeyId = ({ bucket, key }: Pick<EphemeralKey, 'bucket' | 'key'>): string => `${bucket}/${key}`;
+export const toKeyId = ({ bucket, key }: Pick<EphemeralKey, 'bucket' | 'key'>): string =>
+  `${toUserName(bucket)}/${key}`;
 
 /** An owner that this peer hosts: a client connection, or the embedded library. */
 export class LocalOwner {

@@ -35,6 +35,9 @@ import { formatWriteId, toWriteResults } from './reads/rows.js';
 import { Snapshots } from './snapshots/snapshots.js';
 import { Invalidations } from './tags/invalidations.js';
 import { collectDots, type QuorumOutcome, type QuorumTarget } from './writes/write-quorum.js';
+import type { CopyChange } from '../../model/placement/placement-view.js';
+import { findCopyError } from './reads/serving-copy.js';
+import { createNotServingError } from '../../model/placement/not-serving-error.js';
 
 const USE_PLAIN_GET = 'or read this bucket with a plain get';
 
@@ -53,7 +56,9 @@ export class KvService implements Reads, EngineListener {
   readonly #reads: ReadContext;
   readonly #ephemeral: EphemeralService;
   readonly #consensus: ConsensusService;
-  readonly #bucketEngines: ReadonlyMap<string, BucketEngine>;
+  readonly #dependencies: KvDependencies;
+  /** Each engine is created on first use. */
+  readonly #bucketEngines = new Map<BucketName, BucketEngine>();
   readonly #snapshots: Snapshots;
   readonly #invalidations: Invalidations;
 
@@ -63,9 +68,7 @@ export class KvService implements Reads, EngineListener {
     this.#reads = reads;
     this.#ephemeral = ephemeral;
     this.#consensus = consensus;
-    this.#bucketEngines = new Map(
-      engine.buckets().map((bucket) => [bucket.name, createBucketEngine(bucket, dependencies)]),
-    );
+    this.#dependencies = dependencies;
     const source = {
       now: ephemeral.clock,
       view: () => reads.reader.completeView(),
@@ -74,6 +77,7 @@ export class KvService implements Reads, EngineListener {
     this.#snapshots = new Snapshots({ ...source, bucket: (name) => engine.bucket(name) });
     this.#invalidations = new Invalidations({
       ...source,
+      view: (bucket) => reads.reader.completeView(bucket),
       tables,
       whenApplied: () => this.#whenApplied(),
       scan: (bucket, range) => this.scan(bucket, range),
@@ -145,10 +149,10 @@ export class KvService implements Reads, EngineListener {
   async snapshot(): Promise<SnapshotHandle> {
     await this.#whenApplied();
     if (this.#consensus.buckets.size > 0) await this.#consensus.waitUntilReadable();
-    // If a leader bucket is still catching up, only reads of that bucket fail. The rest of the snapshot is
-    // usable.
-    const errors = [...this.#consensus.buckets].map(([name, { readError: error }]) => [name, error] as const);
-    return this.#snapshots.take(new Map(errors));
+    // If a bucket is still catching up, only reads of that bucket fail. The rest of the snapshot is usable.
+    const findError = (name: BucketName): RumeurError | undefined =>
+      findCopyError(this.#engine, name) ?? this.#consensus.buckets.get(name)?.readError;
+    return this.#snapshots.take(new Map(this.#engine.buckets().map(({ name }) => [name, findError(name)])));
   }
 
   /**
@@ -284,11 +288,24 @@ export class KvService implements Reads, EngineListener {
     this.#invalidations.recordChanges(list);
   }
 
+  onCopyChange({ bucket, after }: CopyChange): void {
+    if (after !== undefined) return;
+    this.#bucketEngines.delete(bucket);
+    this.#invalidations.forget(bucket);
+    this.#snapshots.forget(bucket, createNotServingError(this.#engine.placement.catalog, bucket));
+  }
+
   /**
    * Returns the engine of a bucket. Call `requireFeature` before using any of the engine's optional methods.
    */
   #getBucketEngine({ name }: BucketState): Required<BucketEngine> {
-    return this.#bucketEngines.get(name) as Required<BucketEngine>;
+    let bucketEngine = this.#bucketEngines.get(name);
+    if (!bucketEngine) {
+      // Look up the bucket again, because the caller's `BucketState` may belong to a dropped copy.
+      bucketEngine = createBucketEngine(this.#engine.bucket(name), this.#dependencies);
+      this.#bucketEngines.set(name, bucketEngine);
+    }
+    return bucketEngine as Required<BucketEngine>;
   }
 
   /**

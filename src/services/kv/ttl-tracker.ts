@@ -14,6 +14,7 @@ import type { Entry } from '../../model/entry.js';
 import type { Engine, EngineListener, ReadableState } from '../../runtime/replica-engine-interface.js';
 import { FrameUpdate } from '../../replica/core/frame-update.js';
 import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
+import type { CopyChange } from '../../model/placement/placement-view.js';
 
 /** The maximum number of expirations to emit, or tombstones to scan, before yielding to the event loop. */
 const MAX_KEYS_PER_TURN = 1_000;
@@ -98,6 +99,11 @@ export class ExpiryQueue {
       else this.#expiryTimes.get(bucket)?.delete(keys[i] as string);
     }
     this.#schedule();
+  }
+
+  /** Stops tracking the values of a bucket. */
+  forget(bucket: BucketName): void {
+    if (this.#expiryTimes.delete(bucket)) this.#rebuildQueue();
   }
 
   #enqueue(bucket: BucketName, key: string, at: number): void {
@@ -262,6 +268,10 @@ export class TtlTracker implements EngineListener {
     if (!this.#engine.bucket(list.bucket).policy.canExpire) return;
     if (list instanceof FrameUpdate) this.#expiries.updateFrame(list);
     else for (const { bucket, entry, cell } of list.changes) this.#expiries.update(bucket, entry.key, cell);
+  }
+
+  onCopyChange({ bucket, after }: CopyChange): void {
+    if (after === undefined) this.#expiries.forget(bucket);
   }
 
   onClose(): void {

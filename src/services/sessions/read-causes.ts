@@ -75,6 +75,10 @@ export class ReadCauses {
       }
   }
 
+  forget(bucket: BucketName): void {
+    this.#early.delete(bucket);
+  }
+
   #recordArrival(name: BucketName, { writerId, seq }: Dot, after: Dependencies | undefined): void {
     const vector = after && this.#engine.buckets().find((bucket) => bucket.name === name)?.vector;
     if (!vector || !after.some((row) => isMissing(vector, row))) return;

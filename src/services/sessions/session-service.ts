@@ -10,7 +10,7 @@ import type { TableRegistry } from '../../model/base/table-size-metrics.js';
 import type { Cell } from '../../model/cell.js';
 import { type Access, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import type { Dot } from '../../model/vector/dot.js';
-import { highest, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
+import { highest, type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
 import {
   addRows,
   createInvalidSessionError,
@@ -35,6 +35,8 @@ import { type CompletedCall, findDependencies, listWrittenDots } from './call-de
 import { ReadCauses } from './read-causes.js';
 import { MAX_SESSION_WAIT_MS, SessionWaiters } from './session-waiters.js';
 import { WriteCauses } from './write-causes.js';
+import type { CopyChange } from '../../model/placement/placement-view.js';
+import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
 
 /** A longer token is pruned. The rest of `MAX_TOKEN_LENGTH` leaves room for the rows of concurrent calls. */
 const MAX_EXACT_LENGTH = 1_200;
@@ -145,6 +147,14 @@ export class SessionService implements EngineListener {
     this.#waiters.notify();
   }
 
+  onCopyChange({ bucket, after }: CopyChange): void {
+    this.#waiters.notify();
+    if (after !== undefined) return;
+    this.#stable.delete(bucket);
+    this.#durable.delete(bucket);
+    this.#readCauses.forget(bucket);
+  }
+
   onClose(): void {
     this.#waiters.rejectAll(this.#engine.closedError as RumeurError);
   }
@@ -251,7 +261,7 @@ export class SessionService implements EngineListener {
       return dots;
     }
     // The call has succeeded, so a store that has failed since then must not make it throw.
-    if (this.#engine.state.error) return bucket.vector;
+    if (this.#engine.state.error ?? bucket.copy !== 'serving') return bucket.vector;
     const collected = hasManyWriters(bucket) ? undefined : bucket.gcWatermark;
     const readCell = (key: string): Cell => this.#reads.reader.cell(bucket, key);
     return findDependencies(call, bucket, this.#readCauses, readCell, collected);
@@ -267,11 +277,13 @@ export class SessionService implements EngineListener {
   #format(session: Session, mayPrune: (bucket: string) => boolean): string {
     const token = formatSession(session);
     if (token.length <= MAX_EXACT_LENGTH) return token;
-    const buckets = this.#engine.buckets().filter(({ name }) => mayPrune(name));
+    const buckets = this.#engine.buckets().filter(({ name }) => mayPrune(toUserName(name)));
     const stable = new Map<string, VersionVector>(buckets.map((one) => [one.name, this.#getStable(one)]));
-    return formatSession(
-      pruneSession(session, ({ bucket, writerId }) => stable.get(bucket)?.get(writerId) ?? NO_INTERVALS),
-    );
+    const findUnneeded = ({ bucket, writerId, seqs }: SessionRow): Intervals =>
+      this.#engine.placement.catalog.isDeleted(parseStoredName(bucket as BucketName))
+        ? seqs
+        : (stable.get(bucket)?.get(writerId) ?? NO_INTERVALS);
+    return formatSession(pruneSession(session, findUnneeded));
   }
 
   /**

@@ -2,6 +2,7 @@ import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
 import type { TableRegistry } from '../../model/base/table-size-metrics.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 
 /** How long a call waits for the writes of its session, in milliseconds. */
 export const MAX_SESSION_WAIT_MS = 1_000;
@@ -108,7 +109,7 @@ export class SessionWaiters {
 const createBehindError = ({ bucket }: WaitRequest): RumeurError =>
   new RumeurError(
     'SESSION_BEHIND',
-    `this peer lacks writes in bucket '${bucket}' that the session has seen`,
+    `this peer lacks writes in bucket '${toUserName(bucket)}' that the session has seen`,
     {
       hint: "retry, use another peer, or read with consistency: 'stale'. If the writes are lost, start a new session or call resetSession()",
     },

@@ -2,7 +2,8 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { toRumeurError } from '../../model/base/errors.js';
 import type { FeedBatch } from '../../contract/types/watch-and-topic-events.js';
 import { DirtyKeyBuffer, type StartWatch } from './dirty-key-buffer.js';
-import { createCursorExpiredError, type FeedState, type FeedPage, type FeedReader } from './feed-reader.js';
+import { createCursorExpiredError } from './cursor-codec.js';
+import type { FeedState, FeedPage, FeedReader } from './feed-reader.js';
 
 /**
  * Milliseconds between heartbeats on an idle feed. Heartbeats keep the client's cursor up to date and prevent

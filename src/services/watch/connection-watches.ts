@@ -3,7 +3,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { Bookmark } from './cursor-cache.js';
 import type { RowChange, FeedBatch } from '../../contract/types/watch-and-topic-events.js';
-import { createWatchEndedError } from './watchers.js';
 import { formatChange } from '../../contract/value-codec.js';
 import { createOverflowError } from '../../contract/stream-buffer.js';
 import type { Caller } from '../define-operation.js';
@@ -65,7 +64,7 @@ export class ConnectionWatches {
         bucket,
         prefix,
         (change) => this.#deliver(id, change, raw),
-        (error) => this.#end(id, this.#client.auth.redactError(createWatchEndedError(error)).toBody()),
+        (error) => this.#end(id, this.#client.auth.redactError(error).toBody()),
       ),
     );
     this.#bookmarks.set(id, bookmark);

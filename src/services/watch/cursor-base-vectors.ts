@@ -20,6 +20,7 @@ import type { PutOp } from '../../model/write-op.js';
 import { type VectorPatch, VersionVector } from '../../model/vector/version-vector.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
 import { encodeVector, WriterTable } from './vector-codec.js';
+import type { IndexRange } from '../../model/key-range.js';
 
 /** The maximum length of one encoded vector in a cursor. A cursor holds at most three vectors. */
 const MAX_VECTOR_CHARACTERS = 550;
@@ -132,6 +133,16 @@ export class WriterTables {
     return table;
   }
 
+  /** Forgets a dropped copy. The stored tables are deleted only with the bucket, since other holders use them. */
+  forget(bucket: string, isDeleted: boolean): void {
+    this.#cache = new LruMap(CACHED_TABLES);
+    this.#current.delete(bucket);
+    this.#updates.delete(bucket);
+    const deletes = isDeleted ? this.#listDeletes({ prefix: `${bucket}/` }) : [];
+    // The error can be ignored, because every holder of the bucket writes these deletes.
+    if (deletes.length > 0) this.#store.write(deletes).catch(() => undefined);
+  }
+
   /**
    * Returns the newest writer table that can be decoded, trying up to four tables. A table cannot be decoded
    * until the earlier tables that it is based on have been replicated to this peer.
@@ -180,7 +191,10 @@ export class WriterTables {
    */
   #listObsolete(bucket: string, generation: number): PutOp[] {
     if (generation < 2) return [];
-    const range = { prefix: `${bucket}/`, to: `${bucket}/${toDigits(generation - 1)}` };
+    return this.#listDeletes({ prefix: `${bucket}/`, to: `${bucket}/${toDigits(generation - 1)}` });
+  }
+
+  #listDeletes(range: IndexRange): PutOp[] {
     const cells = [...(this.#store.view()?.cells(WRITERS_BUCKET, range) ?? [])];
     return cells.filter(hasLive).map((cell) => ({ key: getCellKey(cell), value: null }));
   }

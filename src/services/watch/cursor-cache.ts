@@ -1,3 +1,5 @@
+import { RumeurError } from '../../model/base/errors.js';
+
 /**
  * The number of changes between two rebuilds of the cursor. Rebuilding it for every change would cost more
  * than sending the change.
@@ -23,7 +25,16 @@ export class Bookmark {
   countDelivery(): void {
     // Build the cursor in a microtask. A cursor built right now would include the other changes of this
     // commit, which have not been delivered yet.
-    if (++this.#count % CHANGES_PER_CURSOR === 0) queueMicrotask(() => (this.#cursor = this.#getCursor()));
+    if (++this.#count % CHANGES_PER_CURSOR === 0) queueMicrotask(() => this.#update());
+  }
+
+  #update(): void {
+    try {
+      this.#cursor = this.#getCursor();
+    } catch (thrown) {
+      // The copy was dropped after the change. The watch has ended, and the previous cursor stays valid.
+      if (!(thrown instanceof RumeurError)) throw thrown;
+    }
   }
 
   get cursor(): string {

@@ -4,6 +4,7 @@ import { type Dot, dotFromText, dotToText, isDotText } from '../../model/vector/
 import { type Stamp, stampFromText, stampToText } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { decodeVector, encodeVector, readTableName, type WriterTable } from './vector-codec.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 
 /**
  * The position of a feed reader. Like the replication state of a peer, it consists of a version vector and a
@@ -93,7 +94,8 @@ export function cursorToText(scope: FeedScope, cursor: FeedCursor, tables?: Tabl
  * @param findTable looks up a writer table by name
  * @param tables an output parameter, filled with the writer table of each decoded vector
  * @returns `undefined` if the cursor refers to a writer table that `findTable` cannot find
- * @throws `ARGUMENT_INVALID` for any text that `cursorToText` would not produce for this scope
+ * @throws `ARGUMENT_INVALID` for any text that `cursorToText` would not produce for this scope;
+ *   `CURSOR_EXPIRED` if the bucket was deleted and created again
  */
 export function cursorFromText(
   scope: FeedScope,
@@ -104,14 +106,16 @@ export function cursorFromText(
   if (text.length > MAX_CURSOR_CHARACTERS) throw createInvalidCursorError('it is too long');
   const [bucket = '', checksum, ...parts] = text.split('~');
   if (checksum === undefined) throw createInvalidCursorError('it is malformed');
-  if (bucket !== scope.bucket)
-    throw createInvalidCursorError(`it belongs to the bucket ${JSON.stringify(bucket.slice(0, 64))}`);
+  const name = toUserName(bucket);
+  if (name !== toUserName(scope.bucket))
+    throw createInvalidCursorError(`it belongs to the bucket ${JSON.stringify(name.slice(0, 64))}`);
+  if (bucket !== scope.bucket) throw createCursorExpiredError('it belongs to another bucket with this name');
   if (checksum !== computeChecksum(scope, parts.join('~')))
     throw createInvalidCursorError('it is truncated or modified, or belongs to another prefix');
   const decode = (i: number): VersionVector | undefined => {
-    const name = readTableName(parts[i] ?? '');
-    const table = name === undefined ? undefined : findTable?.(name);
-    if (name !== undefined && !table) return undefined;
+    const tableName = readTableName(parts[i] ?? '');
+    const table = tableName === undefined ? undefined : findTable?.(tableName);
+    if (tableName !== undefined && !table) return undefined;
     const vector = decodeVector(parts[i] ?? '', table);
     if (!vector) throw createInvalidCursorError('it is malformed');
     if (table) tables?.set(vector, table);
@@ -137,4 +141,9 @@ const computeChecksum = ({ prefix }: FeedScope, body: string): string =>
 const createInvalidCursorError = (reason: string): RumeurError =>
   new RumeurError('ARGUMENT_INVALID', `invalid cursor for this feed: ${reason}`, {
     hint: 'pass "start", "now", or the last cursor exactly as you received it',
+  });
+
+export const createCursorExpiredError = (reason: string): RumeurError =>
+  new RumeurError('CURSOR_EXPIRED', `the feed cannot resume from this cursor: ${reason}`, {
+    hint: 'discard the data read so far, then restart with the "since" option set to "start"',
   });

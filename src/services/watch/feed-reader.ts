@@ -1,5 +1,4 @@
 import { withoutShadowed } from '../../model/renewals-and-invalidations.js';
-import { RumeurError } from '../../model/base/errors.js';
 import type { WriterId } from '../../model/base/ids.js';
 import type { Cell } from '../../model/cell.js';
 import { dotFromText, isSameDot } from '../../model/vector/dot.js';
@@ -15,7 +14,7 @@ import { readRowChange, toRowChange } from './row-change.js';
 import { measureTags } from '../kv/reads/rows.js';
 import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
 import type { BufferedChanges } from './dirty-key-buffer.js';
-import type { FeedCursor, FeedScope } from './cursor-codec.js';
+import { createCursorExpiredError, type FeedCursor, type FeedScope } from './cursor-codec.js';
 import { FeedProgress } from './feed-progress.js';
 import { VisibilityChanges, type VisibilitySource } from './visibility-changes.js';
 import type { WriterTables } from './cursor-base-vectors.js';
@@ -266,8 +265,3 @@ function listNewWrites({ view, bucket }: FeedState, keys: Iterable<string>, cove
 
 const UNKNOWN_CHANGES: BufferedChanges = { expirations: [], keys: undefined };
 const NO_SCAN_PROGRESS: ReadonlyMap<WriterId, number> = new Map();
-
-export const createCursorExpiredError = (reason: string): RumeurError =>
-  new RumeurError('CURSOR_EXPIRED', `the feed cannot resume from this cursor: ${reason}`, {
-    hint: 'discard the data read so far, then restart with the "since" option set to "start"',
-  });

@@ -9,6 +9,7 @@ import type { CellUpdate } from '../../replica/core/inputs-and-effects.js';
 import { addMetadata, formatWriteId, readVisibleValue } from '../kv/reads/rows.js';
 import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
 import type { Policy } from '../../model/policies/policy.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 
 /**
  * Returns the state of a key after a write, according to its policy. `value` is null if the key has no value.
@@ -16,11 +17,12 @@ import type { Policy } from '../../model/policies/policy.js';
  */
 export function toRowChange(
   policy: Policy,
-  { bucket, entry, cell }: Pick<CellUpdate, 'bucket' | 'entry' | 'cell'>,
+  { bucket: stored, entry, cell }: Pick<CellUpdate, 'bucket' | 'entry' | 'cell'>,
   now: ReadClock,
   prefix = '',
 ): RowChange | undefined {
   if (isIdempotencyRecordKey(entry.key)) return undefined;
+  const bucket = toUserName(stored);
   if (policy.storesMembers) {
     const { key, member } = splitMemberKey(entry.key);
     if (!key.startsWith(prefix)) return undefined;

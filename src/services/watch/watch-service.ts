@@ -6,7 +6,7 @@ import type { TtlTracker } from '../kv/ttl-tracker.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import { readRowChange } from './row-change.js';
 import type { VisibilitySource } from './visibility-changes.js';
-import { Watchers } from './watchers.js';
+import { createWatchEndedError, Watchers } from './watchers.js';
 import { WriterTables } from './cursor-base-vectors.js';
 import type { ReadClock } from '../../model/ttl.js';
 import type { KvDependencies } from '../kv/engines/bucket-engine.js';
@@ -15,6 +15,9 @@ import { formatWriteId } from '../kv/reads/rows.js';
 import type { RowChange, FeedBatch } from '../../contract/types/watch-and-topic-events.js';
 import type { RumeurError } from '../../model/base/errors.js';
 import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
+import type { CopyChange } from '../../model/placement/placement-view.js';
+import { findCopyError } from '../kv/reads/serving-copy.js';
+import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
 
 /**
  * Delivers key changes in two ways: live to watchers, and through a change feed that resumes from a cursor.
@@ -51,7 +54,7 @@ export class WatchService implements EngineListener {
     });
     ttl.addListener((bucket, entry, expiresAt) =>
       this.#watchers.emitRow(bucket, {
-        bucket,
+        bucket: toUserName(bucket),
         key: entry.key,
         value: null,
         expiresAt,
@@ -76,7 +79,8 @@ export class WatchService implements EngineListener {
   /**
    * Calls `listener` after each change of a key that starts with `prefix`.
    * @param onEnd called with `DISK_FULL` or `DISK_FAILED` if the store fails. The watch then ends, and writes
-   *   that were already reported to `listener` may be lost from the store.
+   *   that were already reported to `listener` may be lost from the store. It is called with `BUCKET_UNKNOWN`
+   *   if the bucket is deleted, and with `BUCKET_UNAVAILABLE` if this peer's copy stops serving.
    * @returns a function that stops the watch
    * @throws `BUCKET_UNKNOWN`, `OVERLOADED`
    */
@@ -89,7 +93,9 @@ export class WatchService implements EngineListener {
     // Load the stored TTLs, so that watchers are also notified of the expiry of values that were written
     // before this peer started.
     this.#ttl.load();
-    return this.#watchers.add(this.#engine.bucket(bucket).name, { prefix, listener, onEnd });
+    const error = findCopyError(this.#engine, this.#engine.bucket(bucket).name);
+    if (error) throw error;
+    return this.#watchers.add(bucket as BucketName, { prefix, listener, onEnd });
   }
 
   /** Returns a cursor that is positioned after every write that this peer currently has, or before the first. */
@@ -119,7 +125,7 @@ export class WatchService implements EngineListener {
 
   /** @throws while the bucket cannot be read */
   #readFeedState(name: string): FeedState {
-    const view = this.#reads.reader.completeView();
+    const view = this.#reads.reader.completeView(name as BucketName);
     const error = this.#consensus.buckets.get(name)?.readError;
     if (error) throw error;
     const { vectorRollbacks, repairRemoved } = this.#engine.inspector.counters;
@@ -132,7 +138,14 @@ export class WatchService implements EngineListener {
     for (const change of list.changes) this.#watchers.emitChange(policy, change, this.#now);
   }
 
+  onCopyChange({ bucket, after }: CopyChange): void {
+    const error = findCopyError(this.#engine, bucket);
+    if (error) this.#watchers.end(bucket, error);
+    if (after === undefined)
+      this.#writerTables.forget(bucket, this.#engine.placement.catalog.isDeleted(parseStoredName(bucket)));
+  }
+
   onFailure(error: RumeurError): void {
-    this.#watchers.endAll(error);
+    this.#watchers.endAll(createWatchEndedError(error));
   }
 }

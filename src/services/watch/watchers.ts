@@ -62,15 +62,20 @@ export class Watchers {
     watchers.add(watcher);
     this.#count++;
     return () => {
-      // If `endAll` ran in the meantime, it has already reset the count, so do not decrement it again.
+      // If `end` ran in the meantime, it has already reduced the count, so do not decrement it again.
       if (watchers.delete(watcher) && this.#byBucket.get(bucket) === watchers) this.#count--;
     };
   }
 
   endAll(error: RumeurError): void {
-    const all = [...this.#byBucket.values()].flatMap((watchers) => watchers.all());
-    this.#byBucket.clear();
-    this.#count = 0;
+    for (const bucket of [...this.#byBucket.keys()]) this.end(bucket, error);
+  }
+
+  /** Ends the watches of one bucket. */
+  end(bucket: BucketName, error: RumeurError): void {
+    const all = this.#byBucket.get(bucket)?.all() ?? [];
+    this.#byBucket.delete(bucket);
+    this.#count -= all.length;
     for (const { onEnd } of all) onEnd(error);
   }
 

@@ -191,6 +191,13 @@ export class ProposalQueue {
     }
   }
 
+  /** Fails all proposals. Other voters may still commit those that are in flight. */
+  failAll(turn: Turn, error: RumeurError): void {
+    for (const pending of this.#inFlight)
+      pending.respond(turn, mayHaveChanged(pending) ? createOutcomeUnknownError(error.message) : error);
+    for (const pending of this.#queued) pending.respond(turn, error);
+  }
+
   /** Discards the proposals that arrived over a closed link. */
   dropLink(turn: Turn, link: Link): void {
     for (const pending of [...this.#queued, ...this.#inFlight])

@@ -14,6 +14,7 @@ import type { EphemeralService } from '../../ephemeral/ephemeral-service.js';
 import type { LatencyTracker } from '../../status/write-latency-tracker.js';
 import type { TtlTracker } from '../ttl-tracker.js';
 import type { ReadContext } from '../reads/reader-provider.js';
+import { toUserName } from '../../../model/placement/stored-names.js';
 
 /**
  * The strategy that a bucket uses for reads and writes: gossip or consensus. `KvService` chooses the engine
@@ -77,10 +78,13 @@ export function requireFeature(
   const suitable = engine
     .buckets()
     .filter(({ policy }) => policy.features.has(feature) && !policy.usesConsensus);
-  const names = suitable.length === 0 ? 'the config has none' : suitable.map(({ name }) => name).join(', ');
+  const names =
+    suitable.length === 0
+      ? 'the config has none'
+      : [...new Set(suitable.map(({ name }) => toUserName(name)))].join(', ');
   throw new RumeurError(
     'UNSUPPORTED_BY_POLICY',
-    `the bucket '${name}' has the policy "${bucket.policy.name}", which does not support this request`,
+    `the bucket '${toUserName(name)}' has the policy "${bucket.policy.name}", which does not support this request`,
     {
       hint: `use a bucket with the policy "${RECOMMENDED_POLICY[feature]}" (${names}), ${alternative}`,
     },

@@ -5,6 +5,7 @@ import type { ChangeList } from '../../../replica/core/inputs-and-effects.js';
 import type { Engine, ReadableState } from '../../../runtime/replica-engine-interface.js';
 import { runCooperatively } from '../../../storage/cooperative-run.js';
 import { Reader } from './reader.js';
+import { findCopyError } from './serving-copy.js';
 
 /** Provides the `Reader` for the open store, and creates a new `Reader` whenever the store is reopened. */
 export class ReadContext {
@@ -60,7 +61,7 @@ export class ReadContext {
     this.#reader = new Reader(
       state.view,
       this.#now,
-      () => state.error,
+      (bucket) => state.error ?? (bucket && findCopyError(this.#engine, bucket)),
       () => (state.isComplete ? undefined : createRecoveringError()),
     );
     this.#onOpen();

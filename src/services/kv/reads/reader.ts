@@ -27,17 +27,18 @@ import { type MaybePromise, andThen } from '../../../contract/maybe-promise.js';
 import { SetReader, type SlicedRead, SlicedReadRunner } from './set-reader.js';
 import { SnapshotView } from '../snapshots/snapshot-view.js';
 import type { Policy } from '../../../model/policies/policy.js';
+import type { BucketName } from '../../../model/base/ids.js';
 
 /** When `readMany` reads sets, it yields to the event loop each time it has read this many bytes. */
 const MAX_SET_BYTES_PER_TURN = 16 * 1024;
 
-type FindError = () => RumeurError | undefined;
+type FindError = (bucket?: BucketName) => RumeurError | undefined;
 
 /** Reads the store, and interprets each key's entries according to the bucket's policy. */
 export class Reader {
   readonly #view: StoreView;
   readonly #sets = new SetReader((bucket, range) =>
-    this.#getView().cells(bucket.name, excludeIdempotencyRecords(range)),
+    this.#getView(bucket.name).cells(bucket.name, excludeIdempotencyRecords(range)),
   );
   readonly #slicedReads = new SlicedReadRunner();
   /**
@@ -51,7 +52,7 @@ export class Reader {
 
   /**
    * @param now returns the time in milliseconds since 1970
-   * @param findReadError returns an error once the view must no longer be read
+   * @param findReadError returns an error once the view, or the given bucket in it, must no longer be read
    * @param findIncompleteError returns an error while recovery may still restore missing keys
    */
   constructor(
@@ -68,20 +69,20 @@ export class Reader {
 
   /**
    * Returns a view of the whole store. The view is valid only until control returns to the event loop.
-   * @throws while the store is recovering
+   * @throws while the store is recovering, or if `bucket` is given and cannot be read
    */
-  completeView(): StoreView {
-    return this.#checkComplete().#getView();
+  completeView(bucket?: BucketName): StoreView {
+    return this.#checkComplete().#getView(bucket);
   }
 
   /** Returns the current writes of a store key. */
   cell({ name, policy }: BucketState, key: string): Cell {
-    return policy.isReserved?.(key) === true ? [] : this.#getView().get(name, key);
+    return policy.isReserved?.(key) === true ? [] : this.#getView(name).get(name, key);
   }
 
   /** Returns the records stored for an idempotency key. */
   readRecords({ name }: BucketState, idempotencyKey: string): Entry[] {
-    return [...this.#getView().cells(name, { prefix: toRecordId(idempotencyKey) })].flat();
+    return [...this.#getView(name).cells(name, { prefix: toRecordId(idempotencyKey) })].flat();
   }
 
   read(bucket: BucketState, key: string): MaybePromise<string | undefined> {
@@ -133,10 +134,10 @@ export class Reader {
    */
   *#readAtomically<T>(bucket: BucketState, read: (sets: SetReader) => SlicedRead<T>): SlicedRead<T> {
     let frozen: SnapshotView | undefined = undefined;
-    const work = read(new SetReader(({ name }, range) => (frozen ?? this.#getView()).cells(name, range)));
+    const work = read(new SetReader(({ name }, range) => (frozen ?? this.#getView(name)).cells(name, range)));
     const first = work.next();
     if (first.done === true) return first.value;
-    frozen = new SnapshotView(() => this.#getView());
+    frozen = new SnapshotView(() => this.#getView(bucket.name));
     this.#frozen.set(frozen, bucket.name);
     try {
       yield;
@@ -220,7 +221,7 @@ export class Reader {
   }
 
   #cells({ name, conflicts }: BucketState, range: ScanRange): Iterable<Cell> {
-    const view = this.#getView();
+    const view = this.#getView(name);
     if (range.conflicts !== true) return view.cells(name, excludeIdempotencyRecords(range));
     return conflicts?.cells(range, (key) => view.get(name, key)) ?? [];
   }
@@ -253,8 +254,8 @@ export class Reader {
    * Returns the store view. Call this again after yielding to the event loop, because the view may have been
    * closed in the meantime.
    */
-  #getView(): StoreView {
-    const error = this.#findReadError();
+  #getView(bucket: BucketName | undefined): StoreView {
+    const error = this.#findReadError(bucket);
     if (error) throw error;
     return this.#view;
   }

@@ -51,6 +51,10 @@ export class SnapshotView implements StoreView {
     this.#bytes += cell.reduce((sum, { value }) => sum + (value?.length ?? 0), ENTRY_BYTES + key.length);
   }
 
+  forget(bucket: BucketName): void {
+    this.#saved.delete(bucket);
+  }
+
   #getSaved(bucket: BucketName): SavedCells | undefined {
     if (!this.#isFull) return this.#saved.get(bucket);
     throw new RumeurError(

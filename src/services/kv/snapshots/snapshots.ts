@@ -9,6 +9,7 @@ import { Reader } from '../reads/reader.js';
 import type { SnapshotHandle } from '../../../contract/types/rows.js';
 import { SnapshotView } from './snapshot-view.js';
 import type { TableRegistry } from '../../../model/base/table-size-metrics.js';
+import { toUserName } from '../../../model/placement/stored-names.js';
 
 /**
  * The maximum number of open snapshots. Each open snapshot slows down every commit, and keeps up to 64 MiB of
@@ -27,7 +28,8 @@ export interface SnapshotSource {
 /** Creates snapshots, and tracks the open ones. */
 export class Snapshots {
   readonly #source: SnapshotSource;
-  readonly #open = new Set<SnapshotView>();
+  /** The open snapshots, each with its read errors. */
+  readonly #open = new Map<SnapshotView, Map<string, RumeurError | undefined>>();
 
   constructor(source: SnapshotSource) {
     this.#source = source;
@@ -38,23 +40,30 @@ export class Snapshots {
   }
 
   /**
-   * @param readErrors the error for each bucket that cannot be read now
+   * @param readErrors an entry for each bucket that exists now, with an error if it cannot be read
    * @throws RumeurError `OVERLOADED`
    */
-  take(readErrors: ReadonlyMap<string, RumeurError | undefined>): SnapshotHandle {
+  take(readErrors: Map<string, RumeurError | undefined>): SnapshotHandle {
     if (this.#open.size >= MAX_SNAPSHOTS)
       throw new RumeurError('OVERLOADED', `too many open snapshots: the limit is ${MAX_SNAPSHOTS}`, {
         hint: 'close each snapshot after reading it',
       });
     /** Settles after the reads that wait for a key order. The view must record changes until then. */
     let delayedReads: Promise<unknown> | undefined;
-    const run = <T>(name: string, read: (bucket: BucketState) => MaybePromise<T>, isScan = false) => {
+    const getBucket = (name: string): BucketState => {
       const error = readErrors.get(name);
       if (error) throw error;
       const bucket = this.#source.bucket(name);
+      if (readErrors.has(name)) return bucket;
+      throw new RumeurError('BUCKET_UNKNOWN', `bucket '${toUserName(name)}' is newer than the snapshot`, {
+        hint: 'take a new snapshot',
+      });
+    };
+    const run = <T>(name: string, read: (bucket: BucketState) => MaybePromise<T>, isScan = false) => {
+      const bucket = getBucket(name);
       const building = (isScan || bucket.policy.storesMembers) && this.#source.whenOrdered(bucket.name);
       if (!building) return read(bucket);
-      const result = building.then(() => read(bucket));
+      const result = building.then(() => read(getBucket(name)));
       delayedReads = Promise.allSettled([delayedReads, result]);
       return result;
     };
@@ -63,8 +72,9 @@ export class Snapshots {
     const reader = new Reader(
       view,
       Object.assign(() => at, { liveHosts: new Set(this.#source.now.liveHosts) }),
+      (bucket) => bucket && readErrors.get(bucket),
     );
-    this.#open.add(view);
+    this.#open.set(view, readErrors);
     return {
       reads: {
         read: (name, key) => run(name, (bucket) => reader.read(bucket, key)),
@@ -83,6 +93,14 @@ export class Snapshots {
 
   /** Called after each commit. */
   recordChanges(list: ChangeList): void {
-    for (const view of this.#open) for (const change of list.changes) view.recordChange(change);
+    for (const view of this.#open.keys()) for (const change of list.changes) view.recordChange(change);
+  }
+
+  /** Makes the open snapshots fail for a dropped copy, even after this peer holds the bucket again. */
+  forget(bucket: BucketName, error: RumeurError): void {
+    for (const [view, readErrors] of this.#open) {
+      view.forget(bucket);
+      if (readErrors.has(bucket)) readErrors.set(bucket, error);
+    }
   }
 }

@@ -26,7 +26,8 @@ const REINDEX_AFTER_MS = 600_000;
 export interface InvalidationStore {
   readonly now: WallClock;
   readonly tables: TableRegistry;
-  view(): StoreView;
+  /** @throws if the bucket cannot be read */
+  view(bucket: BucketName): StoreView;
   whenOrdered(bucket: BucketName): Promise<void> | undefined;
   /** Resolves when all earlier writes are readable. Returns `undefined` if no write is pending. */
   whenApplied(): Promise<void> | undefined;
@@ -116,7 +117,7 @@ export class Invalidations {
    * another peer may have renewed their TTL.
    */
   #select(bucket: BucketName, keys: readonly string[], filter: InvalidateFilter): Entry[] {
-    const [view, selects] = [this.#store.view(), buildSelector(filter)];
+    const [view, selects] = [this.#store.view(bucket), buildSelector(filter)];
     return keys.flatMap((key) => {
       const cell = view.get(bucket, key);
       return cell[0] && hasValue(cell[0]) && selects(key, getTags(cell)) ? [cell[0]] : [];
@@ -158,11 +159,11 @@ export class Invalidations {
    */
   async #findTagged(bucket: BucketName, tag: string): Promise<string[] | undefined> {
     await this.#store.whenOrdered(bucket);
-    const [view, now] = [this.#store.view(), performance.now()];
+    const [view, now] = [this.#store.view(bucket), performance.now()];
     let slot = this.#indexes.get(bucket);
     if (slot?.view !== view || (slot.index.hasOverflowed && now - slot.createdAt > REINDEX_AFTER_MS)) {
       const index = new TagIndex();
-      slot = { index, view, createdAt: now, loaded: index.load(() => this.#store.view(), bucket) };
+      slot = { index, view, createdAt: now, loaded: index.load(() => this.#store.view(bucket), bucket) };
       this.#indexes.set(bucket, slot);
     }
     try {
@@ -173,6 +174,12 @@ export class Invalidations {
     }
     await this.#waitForPendingWrites();
     return slot.index.findKeys(tag);
+  }
+
+  /** Frees the tag index and the invalidation rules of a dropped copy. */
+  forget(bucket: BucketName): void {
+    this.#indexes.delete(bucket);
+    this.#rules.forget(bucket);
   }
 
   recordChanges(list: ChangeList): void {

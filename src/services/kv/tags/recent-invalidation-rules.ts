@@ -116,6 +116,13 @@ export class InvalidationRules {
     return false;
   }
 
+  /** Removes the rules of a bucket. */
+  forget(bucket: BucketName): void {
+    for (const table of Object.values(this.#tables.get(bucket) ?? {}))
+      for (const rule of table.all()) this.#remove(rule);
+    this.#tables.delete(bucket);
+  }
+
   #dropExpired(): void {
     const now = this.#clock();
     for (const rule of this.#rules.values()) {
