@@ -28,6 +28,7 @@ export type { BalanceRule, ClusterDatabase, EndpointInfo, EndpointOptions } from
 export type * from '../contract/database.js';
 export type * from '../contract/types/options.js';
 export type * from '../contract/types/locks.js';
+export type * from '../contract/types/buckets.js';
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 const TLS_FIELDS = ['ca', 'cert', 'key', 'agent'];

@@ -35,6 +35,10 @@ export interface Action {
 export const accessesKeys = ({ resource }: Action): boolean =>
   resource === 'key' || resource === 'content' || resource === 'keyList' || resource === 'range';
 
+/** Whether an action needs a leader bucket. Its default bucket is not `default`. */
+export const accessesLeader = ({ resource }: Action): boolean =>
+  resource === 'lock' || resource === 'consensusBucket';
+
 /** The result of an operation. Over Socket.IO, the field `ok: true` is added to it. */
 export interface Reply {
   readonly value: unknown;
@@ -102,6 +106,8 @@ export interface OperationSpec extends Signature, Action {
   readonly policies?: readonly [BucketPolicy, ...BucketPolicy[]];
   readonly http?: Route;
   readonly httpStream?: StreamRoute;
+  /** If set, the call is about this peer's own copy. It is not routed, and the handler resolves the bucket. */
+  readonly isLocal?: true;
   /** If set, the operation runs even if the caller has reached its limit of pending requests. */
   readonly ignoresPendingLimit?: true;
   /**

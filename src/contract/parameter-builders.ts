@@ -75,7 +75,7 @@ export const defineOption = <T>(
 export const textOption = (description: string, example?: string): Option<string> =>
   defineOption(description, () => z.string(), { example });
 
-export const flagOption = (description: string, more?: Pick<Option, 'destructive'>): Option<boolean> =>
+export const flagOption = (description: string, more?: Pick<Option, 'destructive' | 'example'>): Option<boolean> =>
   defineOption(description, () => z.boolean(), more);
 
 export const integerOption = (description: string, min: number, max: number): Option<number> =>

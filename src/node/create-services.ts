@@ -12,6 +12,7 @@ import { TtlTracker } from '../services/kv/ttl-tracker.js';
 import { KvService } from '../services/kv/kv-service.js';
 import { ReadContext } from '../services/kv/reads/reader-provider.js';
 import { type DecommissionStage, DecommissionState } from '../services/lifecycle/decommission-state.js';
+import { PlacementService } from '../services/placement/placement-service.js';
 import { PubSubService } from '../services/pubsub/pubsub-service.js';
 import type { Services } from '../services/services.js';
 import { SessionService } from '../services/sessions/session-service.js';
@@ -48,7 +49,8 @@ export function createServices(environment: ServiceEnvironment): Services {
   const reads = new ReadContext(engine, ephemeral.clock, () => ttl.load());
   const latency = new LatencyTracker(wallClock);
   const consensus = new ConsensusService(engine, config);
-  const shared = { ...environment, ttl, ephemeral, reads, latency, consensus };
+  const placement = new PlacementService(engine, config);
+  const shared = { ...environment, placement, ttl, ephemeral, reads, latency, consensus };
 
   const kv = new KvService({ ...shared, limits: config.limits });
   const watch = new WatchService(shared);
@@ -83,6 +85,7 @@ export function createServices(environment: ServiceEnvironment): Services {
       ({ RestoreService }) => new RestoreService({ ...shared, kv }),
     ));
   return {
+    placement,
     kv,
     ephemeral,
     watch,

@@ -5,8 +5,8 @@
 import type { RumeurError } from '../model/base/errors.js';
 import type { Access, Keys } from '../model/security/grant.js';
 import type { Identity } from '../contract/schemas/lock-and-admin-replies.js';
-import { accessesKeys, type OperationSpec, type Reply } from '../contract/operation.js';
-import type { Options } from '../contract/shared-options.js';
+import { accessesKeys, accessesLeader, type OperationSpec, type Reply } from '../contract/operation.js';
+import { getBucket, type Options } from '../contract/shared-options.js';
 import type { Argument, InferOptions, OptionSet, ParseContext } from '../contract/parameter-builders.js';
 import type { LocalOwner } from './ephemeral/local-owner.js';
 import type { Services } from './services.js';
@@ -78,8 +78,10 @@ export interface Caller extends ParseContext {
 }
 
 export interface Operation extends OperationSpec {
-  /** Parses the arguments and calls the handler. The options must be valid. */
+  /** Routes the call by the user's bucket name, and executes it. The options must be valid. */
   readonly run: (caller: Caller, args: readonly unknown[], options: Options) => MaybePromise<Reply>;
+  /** Parses the arguments and calls the handler. `options.bucket` must be a stored name that this peer serves. */
+  readonly execute: Operation['run'];
   /** Variants of this operation that use its `httpHandler` or its `ndjsonHandler`. */
   readonly httpVariant?: Operation;
   readonly ndjsonVariant?: Operation;
@@ -123,21 +125,34 @@ interface Definition<A extends readonly Argument[], O extends OptionSet> extends
  * The handler runs after validation and authorization. It returns a `Reply` or a promise of one, and reports
  * failures as a `RumeurError`. It must write client data through `caller.write` or `caller.trackWrite`, so
  * that the limit on bytes in flight applies. It must decode stored values with `caller.codec`.
+ *
+ * If the resource belongs to one bucket, `options.bucket` is the stored name of a copy that this peer serves.
+ * Any other handler receives the user's name, and must resolve it with `service.placement`.
  */
 export function defineOperation<
   const A extends readonly Argument[] = readonly [],
   O extends OptionSet = Readonly<Record<string, never>>,
 >({ handler, httpHandler, ndjsonHandler, ...definition }: Definition<A, O>): Operation {
   const spec: OperationSpec = { args: [], options: {}, ...definition };
-  const bind = (handle: Handler<A, O>): Operation => ({
-    ...spec,
-    run: (caller, given, options) => {
+  const needsLeader = accessesLeader(spec);
+  const isRouted = !spec.isLocal && (needsLeader || accessesKeys(spec) || spec.resource === 'rangeContent');
+  const bind = (handle: Handler<A, O>): Operation => {
+    const execute: Operation['run'] = (caller, given, options) => {
       const args = spec.args.map((argument, i) => argument.parse(given[i], caller, options));
       return options.session === undefined || !accessesKeys(spec)
         ? handle(caller, args as Parameters<typeof handle>[1], options as InferOptions<O>)
         : caller.service.sessions.run(spec, caller, args, options, handle as unknown as UntypedHandler);
-    },
-  });
+    };
+    const route: Operation['run'] = (caller, given, options) => {
+      const { placement, consensus } = caller.service;
+      const bucket = needsLeader ? (options.bucket ?? consensus.findDefaultName()) : getBucket(options);
+      return bucket === undefined || placement.isPlain(bucket)
+        ? execute(caller, given, options)
+        : placement.route(operation, caller, given, options, bucket);
+    };
+    const operation: Operation = { ...spec, execute, run: isRouted ? route : execute };
+    return operation;
+  };
   return {
     ...bind(handler),
     ...(httpHandler && { httpVariant: bind(httpHandler) }),

@@ -30,6 +30,7 @@ import { EPHEMERAL_OPERATIONS } from './ephemeral/operations.js';
 import { KV_OPERATIONS } from './kv/operations.js';
 import { Meter } from './operation-metrics.js';
 import type { Caller, Operation } from './define-operation.js';
+import { PLACEMENT_OPERATIONS } from './placement/operations.js';
 import { PUBSUB_OPERATIONS } from './pubsub/operations.js';
 import { RESTORE_OPERATIONS } from './restore/operations.js';
 import type { Services } from './services.js';
@@ -45,6 +46,7 @@ export type { Caller, Operation, AuthContext, RowsReply } from './define-operati
 /** All operations, in the order of the reference docs. */
 export const OPERATIONS: readonly Operation[] = [
   ...KV_OPERATIONS,
+  ...PLACEMENT_OPERATIONS,
   ...EPHEMERAL_OPERATIONS,
   ...WATCH_OPERATIONS,
   ...PUBSUB_OPERATIONS,

@@ -14,6 +14,7 @@ import type { ConsensusService } from './consensus/consensus-service.js';
 import type { DiagnosticsService } from './diagnostics/diagnostics-service.js';
 import type { EphemeralService } from './ephemeral/ephemeral-service.js';
 import type { KvService } from './kv/kv-service.js';
+import type { PlacementService } from './placement/placement-service.js';
 import type { PubSubService } from './pubsub/pubsub-service.js';
 import type { RestoreService } from './restore/restore-service.js';
 import type { SessionService } from './sessions/session-service.js';
@@ -21,6 +22,7 @@ import type { StatusService } from './status/status-service.js';
 import type { WatchService } from './watch/watch-service.js';
 
 export interface Services {
+  readonly placement: PlacementService;
   readonly kv: KvService;
   readonly ephemeral: EphemeralService;
   readonly watch: WatchService;

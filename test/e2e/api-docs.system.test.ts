@@ -92,6 +92,10 @@ describe('the /docs page', () => {
       await peer.set('city', 'Lyon');
       if (example.includes('"removePeer"')) await peer.addPeer('127.0.0.1:1');
       if (example.includes('"revokeToken"')) await peer.createToken('backup', { grants: ['read *:*'] });
+      if (/Bucket"|\/buckets\//.test(example)) {
+        if ('orders' in (await peer.buckets())) await peer.deleteBucket('orders');
+        if (!/createBucket|POST/.test(example)) await peer.createBucket('orders');
+      }
       const event = /emitWithAck\((.*)\)$/.exec(example)?.[1];
       // Skip the examples that cannot run here: endless streams, and calls that require a lost voter, the
       // demo cluster, a second peer, a watch id or an invitation.

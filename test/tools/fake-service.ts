@@ -50,7 +50,11 @@ export class FakeService {
   get services(): Services {
     const names = ['kv', 'watch', 'pubsub', 'consensus', 'cluster', 'status', 'diagnostics'] as const;
     const services = Object.fromEntries(names.map((name) => [name, this as unknown]));
-    return { ...services, tokens: () => this.tokens() } as unknown as Services;
+    const list = (): object[] =>
+      [...this.#buckets.keys()].map((name) => ({ name, label: name, policy: lww, stored: [name] }));
+    const resolveOne = (name: string): string => (this.#rows(name), name);
+    const placement = { isPlain: () => true, list, resolveOne };
+    return { ...services, placement, tokens: () => this.tokens() } as unknown as Services;
   }
 
   /** Blocks all later commits until the caller invokes the returned function. */
@@ -74,6 +78,10 @@ export class FakeService {
 
   bucket(bucket = 'default'): never {
     throw this.#unsupportedError(bucket);
+  }
+
+  findDefaultName(): undefined {
+    return undefined;
   }
 
   cursor(): string {

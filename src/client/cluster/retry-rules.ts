@@ -15,6 +15,7 @@ export type RetryVerdict = 'retry' | 'elsewhere' | 'unknown' | 'fail';
 /** The codes that prove that a peer did not execute a write, provided that the write has only one step. */
 const NOT_EXECUTED: Partial<Record<ErrorCode, RetryVerdict>> = {
   NOT_LEADER: 'retry',
+  BUCKET_UNAVAILABLE: 'elsewhere',
   CATCHING_UP: 'elsewhere',
   OVERLOADED: 'elsewhere',
   MEMORY_FULL: 'elsewhere',

@@ -28,10 +28,10 @@ export interface BucketRef {
 /** Returns `name@id`, with which a user selects one of several definitions of a name. */
 export const toQualifiedName = ({ name, id }: BucketRef): string => `${name}@${id}`;
 
-/** Returns the user's name of a stored or qualified name. */
+/** Returns the user's name of a stored or qualified name. A name such as `@topics` is unchanged. */
 export function toUserName(name: string): string {
   const at = name.indexOf('@');
-  return at < 0 ? name : name.slice(0, at);
+  return at <= 0 ? name : name.slice(0, at);
 }
 
 export const toStoredName = (bucket: BucketRef, shard?: number): BucketName =>

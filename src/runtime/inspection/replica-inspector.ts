@@ -177,6 +177,12 @@ export class ReplicaInspector {
     return this.#replica.members.listActive().map(({ peer: id, name }) => ({ id, name }));
   }
 
+  /** Whether the failure detector suspects a peer, or has confirmed that it is down. */
+  isSuspected(peer: PeerId): boolean {
+    const { liveness } = this.#replica;
+    return liveness.isSuspect(peer) || liveness.isDown(peer);
+  }
+
   /** Returns the writes that every member has announced and that every neighbour has. */
   findStableWrites(bucket: BucketState): VersionVector {
     const vectors = this.listRemoteVectors(bucket);

@@ -10,7 +10,7 @@ import {
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { ValueLimits } from '../../contract/json-validation.js';
 import { renderLine } from '../../contract/value-codec.js';
-import type { Reply } from '../../contract/operation.js';
+import { accessesKeys, type Reply } from '../../contract/operation.js';
 import { getBucket } from '../../contract/shared-options.js';
 import type {
   Caller,
@@ -171,7 +171,7 @@ function respond(
   const parsed = parseRequest(
     found,
     request as RequestParts,
-    (bucket) => caller.service.kv.policy(bucket).keepsSiblings,
+    (bucket) => caller.service.placement.resolve(bucket).policy.keepsSiblings,
   );
   const call = addSession(parsed, operation, request);
   if (operation.ndjsonVariant && accepts(request.raw).type(['application/json', NDJSON]) === NDJSON)
@@ -212,13 +212,15 @@ function execute(
 /** @throws `BUCKET_UNKNOWN` */
 function buildResponseContext(
   service: Services,
-  { http }: Operation,
+  operation: Operation,
   { subject, args, options }: HttpCall,
 ): ResponseContext {
-  const policy = subject === undefined ? undefined : service.kv.policy(getBucket(options));
+  const hasKey = subject !== undefined && accessesKeys(operation);
+  const bucket = hasKey ? service.placement.resolve(getBucket(options)) : undefined;
+  const policy = bucket?.policy;
   const hasEtag = !policy?.storesMembers && !policy?.aggregate;
-  const written = http?.echoesValue ? (args[1] as string | Uint8Array) : undefined;
-  const group = policy?.usesConsensus ? service.consensus.bucket(getBucket(options)).state : undefined;
+  const written = operation.http?.echoesValue ? (args[1] as string | Uint8Array) : undefined;
+  const group = policy?.usesConsensus ? service.consensus.buckets.get(bucket?.stored[0] ?? '')?.state : undefined;
   return { subject, hasEtag, written, group };
 }
 

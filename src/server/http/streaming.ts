@@ -36,8 +36,9 @@ export async function sendChanges(
 ): Promise<FastifyReply> {
   const isSse = wantsSse(request);
   const { query, headers } = request as RequestParts;
-  const { bucket = DEFAULT_BUCKET, prefix = '', since = 'now' } = parseQuery(operation, query);
+  const { bucket: name = DEFAULT_BUCKET, prefix = '', since = 'now' } = parseQuery(operation, query);
   checkKeyPart(prefix, 'the prefix');
+  const bucket = service.placement.resolveLocal(name);
   const controller = new AbortController();
   reply.raw.once('close', () => controller.abort());
   const session = readSessionHeader(request);

@@ -26,12 +26,14 @@ export function listVisibleBuckets({
   service,
   auth,
 }: Pick<Caller, 'service' | 'auth'>): Record<string, Partial<BucketInfo>> {
-  const shown = Object.entries(service.kv.buckets()).flatMap(
-    ([name, info]): [string, Partial<BucketInfo>][] => {
-      if (canReadCluster(auth) || auth.isAllowed('read', name, ALL_KEYS)) return [[name, info]];
-      const isAccessible = auth.isAllowed('read', name, SOME_KEY) || auth.isAllowed('write', name, SOME_KEY);
-      return isAccessible ? [[name, { policy: info.policy }]] : [];
-    },
-  );
+  const copies = service.kv.buckets();
+  const shown = service.placement.list().flatMap((bucket): [string, Partial<BucketInfo>][] => {
+    const { name, label, policy, stored } = bucket;
+    const unmeasured = { policy: policy.name };
+    if (canReadCluster(auth) || auth.isAllowed('read', name, ALL_KEYS))
+      return [[label, stored.map((one) => copies[one])[0] ?? unmeasured]];
+    const isAccessible = auth.isAllowed('read', name, SOME_KEY) || auth.isAllowed('write', name, SOME_KEY);
+    return isAccessible ? [[label, unmeasured]] : [];
+  });
   return Object.fromEntries(shown);
 }

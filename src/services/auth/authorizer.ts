@@ -1,5 +1,6 @@
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { scopeToCaller } from '../../model/idempotency-record-keys.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 import { type Access, covers, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import { timed } from '../operation-metrics.js';
 import type { Identity } from '../../contract/schemas/lock-and-admin-replies.js';
@@ -81,7 +82,9 @@ export class Authorizer implements AuthContext {
   }
 
   isAllowed(access: Access, bucket: string, keys: Keys): boolean {
-    return this.principal.grants.some((grant) => covers(grant, access, bucket, keys));
+    // A grant covers every definition and every shard of its bucket name.
+    const name = toUserName(bucket);
+    return this.principal.grants.some((grant) => covers(grant, access, name, keys));
   }
 
   countRequest(): void {
@@ -214,6 +217,7 @@ export class Authorizer implements AuthContext {
       return new RumeurError(code, message, {
         hint: 'the `buckets` operation lists the buckets that you may use, with their policies',
       });
+    if (code === 'BUCKET_UNAVAILABLE') return new RumeurError(code, message, { hint: 'retry later' });
     if (HOST_ERROR_CODES.includes(code))
       return new RumeurError(code, 'this peer failed to process the request', {
         hint: 'try another peer; the log of this peer has the details',

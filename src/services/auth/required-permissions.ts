@@ -1,4 +1,3 @@
-import { RumeurError } from '../../model/base/errors.js';
 import {
   type Access,
   ALL_KEYS,
@@ -76,14 +75,8 @@ function listPermissions(request: AccessRequest): Permission[] {
  * no default leader bucket exists. In that case, only a caller with a grant on all buckets passes
  * authorization, so only such a caller can learn that the bucket is missing.
  */
-function resolveConsensusBucket({ bucket }: Options, service: Services): string {
-  try {
-    return bucket ?? service.consensus.bucket().name;
-  } catch (error) {
-    if (error instanceof RumeurError && error.code === 'UNSUPPORTED_BY_POLICY') return EVERYWHERE;
-    throw error;
-  }
-}
+const resolveConsensusBucket = ({ bucket }: Options, service: Services): string =>
+  bucket ?? service.consensus.findDefaultName() ?? EVERYWHERE;
 
 const toTopicKeys = (pattern: unknown): Keys =>
   typeof pattern === 'string' && pattern.includes('*')

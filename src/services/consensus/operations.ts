@@ -183,6 +183,7 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     output: ({ reply, quorumRecovery }) => reply(quorumRecovery),
     access: 'admin',
     ...ON_BUCKET,
+    isLocal: true,
     http: { method: 'POST', path: '/voters/recover-quorum' },
     handler: async ({ service }, _args, options) => ({ value: await recoverQuorum(service, options) }),
   }),

@@ -43,7 +43,7 @@ export function recoverQuorum(
   { bucket, acceptDataLoss }: { readonly bucket?: string | undefined; readonly acceptDataLoss?: boolean },
 ): Promise<QuorumRecoveryResult> {
   if (bucket !== undefined && acceptDataLoss === true)
-    return service.consensus.bucket(bucket).recoverQuorum();
+    return service.consensus.bucket(service.placement.resolveOne(bucket)).recoverQuorum();
   throw invalidArgument(
     'quorum recovery may lose acknowledged writes',
     'if a majority of the voters is permanently lost, confirm the recovery: set the "bucket" option, and set "acceptDataLoss" to true',

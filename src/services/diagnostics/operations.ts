@@ -75,9 +75,7 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     resource: 'everything',
     http: { method: 'GET', path: '/trace/{version}' },
     handler: async ({ service }, [version], options) => {
-      const bucket = getBucket(options);
-      // Throws for an unknown bucket.
-      service.kv.policy(bucket);
+      const bucket = service.placement.resolveOne(getBucket(options));
       return { value: await service.diagnostics.monitor.trace({ bucket, version }) };
     },
   }),

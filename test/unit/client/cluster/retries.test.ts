@@ -27,7 +27,7 @@ describe('the retry rules', () => {
   test('repeat a write only if it was certainly not executed', () => {
     expect(classifyAll(route('set'))).toEqual({
       retry: 'NOT_LEADER',
-      elsewhere: 'CATCHING_UP CLOCK_DRIFT MEMORY_FULL OVERLOADED READ_ONLY SESSION_BEHIND',
+      elsewhere: 'BUCKET_UNAVAILABLE CATCHING_UP CLOCK_DRIFT MEMORY_FULL OVERLOADED READ_ONLY SESSION_BEHIND',
       unknown: 'OUTCOME_UNKNOWN PEER_UNREACHABLE',
     });
     expect(classifyError(fail('TIMEOUT', { sent: true }), route('set'), false)).toBe('unknown');
@@ -37,7 +37,7 @@ describe('the retry rules', () => {
     expect(classifyAll(route('get', READ))).toEqual({
       retry: 'NOT_LEADER OUTCOME_UNKNOWN PEER_UNREACHABLE TIMEOUT',
       elsewhere:
-        'CATCHING_UP CLOCK_DRIFT DISK_FAILED DISK_FULL INTERNAL IN_USE MEMORY_FULL OVERLOADED READ_ONLY SESSION_BEHIND',
+        'BUCKET_UNAVAILABLE CATCHING_UP CLOCK_DRIFT DISK_FAILED DISK_FULL INTERNAL IN_USE MEMORY_FULL OVERLOADED READ_ONLY SESSION_BEHIND',
       unknown: '',
     });
   });

@@ -1,0 +1,107 @@
+/**
+ * Maps the bucket name that a user gives, `orders` or `orders@<id>`, to a definition and its stored names. The
+ * stored name of a shard and the name of a system bucket select nothing.
+ */
+import type { Config } from '../../config/config.js';
+import { RumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import type { PlacementView } from '../../model/placement/placement-view.js';
+import { createConflictError } from '../../model/placement/resolve-name.js';
+import type { BucketDefinition } from '../../model/placement/statements.js';
+import {
+  type BucketRef,
+  listStoredNames,
+  toQualifiedName,
+  toUserName,
+} from '../../model/placement/stored-names.js';
+import type { Policy } from '../../model/policies/policy.js';
+import { getPolicy } from '../../model/policies/registry.js';
+import type { Engine } from '../../runtime/replica-engine-interface.js';
+
+const MAX_NAMES_IN_HINT = 20;
+
+export interface ResolvedBucket extends BucketRef {
+  /** The name that selects this bucket: the plain name, or `name@id` during a conflict. */
+  readonly label: string;
+  readonly policy: Policy;
+  /** Absent for a bucket that only config files declare. */
+  readonly definition: BucketDefinition | undefined;
+  /** The stored name of each shard in order, or the one stored name of an unsharded bucket. */
+  readonly stored: readonly BucketName[];
+}
+
+export class BucketNames {
+  readonly #engine: Engine;
+  readonly #configured: Config['buckets'];
+  /** The results of `resolve`, at most two for each bucket. They are valid for one version of one catalog. */
+  readonly #resolved = new Map<string, ResolvedBucket>();
+  #catalog: PlacementView['catalog'] | undefined;
+  #version = 0;
+
+  constructor(engine: Engine, config: Config) {
+    this.#engine = engine;
+    this.#configured = config.buckets;
+  }
+
+  /** Whether a name is also its own stored name, and this peer serves it. */
+  isPlain(name: string): boolean {
+    return this.#engine.placement.isPlain(name);
+  }
+
+  /** Lists all buckets: those of the config first, and then the others by name. */
+  list(): ResolvedBucket[] {
+    const defined = this.#engine.placement.catalog.list().map(({ name }) => name);
+    return [...new Set([...Object.keys(this.#configured), ...defined.sort()])].flatMap((name) =>
+      this.find(name),
+    );
+  }
+
+  /** Lists the buckets that a name selects, oldest first. Several results are a conflict. */
+  find(given: string): ResolvedBucket[] {
+    const { placement } = this.#engine;
+    const named = placement.findBuckets(toUserName(given));
+    return named
+      .filter((bucket) => given === bucket.name || given === toQualifiedName(bucket))
+      .map(({ name, id }) => {
+        const definition = placement.catalog.get({ name, id });
+        const label = named.length > 1 ? toQualifiedName({ name, id }) : name;
+        const policy = getPolicy((definition ?? this.#configured[name])?.policy ?? 'lww');
+        return { name, id, label, policy, definition, stored: listStoredNames(definition ?? { name, id }) };
+      })
+      .sort((a, b) => (a.definition?.createdAt ?? 0) - (b.definition?.createdAt ?? 0));
+  }
+
+  /** @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT` */
+  resolve(given: string): ResolvedBucket {
+    const { catalog } = this.#engine.placement;
+    if (catalog !== this.#catalog || catalog.version !== this.#version) {
+      this.#resolved.clear();
+      [this.#catalog, this.#version] = [catalog, catalog.version];
+    }
+    const cached = this.#resolved.get(given);
+    if (cached) return cached;
+    const [bucket, ...others] = this.find(given);
+    if (!bucket) throw this.createUnknownError(given);
+    if (others.length > 0) throw createConflictError(bucket.name, [bucket, ...others]);
+    this.#resolved.set(given, bucket);
+    return bucket;
+  }
+
+  /**
+   * Returns the stored name of an unsharded bucket. This peer need not hold it.
+   * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`; `CROSS_SHARD` if the bucket has several shards
+   */
+  resolveOne(given: string): BucketName {
+    const [stored, second] = this.resolve(given).stored;
+    if (stored !== undefined && second === undefined) return stored;
+    throw new RumeurError('CROSS_SHARD', `this operation does not support the sharded bucket '${given}'`);
+  }
+
+  createUnknownError(given: string): RumeurError {
+    const labels = this.list().map(({ label }) => label);
+    const more = labels.length > MAX_NAMES_IN_HINT ? ', ...' : '';
+    return new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${given.slice(0, 100)}'`, {
+      hint: `the buckets are: ${labels.slice(0, MAX_NAMES_IN_HINT).join(', ')}${more}. Add one with \`bucket create\``,
+    });
+  }
+}

@@ -1,0 +1,135 @@
+/** Creates, updates and deletes buckets. This module is loaded on first use. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { invalidArgument } from '../../contract/parameter-builders.js';
+import type { BucketDetails, BucketIdentity } from '../../contract/schemas/buckets.js';
+import type { CreateBucketOptions, UpdateBucketOptions } from '../../contract/types/buckets.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { isBucketName, isSystemBucket } from '../../model/base/ids.js';
+import { toQualifiedName } from '../../model/placement/stored-names.js';
+import { getPolicy } from '../../model/policies/registry.js';
+import type { Caller, Operation } from '../define-operation.js';
+import { KV_OPERATIONS } from '../kv/operations.js';
+import type { ResolvedBucket } from './bucket-names.js';
+import { identifyBucket } from './describe-bucket.js';
+import type { PlacementService } from './placement-service.js';
+
+const DEFAULT_REPLICAS = 2;
+const DEFAULT_VOTERS = 3;
+/** How long `createBucket` waits until the bucket is usable through this peer, in milliseconds. */
+const MAX_USABLE_WAIT_MS = 30_000;
+/** How long it also waits for the other reachable holders, so that a client can use any of them next. */
+const MAX_HOLDER_WAIT_MS = 2_000;
+const POLL_MS = 10;
+
+const LIST_KEYS = KV_OPERATIONS.find(({ name }) => name === 'keys') as Operation;
+
+export async function createBucket(
+  caller: Caller,
+  name: string,
+  options: CreateBucketOptions,
+): Promise<BucketDetails> {
+  const { placement } = caller.service;
+  const { policy = 'lww', on = [], shards, replicas, voters, forward } = options;
+  const { usesConsensus } = getPolicy(policy);
+  if (!isBucketName(name) || isSystemBucket(name))
+    throw invalidArgument(
+      isBucketName(name) ? `the bucket name '${name}' is reserved` : 'the bucket name is not valid',
+      'use 1 to 64 characters from a-z, 0-9, _ and -, and start with a letter or a digit',
+    );
+  if (usesConsensus && shards !== undefined)
+    throw invalidArgument('a leader bucket cannot be sharded', 'create several leader buckets instead');
+  if (!usesConsensus && (voters ?? forward) !== undefined)
+    throw invalidArgument('the options "voters" and "forward" require the policy `leader`');
+  if (shards === undefined && replicas !== undefined) throw createReplicasError();
+  // The config of another member may declare the name. The new bucket would conflict with it there.
+  if (placement.find(name).length > 0 || placement.engine.placement.listCopies(name).length > 0)
+    throw createExistsError(name);
+  const change = {
+    do: 'create' as const,
+    name,
+    policy,
+    on: [...on],
+    ...(shards !== undefined && { shards, replicas: replicas ?? DEFAULT_REPLICAS }),
+    ...(usesConsensus && { voters: voters ?? DEFAULT_VOTERS, forward: forward ?? true }),
+  };
+  const { definition } = await placement.engine
+    .request({ kind: 'changeBucket', change })
+    .catch((thrown: unknown) => {
+      throw toRumeurError(thrown).code === 'EXISTS' ? createExistsError(name) : thrown;
+    });
+  const qualified = toQualifiedName(definition);
+  await waitUntilUsable(caller, qualified, usesConsensus);
+  const deadline = performance.now() + MAX_HOLDER_WAIT_MS;
+  while (hasJoiningHolder(placement.show(qualified)) && performance.now() < deadline) await sleep(POLL_MS);
+  return placement.show(qualified);
+}
+
+const hasJoiningHolder = ({ placement }: BucketDetails): boolean =>
+  placement.some(({ holders }) => holders.some(({ reachable, state }) => reachable && state !== 'serving'));
+
+/** Repeats a scan until it succeeds. A scan needs every shard, and a linearizable one needs a leader. */
+async function waitUntilUsable(caller: Caller, bucket: string, hasLeader: boolean): Promise<void> {
+  const deadline = performance.now() + MAX_USABLE_WAIT_MS;
+  const options = { bucket, limit: 1, ...(hasLeader && { consistency: 'linearizable' as const }) };
+  for (;;) {
+    try {
+      await LIST_KEYS.run(caller, [], options);
+      return;
+    } catch (thrown) {
+      const error = caller.service.placement.engine.closedError ?? toRumeurError(thrown);
+      if (!error.retryable && error.code !== 'TIMEOUT') throw error;
+      if (performance.now() > deadline)
+        throw new RumeurError('TIMEOUT', `bucket '${bucket}' was created, but is not usable yet`, {
+          hint: `${error.message}; \`bucket show\` lists its holders`,
+          cause: error,
+        });
+    }
+    await sleep(POLL_MS);
+  }
+}
+
+export async function updateBucket(
+  placement: PlacementService,
+  given: string,
+  options: UpdateBucketOptions & Pick<CreateBucketOptions, 'policy' | 'shards'>,
+): Promise<BucketDetails> {
+  const { name, id, policy, definition } = resolveDefined(placement, given);
+  const { everywhere = false, on = everywhere ? [] : undefined, replicas, recover = false } = options;
+  const changesPolicy = (options.policy ?? policy.name) !== policy.name;
+  if (changesPolicy || (options.shards ?? definition?.shards) !== definition?.shards)
+    throw new RumeurError(
+      'INVALID_STATE',
+      `the ${changesPolicy ? 'policy' : 'number of shards'} of bucket '${given}' cannot be changed`,
+      { hint: 'create another bucket, and copy the data with `export` and `import`' },
+    );
+  if (everywhere && on?.length !== 0) throw invalidArgument('pass either "on" or "everywhere", not both');
+  if (definition?.shards === undefined && replicas !== undefined) throw createReplicasError();
+  if (!on && replicas === undefined && !recover)
+    throw invalidArgument('the update changes nothing', 'pass "on", "everywhere", "replicas" or "recover"');
+  const change = { do: 'update' as const, name, id, on: on && [...on], replicas, recover };
+  await placement.engine.request({ kind: 'changeBucket', change });
+  return placement.show(toQualifiedName(change));
+}
+
+export async function deleteBucket(placement: PlacementService, given: string): Promise<BucketIdentity> {
+  const bucket = resolveDefined(placement, given);
+  const { name, id } = bucket;
+  await placement.engine.request({ kind: 'changeBucket', change: { do: 'delete', name, id } });
+  return identifyBucket(bucket);
+}
+
+function resolveDefined(placement: PlacementService, given: string): ResolvedBucket {
+  const bucket = placement.resolve(given);
+  if (bucket.definition) return bucket;
+  throw new RumeurError('INVALID_STATE', `bucket '${given}' is declared only in config files`, {
+    hint: 'edit the config of each peer, and restart it. The bucket `default` always exists',
+  });
+}
+
+const createExistsError = (name: string): RumeurError =>
+  new RumeurError('BUCKET_EXISTS', `bucket '${name}' already exists in this cluster`, {
+    hint: 'choose another name, or change its placement with `bucket update`',
+  });
+
+const createReplicasError = (): RumeurError =>
+  invalidArgument('option "replicas" requires a sharded bucket', 'every matching peer holds other buckets');

@@ -1,0 +1,93 @@
+/** Builds the reply of `showBucket` from what this peer knows. It sends no message. */
+import type {
+  BucketDetails,
+  BucketHolder,
+  BucketIdentity,
+  BucketWarning,
+} from '../../contract/schemas/buckets.js';
+import { RumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import { createConflictError } from '../../model/placement/resolve-name.js';
+import { parseStoredName } from '../../model/placement/stored-names.js';
+import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { ResolvedBucket } from './bucket-names.js';
+
+export const identifyBucket = ({ name, id, policy, definition }: ResolvedBucket): BucketIdentity => ({
+  name,
+  id,
+  policy: policy.name,
+  createdAt: definition?.createdAt ?? null,
+});
+
+/** @param named all buckets with the name of `bucket`, including itself */
+export function describeBucket(
+  engine: Engine,
+  bucket: ResolvedBucket,
+  named: readonly ResolvedBucket[],
+): BucketDetails {
+  const { definition } = bucket;
+  const placement = bucket.stored.map((stored) => ({
+    shard: parseStoredName(stored).shard ?? null,
+    holders: listHolders(engine, stored),
+  }));
+  const warnings: BucketWarning[] = [];
+  if (named.length > 1) warnings.push(toWarning('conflict', createConflictError(bucket.name, named)));
+  const unavailable = placement.find(({ holders }) => !holders.some(isAvailable));
+  if (unavailable)
+    warnings.push(
+      toWarning('unavailable', createUnavailableError(bucket.label, unavailable.shard, unavailable.holders)),
+    );
+  return {
+    ...identifyBucket(bucket),
+    revision: definition?.revision ?? 0,
+    on: definition?.on ?? [],
+    shards: definition?.shards ?? null,
+    replicas: definition?.replicas ?? null,
+    placement,
+    conflicts: named.filter(({ id }) => id !== bucket.id).map(identifyBucket),
+    warnings,
+  };
+}
+
+const toWarning = (code: BucketWarning['code'], { message, hint = '' }: RumeurError): BucketWarning => ({
+  code,
+  message,
+  hint,
+});
+
+export const isAvailable = ({ state, reachable }: BucketHolder): boolean => reachable && state === 'serving';
+
+/** Lists the peers that have a copy of a stored bucket or are assigned one, sorted by name. */
+export function listHolders({ placement, inspector, peerId }: Engine, stored: BucketName): BucketHolder[] {
+  const assigned = new Set(placement.listAssigned(stored));
+  const copies = new Map(placement.listCopies(stored).map((copy) => [copy.peer, copy]));
+  // A temporary peer announces no copy.
+  const ownState = placement.getCopyState(stored);
+  return [...new Set([...assigned, ...copies.keys(), ...(ownState ? [peerId] : [])])]
+    .map((id): BucketHolder => {
+      const copy = copies.get(id);
+      return {
+        id,
+        name: copy?.name ?? inspector.identifyPeer(id).name,
+        zone: placement.getLabels(id)['zone'] ?? null,
+        state: (id === peerId ? ownState : copy?.state) ?? 'pending',
+        assigned: assigned.has(id),
+        reachable: id === peerId || (copy?.isDown !== true && !inspector.isSuspected(id)),
+      };
+    })
+    .sort((a, b) => (a.name ?? a.id).localeCompare(b.name ?? b.id, 'en'));
+}
+
+/** Creates the `BUCKET_UNAVAILABLE` error, which names the bucket, the shard and its holders. */
+export function createUnavailableError(
+  bucket: string,
+  shard: number | null,
+  holders: readonly BucketHolder[],
+): RumeurError {
+  const subject = `${shard === null ? '' : `shard ${shard} of `}bucket '${bucket}'`;
+  const states = holders.map(({ id, name, state }) => `${name ?? id} (${state})`);
+  return new RumeurError('BUCKET_UNAVAILABLE', `this peer reaches no complete copy of ${subject}`, {
+    hint: `its holders are: ${states.join(', ') || 'none'}. Retry, or start or connect a holder. If all copies are lost, evict their peers and run \`bucket update ${bucket} --recover\``,
+    details: { bucket, shard, holders: holders.map(({ id, name }) => ({ id, name })) },
+  });
+}

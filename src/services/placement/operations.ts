@@ -1,0 +1,93 @@
+import * as z from 'zod';
+import {
+  boundedString,
+  defineArgument,
+  defineOption,
+  flagOption,
+  integerOption,
+} from '../../contract/parameter-builders.js';
+import { MAX_REPLICAS } from '../../model/placement/statements.js';
+import { MAX_SHARDS } from '../../model/placement/stored-names.js';
+import { POLICIES } from '../../model/policies/policy.js';
+import { MAX_VOTERS } from '../../protocol/limits.js';
+import { defineOperation, type Operation } from '../define-operation.js';
+
+const NAME = defineArgument({
+  name: 'name',
+  description: 'the name of a bucket; `<name>@<id>` selects one of several definitions',
+  example: 'orders',
+  schema: () => boundedString(100),
+});
+
+const SETTINGS = {
+  policy: defineOption('how concurrent writes are resolved; default: `lww`. It cannot be changed', () =>
+    z.enum(POLICIES),
+  ),
+  on: defineOption<readonly string[]>(
+    'label selectors such as `shop=lyon`; the peers that match any of them hold the bucket. Over HTTP, repeat the parameter for each selector',
+    () => z.array(boundedString(256)).max(64),
+  ),
+  shards: integerOption('spreads the keys over this many shards. It cannot be changed', 1, MAX_SHARDS),
+  replicas: integerOption('how many peers hold each shard; default: 2', 1, MAX_REPLICAS),
+};
+
+/** A definition decides which peers receive data, so a change needs the same grant as an invitation. */
+const CHANGES_CATALOG = { args: [NAME], access: 'admin', resource: 'trust', alwaysAudited: true } as const;
+
+export const PLACEMENT_OPERATIONS: readonly Operation[] = [
+  defineOperation({
+    name: 'createBucket',
+    summary: 'creates a bucket in the whole cluster, and waits until it is usable through this peer',
+    ...CHANGES_CATALOG,
+    options: {
+      ...SETTINGS,
+      voters: integerOption('leader buckets only: the number of voters; default: 3', 1, MAX_VOTERS),
+      forward: flagOption('leader buckets only: followers forward writes to the leader; default: true'),
+    },
+    output: ({ reply, bucketDetails }) => reply(bucketDetails),
+    http: { method: 'POST', path: '/buckets/{name}' },
+    handler: async (caller, [name], options) => ({
+      value: await (await import('./change-bucket.js')).createBucket(caller, name, options),
+    }),
+  }),
+  defineOperation({
+    name: 'showBucket',
+    summary: 'returns the definition and the holders of a bucket, with any conflicts and warnings',
+    args: [NAME],
+    output: ({ reply, bucketDetails }) => reply(bucketDetails),
+    access: 'read',
+    resource: 'cluster',
+    http: { method: 'GET', path: '/buckets/{name}' },
+    handler: ({ service }, [name]) => ({ value: service.placement.show(name) }),
+  }),
+  defineOperation({
+    name: 'updateBucket',
+    summary: 'changes the placement of a bucket; the data then moves in the background',
+    ...CHANGES_CATALOG,
+    options: {
+      ...SETTINGS,
+      everywhere: flagOption('removes all selectors, so that every peer matches', {
+        destructive: true,
+        example: true,
+      }),
+      recover: flagOption('starts an empty copy of the bucket, or of each shard, that no member holds', {
+        destructive: true,
+      }),
+    },
+    output: ({ reply, bucketDetails }) => reply(bucketDetails),
+    http: { method: 'PUT', path: '/buckets/{name}' },
+    handler: async ({ service }, [name], options) => ({
+      value: await (await import('./change-bucket.js')).updateBucket(service.placement, name, options),
+    }),
+  }),
+  defineOperation({
+    name: 'deleteBucket',
+    summary: 'deletes a bucket and its data at every peer, permanently',
+    ...CHANGES_CATALOG,
+    output: ({ reply, bucketIdentity }) => reply(bucketIdentity),
+    http: { method: 'DELETE', path: '/buckets/{name}' },
+    handler: async ({ service }, [name]) => ({
+      value: await (await import('./change-bucket.js')).deleteBucket(service.placement, name),
+    }),
+  }),
+];
