@@ -75,8 +75,10 @@ export const defineOption = <T>(
 export const textOption = (description: string, example?: string): Option<string> =>
   defineOption(description, () => z.string(), { example });
 
-export const flagOption = (description: string, more?: Pick<Option, 'destructive' | 'example'>): Option<boolean> =>
-  defineOption(description, () => z.boolean(), more);
+export const flagOption = (
+  description: string,
+  more?: Pick<Option, 'destructive' | 'example'>,
+): Option<boolean> => defineOption(description, () => z.boolean(), more);
 
 export const integerOption = (description: string, min: number, max: number): Option<number> =>
   defineOption(description, () => z.int().min(min).max(max));

@@ -220,7 +220,9 @@ function buildResponseContext(
   const policy = bucket?.policy;
   const hasEtag = !policy?.storesMembers && !policy?.aggregate;
   const written = operation.http?.echoesValue ? (args[1] as string | Uint8Array) : undefined;
-  const group = policy?.usesConsensus ? service.consensus.buckets.get(bucket?.stored[0] ?? '')?.state : undefined;
+  const group = policy?.usesConsensus
+    ? service.consensus.buckets.get(bucket?.stored[0] ?? '')?.state
+    : undefined;
   return { subject, hasEtag, written, group };
 }
 

@@ -64,7 +64,10 @@ export const STATUS_OPERATIONS: readonly Operation[] = [
  */
 async function listKeys(service: Services, bucket: string): Promise<string[]> {
   try {
-    const read = service.kv.scan(service.placement.resolveLocal(bucket), { limit: MAX_LISTED_KEYS, keysOnly: true });
+    const read = service.kv.scan(service.placement.resolveLocal(bucket), {
+      limit: MAX_LISTED_KEYS,
+      keysOnly: true,
+    });
     const page =
       read instanceof Promise
         ? await Promise.race([read, sleep(LIST_KEYS_TIMEOUT_MS, undefined, { ref: false })])

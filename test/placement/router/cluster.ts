@@ -33,7 +33,11 @@ export class TestCluster {
 }
 
 /** Waits until `peer` sees exactly these peers serve each shard of a bucket, or `names` of them. */
-export const waitForHolders = (peer: Peer, bucket: string, names: readonly string[] | number): Promise<unknown> =>
+export const waitForHolders = (
+  peer: Peer,
+  bucket: string,
+  names: readonly string[] | number,
+): Promise<unknown> =>
   eventually(`${peer.name} knows the holders of ${bucket}`, async () => {
     const details = await peer.showBucket(bucket).catch(() => undefined);
     return (
