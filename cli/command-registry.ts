@@ -1,4 +1,6 @@
 import type { CommandModule } from './command.js';
+import type * as BasicCommands from './command-helpers/basic-commands.js';
+import type * as TabularCommands from './command-helpers/tabular-commands.js';
 
 /** The sections of `--help`, in order, with their headings. */
 export const COMMAND_GROUPS = {
@@ -26,6 +28,13 @@ interface CommandEntry {
   readonly load: () => Promise<{ readonly command: CommandModule }>;
 }
 
+const loadBasic =
+  (name: keyof typeof BasicCommands): CommandEntry['load'] =>
+  async () => ({ command: (await import('./command-helpers/basic-commands.js'))[name] });
+const loadTabular =
+  (name: keyof typeof TabularCommands): CommandEntry['load'] =>
+  async () => ({ command: (await import('./command-helpers/tabular-commands.js'))[name] });
+
 /** All commands. Within each group, the help lists them in this order. */
 export const COMMANDS = {
   start: {
@@ -34,48 +43,48 @@ export const COMMANDS = {
     summary: 'runs the peer in the foreground',
     load: () => import('./commands/start.js'),
   },
-  set: { group: 'keys', aliases: ['put'], load: () => import('./commands/set.js') },
-  get: { group: 'keys', aliases: [], load: () => import('./commands/get.js') },
-  delete: { group: 'keys', aliases: ['del', 'rm'], load: () => import('./commands/delete.js') },
+  set: { group: 'keys', aliases: ['put'], load: loadBasic('set') },
+  get: { group: 'keys', aliases: [], load: loadBasic('get') },
+  delete: { group: 'keys', aliases: ['del', 'rm'], load: loadBasic('delete') },
   touch: {
     group: 'keys',
     aliases: [],
     summary: 'sets a new TTL on a value; without --ttl, removes its expiry',
-    load: () => import('./commands/touch.js'),
+    load: loadBasic('touch'),
   },
   clear: {
     group: 'keys',
     aliases: [],
     summary: 'deletes all keys with a prefix and prints the count',
-    load: () => import('./commands/clear.js'),
+    load: loadBasic('clear'),
   },
-  invalidate: { group: 'keys', aliases: [], load: () => import('./commands/invalidate.js') },
-  incr: { group: 'crdts', aliases: [], load: () => import('./commands/incr.js') },
-  decr: { group: 'crdts', aliases: [], load: () => import('./commands/decr.js') },
-  sadd: { group: 'crdts', aliases: [], load: () => import('./commands/sadd.js') },
-  srem: { group: 'crdts', aliases: [], load: () => import('./commands/srem.js') },
-  smembers: { group: 'crdts', aliases: [], load: () => import('./commands/smembers.js') },
-  keys: { group: 'keys', aliases: ['ls'], load: () => import('./commands/keys.js') },
-  buckets: { group: 'keys', aliases: [], load: () => import('./commands/buckets.js') },
+  invalidate: { group: 'keys', aliases: [], load: loadBasic('invalidate') },
+  incr: { group: 'crdts', aliases: [], load: loadBasic('incr') },
+  decr: { group: 'crdts', aliases: [], load: loadBasic('decr') },
+  sadd: { group: 'crdts', aliases: [], load: loadBasic('sadd') },
+  srem: { group: 'crdts', aliases: [], load: loadBasic('srem') },
+  smembers: { group: 'crdts', aliases: [], load: loadBasic('smembers') },
+  keys: { group: 'keys', aliases: ['ls'], load: loadBasic('keys') },
+  buckets: { group: 'keys', aliases: [], load: loadTabular('buckets') },
   doctor: {
     group: 'diagnostics',
     aliases: [],
     summary: 'checks the peer and its cluster, and prints a fix for each problem',
     load: () => import('./commands/doctor.js'),
   },
-  explain: { group: 'diagnostics', aliases: [], load: () => import('./commands/explain.js') },
+  explain: { group: 'diagnostics', aliases: [], load: loadBasic('explain') },
   watch: {
     group: 'streams',
     aliases: [],
     summary: 'prints changes as they happen',
-    load: () => import('./commands/watch.js'),
+    load: loadBasic('watch'),
   },
-  publish: { group: 'streams', aliases: [], load: () => import('./commands/publish.js') },
+  publish: { group: 'streams', aliases: [], load: loadBasic('publish') },
   subscribe: {
     group: 'streams',
     aliases: [],
     summary: 'prints the messages published to matching topics',
-    load: () => import('./commands/subscribe.js'),
+    load: loadBasic('subscribe'),
   },
   lock: {
     group: 'locks',
@@ -83,13 +92,13 @@ export const COMMANDS = {
     summary: 'runs a program while holding a lock',
     load: () => import('./commands/lock.js'),
   },
-  locks: { group: 'locks', aliases: [], load: () => import('./commands/locks.js') },
-  forceUnlock: { group: 'locks', aliases: [], load: () => import('./commands/force-unlock.js') },
+  locks: { group: 'locks', aliases: [], load: loadTabular('locks') },
+  forceUnlock: { group: 'locks', aliases: [], load: loadBasic('forceUnlock') },
   backup: {
     group: 'transfer',
     aliases: [],
     summary: 'creates, verifies and lists backups',
-    load: () => import('./commands/backup.js'),
+    load: loadBasic('backup'),
   },
   import: {
     group: 'transfer',
@@ -109,8 +118,8 @@ export const COMMANDS = {
     summary: 'restores keys from a backup into the running cluster',
     load: () => import('./commands/restore.js'),
   },
-  invite: { group: 'security', aliases: [], load: () => import('./commands/invite.js') },
-  join: { group: 'security', aliases: [], load: () => import('./commands/join.js') },
+  invite: { group: 'security', aliases: [], load: loadBasic('invite') },
+  join: { group: 'security', aliases: [], load: loadBasic('join') },
   fingerprint: {
     group: 'security',
     aliases: [],
@@ -121,26 +130,26 @@ export const COMMANDS = {
     group: 'security',
     aliases: [],
     summary: 'creates, lists and revokes client tokens',
-    load: () => import('./commands/token.js'),
+    load: loadTabular('token'),
   },
-  whoami: { group: 'security', aliases: [], load: () => import('./commands/whoami.js') },
-  addPeer: { group: 'cluster', aliases: [], load: () => import('./commands/add-peer.js') },
-  removePeer: { group: 'cluster', aliases: [], load: () => import('./commands/remove-peer.js') },
-  decommission: { group: 'cluster', aliases: [], load: () => import('./commands/decommission.js') },
-  getPeers: { group: 'cluster', aliases: ['members'], load: () => import('./commands/get-peers.js') },
+  whoami: { group: 'security', aliases: [], load: loadTabular('whoami') },
+  addPeer: { group: 'cluster', aliases: [], load: loadBasic('addPeer') },
+  removePeer: { group: 'cluster', aliases: [], load: loadBasic('removePeer') },
+  decommission: { group: 'cluster', aliases: [], load: loadBasic('decommission') },
+  getPeers: { group: 'cluster', aliases: ['members'], load: loadTabular('getPeers') },
   voters: {
     group: 'cluster',
     aliases: [],
     summary: 'shows or changes the voters of a leader bucket',
-    load: () => import('./commands/voters.js'),
+    load: loadTabular('voters'),
   },
-  status: { group: 'diagnostics', aliases: [], load: () => import('./commands/status.js') },
-  trace: { group: 'diagnostics', aliases: [], load: () => import('./commands/trace.js') },
+  status: { group: 'diagnostics', aliases: [], load: loadTabular('status') },
+  trace: { group: 'diagnostics', aliases: [], load: loadTabular('trace') },
   wait: {
     group: 'cluster',
     aliases: [],
     summary: 'waits until the peers are in sync',
-    load: () => import('./commands/wait.js'),
+    load: loadBasic('wait'),
   },
   verify: { group: 'diagnostics', aliases: [], load: () => import('./commands/verify.js') },
   compact: {

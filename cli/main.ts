@@ -5,6 +5,10 @@ import { exitOnClosedOutput, formatError, flushOutput, printDiagnostic, print } 
 import { COMMANDS } from './command-registry.js';
 import { VERSION } from '../src/model/base/package-version.js';
 import { PROGRAM_NAME } from './program-name.js';
+import { buildHelp, parseCommand } from './command-parser-and-help.js';
+import { CliSession } from './session.js';
+import { findConfig } from './target-peer.js';
+import { suggestCommand } from './suggest-command.js';
 import { hasDefaultPeer } from './find-default-config.js';
 
 /** Runs one command line and ends the process with its exit code. */
@@ -31,9 +35,8 @@ async function runCommandLine(argv: readonly string[]): Promise<number> {
 }
 
 async function runInvocation(invocation: Invocation, defaultUrl: string | undefined): Promise<number> {
-  if (invocation.kind === 'unknown') throw await unknownCommandError(invocation.word);
-  if (invocation.kind === 'incomplete') throw await incompleteCommandError(invocation.word);
-  const { buildHelp, parseCommand } = await import('./command-parser-and-help.js');
+  if (invocation.kind === 'unknown') throw unknownCommandError(invocation.word);
+  if (invocation.kind === 'incomplete') throw incompleteCommandError(invocation.word);
   if (invocation.kind === 'version') {
     await print(`${VERSION}\n`);
     return EXIT.done;
@@ -48,7 +51,6 @@ async function runInvocation(invocation: Invocation, defaultUrl: string | undefi
   }
   const { command } = await COMMANDS[invocation.command].load();
   const { args, options, globals } = parseCommand(invocation.command, command, invocation.rest);
-  const { CliSession } = await import('./session.js');
   const session = new CliSession(invocation.config, globals, defaultUrl);
   try {
     return (await command.run({ arguments: args, options, session })) ?? EXIT.done;
@@ -61,20 +63,18 @@ async function runInvocation(invocation: Invocation, defaultUrl: string | undefi
  * Builds the error for a command line with a single word. The word is either a config without a command, or
  * an unknown command.
  */
-async function incompleteCommandError(word: string): Promise<RumeurError> {
-  const { findConfig } = await import('./target-peer.js');
+function incompleteCommandError(word: string): RumeurError {
   try {
     findConfig(word);
   } catch (error) {
-    return /[./\\]/.test(word) && error instanceof RumeurError ? error : await unknownCommandError(word);
+    return /[./\\]/.test(word) && error instanceof RumeurError ? error : unknownCommandError(word);
   }
   return new RumeurError('ARGUMENT_INVALID', `missing command after the config ${JSON.stringify(word)}`, {
     hint: `add a command, for example \`${PROGRAM_NAME} ${word} start\` or \`${PROGRAM_NAME} ${word} get <key>\``,
   });
 }
 
-async function unknownCommandError(word: string): Promise<RumeurError> {
-  const { suggestCommand } = await import('./suggest-command.js');
+function unknownCommandError(word: string): RumeurError {
   const nearest = suggestCommand(word);
   const hint = nearest === undefined ? '' : `did you mean ${nearest}? `;
   return new RumeurError('ARGUMENT_INVALID', `unknown command ${JSON.stringify(word)}`, {

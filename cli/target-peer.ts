@@ -2,6 +2,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isLoopbackHost } from '../src/model/base/address-checks.js';
+import { parsePeerUrl } from '../src/model/base/addresses.js';
 import type { Config } from '../src/config/config.js';
 import { RumeurError } from '../src/model/base/errors.js';
 import type { ValueLimits } from '../src/contract/key-value-validation.js';
@@ -62,7 +63,6 @@ const DEFAULT_LIMITS: ValueLimits = { keyBytes: 1024, valueBytes: 1_048_576, val
 
 /** Resolves a peer given as a URL, `host:port` or port. @throws RumeurError `ARGUMENT_INVALID` */
 export async function resolveUrlTarget(url: string): Promise<TargetPeer> {
-  const { parsePeerUrl } = await import('../src/model/base/addresses.js');
   // Strip a trailing `/rumeur`. A peer on a shared HTTP server serves its console and API under that path, so
   // users often paste it.
   return {

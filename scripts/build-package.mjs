@@ -4,6 +4,7 @@ import { copyFileSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, wri
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { mergeChunks, PEER_RULE } from './merge-chunks.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const LIB = join(ROOT, 'dist/lib');
@@ -44,7 +45,7 @@ export async function bundleModules(external) {
     format: 'esm',
     platform: 'node',
     external,
-    plugins: [copyCommonJs],
+    plugins: [copyCommonJs, mergeChunks(ROOT, [PEER_RULE])],
     // Enough for stack traces. Embedded sources would add 2 MB to the package.
     sourcemap: true,
     sourcesContent: false,

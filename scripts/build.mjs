@@ -4,6 +4,7 @@ import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync, writeFileS
 import { createRequire } from 'node:module';
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { mergeChunks, PEER_RULE } from './merge-chunks.mjs';
 import { BUNDLED_LIST, writeNotices } from './supply-chain/bundled.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
@@ -39,6 +40,7 @@ async function bundleCommands() {
       js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
     },
     external: EXTERNAL_PACKAGES,
+    plugins: [mergeChunks(ROOT, [[/^cli\//, 'cli/main.ts'], PEER_RULE])],
     // Enough for stack traces.
     sourcemap: true,
     sourcesContent: false,

@@ -3,25 +3,14 @@
  *
  * @packageDocumentation
  */
-import { io } from 'socket.io-client';
 import type { Database } from '../contract/database.js';
-import {
-  CLUSTER_HANDSHAKE,
-  LIBRARY_HANDSHAKE,
-  LIMITS_EVENT,
-  parsePeerUrl,
-} from '../contract/client-handshake.js';
-import type { Invoker } from '../contract/invoker.js';
+import { LIBRARY_HANDSHAKE, parsePeerUrl } from '../contract/client-handshake.js';
 import { checkString } from '../contract/key-value-validation.js';
 import { RumeurError } from '../model/base/errors.js';
-import { CallGuard, Lifetime } from './close-and-abort-guard.js';
 import type { ClusterDatabase, EndpointOptions } from './cluster/options.js';
-import { Connection } from './connection.js';
 import { isRecord } from './connection-errors.js';
-import { createDatabase } from './create-database.js';
-import { EphemeralKeys } from './ephemeral-keys.js';
+import { createConnection, toDatabase } from './remote-database.js';
 import { RemoteInvoker } from './remote-invoker.js';
-import { SessionInvoker } from './sessions/session-invoker.js';
 
 export { type ErrorBody, type ErrorCode, RumeurError } from '../model/base/errors.js';
 export type { BalanceRule, ClusterDatabase, EndpointInfo, EndpointOptions } from './cluster/options.js';
@@ -105,7 +94,11 @@ export async function connect(
 ): Promise<Database> {
   if (typeof target === 'string' || !isRecord(target)) {
     const timeoutMs = checkOptions(given);
-    const connection = createConnection(resolveUrl(target as string, given), given, LIBRARY_HANDSHAKE);
+    const connection = createConnection(
+      resolveUrl(target as string, given),
+      { ...given, timeoutMs },
+      LIBRARY_HANDSHAKE,
+    );
     const invoker = new RemoteInvoker(connection, timeoutMs);
     await invoker.open();
     return toDatabase(invoker);
@@ -119,14 +112,10 @@ export async function connect(
       timeoutMs,
       needsTls: options.token !== undefined || options.tls !== undefined,
       resolveUrl: (address) => resolveUrl(address, options),
-      createConnection: (url) => createConnection(url, options, CLUSTER_HANDSHAKE),
-      createDatabase: toDatabase,
+      credentials: options,
     },
   );
 }
-
-const toDatabase = (invoker: Invoker): Database =>
-  createDatabase(new CallGuard(new SessionInvoker(new EphemeralKeys(invoker)), new Lifetime()));
 
 /**
  * Returns the time limit.
@@ -144,17 +133,6 @@ function checkOptions(
     throw invalid('option "timeoutMs" must be a positive integer', 'specify it in milliseconds');
   if (token !== undefined) checkString(token, 'a token');
   return timeoutMs;
-}
-
-/** Creates every connection of the library, to a single peer and to each endpoint of a cluster. */
-function createConnection(url: string, options: ConnectOptions, handshake: object): Connection {
-  const { token, tls, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
-  return new Connection(io, url, {
-    timeoutMs,
-    readyEvent: LIMITS_EVENT,
-    // The cast is needed because the types of socket.io-client accept PEM data only as strings.
-    socket: { auth: { ...handshake, token }, ...(tls as object) },
-  });
 }
 
 function resolveUrl(given: string, { token, tls }: ConnectOptions): string {

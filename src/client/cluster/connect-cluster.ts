@@ -1,6 +1,6 @@
 /** The entry point of the cluster client. `connect` loads it only when it is given `endpoints`. */
-import type { Database } from '../../contract/database.js';
-import type { Invoker } from '../../contract/invoker.js';
+import { CLUSTER_HANDSHAKE } from '../../contract/client-handshake.js';
+import { createConnection, type Credentials, toDatabase } from '../remote-database.js';
 import { ClusterInvoker } from './cluster-invoker.js';
 import { EndpointPool, type PoolOptions } from './endpoint-pool.js';
 import {
@@ -10,15 +10,20 @@ import {
   parseEndpointOptions,
 } from './options.js';
 
-/** The parts that the cluster client shares with the client of a single peer. */
-export interface ClientParts extends Omit<PoolOptions, keyof ClusterSettings> {
+/** The validated options that the cluster client shares with the client of a single peer. */
+export interface ClientParts extends Omit<PoolOptions, keyof ClusterSettings | 'createConnection'> {
   readonly resolveUrl: (address: string) => string;
-  readonly createDatabase: (invoker: Invoker) => Database;
+  readonly credentials: Credentials;
 }
 
 export async function connectCluster(options: EndpointOptions, parts: ClientParts): Promise<ClusterDatabase> {
-  const pool = new EndpointPool({ ...parts, ...parseEndpointOptions(options, parts.resolveUrl) });
+  const { credentials, timeoutMs } = parts;
+  const pool = new EndpointPool({
+    ...parts,
+    ...parseEndpointOptions(options, parts.resolveUrl),
+    createConnection: (url) => createConnection(url, { ...credentials, timeoutMs }, CLUSTER_HANDSHAKE),
+  });
   await pool.open();
-  const database = parts.createDatabase(new ClusterInvoker(pool, parts.timeoutMs));
+  const database = toDatabase(new ClusterInvoker(pool, timeoutMs));
   return { ...database, endpoints: () => Promise.resolve(pool.describe()) };
 }

@@ -1,0 +1,9 @@
+/** The small commands that print tables or colours. They share one chunk, which loads those packages. */
+export { command as buckets } from '../commands/buckets.js';
+export { command as getPeers } from '../commands/get-peers.js';
+export { command as locks } from '../commands/locks.js';
+export { command as status } from '../commands/status.js';
+export { command as token } from '../commands/token.js';
+export { command as trace } from '../commands/trace.js';
+export { command as voters } from '../commands/voters.js';
+export { command as whoami } from '../commands/whoami.js';
