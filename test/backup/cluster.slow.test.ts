@@ -7,6 +7,7 @@ import { findFreePorts } from '../tools/ports.js';
 import { isLinked, waitUntilLinked } from '../tools/secure-peers.js';
 import { getOutcomeCode, openVoters } from '../tools/voters.js';
 import { readCells } from './sample-data.js';
+import { TEST_CLUSTER } from '../tools/cluster-name.js';
 
 let peers: Peer[] = [];
 afterEach(() => Promise.all(peers.map((peer) => peer.close())), 60_000);
@@ -55,8 +56,8 @@ test('a backup names the unreachable peers and the buckets without a leader', as
 
 test('a backup names the buckets of other peers that this peer does not replicate', async () => {
   const config = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
-  const full = await Peer.open({ ...config, buckets: { orders: { policy: 'lww' } } });
-  const partial = await Peer.open({ ...config, peers: [full.url] });
+  const full = await Peer.open({ cluster: TEST_CLUSTER, ...config, buckets: { orders: { policy: 'lww' } } });
+  const partial = await Peer.open({ cluster: TEST_CLUSTER, ...config, peers: [full.url] });
   peers = [full, partial];
   await full.set('first', 1, { bucket: 'orders' });
   await eventually('the peers are linked', () => isLinked(partial, full));
@@ -68,7 +69,13 @@ test.concurrent(
   'a peer that has not finished its first sync refuses a backup',
   async () => {
     const seeds = await findFreePorts(1);
-    const peer = await Peer.open({ port: 0, storage: 'memory', peers: seeds, log: { level: 'silent' } });
+    const peer = await Peer.open({
+      cluster: TEST_CLUSTER,
+      port: 0,
+      storage: 'memory',
+      peers: seeds,
+      log: { level: 'silent' },
+    });
     await expect(takeBackup(peer).finally(() => peer.close())).rejects.toMatchObject({ code: 'CATCHING_UP' });
   },
   60_000,

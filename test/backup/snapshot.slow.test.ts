@@ -8,6 +8,7 @@ import { Peer } from '../../src/index.js';
 import { takeBackup } from '../tools/backup.js';
 import { eventually } from '../tools/eventually.js';
 import { readCells } from './sample-data.js';
+import { TEST_CLUSTER } from '../tools/cluster-name.js';
 
 const KEYS = Array.from({ length: 400 }, (_, i) => `key-${i}`);
 let [dataDir, context, peer] = ['', '', {} as Peer];
@@ -15,6 +16,7 @@ let [dataDir, context, peer] = ['', '', {} as Peer];
 beforeEach(async () => {
   dataDir = mkdtempSync(join(tmpdir(), 'rumeur-backup-'));
   peer = await Peer.open({
+    cluster: TEST_CLUSTER,
     port: 0,
     dataDir,
     log: { level: 'silent' },

@@ -10,6 +10,7 @@ import { ROOT } from '../tools/markdown.js';
 import { Cluster, type TestPeer } from '../tools/peer-process.js';
 import type { Ack } from '../tools/socket-client.js';
 import { launchChromium } from './chromium.js';
+import { TEST_CLUSTER } from '../tools/cluster-name.js';
 
 /**
  * A page script that defines three globals: `socket` (a connected client with default options), `received`
@@ -143,7 +144,7 @@ describe('a client in a browser', () => {
     );
     expect(await call('removePeer', url)).toEqual({ ok: true, value: null });
     expect(await call('removePeer', url)).toMatchObject({ ok: false, error: { code: 'NOT_FOUND' } });
-    expect((await call('status')).value).toMatchObject({ id: peer.id, name: 'one', cluster: 'rumeur' });
+    expect((await call('status')).value).toMatchObject({ id: peer.id, name: 'one', cluster: TEST_CLUSTER });
   });
 
   test('reports each error in the ack, or in a "failed" event if the call has no ack', async () => {

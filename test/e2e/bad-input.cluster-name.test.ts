@@ -17,7 +17,7 @@ describe('a peer of another cluster', () => {
   let theirs: TestPeer;
 
   beforeAll(async () => {
-    ours = await cluster.start('ours', { port: 0, log: LOG });
+    ours = await cluster.start('ours', { port: 0, cluster: 'rumeur', log: LOG });
     theirs = await cluster.start('theirs', { port: 0, cluster: 'other', peers: [ours.url], log: LOG });
     await ours.value('addPeer', theirs.url);
     await Promise.all([ours.set('k', 'ours'), theirs.set('k', 'theirs')]);

@@ -6,6 +6,7 @@ import { eventually } from '../tools/eventually.js';
 import { Cluster, type TestPeer } from '../tools/peer-process.js';
 import { findFreePorts } from '../tools/ports.js';
 import { call, connect, nextEvent } from '../tools/socket-client.js';
+import { TEST_CLUSTER } from '../tools/cluster-name.js';
 
 /** Contains every byte value, including string, line and record terminators. */
 const BYTES = Uint8Array.from({ length: 1000 }, (_, i) => i * 7);
@@ -18,6 +19,7 @@ beforeAll(async () => {
   const [port = 0] = await findFreePorts(1);
   peer = await cluster.start('one', { port, buckets: { carts: { policy: 'siblings' } } });
   neighbour = await Peer.open({
+    cluster: TEST_CLUSTER,
     port: 0,
     peers: [peer.url],
     buckets: { carts: { policy: 'siblings' } },

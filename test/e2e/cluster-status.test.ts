@@ -9,6 +9,7 @@ import { eventually } from '../tools/eventually.js';
 import { cli, Cluster } from '../tools/peer-process.js';
 import { RawPeer } from '../tools/raw-peer.js';
 import { SmallDisk } from '../tools/small-disk.js';
+import { TEST_CLUSTER } from '../tools/cluster-name.js';
 
 const peers: Peer[] = [];
 afterEach(() => Promise.all(peers.splice(0).map((peer) => peer.close())));
@@ -22,6 +23,7 @@ async function open(
 ): Promise<Peer> {
   const peer = await Peer.open(
     {
+      cluster: TEST_CLUSTER,
       name,
       port: 0,
       storage: 'memory',

@@ -4,12 +4,13 @@ import type { WriterId } from '../../src/model/base/ids.js';
 import { Peer } from '../../src/index.js';
 import { buildWrite, buildPush } from '../tools/hostile-peer-fixture.js';
 import { RawPeer } from '../tools/raw-peer.js';
+import { TEST_CLUSTER } from '../tools/cluster-name.js';
 
 describe('a hostile peer that links to an embedded peer', () => {
   let peer: Peer;
   let raw: RawPeer;
   beforeEach(async () => {
-    peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+    peer = await Peer.open({ cluster: TEST_CLUSTER, port: 0, storage: 'memory', log: { level: 'silent' } });
     raw = await RawPeer.join(peer.url);
   });
   afterEach(async () => {

@@ -5,6 +5,7 @@ import { connect, type Database } from '../../src/client/connect.js';
 import { type ConfigInput, Peer } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 import { Proxy } from '../tools/proxy.js';
+import { TEST_CLUSTER } from '../tools/cluster-name.js';
 
 export const EPHEMERAL = { ephemeral: true } as const;
 
@@ -22,7 +23,16 @@ export class Fixture {
   async open(config: Partial<ConfigInput> = {}): Promise<Peer> {
     const gossip = { discovery: false, dialBackoffMs: [20, 200] as [number, number], ...config.gossip };
     const storage = config.dataDir === undefined && ({ storage: 'memory' } as const);
-    return this.track(await Peer.open({ port: 0, log: { level: 'silent' }, ...storage, ...config, gossip }));
+    return this.track(
+      await Peer.open({
+        cluster: TEST_CLUSTER,
+        port: 0,
+        log: { level: 'silent' },
+        ...storage,
+        ...config,
+        gossip,
+      }),
+    );
   }
 
   async openBehindProxy(to: Peer, config?: Partial<ConfigInput>): Promise<{ peer: Peer; proxy: Proxy }> {

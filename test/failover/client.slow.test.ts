@@ -14,6 +14,7 @@ import { Proxy } from '../tools/proxy.js';
 import { SecurePeers, waitUntilLinked } from '../tools/secure-peers.js';
 import { getOutcomeCode, openVoters, waitForLeader } from '../tools/voters.js';
 import { collect, countRequests, waitForStates } from './helpers.js';
+import { TEST_CLUSTER } from '../tools/cluster-name.js';
 
 const opened: { close(): Promise<void> }[] = [];
 const track = <T extends (typeof opened)[number]>(resource: T): T => (opened.unshift(resource), resource);
@@ -22,7 +23,15 @@ afterEach(async () => {
 });
 
 const openPeer = async (config: Partial<ConfigInput> = {}): Promise<Peer> =>
-  track(await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' }, ...config }));
+  track(
+    await Peer.open({
+      cluster: TEST_CLUSTER,
+      port: 0,
+      storage: 'memory',
+      log: { level: 'silent' },
+      ...config,
+    }),
+  );
 const open = async (options: EndpointOptions & ConnectOptions) => track(await connect(options));
 
 async function openPeers(count: number): Promise<[Peer, Peer, ...Peer[]]> {

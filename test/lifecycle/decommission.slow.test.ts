@@ -9,6 +9,7 @@ import { findFreePorts } from '../tools/ports.js';
 import { Proxy } from '../tools/proxy.js';
 import { SecurePeers, waitUntilLinked } from '../tools/secure-peers.js';
 import { http, waitForLeader } from '../tools/voters.js';
+import { withTestCluster } from '../tools/cluster-name.js';
 
 let peers: SecurePeers;
 let ports: number[];
@@ -134,7 +135,7 @@ test('a secure peer revokes its key, and the members and tokens that it admitted
   const { token } = await inviter.createToken('app', { grants: ['read *:*', 'write *:*'] });
   const { fingerprint = '' } = await inviter.status();
   const config = { name: 'inviter', port: ports[0], dataDir: 'inviter', security: { mode: 'required' } };
-  const path = peers.write('inviter.json', JSON.stringify(config));
+  const path = peers.write('inviter.json', JSON.stringify(withTestCluster(config)));
   expect(await cli([path, 'decommission'])).toMatchObject({ code: 0 });
   await waitUntilForgotten(inviter, [one, two]);
   await eventually('the key is evicted', () =>
@@ -159,7 +160,7 @@ test.each(['running', 'dead'])(
     if (state === 'dead') await copy.close();
     const at = state === 'dead' ? other : copy;
     const config = { name: at.name, port: at.port, dataDir: at.name, security: { mode: 'required' } };
-    const path = peers.write('at.json', JSON.stringify(config));
+    const path = peers.write('at.json', JSON.stringify(withTestCluster(config)));
     await eventually(
       'the command succeeds',
       async () => (await cli([path, 'decommission', 'copy'])).code === 0,

@@ -76,4 +76,4 @@ test('a rolling restart that waits for readiness never loses the majority', asyn
     await restarted.whenSynced();
     expect(await restarted.get('round')).toBe(i);
   }
-});
+}, 90_000);

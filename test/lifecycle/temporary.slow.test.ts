@@ -23,7 +23,9 @@ afterEach(async () => {
 test('a killed temporary peer blocks nothing, and is not offered to clients', async () => {
   const main = await peers.open('main', insecure);
   const sidecar = await processes.start('sidecar', { port: 0, peers: [main.url], temporary: true, gossip });
-  await sidecar.value('set', 'key', 1, { acks: 1 });
+  await sidecar.connected(1);
+  await sidecar.value('set', 'key', 1, { acks: 1, timeoutMs: 20_000 });
+  await eventually('the write arrives', () => main.get('key'));
   expect(await main.getPeers()).toMatchObject([{ name: 'sidecar', url: null, temporary: true }]);
   await sidecar.kill('SIGKILL');
   expect((await main.delete('key', { acks: 'all' })).ackedBy).toHaveLength(1);

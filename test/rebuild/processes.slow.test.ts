@@ -7,6 +7,7 @@ import { takeBackup } from '../tools/backup.js';
 import { eventually } from '../tools/eventually.js';
 import { Cluster, type TestPeer } from '../tools/peer-process.js';
 import { findFreePorts } from '../tools/ports.js';
+import { TEST_CLUSTER } from '../tools/cluster-name.js';
 
 let cluster: Cluster;
 const clients: Database[] = [];
@@ -99,7 +100,7 @@ test('a cluster that is backed up under load and destroyed has every acknowledge
 }, 180_000);
 
 test('after kill -9 during the load, the peer starts only with the flag, and then has all keys', async () => {
-  const source = await Peer.open({ port: 0, log: { level: 'silent' } });
+  const source = await Peer.open({ cluster: TEST_CLUSTER, port: 0, log: { level: 'silent' } });
   clients.push(source);
   for (let at = 0; at < 100_000; at += 1000)
     await source.setMany(Array.from({ length: 1000 }, (_, i) => [`key ${at + i}`, i] as const));

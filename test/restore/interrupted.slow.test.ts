@@ -4,6 +4,7 @@ import { eventually } from '../tools/eventually.js';
 import { Cluster } from '../tools/peer-process.js';
 import { findFreePorts } from '../tools/ports.js';
 import { createKeys, PATIENT, restore, saveBackup } from './fixture.js';
+import { TEST_CLUSTER } from '../tools/cluster-name.js';
 
 const cluster = new Cluster();
 const buckets = { hits: { policy: 'counter' }, sets: { policy: 'set' } } as const;
@@ -12,7 +13,13 @@ const TOTAL = 2 * ROUNDS * 1000;
 let file = '';
 
 beforeAll(async () => {
-  const origin = await Peer.open({ port: 0, storage: 'memory', buckets, log: { level: 'silent' } });
+  const origin = await Peer.open({
+    cluster: TEST_CLUSTER,
+    port: 0,
+    storage: 'memory',
+    buckets,
+    log: { level: 'silent' },
+  });
   for (let round = 0; round < ROUNDS; round++) {
     const keys = createKeys(`${round}:`, 1000);
     await Promise.all(keys.map((key) => origin.incr(key, 3, { bucket: 'hits' })));

@@ -5,6 +5,7 @@ import { eventually } from '../tools/eventually.js';
 import { SecurePeers } from '../tools/secure-peers.js';
 import { getOutcomeCode } from '../tools/voters.js';
 import { record, retryWhileBehind } from './peer-pair.js';
+import { TEST_CLUSTER } from '../tools/cluster-name.js';
 
 const peers = new SecurePeers();
 afterAll(() => peers.close());
@@ -14,7 +15,8 @@ const log = { level: 'silent' } as const;
 
 test('a token stays short after many restarts, and a new peer serves it after its first sync', async () => {
   const hub = await peers.open('hub', { gossip, security: { mode: 'off' } });
-  const open = (): Promise<Peer> => Peer.open({ port: 0, storage: 'memory', peers: [hub.port], gossip, log });
+  const open = (): Promise<Peer> =>
+    Peer.open({ cluster: TEST_CLUSTER, port: 0, storage: 'memory', peers: [hub.port], gossip, log });
   // Each start of an in-memory peer adds a writer id.
   for (let i = 0; i < 34; i++) {
     await using web = await open();
@@ -60,7 +62,7 @@ test('a session that has read an absent key depends on its collected tombstone',
     'the tombstone is collected',
     async () => (await peer.status()).counters['tombstonesDropped'],
   );
-  await using unlinked = await Peer.open({ port: 0, storage: 'memory', log });
+  await using unlinked = await Peer.open({ cluster: TEST_CLUSTER, port: 0, storage: 'memory', log });
   const token = await record(peer, (db) => db.get('k'));
   expect(await getOutcomeCode(unlinked.session(token).get('k'))).toBe('SESSION_BEHIND');
 }, 60_000);

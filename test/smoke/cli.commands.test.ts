@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { cli, Cluster, type TestPeer } from '../tools/peer-process.js';
 import { findFreePorts } from '../tools/ports.js';
 import { sampleRows } from '../tools/long.js';
+import { TEST_CLUSTER } from '../tools/cluster-name.js';
 
 describe('commands on a running peer', () => {
   let cluster: Cluster;
@@ -163,7 +164,7 @@ describe('commands on a running peer', () => {
     expect(JSON.parse((await run('status', '--json')).stdout)).toMatchObject({
       id: peer.id,
       name: 'one',
-      cluster: 'rumeur',
+      cluster: TEST_CLUSTER,
     });
   });
 

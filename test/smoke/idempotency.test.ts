@@ -10,6 +10,7 @@ import { SecurePeers } from '../tools/secure-peers.js';
 import { eventually } from '../tools/eventually.js';
 import { findFreePorts } from '../tools/ports.js';
 import { getOutcomeCode, waitForLeader, openVoters } from '../tools/voters.js';
+import { TEST_CLUSTER } from '../tools/cluster-name.js';
 
 const BUCKETS = {
   default: {},
@@ -39,6 +40,7 @@ describe('in buckets without a leader', () => {
 
   const open = (i: number): Promise<Peer> =>
     Peer.open({
+      cluster: TEST_CLUSTER,
       port: ports[i] as number,
       name: `p${i}`,
       peers: ports,

@@ -9,6 +9,7 @@ import type { Socket } from 'socket.io-client';
 import type { ConfigInput, PeerInfo, Status } from '../../src/index.js';
 import { eventually } from './eventually.js';
 import { connect, type Ack, call, callForValue } from './socket-client.js';
+import { withTestCluster } from './cluster-name.js';
 
 /** The path of cli.js. The relative path depends on whether this file runs from the sources or from dist/. */
 export const CLI = ['../../cli.js', '../../../cli.js']
@@ -93,11 +94,14 @@ export class Cluster {
 
   /**
    * Writes a config file and returns a peer that uses it, without starting the peer. By default, the peer
-   * logs JSON at the `info` level.
+   * logs JSON at the `info` level, and its cluster name is unique to the test file.
    */
   configure(name: string, config: ConfigInput): TestPeer {
     const path = join(this.folder, `${name}.json`);
-    writeFileSync(path, JSON.stringify({ log: { level: 'info', format: 'json' }, ...config }));
+    writeFileSync(
+      path,
+      JSON.stringify({ log: { level: 'info', format: 'json' }, ...withTestCluster(config) }),
+    );
     const peer = new TestPeer(name, path, this.folder);
     this.peers.push(peer);
     return peer;

@@ -8,6 +8,7 @@ import { decodeMessage, encodeMessage } from '../../src/protocol/codec.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/protocol/limits.js';
 import type { Hello, PeerMessage } from '../../src/protocol/messages.js';
 import { eventually } from './eventually.js';
+import { TEST_CLUSTER } from './cluster-name.js';
 
 /**
  * A fake peer that a test controls. It can send any message in any order, and it records the messages that it
@@ -66,7 +67,7 @@ export class RawPeer {
     return {
       type: 'hello',
       protocol: [PROTOCOL_MIN, PROTOCOL_MAX],
-      cluster: 'rumeur',
+      cluster: TEST_CLUSTER,
       peer: nanoid<PeerId>(),
       session: nanoid<SessionId>(),
       name: 'raw',

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { type ConfigInput, type OpenOptions, Peer } from '../../src/index.js';
 import { getKeyFilePaths } from '../../src/security/key-files.js';
 import { eventually } from './eventually.js';
+import { withTestCluster } from './cluster-name.js';
 
 /**
  * Runs in-process peers with security enabled, on real sockets and disks. A peer that is reopened under the
@@ -20,7 +21,10 @@ export class SecurePeers {
       log: { level: 'silent' },
       gossip: { dialBackoffMs: [20, 200] },
     } as const;
-    const peer = await Peer.open({ ...defaults, name, dataDir: join(this.folder, name), ...config }, options);
+    const peer = await Peer.open(
+      { ...defaults, name, dataDir: join(this.folder, name), ...withTestCluster(config) },
+      options,
+    );
     this.#peers.push(peer);
     return peer;
   }

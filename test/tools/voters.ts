@@ -1,6 +1,7 @@
 import { type ConfigInput, Peer } from '../../src/index.js';
 import { eventually } from './eventually.js';
 import { findFreePorts } from './ports.js';
+import { TEST_CLUSTER } from './cluster-name.js';
 
 /**
  * Opens in-process peers (`node1`, ...) whose `default` bucket is a leader bucket. The first three peers are
@@ -13,6 +14,7 @@ export async function openVoters(count = 3): Promise<[Peer, Peer, Peer, ...Peer[
     plain: {},
   } as const;
   const common = {
+    cluster: TEST_CLUSTER,
     storage: 'memory',
     log: { level: 'silent' },
     gossip: { dialBackoffMs: [10, 100] },

@@ -18,7 +18,11 @@ export const waitForSuccess = (peer: TestPeer, time = 0): Promise<number> =>
 export const waitForFailure = (peer: TestPeer, text: string): Promise<unknown> =>
   eventually(
     `${peer.name} reports ${text}`,
-    async () => (await peer.status()).backup?.lastError?.message.includes(text),
+    async () => {
+      const message = (await peer.status()).backup?.lastError?.message;
+      if (message?.includes(text) !== true) throw new Error(message ?? 'no failure');
+      return true;
+    },
     { withinMs: 60_000, everyMs: 100 },
   );
 

@@ -71,13 +71,13 @@ test('a peer waits while another takes the backup, and takes over when that peer
 test('the log, the status and the metrics show a failure until a backup succeeds', async () => {
   writeFileSync(to, 'a file instead of the directory');
   const a = await cluster.start('a', { port: 0, gossip: SHORT_LEASE, backup: { to, everyMs: 1000 } });
-  await waitForFailure(a, 'ENOTDIR');
+  await waitForFailure(a, 'not a directory');
   await eventually('the failure is logged', () => /"level":50.*"event":"backup-failed"/.test(a.log));
   expect((await cli(['--url', a.url, 'status'])).stdout).toMatch(
-    /none has succeeded yet.*\nbackup failed .* at a: .*ENOTDIR/,
+    /none has succeeded yet.*\nbackup failed .* at a: .*not a directory/,
   );
   expect((await cli(['--url', a.url, 'status', '--cluster'])).stdout).toMatch(
-    /The last scheduled backup failed\n.*ENOTDIR/,
+    /The last scheduled backup failed\n.*not a directory/,
   );
   const metrics = await scrape(a);
   for (const line of ['age_seconds \\+Inf', 'failing 1', 'failures_total [1-9]'])

@@ -8,6 +8,7 @@ import { eventually } from '../../tools/eventually.js';
 import { Intruder, createUnknownIdentity, buildRequest, requestStatus } from '../../tools/intruder.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { RawPeer } from '../../tools/raw-peer.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
 let peers: SecurePeers;
 const intruder = new Intruder();
@@ -47,7 +48,7 @@ async function publish(to: Peer, register: TrustStore): Promise<void> {
 async function authenticate(at: Peer, as: TrustStore): Promise<Socket> {
   const channel = await intruder.dial(at);
   await channel.claim(as);
-  await channel.exchange({ name: 'm', cluster: 'rumeur' });
+  await channel.exchange({ name: 'm', cluster: TEST_CLUSTER });
   return channel.socket;
 }
 

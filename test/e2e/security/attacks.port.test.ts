@@ -13,6 +13,7 @@ import {
   acceptsGarbage,
   buildUpgradeRequest,
 } from '../../tools/intruder.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
 let peers: SecurePeers;
 const intruder = new Intruder();
@@ -63,6 +64,7 @@ test('no URL path opens an unauthenticated link on a shared server, and a stalle
   const server = createServer().listen(0, '127.0.0.1').unref();
   await once(server, 'listening');
   const a = await Peer.open({
+    cluster: TEST_CLUSTER,
     server,
     security: { mode: 'required' },
     dataDir: peers.folder,

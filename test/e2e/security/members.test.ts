@@ -7,6 +7,7 @@ import { Peer } from '../../../src/index.js';
 import { SecurePeers, isLinked, waitUntilLinked } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { formatStatus } from '../../../cli/commands/status.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
 let peers: SecurePeers;
 beforeEach(() => void (peers = new SecurePeers()));
@@ -22,7 +23,7 @@ test('a peer invited by one member links to all members, with only a host in its
   const b = await peers.openInvited('b', a, config);
   const c = await peers.open('c', config);
   expect(await c.join((await a.invite()).invitation)).toMatchObject({
-    cluster: 'rumeur',
+    cluster: TEST_CLUSTER,
     members: ['a', 'b'],
   });
   await waitUntilLinked(a, b, c);
@@ -133,6 +134,7 @@ test("a peer on an application's plain HTTP server can invite other peers", asyn
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const a = await Peer.open({
+    cluster: TEST_CLUSTER,
     server,
     security: { mode: 'required' },
     dataDir: join(peers.folder, 'a'),

@@ -11,6 +11,7 @@ import { CertificateAuthority } from '../../tools/certificate-authority.js';
 import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { RawPeer } from '../../tools/raw-peer.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
 let peers: SecurePeers;
 beforeEach(() => void (peers = new SecurePeers()));
@@ -52,7 +53,7 @@ async function dialWithNewKey({ url }: Peer, config: Partial<ConfigInput>): Prom
     const { socket, by } = await dialMember(keyring, {
       url,
       signal: AbortSignal.timeout(20_000),
-      profile: { name: 'new', cluster: 'rumeur' },
+      profile: { name: 'new', cluster: TEST_CLUSTER },
     });
     socket.destroy();
     return by;

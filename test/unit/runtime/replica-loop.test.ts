@@ -67,7 +67,7 @@ test('runs due timers during a flood of messages', async () => {
     stop: () => Promise.resolve(),
   });
   loop.enqueue({ kind: 'linkOpened', link, direction: 'in', remote: 'b' });
-  loop.received({ link, bytes: encodeMessage(RawPeer.buildHello()) });
+  loop.received({ link, bytes: encodeMessage(RawPeer.buildHello({ cluster: 'rumeur' })) });
   const credit = encodeMessage({ type: 'credit', request: 1, chunks: 1 });
   for (let i = 0; i < 200_000; i++) loop.received({ link, bytes: credit });
   loop.received({ link, bytes: encodeMessage({ type: 'ping', id: 1, clock: 0 }) });

@@ -115,7 +115,11 @@ describe('replaySalvage', () => {
     const { disk, writerId } = await createCorruptStore();
     const next = await startIncarnation(disk);
     next.loop.enqueue({ kind: 'linkOpened', link: LINK, direction: 'in', remote: 'b' });
-    next.receive({ ...RawPeer.buildHello(), peer: nanoid<PeerId>(), session: nanoid<SessionId>() });
+    next.receive({
+      ...RawPeer.buildHello({ cluster: 'rumeur' }),
+      peer: nanoid<PeerId>(),
+      session: nanoid<SessionId>(),
+    });
     const covered = new VersionVector([[writerId, [1, 2]]]);
     next.receive({ type: 'vectors', reply: false, buckets: [[DEFAULT_BUCKET, covered]] });
     const link = () => next.replica.core.links.get(LINK);

@@ -16,6 +16,7 @@ import { PinningAgent } from '../../../src/security/server-verification/pinning-
 import { trustFingerprint } from '../../../src/tls.js';
 import { eventually } from '../../tools/eventually.js';
 import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
 const peers = new SecurePeers();
 const servers: Server[] = [];
@@ -154,6 +155,7 @@ describe('a cluster fingerprint accepts', () => {
     const server = createHttpsServer(createCertificate());
     const address = await listen(server);
     const peer = await Peer.open({
+      cluster: TEST_CLUSTER,
       server,
       dataDir: `${peers.folder}/attached`,
       security: { mode: 'required' },
