@@ -137,7 +137,7 @@ export class CliSession {
 
   async #createFailover(target: TargetPeer, hasSecret: boolean): Promise<Failover> {
     const { timeoutMs } = this.options;
-    const targets = [target, ...(await Promise.all(this.#urls.slice(1).map(resolveUrlTarget)))];
+    const targets = [target, ...this.#urls.slice(1).map(resolveUrlTarget)];
     const credentials = resolveCredentials(target, this.options);
     // If one endpoint needs TLS, all use it, so that a failover never continues without encryption.
     const access =

@@ -62,7 +62,7 @@ const MAX_LIMITS: ValueLimits = { keyBytes: 1024, valueBytes: 8_388_608, valueDe
 const DEFAULT_LIMITS: ValueLimits = { keyBytes: 1024, valueBytes: 1_048_576, valueDepth: 256 };
 
 /** Resolves a peer given as a URL, `host:port` or port. @throws RumeurError `ARGUMENT_INVALID` */
-export async function resolveUrlTarget(url: string): Promise<TargetPeer> {
+export function resolveUrlTarget(url: string): TargetPeer {
   // Strip a trailing `/rumeur`. A peer on a shared HTTP server serves its console and API under that path, so
   // users often paste it.
   return {

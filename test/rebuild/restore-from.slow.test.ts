@@ -121,7 +121,11 @@ test('both sides report a survivor, and the status says what to do', async () =>
   ] as const) {
     await eventually('the refusal is reported', async () => (await peer.status()).refusedPeers);
     const lastError = expect.stringMatching(/^GENERATION_MISMATCH: .* empty its data directory$/);
-    expect(await peer.getPeers()).toMatchObject([{ id: other.id, state: 'down', lastError }]);
+    // The state changes during each redial.
+    await eventually('the peer is shown as refused', async () => {
+      expect(await peer.getPeers()).toMatchObject([{ id: other.id, state: 'down', lastError }]);
+      return true;
+    });
     expect(formatStatus(await peer.status())).toMatch(/GENERATION_MISMATCH: .*new was rebuilt from backup/);
   }
   expect((await cli(['--url', rebuilt.url, 'doctor', '--json'])).stdout).toContain('GENERATION_MISMATCH');

@@ -141,5 +141,6 @@ test('in permissive mode, an unauthenticated link is not offered the trust recor
   expect((await raw.waitFor('hello')).buckets.map(({ bucket }) => bucket)).toEqual([
     'default',
     'rumeur-writers',
+    'rumeur-catalog',
   ]);
 });

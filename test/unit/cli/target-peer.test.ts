@@ -102,8 +102,8 @@ describe('resolveConfigTarget', () => {
   });
 });
 
-test('resolveUrlTarget accepts host:port or a port, and rejects a bare host', async () => {
-  expect(await resolveUrlTarget('3001')).toMatchObject({ url: 'http://127.0.0.1:3001' });
-  expect(await resolveUrlTarget('shop:3001')).toMatchObject({ url: 'http://shop:3001' });
-  await expect(resolveUrlTarget('shop')).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+test('resolveUrlTarget accepts host:port or a port, and rejects a bare host', () => {
+  expect(resolveUrlTarget('3001')).toMatchObject({ url: 'http://127.0.0.1:3001' });
+  expect(resolveUrlTarget('shop:3001')).toMatchObject({ url: 'http://shop:3001' });
+  expect(() => resolveUrlTarget('shop')).toThrow(expect.objectContaining({ code: 'ARGUMENT_INVALID' }));
 });
