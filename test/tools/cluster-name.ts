@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto';
 import type { ConfigInput } from '../../src/index.js';
 
 /**
- * The cluster name of the peers that the harnesses open. Jest loads this module anew for each test file. A
- * peer of a parallel test may redial a port that the system has reused, and its other name gets it refused.
+ * The cluster name of the peers that the harnesses open. Jest evaluates this module once per test file. A
+ * peer of a parallel test that redials a reused port is therefore refused.
  */
 export const TEST_CLUSTER = `test-${randomBytes(4).toString('hex')}`;
 
