@@ -204,7 +204,8 @@ export class AddressBook {
    * and are never dropped from the address book.
    */
   pin(bucket: string, peers: readonly Voter[]): void {
-    this.#pinned.set(bucket, peers);
+    if (peers.length > 0) this.#pinned.set(bucket, peers);
+    else this.#pinned.delete(bucket);
     for (const { url, peer, name } of peers)
       if (url !== null && isCanonicalUrl(url)) this.learn(url, peer, name);
   }

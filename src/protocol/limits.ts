@@ -1,8 +1,8 @@
 import { MAX_CAUSAL_INTERVALS } from '../model/policies/causal-merge.js';
 
 /** The lowest and highest protocol version that this build supports. */
-export const PROTOCOL_MIN = 9;
-export const PROTOCOL_MAX = 9;
+export const PROTOCOL_MIN = 10;
+export const PROTOCOL_MAX = 10;
 
 /**
  * The limits in this file apply to data received from other peers. The `limits` section of the config
@@ -14,6 +14,7 @@ export const MAX_VALUE_BYTES = 8 * 2 ** 20;
 export const MAX_KEYS_BYTES = 2 ** 20;
 /** The maximum size of a text field, such as a name, URL or reason. */
 export const MAX_TEXT_BYTES = 1024;
+/** The maximum number of stored buckets that one peer holds. */
 export const MAX_BUCKETS = 1024;
 export const MAX_ADDRESSES = 1024;
 /** The maximum number of addresses in a `shuffle` or `shuffled` message. */

@@ -2,7 +2,7 @@ import { TokenBucket, type Rate } from '../model/base/token-bucket.js';
 import type { BucketName, LinkId, PeerId, SessionId } from '../model/base/ids.js';
 import type { CopyState } from '../model/placement/copy-state.js';
 import type { VersionVector } from '../model/vector/version-vector.js';
-import { MAX_ADDRESSES, MAX_WRITER_IDS, PUSH_WINDOW_BYTES } from './limits.js';
+import { MAX_ADDRESSES, MAX_BUCKETS, MAX_WRITER_IDS, PUSH_WINDOW_BYTES } from './limits.js';
 import type { Hello } from './messages.js';
 import type { PeerIdentity } from './authenticated-peer-identity.js';
 import type { LinkPatches } from './vector-patches.js';
@@ -54,9 +54,15 @@ export interface Link {
   goodbye: string | undefined;
   /** For each bucket that is out of sync, the local wall-clock time when the difference was first seen. */
   readonly differsSince: Map<BucketName, number>;
+  /** The buckets that this peer has announced on this link, each with the announced state of its copy. */
+  readonly announced: Map<BucketName, CopyState>;
+  /** The buckets whose close the remote peer has not acknowledged yet. */
+  readonly withdrawn: Set<BucketName>;
+  /** The buckets that the remote peer has announced, including those that this peer does not hold. */
+  readonly remoteBuckets: Map<BucketName, { readonly policy: string; readonly copy: CopyState }>;
   /** The buckets that this link replicates, each with the state of the remote peer's copy. */
   readonly shared: Map<BucketName, CopyState>;
-  /** The buckets that this link does not replicate because the configs disagree, each with the reason. */
+  /** The buckets that both ends hold but cannot replicate, each with the reason. An operator must fix them. */
   readonly refused: Map<BucketName, string>;
   /**
    * The cluster size that the remote peer last reported, or 0 if the remote peer does not use a partial view.
@@ -187,6 +193,8 @@ const QUOTAS = {
    * lost traffic on a fast link. The sustained rate is 2 MB/s.
    */
   graftBytes: { burst: 4 * 2 ** 20, perMs: 2_000 },
+  /** The rate limit for incoming bucket changes. The burst lets every bucket pass through all its states. */
+  buckets: { burst: 4 * MAX_BUCKETS, perMs: 1 },
 } satisfies Record<string, Rate>;
 
 type Quotas = Readonly<Record<keyof typeof QUOTAS, TokenBucket>>;
@@ -227,6 +235,9 @@ export function openLink(
     completeVectors: new Set(),
     goodbye: undefined,
     differsSince: new Map(),
+    announced: new Map(),
+    withdrawn: new Set(),
+    remoteBuckets: new Map(),
     shared: new Map(),
     refused: new Map(),
     partialViewPeers: 0,
@@ -315,28 +326,6 @@ export function checkHello(hello: Hello, self: LocalIdentity): HelloCheck {
     'PEER_REFUSED',
     'another process has the same peer id, because one data directory is a copy of the other',
   );
-}
-
-/** A bucket that has different policies on two peers, or that exists on only one of them. */
-export interface BucketMismatch {
-  readonly bucket: BucketName;
-  /** The local and the remote policy. `undefined` if that peer does not have the bucket. */
-  readonly ours: string | undefined;
-  readonly theirs: string | undefined;
-}
-
-/**
- * Returns the buckets that cannot be replicated with the sender of `hello`. A bucket needs the same policy on
- * both peers, or its data would diverge.
- */
-export function findBucketMismatches(
-  hello: Hello,
-  buckets: ReadonlyMap<BucketName, { readonly policy: { readonly name: string } }>,
-): BucketMismatch[] {
-  const theirs = new Map(hello.buckets.map(({ bucket, policy }) => [bucket, policy]));
-  return [...new Set([...buckets.keys(), ...theirs.keys()])]
-    .map((bucket) => ({ bucket, ours: buckets.get(bucket)?.policy.name, theirs: theirs.get(bucket) }))
-    .filter((gap) => gap.ours !== gap.theirs);
 }
 
 /** The timeout before the first sample (RFC 6298, 5.7). */

@@ -26,6 +26,7 @@ import {
   bucket,
   checked,
   content,
+  copyState,
   flag,
   hash,
   inList,
@@ -196,6 +197,8 @@ export const MESSAGE_TABLE = {
         temporary: flag,
         generation,
         emptyAt: uint,
+        // The buckets whose copy is not `serving`.
+        copies: byBucket(copyState),
       },
     ),
   ],
@@ -329,6 +332,8 @@ export const MESSAGE_TABLE = {
   statusResponse: [42, record({ to: session, round: uint, text: statusText })],
   pastWriters: [43, record({ bucket, hash: orNull(hash), except: eachWriterId(writerId, MAX_WRITER_IDS) })],
   hostAlive: [44, record({ ...ephemeralHeader, host: text })],
+  bucketHeld: [45, record({ bucket, policy: text, copy: copyState })],
+  bucketClosed: [46, record({ bucket, isAck: flag })],
 } satisfies Record<string, [number, unknown]>;
 
 type Table = typeof MESSAGE_TABLE;
@@ -357,6 +362,7 @@ export interface Push {
 export type PeerMessage = PackedMessage | Push;
 
 export type Hello = MessageOfType<'hello'>;
+export type BucketHeld = MessageOfType<'bucketHeld'>;
 export type Goodbye = MessageOfType<'goodbye'>;
 export type BucketDigest = FieldValue<typeof digest>;
 export type Digest = MessageOfType<'digest'>;

@@ -27,6 +27,7 @@ import { MemoryPressure } from './core/memory-pressure.js';
 import { Broadcast } from './broadcast/broadcast.js';
 import { PauseDetector } from './core/pause-detector.js';
 import { ComponentHost } from './core/component.js';
+import { BucketSharing } from './sync/bucket-sharing.js';
 import { MessageReceiver } from './sync/message-receiver.js';
 import { Repair } from './repair/repair.js';
 import { PastWriters } from './past-writers/writer-table-negotiation.js';
@@ -114,6 +115,7 @@ export class Replica {
     this.#membership = new Membership(core, stored.members);
     this.#components = new ComponentHost([
       this.#overlay,
+      new BucketSharing(core),
       new PastWriters(core),
       // The consensus component must come before every component that sends writes, so that a newly connected
       // peer receives the bootstrap config before any write.

@@ -73,6 +73,8 @@ const TYPES: Readonly<Record<PeerMessage['type'], number | undefined>> = {
   statusResponse: 42,
   pastWriters: 43,
   hostAlive: 44,
+  bucketHeld: 45,
+  bucketClosed: 46,
 };
 
 const page = readPage('docs/internals/protocol.md');

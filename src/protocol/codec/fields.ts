@@ -2,7 +2,6 @@ import { Buffer } from 'node:buffer';
 import { MAX_TEXT_BYTES, MAX_ELEMENTS, MAX_VALUE_BYTES } from '../limits.js';
 import {
   type BucketName,
-  isBucketName,
   isId,
   type WriterId,
   type PeerId,
@@ -10,6 +9,8 @@ import {
   MAX_KEY_BYTES,
 } from '../../model/base/ids.js';
 import { type Intervals, isIntervals } from '../../model/base/intervals.js';
+import { COPY_STATES, type CopyState } from '../../model/placement/copy-state.js';
+import { isStoredName } from '../../model/placement/stored-names.js';
 import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 
@@ -138,7 +139,10 @@ export const hash = checked(bytes, ({ length }) => {
   if (length !== 16) throw new MalformedMessage('expected a hash of 16 bytes');
 });
 
-export const bucket = plain<BucketName>('invalid bucket name', isBucketName);
+export const bucket = plain<BucketName>('invalid bucket name', isStoredName);
+export const copyState = plain<CopyState>('invalid copy state', (element) =>
+  COPY_STATES.includes(element as CopyState),
+);
 export const peer = plain<PeerId>('invalid id', isId);
 export const session = plain<SessionId>('invalid id', isId);
 export const writerId = plain<WriterId>('invalid id', isId);

@@ -1,6 +1,7 @@
 import { isJson } from '../../model/base/is-json.js';
 import { Buffer, isUtf8 } from 'node:buffer';
-import { type BucketName, isBucketName, isId, MAX_KEY_BYTES } from '../../model/base/ids.js';
+import { type BucketName, isId, MAX_KEY_BYTES } from '../../model/base/ids.js';
+import { isStoredName } from '../../model/placement/stored-names.js';
 import { computeChecksum } from '../../model/entry-checksum.js';
 import { MAX_KEYS_BYTES, MAX_VALUE_BYTES } from '../limits.js';
 import type { Frame } from './write-frame.js';
@@ -13,7 +14,7 @@ import { validateMetas } from './entry-metadata-codec.js';
  */
 export function validateFrame(frame: Frame): void {
   if (frame.isValidated) return;
-  if (!isId(frame.writerId) || !isBucketName(frame.bucket))
+  if (!isId(frame.writerId) || !isStoredName(frame.bucket))
     throw malformed('an invalid writer id or bucket name');
   if (frame.stamp(frame.count - 1) >= 1n << 64n) throw malformed('an invalid stamp');
   // Reading any one batch has the side effect of validating the frame's whole table of atomic batches.

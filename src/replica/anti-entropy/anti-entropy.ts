@@ -49,6 +49,13 @@ export class AntiEntropy implements Component {
     this.inputs = { compare: (turn, { request }) => rounds.sendDigestToAll(turn, request) };
     this.on = {
       linked: (turn, { link, hello }) => digests.linkUp(turn, link, hello.buckets),
+      shared: (turn, { link, bucket }) => digests.onShared(turn, link, bucket),
+      copyChanged: (turn, { bucket }) => core.links.forEach((link) => digests.sendVector(turn, link, bucket)),
+      unshared: (turn, { link, bucket }) => {
+        digests.onUnshared(link, bucket);
+        source.stop(link, bucket);
+        pull.onUnshared(turn, link, bucket);
+      },
       unlinked: (turn) => {
         rounds.completeRounds(turn);
         scheduler.schedule(turn.now);

@@ -69,7 +69,7 @@ export class DeltaPull {
   readonly #rounds: DigestRounds;
   /** The running deltas, keyed by request number. */
   readonly #pulls = new Map<number, Pull>();
-  readonly #retries = new Set<BucketState>();
+  readonly #retries = new WeakSet<BucketState>();
   readonly #firstRequest: number;
   #nextRequest: number;
 
@@ -277,6 +277,11 @@ export class DeltaPull {
   #cancel(turn: Turn, pull: Pull, reason: string): void {
     this.#end(turn, pull);
     turn.send(pull.link, { type: 'cancel', request: pull.request, reason });
+  }
+
+  onUnshared(turn: Turn, link: Link, bucket: BucketState): void {
+    for (const pull of this.#pulls.values())
+      if (pull.link === link && pull.bucket === bucket) this.#end(turn, pull);
   }
 
   onCancel(turn: Turn, link: Link, request: number): void {

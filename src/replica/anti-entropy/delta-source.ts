@@ -80,7 +80,7 @@ export class DeltaSource {
         request: request.request,
         reason: 'this peer is also behind that GC watermark',
       });
-    this.#serving = this.#serving.filter((other) => other.link !== link || other.bucket !== bucket);
+    this.stop(link, bucket);
     this.#serving.push({
       link,
       bucket,
@@ -92,6 +92,11 @@ export class DeltaSource {
       exact: false,
       deferredUntil: 0,
     });
+  }
+
+  /** Stops serving the delta of a bucket on a link, if there is one. */
+  stop(link: Link, bucket: BucketState): void {
+    this.#serving = this.#serving.filter((other) => other.link !== link || other.bucket !== bucket);
   }
 
   onCredit(link: Link, request: number, chunks: number): void {

@@ -46,6 +46,23 @@ export class DigestExchange {
     this.#speedUp(turn.now);
   }
 
+  /** Starts the exchange for a bucket that the link did not share before. Both ends of the link do this. */
+  onShared(turn: Turn, link: Link, bucket: BucketState): void {
+    markDiffering(turn, link, bucket);
+    this.sendVector(turn, link, bucket);
+    this.#speedUp(turn.now);
+  }
+
+  onUnshared(link: Link, { name }: BucketState): void {
+    this.#exchange.forget(link, name);
+  }
+
+  /** Sends the version vector of a shared bucket. Beyond the rate limit, the next digest does so instead. */
+  sendVector(turn: Turn, link: Link, bucket: BucketState): void {
+    if (link.shared.has(bucket.name) && this.#chargeComparison(turn, link, [bucket]))
+      this.#sendVectors(turn, link, [bucket], false);
+  }
+
   onDigest(turn: Turn, link: Link, message: Digest): void {
     link.traffic.rounds++;
     if (!equalBytes(message.membersHash, this.#core.members.hash()))
@@ -68,7 +85,7 @@ export class DigestExchange {
     link.traffic.rounds++;
     this.#slowDown();
     for (const { bucket: name, vectorHash } of this.#rounds.onSameResponse(turn, link, round)) {
-      const bucket = this.#core.buckets.get(name);
+      const bucket = getSharedBucket(this.#core, link, name);
       if (bucket && equalBytes(bucket.vector.hash(), vectorHash)) markEqual(link, bucket);
     }
   }
@@ -111,7 +128,7 @@ export class DigestExchange {
   }
 
   onVectors(turn: Turn, link: Link, message: Vectors): void {
-    const isShared = (name: BucketName): boolean => getSharedBucket(this.#core, link, name) !== undefined;
+    const isShared = (name: BucketName): boolean => link.shared.has(name);
     const common = this.#listSharedBuckets(link, this.#exchange.receive(link, message, isShared));
     // Skipping a rate-limited comparison loses nothing. The vectors are stored, so the next comparison sees
     // the same changes.

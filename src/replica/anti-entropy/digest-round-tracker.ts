@@ -49,8 +49,7 @@ export class DigestRounds {
   sendDigest(turn: Turn, link: Link): number {
     this.#core.counters.rounds++;
     const sent = getOrCreate(this.#sent, link, () => ({ round: 0, answered: 0, confirmed: 0, buckets: [] }));
-    const { refused } = link;
-    const shared = [...this.#core.buckets.values()].filter(({ name }) => !refused.has(name));
+    const shared = [...this.#core.buckets.values()].filter(({ name }) => link.shared.has(name));
     const buckets = (sent.buckets = shared.map(buildDigest));
     const round = ++sent.round;
     const membersHash = this.#core.members.hash();

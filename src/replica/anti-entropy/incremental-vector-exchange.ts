@@ -87,6 +87,13 @@ export class VectorExchange {
     return shared.map(([name]) => name);
   }
 
+  /** Discards the vectors of a bucket. Both ends do so when the link stops sharing the bucket. */
+  forget(link: Link, bucket: BucketName): void {
+    const { sent, received } = this.#getState(link);
+    sent.delete(bucket);
+    received.delete(bucket);
+  }
+
   /** Returns a copy of the last vector that the remote peer sent for a bucket. */
   getReceived(link: Link, bucket: BucketName): VersionVector {
     return this.#links.get(link)?.received.get(bucket)?.clone() ?? new VersionVector();

@@ -29,7 +29,7 @@ export class PullScheduler {
   #dueAt = Infinity;
   #fairnessCheckAt = 0;
   /** When each bucket last requested a delta while its replication was paused. */
-  readonly #pausedRequestAt = new Map<BucketState, number>();
+  readonly #pausedRequestAt = new WeakMap<BucketState, number>();
 
   constructor(core: ReplicaCore, pull: DeltaPull) {
     this.#core = core;

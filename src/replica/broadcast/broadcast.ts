@@ -49,6 +49,12 @@ export class Broadcast implements Component {
           if (other !== link && other.hello?.peer === hello.peer) broadcast.linkDown(other.id);
         broadcast.linkUp(link.id);
       },
+      unshared: (_turn, { link, bucket }) => {
+        sent.forget(link, bucket);
+        grafts.forget(link, bucket);
+        graftHandler.forget(link, bucket);
+      },
+      bucketClosed: (_turn, { bucket }) => lazyPush.forget(bucket),
       unlinked: (_turn, { link }) => broadcast.linkDown(link.id),
       resumed: (_turn, { link }) => broadcast.linkUp(link.id),
     };

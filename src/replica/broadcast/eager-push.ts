@@ -240,7 +240,7 @@ export class EagerPush {
     let bytes: Uint8Array | undefined;
     for (const id of this.#broadcast.targets(writerId, from?.id, hops)) {
       const link = this.#core.links.get(id);
-      if (!link || link.closing || link.refused.has(bucket.name)) continue;
+      if (!link || link.closing || !link.shared.has(bucket.name)) continue;
       if (remoteHas(link, bucket, writerId, seqs)) continue;
       if (!canPush(link)) {
         link.flow.lagging = true;

@@ -87,6 +87,10 @@ export class GraftHandler {
     if (queued.intervalCount() + requested.intervalCount() <= MAX_EXACT_INTERVALS) queued.merge(requested);
   }
 
+  forget(link: Link, bucket: BucketState): void {
+    this.#pending.get(link)?.delete(bucket);
+  }
+
   nextWakeAt(now: number): number {
     let next = Infinity;
     for (const { quotas } of this.#pending.keys()) next = Math.min(next, quotas.graftBytes.readyAt(now));

@@ -130,6 +130,12 @@ export class GraftRequester {
     this.#unanswered.delete(link);
   }
 
+  forget(link: Link, bucket: BucketState): void {
+    const missing = this.#missing.get(link)?.filter((one) => one.bucket !== bucket);
+    if (missing) this.#missing.set(link, missing);
+    this.#pending = this.#pending.filter((one) => one.link !== link || one.bucket !== bucket);
+  }
+
   wake(turn: Turn): void {
     if (turn.now < this.#dueAt) return;
     this.#expireRequests(turn.now);

@@ -74,6 +74,11 @@ export class LazyPush {
     this.#scheduleRound(turn.now);
   }
 
+  forget(bucket: BucketState): void {
+    this.#recent.forget(bucket);
+    this.#repaired.forget(bucket);
+  }
+
   #scheduleRound(now: number): void {
     const { lazyPushIntervalMs } = this.#core.options;
     if (this.#dueAt === Infinity)
@@ -145,7 +150,7 @@ export class LazyPush {
     }
     this.#core.counters.havesSent++;
     const buckets = [...dots].flatMap(([{ name }, vector]) =>
-      link.refused.has(name) ? [] : [[name, vector] as const],
+      link.shared.has(name) ? [[name, vector] as const] : [],
     );
     turn.send(link, { type: 'have', buckets, onRequest, lossTimeoutMs: Math.round(this.#lossTimeoutMs) });
   }

@@ -39,6 +39,10 @@ export class RecentDots {
     getOrCreateVector(last.dots, bucket).addAll(writerId, seqs);
   }
 
+  forget(bucket: BucketState): void {
+    for (const { dots } of this.#slices) dots.delete(bucket);
+  }
+
   /** Returns the versions of the writes in the time windows that end after `from` and no later than `to`. */
   between(from: number, to: number): DotsByBucket {
     const all = new Map<BucketState, VersionVector>();
@@ -53,7 +57,7 @@ export class RecentDots {
 export function filterUnknown(link: Link, dots: DotsByBucket): DotsByBucket {
   const rest = new Map<BucketState, VersionVector>();
   for (const [bucket, vector] of dots) {
-    if (link.refused.has(bucket.name)) continue;
+    if (!link.shared.has(bucket.name)) continue;
     const known = link.vectors.get(bucket.name);
     const unknown = known ? vector.minus(known) : vector;
     if (unknown.size > 0) rest.set(bucket, unknown);
@@ -91,6 +95,10 @@ export class SentFrames {
     const frames = getOrCreate(this.#frames, link, createList);
     if (frames.length === 2 * MIN_TRACKED) frames.splice(0, MIN_TRACKED);
     frames.push({ bucket, writerId, seqs });
+  }
+
+  forget(link: Link, bucket: BucketState): void {
+    this.#frames.set(link, this.#frames.get(link)?.filter((frame) => frame.bucket !== bucket) ?? []);
   }
 
   /** Removes the versions that were already sent on the link. It modifies `dots` in place. */

@@ -40,6 +40,11 @@ export type ReplicaEvent =
    */
   | { readonly kind: 'bucketOpened'; readonly bucket: BucketState }
   | { readonly kind: 'bucketClosed'; readonly bucket: BucketState }
+  /**
+   * This peer has wiped a copy that contained its own writes, and may hold the bucket again. It must take a
+   * new writer id, because it no longer knows its last sequence number.
+   */
+  | { readonly kind: 'ownWritesWiped' }
   /** `bucket.copy` has changed. */
   | { readonly kind: 'copyChanged'; readonly bucket: BucketState }
   /**

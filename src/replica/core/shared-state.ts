@@ -254,7 +254,7 @@ export function resolvePeerId(core: ReplicaCore, target: string): PeerId | undef
 
 /** Returns the named bucket, or `undefined` if the link does not replicate that bucket. */
 export const getSharedBucket = (core: ReplicaCore, link: Link, name: BucketName): BucketState | undefined =>
-  link.refused.has(name) ? undefined : core.buckets.get(name);
+  link.shared.has(name) ? core.buckets.get(name) : undefined;
 
 export const buildDigest = (bucket: BucketState): BucketDigest => ({
   bucket: bucket.name,

@@ -393,13 +393,12 @@ export class Turn {
    * vector patches are computed. A full queue is sent without waiting for that agreement.
    */
   releaseQueue(link: Link): void {
-    const { patches, hello } = link;
+    const { patches, remoteBuckets } = link;
     if (!patches?.queue) return;
     const { queue, pending, queuedBytes, sent } = patches;
     if (pending.size > 0 && queue.length < MAX_QUEUED && queuedBytes < PUSH_WINDOW_BYTES) return;
     [patches.queue, patches.queuedBytes] = [undefined, 0];
-    const receiverHas = (name: BucketName): boolean =>
-      hello?.buckets.some(({ bucket }) => bucket === name) === true;
+    const receiverHas = (name: BucketName): boolean => remoteBuckets.has(name);
     for (const item of queue)
       this.#transmit(
         link,

@@ -1,4 +1,4 @@
-import type { SessionId } from '../../model/base/ids.js';
+import type { BucketName, SessionId } from '../../model/base/ids.js';
 import { atLeast, type Intervals, NO_INTERVALS, subtract, union } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { AckRequest, AckResponse } from '../../protocol/messages.js';
@@ -30,7 +30,7 @@ interface Row {
 }
 
 interface Requester {
-  readonly rows: readonly Row[];
+  rows: readonly Row[];
   readonly expiresAt: number;
   throttledUntil: number;
 }
@@ -77,6 +77,17 @@ export class AckResponder {
     this.#rowCount += 1 + rows.length;
     const expiresAt = now + Math.min(timeoutMs, MAX_REQUEST_TTL_MS);
     this.#requesters.set(sender, { rows, expiresAt, throttledUntil: now });
+  }
+
+  /** A copy that is being wiped acknowledges nothing, even if its flush has already started. */
+  onBucketClosed(bucket: BucketName): void {
+    const isKept = ({ requested }: Row): boolean => requested.bucket !== bucket;
+    for (const requester of this.#requesters.values()) {
+      const rows = requester.rows.filter(isKept);
+      this.#rowCount -= requester.rows.length - rows.length;
+      requester.rows = rows;
+    }
+    this.#flushing &&= { ...this.#flushing, found: this.#flushing.found.filter(({ row }) => isKept(row)) };
   }
 
   #removeRequester(sender: SessionId): void {

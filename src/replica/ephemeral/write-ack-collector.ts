@@ -1,10 +1,12 @@
+import { RumeurError } from '../../model/base/errors.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, WriterId, PeerId } from '../../model/base/ids.js';
 import { type Intervals, NO_INTERVALS, subtract, union } from '../../model/base/intervals.js';
 import { MAX_BUCKETS } from '../../protocol/limits.js';
 import type { AckRequest, AckResponse } from '../../protocol/messages.js';
 import { actsAsMember, type ReplicaCore } from '../core/shared-state.js';
-import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
+import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn-context.js';
 import type { EphemeralBroadcast } from './ephemeral-broadcast.js';
@@ -76,6 +78,13 @@ export class AckCollector implements Component {
   #nextDeadline = Infinity;
   readonly handlers: MessageHandlers;
   readonly inputs: InputHandlers;
+  readonly on: EventListeners = {
+    bucketClosed: (turn, { bucket }) => this.#onBucketClosed(turn, bucket.name),
+    // The neighbour has ignored the earlier requests for this bucket.
+    shared: (turn) => {
+      if (this.#waitCount > 0) this.#requestAt = turn.now;
+    },
+  };
 
   constructor(core: ReplicaCore, ephemeral: EphemeralBroadcast) {
     this.#core = core;
@@ -173,14 +182,28 @@ export class AckCollector implements Component {
   }
 
   #complete(turn: Turn, waiter: Waiter, members: number, isReached: boolean): void {
-    // Return if the waiter has already completed. One response can match it several times, once per writer
-    // id.
-    if (waiter.rows.length === 0) return;
+    if (!this.#remove(waiter)) return;
+    const holders = this.#listAcked(waiter);
+    turn.reply(waiter.request.request, { kind: 'confirmed', isReached, holders, members });
+  }
+
+  /** Returns `false` if the waiter was already removed. One response can match it once per writer id. */
+  #remove(waiter: Waiter): boolean {
+    if (waiter.rows.length === 0) return false;
     for (const row of waiter.rows.splice(0)) row.waiters.delete(waiter);
     this.#probes.delete(waiter);
     this.#waitCount--;
-    const holders = this.#listAcked(waiter);
-    turn.reply(waiter.request.request, { kind: 'confirmed', isReached, holders, members });
+    return true;
+  }
+
+  #onBucketClosed(turn: Turn, bucket: BucketName): void {
+    this.#responder.onBucketClosed(bucket);
+    for (const [key, row] of this.#rows) {
+      if (row.bucket !== bucket) continue;
+      this.#rows.delete(key);
+      for (const waiter of row.waiters)
+        if (this.#remove(waiter)) turn.reply(waiter.request.request, createBucketClosedError(bucket));
+    }
   }
 
   end(turn: Turn): void {
@@ -233,6 +256,13 @@ export class AckCollector implements Component {
     return Math.min(this.#requestAt, this.#nextDeadline, this.#responder.nextAt);
   }
 }
+
+const createBucketClosedError = (bucket: BucketName): RumeurError =>
+  new RumeurError(
+    'OUTCOME_UNKNOWN',
+    `bucket '${toUserName(bucket)}' was deleted, or moved to other peers, while the write waited for its acks`,
+    { hint: 'if the bucket still exists, read the key, or retry with the same idempotency key' },
+  );
 
 /**
  * Returns whether a peer counts towards a write quorum. Every member that is not evicted counts, and so does

@@ -127,10 +127,20 @@ export class DurableWatermarkPublisher {
   refute(now: number): void {
     if (this.#mustRefute) return;
     this.#mustRefute = true;
-    if (trySpend(this.#refutations, now, 1)) this.#publishSoon(now);
+    if (trySpend(this.#refutations, now, 1)) this.publishSoon(now);
   }
 
-  #publishSoon(now: number): void {
+  /** The pending announcement must not report a copy that is being wiped. */
+  onBucketClosed({ now }: Turn, bucket: BucketState): void {
+    this.#flushing &&= {
+      ...this.#flushing,
+      vectors: this.#flushing.vectors.filter(([name]) => name !== bucket.name),
+    };
+    this.publishSoon(now);
+  }
+
+  /** Announces the next change without waiting for the regular interval. */
+  publishSoon(now: number): void {
     this.#begunAt = -Infinity;
     this.#checkAt = now;
   }
@@ -143,7 +153,7 @@ export class DurableWatermarkPublisher {
     if (flushed.vectorRollbacks !== this.#core.counters.vectorRollbacks) {
       // The version vector was rolled back during the flush, so the same versions may now belong to writes
       // that are not on disk yet. Start again with a new flush.
-      return this.#publishSoon(turn.now);
+      return this.publishSoon(turn.now);
     }
     const own = this.#members.own;
     const valid = own && !this.#members.isBeyondHorizon(own, turn.wall) ? own : undefined;

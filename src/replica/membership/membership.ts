@@ -74,6 +74,11 @@ export class Membership implements Component {
         sync.linkDown(turn, link.id);
         retirement.onUnlinked(turn, link);
       },
+      bucketOpened: (turn) => publisher.publishSoon(turn.now),
+      bucketClosed: (turn, { bucket }) => {
+        this.#collector.forget(bucket);
+        publisher.onBucketClosed(turn, bucket);
+      },
       trustChanged: (turn) => retirement.onTrustChanged(turn),
       membersDiffer: (turn, { link }) => sync.requestSync(turn, link),
       down: (turn, { peer }) => members.markDown(turn, peer),

@@ -95,6 +95,11 @@ export class TombstoneCollector {
     return Infinity;
   }
 
+  forget(bucket: BucketState): void {
+    this.#progress.delete(bucket);
+    this.#due.delete(bucket);
+  }
+
   #startScan({ now }: Turn, bucket: BucketState): void {
     const previous = this.#progress.get(bucket);
     const canResume = previous !== undefined && now < previous.fullScanAt;
@@ -126,7 +131,7 @@ export class TombstoneCollector {
 
   #listRemoteVectors(bucket: BucketState): VersionVector[] {
     return activeLinks(this.#core)
-      .filter(({ refused }) => !refused.has(bucket.name))
+      .filter(({ shared }) => shared.has(bucket.name))
       .map(({ vectors }) => vectors.get(bucket.name) ?? new VersionVector());
   }
 

@@ -1,11 +1,6 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { isTrusted } from '../../protocol/authenticated-peer-identity.js';
-import {
-  type BucketMismatch,
-  findBucketMismatches,
-  checkHello,
-  type Link,
-} from '../../protocol/link-state.js';
+import { checkHello, type Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
 import { LinkPatches } from '../../protocol/vector-patches.js';
 import { LogThrottle } from '../core/rate-limits.js';
@@ -14,7 +9,7 @@ import type { Turn } from '../core/turn-context.js';
 import type { BanList } from './ban-list.js';
 import { checkGeneration, findEmptyAt } from './generation-check.js';
 import type { PartialView } from './partial-view.js';
-import { TRUST_BUCKET, WRITERS_BUCKET } from '../../model/base/ids.js';
+import { mayShare } from '../sync/bucket-sharing.js';
 
 /** The reason for rejecting a link. */
 export interface LinkRejection {
@@ -59,8 +54,9 @@ export class HelloValidator {
 
   buildHello(link: Link, wall: number): Hello {
     const { self, options, generation } = this.#core;
-    if (options.trustStore && !link.identity) link.refused.set(TRUST_BUCKET, 'the peer is not authenticated');
-    const buckets = [...this.#core.buckets.values()].filter(({ name }) => !link.refused.has(name));
+    const buckets = [...this.#core.buckets.values()].filter((bucket) => mayShare(link, bucket));
+    for (const { name, copy } of buckets) link.announced.set(name, copy);
+    const copies = [...link.announced].filter(([, copy]) => copy !== 'serving');
     const large = buckets.filter(({ vector }) => vector.isLarge);
     for (const { name, vector } of large)
       (link.patches ??= new LinkPatches()).pending.set(name, vector.clone());
@@ -82,6 +78,7 @@ export class HelloValidator {
       ...(options.temporary && { temporary: true }),
       ...(generation && { generation }),
       ...(emptyAt !== undefined && { emptyAt }),
+      ...(copies.length > 0 && { copies }),
     };
   }
 
@@ -128,10 +125,8 @@ export class HelloValidator {
     return hello && [...trust.members.values()].includes(hello.name) ? UPGRADE_TO_TLS : undefined;
   }
 
-  /** Logs config mismatches between the two peers, which an operator must fix. */
-  reportMismatches(turn: Turn, link: Link, hello: Hello): void {
-    this.#excludeMismatchedBuckets(turn, link, hello);
-    const { url, peer, name } = hello;
+  /** Warns if two peers advertise the same URL, which an operator must fix. */
+  reportDuplicateUrl(turn: Turn, { url, peer, name }: Hello): void {
     if (url === null) return;
     const isOwnUrl = url === this.#core.options.url;
     const other = activeLinks(this.#core).find((one) => one.hello?.url === url && one.hello.peer !== peer);
@@ -143,27 +138,7 @@ export class HelloValidator {
       url,
     });
   }
-
-  /** Excludes a bucket from the link if only one peer has it, or if the policies differ. */
-  #excludeMismatchedBuckets(turn: Turn, link: Link, hello: Hello): void {
-    for (const { bucket } of hello.buckets) if (this.#core.buckets.has(bucket)) link.shared.set(bucket, 'serving');
-    for (const { bucket, ours, theirs } of findBucketMismatches(hello, this.#core.buckets)) {
-      if (bucket === TRUST_BUCKET) continue;
-      link.refused.set(bucket, describeMismatch({ ours, theirs }));
-      if (bucket === WRITERS_BUCKET) continue;
-      const level = this.#logThrottle.level(hello.peer, `policy of ${bucket}`, turn.now);
-      const message = `bucket '${bucket}' is not replicated with ${hello.name}: ${describeMismatch({ ours, theirs })}`;
-      turn.log(level, 'policy-mismatch', message, { peer: hello.peer, ours, theirs });
-    }
-  }
 }
-
-const describeMismatch = ({ ours, theirs }: Pick<BucketMismatch, 'ours' | 'theirs'>): string => {
-  if (theirs === undefined) return 'it is missing from the remote config';
-  return ours === undefined
-    ? 'it is missing from the local config'
-    : `its policy is ${theirs} on the remote peer and ${ours} on this peer`;
-};
 
 export const createDuplicateIdError = (): RumeurError =>
   new RumeurError(

@@ -137,6 +137,7 @@ export class Overlay implements Component {
           bucket.name,
           peers.filter(({ peer }) => peer !== core.self.peer),
         ),
+      bucketClosed: (_turn, { bucket }) => core.addresses.pin(bucket.name, []),
       trustChanged: (turn) => core.links.forEach((link) => this.#recheckTrust(turn, link)),
       banned: (turn, { peer }) => {
         core.addresses.forgetPeer(peer);
@@ -202,7 +203,7 @@ export class Overlay implements Component {
     if (others.length === 0 && !this.#ensureSlot(turn, link, hello)) return;
     link.hello = hello;
     link.partialViewPeers = hello.partialViewPeers;
-    this.#validator.reportMismatches(turn, link, hello);
+    this.#validator.reportDuplicateUrl(turn, hello);
     link.clock = { lead: hello.clock - turn.now, gap: turn.wall - turn.now };
     if (link.url !== undefined) {
       this.#core.addresses.dialSucceeded(link.url, hello.peer, hello.name, hello.session);

@@ -157,7 +157,7 @@ export class RepairInitiator {
    */
   onDiffer(link: Link, message: DifferMessage, size: number): 'unsolicited' | undefined {
     const session = this.#find(link, message.request);
-    if (!session) return 'unsolicited';
+    if (!session) return rejectResponse(link);
     const query = takeQuery(session, message, size);
     const { n, start } = message;
     if (query.kind !== 'compare' || (n === 0) !== (start !== null))
@@ -175,7 +175,7 @@ export class RepairInitiator {
 
   onAnswer(turn: Turn, link: Link, message: AnswerMessage, size: number): 'unsolicited' | undefined {
     const session = this.#find(link, message.request);
-    if (!session) return 'unsolicited';
+    if (!session) return rejectResponse(link);
     const query = takeQuery(session, message, size);
     if (query.kind !== 'listing' || !hasStarted(session))
       throw new MalformedMessage('repair response does not match the query');
@@ -190,6 +190,11 @@ export class RepairInitiator {
   onCancel(turn: Turn, link: Link, request: number, reason: string): void {
     const session = this.#find(link, request);
     if (session) this.#end(turn, session, 'cancelled', reason);
+  }
+
+  onUnshared(turn: Turn, link: Link, bucket: BucketState): void {
+    const session = this.#sessions.get(bucket);
+    if (session?.link === link) this.#end(turn, session, 'cancelled', 'the bucket was deleted or has moved');
   }
 
   #find(link: Link, request: number): RepairSession | undefined {
@@ -218,6 +223,10 @@ export class RepairInitiator {
     return next;
   }
 }
+
+/** A response without a session is a violation, unless it may have crossed the close of its bucket. */
+const rejectResponse = ({ withdrawn }: Link): 'unsolicited' | undefined =>
+  withdrawn.size > 0 ? undefined : 'unsolicited';
 
 /** Only `verify` sessions have a deadline, because no caller waits for the other kinds of session. */
 const getDeadline = ({ mode, startedAt }: RepairSession): number =>

@@ -72,6 +72,11 @@ export class Repair implements Component {
       repairRequired: (turn, { link, bucket }) => {
         if (!initiator.start(turn, link, bucket, 'purge')) clearRemoteVector(link, bucket);
       },
+      unshared: (turn, { link, bucket }) => {
+        initiator.onUnshared(turn, link, bucket);
+        responder.onUnshared(link, bucket);
+        this.#divergences.get(link)?.delete(bucket);
+      },
       diverged: (turn, { link, bucket, hasTtlDifference }) =>
         this.#onDiverged(turn, link, bucket, hasTtlDifference),
       repairEnded: (turn, { link, bucket, report }) => {
@@ -100,7 +105,8 @@ export class Repair implements Component {
   #onSessionEnded(turn: Turn, link: Link, bucket: BucketState, report: RepairReport): void {
     const { mode, outcome, dropped, repaired, roundTrips, bytes } = report;
     const hasChanged = dropped + repaired > 0;
-    if (mode !== 'verify' && FAILURES.has(outcome)) bucket.backoff.add(link, turn.now);
+    const hasFailed = FAILURES.has(outcome) && link.shared.has(bucket.name);
+    if (mode !== 'verify' && hasFailed) bucket.backoff.add(link, turn.now);
     const madeNoProgress = outcome === 'done' ? !hasChanged : outcome === 'stalled' || outcome === 'overdue';
     if (mode === 'repair' && madeNoProgress) this.#getDivergence(link, bucket).retryAt = turn.now + REPORT_MS;
     turn.log(hasChanged ? 'warn' : 'debug', 'reconciled', `reconciled bucket '${bucket.name}' with a peer`, {

@@ -68,6 +68,11 @@ export class RepairResponder {
     getOrCreate(this.#requests, link, () => new Map()).set(bucket, query);
   }
 
+  onUnshared(link: Link, bucket: BucketState): void {
+    const requests = this.#requests.get(link);
+    if (requests?.delete(bucket) && requests.size === 0) this.#requests.delete(link);
+  }
+
   /** Serves one request per link. Stops early once it has spent `UNITS_PER_TURN` work units. */
   wake(turn: Turn): void {
     if (turn.hasWritten) return;

@@ -2,7 +2,13 @@ import { RumeurError } from '../../model/base/errors.js';
 import { type BucketName, type PeerId, WRITERS_BUCKET } from '../../model/base/ids.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { VerifyResult, RepairReport } from '../core/repair-result.js';
-import { activeLinks, type ReplicaCore, findLink, resolvePeerId } from '../core/shared-state.js';
+import {
+  activeLinks,
+  type ReplicaCore,
+  findLink,
+  getSharedBucket,
+  resolvePeerId,
+} from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
 import type { RepairInitiator } from './initiator.js';
 
@@ -67,9 +73,14 @@ export class Verification {
       throw new RumeurError('OVERLOADED', `${MAX_REQUESTS} verify requests are already queued`, { hint });
     }
     const peers = this.#resolvePeers(target);
-    const jobs = this.#resolveBuckets(bucket).flatMap((one) => peers.map((peer) => ({ peer, bucket: one })));
-    const comparisons = bucket === undefined ? this.#listRemoteOnlyBuckets(peers) : [];
-    this.#waiting.push({ request, jobs, comparisons, examplesLeft: MAX_EXAMPLES });
+    // A neighbour that does not hold a bucket is skipped, unless the caller has named both.
+    const isNamed = target !== undefined && bucket !== undefined;
+    const jobs = this.#resolveBuckets(bucket).flatMap((one) =>
+      peers
+        .filter((peer) => isNamed || findLink(this.#core, peer)?.remoteBuckets.has(one.name))
+        .map((peer) => ({ peer, bucket: one })),
+    );
+    this.#waiting.push({ request, jobs, comparisons: [], examplesLeft: MAX_EXAMPLES });
     this.wake(turn);
   }
 
@@ -86,15 +97,6 @@ export class Verification {
     throw new RumeurError('PEER_UNREACHABLE', `not connected to ${target}`, {
       hint: 'retry when the peer is back; getPeers shows which peers are connected',
     });
-  }
-
-  /** Lists the buckets that only the remote peers have. */
-  #listRemoteOnlyBuckets(peers: readonly PeerId[]): VerifyResult[] {
-    return peers.flatMap((peer) =>
-      [...(findLink(this.#core, peer)?.refused.keys() ?? [])]
-        .filter((bucket) => !this.#core.buckets.has(bucket))
-        .map((bucket) => ({ peer, bucket, outcome: 'refused', report: undefined }) as const),
-    );
   }
 
   #resolveBuckets(name: BucketName | undefined): BucketState[] {
@@ -121,7 +123,7 @@ export class Verification {
     const link = findLink(this.#core, peer);
     job.until ??= turn.now + MAX_POSTPONE_MS;
     if (!link) finishJob(verify, 'linkDown');
-    else if (link.refused.has(bucket.name)) finishJob(verify, 'refused');
+    else if (getSharedBucket(this.#core, link, bucket.name) !== bucket) finishJob(verify, 'refused');
     else if (this.#initiator.start(turn, link, bucket, 'verify')) this.#dueAt = Infinity;
     else if (turn.now < job.until) this.#dueAt = turn.now + RETRY_MS;
     else finishJob(verify, 'busy');

@@ -93,6 +93,12 @@ export class IdempotencyTable {
     this.#shares.charge(readCaller(key), -record.bytes);
   }
 
+  removeBucket(bucket: BucketName): void {
+    for (const records of this.#records.get(bucket)?.values() ?? [])
+      for (const { key, bytes } of records) this.#shares.charge(readCaller(key), -bytes);
+    this.#records.delete(bucket);
+  }
+
   /** Removes and returns one record that is due for deletion, if there is one. */
   takeExpired(now: number): IndexedRecord | undefined {
     while (this.nextDeleteAt <= now) {

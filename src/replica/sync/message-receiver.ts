@@ -57,7 +57,7 @@ export class MessageReceiver {
   #expand(link: Link, message: PeerMessage): PeerMessage {
     if (!hasLargeVector(message)) return message;
     const { received } = (link.patches ??= new LinkPatches());
-    return expand(message, received, (bucket) => this.#core.buckets.has(bucket));
+    return expand(message, received, (bucket) => link.announced.has(bucket) || link.withdrawn.has(bucket));
   }
 
   #dispatch(turn: Turn, link: Link, message: PeerMessage, size: number): void {

@@ -132,10 +132,12 @@ export class RecordRetention {
   load(turn: Turn): void {
     if (this.#isLoaded) return;
     this.#isLoaded = true;
-    const { buckets, view } = this.#core;
-    for (const name of buckets.keys())
-      for (const cell of view.cells(name, { prefix: RECORD_PREFIX }))
-        this.update(turn, name, cell[0]?.key ?? '', cell);
+    for (const name of this.#core.buckets.keys()) this.loadBucket(turn, name);
+  }
+
+  loadBucket(turn: Turn, name: BucketName): void {
+    for (const cell of this.#core.view.cells(name, { prefix: RECORD_PREFIX }))
+      this.update(turn, name, cell[0]?.key ?? '', cell);
   }
 
   /** Updates the idempotency table after a record has been stored or removed. */

@@ -69,8 +69,21 @@ export class LocalWriter {
 
   constructor(core: ReplicaCore) {
     this.#core = core;
-    for (const bucket of core.buckets.values())
-      bucket.ownSeq = bucket.ownSeqAtOpen = highest(bucket.vector.get(core.writerId));
+    for (const bucket of core.buckets.values()) this.onBucketOpened(bucket);
+  }
+
+  onBucketOpened(bucket: BucketState): void {
+    bucket.ownSeq = bucket.ownSeqAtOpen = highest(bucket.vector.get(this.#core.writerId));
+  }
+
+  onBucketClosed(bucket: BucketState): void {
+    for (const { fresh } of this.#awaitingFlush) fresh.delete(bucket);
+  }
+
+  /** A retired writer id is left to `replaceRetiredWriter`, which must reissue its writes. */
+  onOwnWritesWiped(turn: Turn): void {
+    if (this.#core.writerRetiredReason === undefined)
+      this.#changeWriterId(turn, 'a copy with writes of this peer was dropped', 'info');
   }
 
   /**
@@ -383,12 +396,12 @@ export class LocalWriter {
     return { entries, dots: subtract([first, last], fromAscending(future)) };
   }
 
-  #changeWriterId(turn: Turn, reason: string): void {
+  #changeWriterId(turn: Turn, reason: string, level: 'warn' | 'info' = 'warn'): void {
     const former = this.#core.writerId;
     this.#core.writerId = this.#core.random.id() as WriterId;
     if (this.#core.clock.ranAhead(turn.wall)) this.#core.clock.restart(turn.wall);
     for (const bucket of this.#core.buckets.values()) bucket.ownSeq = bucket.ownSeqAtOpen = 0;
-    turn.log('warn', 'writer-id-changed', `switched to a new writer id: ${reason}`, {
+    turn.log(level, 'writer-id-changed', `switched to a new writer id: ${reason}`, {
       former,
       writerId: this.#core.writerId,
     });

@@ -110,9 +110,7 @@ export class SalvageReplay {
    * its version vectors.
    */
   #countMissing(link: Link): number {
-    const buckets = (link.hello?.buckets ?? []).flatMap(
-      ({ bucket }) => getSharedBucket(this.#core, link, bucket) ?? [],
-    );
+    const buckets = [...link.shared.keys()].flatMap((name) => getSharedBucket(this.#core, link, name) ?? []);
     if (buckets.some(({ name }) => !link.completeVectors.has(name))) return Infinity;
     return buckets.reduce((sum, bucket) => sum + findMissingDots(link, bucket).count(), 0);
   }

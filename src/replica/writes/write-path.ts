@@ -57,6 +57,16 @@ export class WritePath implements Component {
       restored: () => void (core.isRecovered = true),
     };
     this.on = {
+      bucketOpened: (turn, { bucket }) => {
+        writer.onBucketOpened(bucket);
+        this.#records.loadBucket(turn, bucket.name);
+      },
+      bucketClosed: (_turn, { bucket }) => {
+        writer.onBucketClosed(bucket);
+        rollbackDetector.clearOfflineWrites(bucket);
+        core.idempotency.removeBucket(bucket.name);
+      },
+      ownWritesWiped: (turn) => writer.onOwnWritesWiped(turn),
       internalWrite: (turn, { write }) => writer.write(turn, [write], false),
       wrote: (_turn, { bucket, entries, wasDelayed }) => {
         const [first, last] = [entries[0], entries.at(-1)];

@@ -49,7 +49,7 @@ export class CatchUpTracker {
   }
 
   #isBehind(link: Link, bucket: BucketState): boolean {
-    if (link.refused.has(bucket.name)) return false;
+    if (!link.shared.has(bucket.name)) return false;
     if (!link.completeVectors.has(bucket.name)) return true;
     const missing = findMissingDots(link, bucket);
     const targets = getOrCreate(this.#targets, link, () => new Map<BucketName, VersionVector>());

@@ -194,7 +194,7 @@ export class ReplicaInspector {
 
   /** Returns the last known vector of each other member, and of each linked peer that shares the bucket. */
   listRemoteVectors({ name }: BucketState): VersionVector[] {
-    const links = this.#links.filter(({ refused }) => !refused.has(name));
+    const links = this.#links.filter(({ shared }) => shared.has(name));
     return [
       ...Array.from(this.#replica.members.listAnnouncedVectors(name), ([, announced]) => announced),
       ...links.map((link) => link.vectors.get(name) ?? new VersionVector()),
@@ -296,7 +296,7 @@ export class ReplicaInspector {
     const { core } = this.#replica;
     const { writerId } = core;
     const hasAll = (link: Link, bucket: BucketState): boolean =>
-      link.refused.has(bucket.name) || remoteHas(link, bucket, writerId, bucket.vector.get(writerId));
+      !link.shared.has(bucket.name) || remoteHas(link, bucket, writerId, bucket.vector.get(writerId));
     return this.#links.some((link) => listUserBuckets(core).every((bucket) => hasAll(link, bucket)));
   }
 
@@ -311,7 +311,7 @@ export class ReplicaInspector {
     return links.every((link) =>
       [...buckets.values()].every(
         (bucket) =>
-          link.refused.has(bucket.name) ||
+          !link.shared.has(bucket.name) ||
           (link.completeVectors.has(bucket.name) && findMissingDots(link, bucket).size === 0),
       ),
     );

@@ -34,14 +34,15 @@ const isVectorPending = ({ name }: BucketState, { differsSince, completeVectors 
 
 /**
  * Returns whether both peers are known to have seen the same writes of a bucket, and all sent writes are
- * confirmed.
+ * confirmed. A neighbour that does not hold the bucket is in sync.
  */
 export const isInSync = (core: ReplicaCore, bucket: BucketState, link: Link): boolean =>
-  !link.refused.has(bucket.name) &&
-  !isVectorPending(bucket, link) &&
-  countBehind(bucket, link) === 0 &&
-  countAhead(bucket, link) === 0 &&
-  countUnconfirmed(core, link) === 0;
+  link.shared.has(bucket.name)
+    ? !isVectorPending(bucket, link) &&
+      countBehind(bucket, link) === 0 &&
+      countAhead(bucket, link) === 0 &&
+      countUnconfirmed(core, link) === 0
+    : !link.refused.has(bucket.name);
 
 /** Returns the user buckets that are not replicated over a link, with the reasons. */
 export function describeRefusedBuckets(link: Link): { refused?: Record<string, string> } {
@@ -97,7 +98,7 @@ const toUnconfirmedField = (unconfirmed: number): Pick<PeerSync, 'unconfirmed'> 
 function measureBucketLags(core: ReplicaCore, link: Link): Record<string, BucketLag> {
   const lags: [string, BucketLag][] = [];
   for (const bucket of core.buckets.values()) {
-    if (link.refused.has(bucket.name)) continue;
+    if (!link.shared.has(bucket.name)) continue;
     const lag = { behind: countBehind(bucket, link), ahead: countAhead(bucket, link) };
     const since = link.differsSince.get(bucket.name) ?? null;
     if (lag.behind + lag.ahead > 0) lags.push([bucket.name, { ...lag, since }]);

@@ -4,6 +4,7 @@ import type { BucketName, WriterId, PeerId, SessionId } from '../../../src/model
 import { sealEntry, type UnsealedEntry } from '../../../src/model/entry.js';
 import type { Stamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { COPY_STATES } from '../../../src/model/placement/copy-state.js';
 import { Frame } from '../../../src/protocol/frame/write-frame.js';
 import { buildFrames } from '../../../src/protocol/frame/frame-builder.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
@@ -267,6 +268,8 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
     text: fc.string({ unit: anyCharacter }),
   }),
   hostAlive: of('hostAlive', { ...ephemeralHeader, host: text }),
+  bucketHeld: of('bucketHeld', { bucket, policy: text, copy: fc.constantFrom(...COPY_STATES) }),
+  bucketClosed: of('bucketClosed', { bucket, isAck: fc.boolean() }),
   pastWriters: of('pastWriters', {
     bucket,
     hash: fc.option(hash),

@@ -1,8 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
-import type { BucketName, LinkId, PeerId, SessionId } from '../../../src/model/base/ids.js';
+import type { LinkId, PeerId, SessionId } from '../../../src/model/base/ids.js';
 import {
-  findBucketMismatches,
   checkHello,
   type Link,
   openLink,
@@ -138,22 +137,4 @@ describe('checkHello', () => {
     expect(check({ peer: LOW, session: NOW })).toMatchObject({ self: true, code: 'PEER_REFUSED' });
     expect(check({ peer: LOW, session: BEFORE })).toMatchObject({ self: false, code: 'PEER_REFUSED' });
   });
-});
-
-test('findBucketMismatches lists buckets that only one peer has or whose policies differ', () => {
-  const hashes = { vectorHash: new Uint8Array(16), stateHash: new Uint8Array(16) };
-  const theirs = Object.entries({ same: 'lww', other: 'set', unknown: 'of-the-future', only_theirs: 'lww' });
-  const buckets = theirs.map(([name, policy]) => ({ bucket: name as BucketName, policy, ...hashes }));
-  const ours = new Map(
-    ['same', 'other', 'unknown', 'only_ours'].map((name) => [
-      name as BucketName,
-      { policy: { name: 'lww' } },
-    ]),
-  );
-  expect(findBucketMismatches({ ...hello(HIGH), buckets }, ours)).toEqual([
-    { bucket: 'other', ours: 'lww', theirs: 'set' },
-    { bucket: 'unknown', ours: 'lww', theirs: 'of-the-future' },
-    { bucket: 'only_ours', ours: 'lww', theirs: undefined },
-    { bucket: 'only_theirs', ours: undefined, theirs: 'lww' },
-  ]);
 });

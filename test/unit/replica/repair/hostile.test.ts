@@ -109,7 +109,7 @@ describe('RepairResponder', () => {
     expect(sendRequest(b, compare({ bucket: 'other' as BucketName }))).toMatchObject([
       { type: 'cancel', request: 7 },
     ]);
-    b.link.refused.set(BUCKET, 'why');
+    b.link.shared.delete(BUCKET);
     expect(sendRequest(b, compare())).toMatchObject([{ type: 'cancel', request: 7 }]);
     expect(b.wakeAt).toBe(Infinity);
   });
@@ -194,7 +194,7 @@ describe('RepairInitiator', () => {
   test('keeps the verify session if the new session cannot start', () => {
     const a = new RepairPeer('A');
     a.start('verify');
-    a.link.refused.set(BUCKET, 'why');
+    a.link.shared.delete(BUCKET);
     expect(a.start('repair')).toBe(false);
     expect(a.reports).toEqual([]);
   });

@@ -48,6 +48,7 @@ function item(...args: Parameters<typeof op>): ListedEntry {
 function addLink(side: RepairPeer, id: number, peer: string): Link {
   const link = openLink(id as LinkId, 'in', 'remote', undefined, side.now);
   link.hello = buildHello(peer);
+  link.shared.set(BUCKET, 'serving');
   side.core.links.set(link.id, link);
   return link;
 }

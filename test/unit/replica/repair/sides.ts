@@ -46,6 +46,7 @@ export class RepairPeer {
     this.core = new TestReplica(settings, this.storage).replica.core;
     this.link = openLink(LINK, 'in', 'remote', undefined, 0);
     this.link.hello = buildHello('O');
+    this.link.shared.set(BUCKET, 'serving');
     this.core.links.set(LINK, this.link);
     this.initiator = new RepairInitiator(this.core);
     this.responder = new RepairResponder(this.core);
