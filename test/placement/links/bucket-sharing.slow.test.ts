@@ -115,7 +115,7 @@ test('messages that cross a close and a reopening cause no violation, and corrup
       else if (dice < 0.7) end.flush();
       else if (!end.orders) open(end);
       else if (dice < 0.75) end.close();
-      else if (dice < 0.8) end.handle({ kind: 'verify', request: step, target: undefined, bucket: ORDERS });
+      else if (dice < 0.8) end.handle({ kind: 'verify', request: step, bucket: ORDERS });
       else if (dice < 0.85) end.handle({ kind: 'compare', request: step });
       else end.write(`k${step}`);
     }
