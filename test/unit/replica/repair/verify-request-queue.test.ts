@@ -165,7 +165,7 @@ describe('verify', () => {
     expect(a.comparisons).toEqual([]);
   });
 
-  test('reports "refused" for a bucket that the two sides do not share', () => {
+  test('reports "refused" for different policies, and skips a bucket that the neighbour does not hold', () => {
     const [mine, theirs] = ['mine', 'theirs'] as (typeof BUCKET)[];
     if (!mine || !theirs) throw new Error('no names');
     const a = new RecordingReplica('A', {
@@ -176,10 +176,7 @@ describe('verify', () => {
     a.receive(link, buildHello('B', { buckets: [{ bucket: theirs, policy: 'lww', ...hashes }] }));
     a.verify();
     const found = a.comparisons.map(({ bucket, outcome, report }) => [bucket, outcome, report]);
-    expect(found).toEqual([
-      [mine, 'refused', undefined],
-      [theirs, 'refused', undefined],
-    ]);
+    expect(found).toEqual([[theirs, 'refused', undefined]]);
   });
 
   test('waits for a repair of the bucket to end', () => {
