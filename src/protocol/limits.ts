@@ -16,6 +16,8 @@ export const MAX_KEYS_BYTES = 2 ** 20;
 export const MAX_TEXT_BYTES = 1024;
 /** The maximum number of stored buckets that one peer holds. */
 export const MAX_BUCKETS = 1024;
+/** The maximum number of labels in a member record. */
+export const MAX_LABELS = 16;
 export const MAX_ADDRESSES = 1024;
 /** The maximum number of addresses in a `shuffle` or `shuffled` message. */
 export const MAX_SHUFFLE_ADDRESSES = 16;

@@ -2,6 +2,7 @@ import type { Buffer } from 'node:buffer';
 import { assert } from '../model/base/errors.js';
 import { digest128, utf8 } from '../model/base/bytes.js';
 import type { BucketName, WriterId, PeerId } from '../model/base/ids.js';
+import type { CopyState } from '../model/placement/copy-state.js';
 import { type Stamp, STAMP_ZERO, stampToText } from '../model/timestamp.js';
 import type { VersionVector } from '../model/vector/version-vector.js';
 
@@ -27,6 +28,10 @@ export interface MemberRecord {
   readonly writerIds: readonly WriterId[];
   /** For each bucket, the versions that the member has flushed to disk. */
   readonly vectors: readonly (readonly [BucketName, VersionVector])[];
+  /** The buckets in `vectors` whose copy is not `serving`. Absent if there are none. */
+  readonly copies?: readonly (readonly [BucketName, CopyState])[];
+  /** The labels in the member's config, such as `shop=lyon`, sorted. Absent if there are none. */
+  readonly labels?: readonly string[];
   /**
    * The highest announcement number that was cancelled by evicting the member, or 0 if the member was never
    * evicted. All announcements up to this number are cancelled, including those that have not been received
@@ -155,9 +160,9 @@ function isLater(a: MemberRecord, b: MemberRecord): boolean {
 /**
  * Returns an announcement as canonical text. The text does not depend on the order of the version vectors.
  */
-export function formatAnnouncement({ name, url, writerIds, vectors }: MemberRecord): string {
+export function formatAnnouncement({ name, url, writerIds, vectors, copies, labels }: MemberRecord): string {
   const rows = vectors.map(([bucket, vector]) => `${bucket} ${vector.toText()}`).sort();
-  return JSON.stringify([name, url, writerIds, rows]);
+  return JSON.stringify([name, url, writerIds, rows, copies, labels]);
 }
 
 /**

@@ -8,6 +8,7 @@ import {
   MAX_BLOCKS,
   MAX_BUCKETS,
   MAX_GRAFT_DOTS,
+  MAX_LABELS,
   MAX_LISTED_ENTRIES,
   MAX_MEMBER_WRITER_IDS,
   MAX_MEMBERS,
@@ -136,15 +137,18 @@ const statusStamps = {
 };
 
 const memberRecord = (name: Field<WriterId>): Field<MemberRecord> =>
-  record<MemberRecord>({
-    peer,
-    name: text,
-    number: stamp,
-    writerIds: eachWriterId(name, MAX_MEMBER_WRITER_IDS),
-    vectors: byBucket(vectorField(name)),
-    url: orNull(text),
-    ...statusStamps,
-  });
+  withOptional(
+    record<Omit<MemberRecord, 'copies' | 'labels'>>({
+      peer,
+      name: text,
+      number: stamp,
+      writerIds: eachWriterId(name, MAX_MEMBER_WRITER_IDS),
+      vectors: byBucket(vectorField(name)),
+      url: orNull(text),
+      ...statusStamps,
+    }),
+    { copies: byBucket(copyState), labels: listOf(text, MAX_LABELS) },
+  );
 
 /** The header of an ephemeral message: the sending peer, its session, a sequence number and a hop count. */
 const ephemeralHeader = { peer, sender: session, n: seq, hops: uint };
@@ -334,6 +338,8 @@ export const MESSAGE_TABLE = {
   hostAlive: [44, record({ ...ephemeralHeader, host: text })],
   bucketHeld: [45, record({ bucket, policy: text, copy: copyState })],
   bucketClosed: [46, record({ bucket, isAck: flag })],
+  copyQuery: [47, record({ bucket, round: uint })],
+  copyReport: [48, record({ bucket, round: uint, isServing: flag, vector })],
 } satisfies Record<string, [number, unknown]>;
 
 type Table = typeof MESSAGE_TABLE;
@@ -363,6 +369,8 @@ export type PeerMessage = PackedMessage | Push;
 
 export type Hello = MessageOfType<'hello'>;
 export type BucketHeld = MessageOfType<'bucketHeld'>;
+export type CopyQuery = MessageOfType<'copyQuery'>;
+export type CopyReport = MessageOfType<'copyReport'>;
 export type Goodbye = MessageOfType<'goodbye'>;
 export type BucketDigest = FieldValue<typeof digest>;
 export type Digest = MessageOfType<'digest'>;

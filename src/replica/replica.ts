@@ -1,4 +1,10 @@
-import { type BucketName, type PeerId, type SessionId, TRUST_BUCKET } from '../model/base/ids.js';
+import {
+  type BucketName,
+  CATALOG_BUCKET,
+  type PeerId,
+  type SessionId,
+  TRUST_BUCKET,
+} from '../model/base/ids.js';
 import { Random } from '../model/base/random.js';
 import type { LruMap } from '../model/base/lru-map.js';
 import { findLargest, TableRegistry } from '../model/base/table-size-metrics.js';
@@ -44,6 +50,7 @@ import type { RaftGroup } from './consensus/raft-group.js';
 import { type ConsensusOptions, followDefinition } from './consensus/group-context.js';
 import { Consensus } from './consensus/consensus.js';
 import { MAX_TRUST_RECORDS } from '../model/security/trust-store.js';
+import { Placement } from './placement/placement.js';
 import { PlacementState } from './placement/placement-state.js';
 import { TrustReplication } from './trust/trust-replication.js';
 
@@ -101,6 +108,8 @@ export class Replica {
     const placement = new PlacementState(() => this.core, Object.keys(settings.buckets));
     const core = openCore(settings, stored, view, new Random(seed), placement);
     this.core = core;
+    const catalog = core.buckets.get(CATALOG_BUCKET);
+    const placementComponents = catalog ? [new Placement(core, placement, catalog, stored)] : [];
     const broadcast = (settings.broadcast ?? plumtree)(() => !core.isPartialView && isFullMesh(core));
     const ephemeral = new EphemeralBroadcast(core);
     const consensus = new Consensus(
@@ -115,6 +124,8 @@ export class Replica {
     this.#membership = new Membership(core, stored.members);
     this.#components = new ComponentHost([
       this.#overlay,
+      // Copies open and close at the end of a turn, which must precede the `end` of the other components.
+      ...placementComponents,
       new BucketSharing(core),
       new PastWriters(core),
       // The consensus component must come before every component that sends writes, so that a newly connected

@@ -75,6 +75,8 @@ const TYPES: Readonly<Record<PeerMessage['type'], number | undefined>> = {
   hostAlive: 44,
   bucketHeld: 45,
   bucketClosed: 46,
+  copyQuery: 47,
+  copyReport: 48,
 };
 
 const page = readPage('docs/internals/protocol.md');

@@ -1,5 +1,5 @@
 import type { BucketName } from '../base/ids.js';
-import type { BucketDefinition, CatalogStatement } from './statements.js';
+import { type BucketDefinition, type CatalogStatement, toCanonicalText } from './statements.js';
 import { type BucketRef, parseStoredName, toQualifiedName } from './stored-names.js';
 
 const NO_DEFINITIONS: readonly BucketDefinition[] = [];
@@ -71,6 +71,3 @@ function supersedes<S extends { readonly revision: number }>(next: S, current: S
   if (next.revision !== current.revision) return next.revision > current.revision;
   return toCanonicalText(next) > toCanonicalText(current);
 }
-
-const toCanonicalText = (statement: object): string =>
-  JSON.stringify(statement, Object.keys(statement).sort());

@@ -1,5 +1,7 @@
 import * as z from 'zod';
+import { digest128, toHex, utf8 } from '../base/bytes.js';
 import { isBucketName, isId, isSystemBucket, type PeerId } from '../base/ids.js';
+import { isJson } from '../base/is-json.js';
 import { POLICIES, type PolicyName } from '../policies/policy.js';
 import { BUCKET_ID, CONFIG_ID, MAX_SHARDS } from './stored-names.js';
 
@@ -53,3 +55,23 @@ export const catalogStatement = z.discriminatedUnion('kind', [
 
 export type CatalogStatement = z.output<typeof catalogStatement>;
 export type BucketDefinition = Extract<CatalogStatement, { kind: 'define' }>;
+
+/**
+ * Returns the entry that stores a statement in the catalog bucket. The key is a hash of the value, so
+ * concurrent statements never overwrite each other.
+ */
+export function toCatalogEntry(statement: CatalogStatement): {
+  readonly key: string;
+  readonly value: string;
+} {
+  const value = toCanonicalText(statement);
+  return { key: toHex(digest128(utf8(value))), value };
+}
+
+/** Returns `undefined` if the text is not a valid statement. */
+export const parseStatement = (text: string): CatalogStatement | undefined =>
+  isJson(text) ? catalogStatement.safeParse(JSON.parse(text)).data : undefined;
+
+/** Returns JSON with sorted keys. Statements contain no nested objects. */
+export const toCanonicalText = (statement: object): string =>
+  JSON.stringify(statement, Object.keys(statement).sort());

@@ -53,8 +53,8 @@ export type ReplicaInput =
   /** Evicts this peer from the cluster. Replies when a neighbour has applied the eviction. */
   | { readonly kind: 'evictSelf'; readonly request: number; readonly evictsKey?: boolean }
   /**
-   * Creates, updates or deletes a bucket. Replies when the change is on this peer's disk. Fails with `EXISTS`,
-   * `BUCKET_UNKNOWN`, `ARGUMENT_INVALID` or `INVALID_STATE`.
+   * Creates, updates or deletes a bucket. Replies when the change is on this peer's disk. Fails with
+   * `BUCKET_EXISTS`, `BUCKET_UNKNOWN`, `ARGUMENT_INVALID` or `INVALID_STATE`.
    */
   | { readonly kind: 'changeBucket'; readonly request: number; readonly change: BucketChange }
   /** Exchanges digests with every neighbour now. Replies when all have responded or timed out. */

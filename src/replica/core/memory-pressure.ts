@@ -1,7 +1,7 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { Cell } from '../../model/cell.js';
 import { MEMORY_EFFECTS, MEMORY_HINT, type MemoryState } from '../../model/heap-pressure-levels.js';
-import { TRUST_BUCKET } from '../../model/base/ids.js';
+import { CATALOG_BUCKET, TRUST_BUCKET } from '../../model/base/ids.js';
 import type { BucketState } from './bucket-state.js';
 import { activeLinks, type ReplicaCore } from './shared-state.js';
 import type { InputHandlers, Component } from './component.js';
@@ -32,12 +32,12 @@ export class MemoryPressure implements Component {
 
 /**
  * Returns whether this peer is too short of memory to apply writes from other peers. Skipped writes are not
- * added to the version vector, so anti-entropy fetches them later. Two kinds of write are always applied:
- * those that evict a peer from the cluster, and those that revoke an access token. That is safe because the
- * number of such writes is limited.
+ * added to the version vector, so anti-entropy fetches them later. Trust records and bucket definitions are
+ * always applied, so that an eviction, a revocation or the deletion of a bucket still takes effect. That is safe
+ * because the number of such writes is limited.
  */
 export const isReplicationPaused = ({ memory }: ReplicaCore, { name }: BucketState): boolean =>
-  memory === 'critical' && name !== TRUST_BUCKET;
+  memory === 'critical' && name !== TRUST_BUCKET && name !== CATALOG_BUCKET;
 
 /**
  * Checks that there is enough memory for a local write that stores a value. Deletes need no check.

@@ -23,6 +23,8 @@ const CONTROL_MESSAGES: ReadonlySet<PeerMessage['type']> = new Set([
   'requestVote',
   'vote',
   'statusRequest',
+  'copyQuery',
+  'copyReport',
 ]);
 
 /**

@@ -66,7 +66,11 @@ export class DurableWatermarkPublisher {
   readonly #refutations = new TokenBucket(0, REFUTATIONS);
   /** The vectors to announce when the flush completes. */
   #flushing:
-    (Pick<MemberRecord, 'vectors'> & { readonly mark: number; readonly vectorRollbacks: number }) | undefined;
+    | (Required<Pick<MemberRecord, 'vectors' | 'copies'>> & {
+        readonly mark: number;
+        readonly vectorRollbacks: number;
+      })
+    | undefined;
 
   constructor(core: ReplicaCore, members: MemberTable, sync: MembershipSync) {
     this.#core = core;
@@ -84,6 +88,7 @@ export class DurableWatermarkPublisher {
     this.#flushing = {
       mark: turn.requestFlush(this.#core),
       vectors: [...this.#core.buckets.values()].map(({ name, vector }) => [name, vector.clone()] as const),
+      copies: listCopyStates(this.#core),
       vectorRollbacks: this.#core.counters.vectorRollbacks,
     };
   }
@@ -106,6 +111,7 @@ export class DurableWatermarkPublisher {
     const announced = new Map(this.#members.own?.vectors);
     const isChanged = ({ name, vector }: BucketState): boolean =>
       announced.get(name)?.equals(vector) !== true;
+    if (String(this.#members.own?.copies ?? []) !== String(listCopyStates(this.#core))) return true;
     return announced.size !== buckets.size || [...buckets.values()].some(isChanged);
   }
 
@@ -165,6 +171,7 @@ export class DurableWatermarkPublisher {
       number: nextStamp(last, turn.wall),
       writerIds: listOwnWriterIds(this.#core.writerId, own),
       vectors: flushed.vectors,
+      ...(flushed.copies.length > 0 && { copies: flushed.copies }),
       ...pickStatusStamps(valid ?? NO_STATUS_STAMPS),
     };
     if (countIntervals(record) > MAX_RECORD_INTERVALS) {
@@ -191,6 +198,9 @@ export class DurableWatermarkPublisher {
     return actsAsMember(this.#core) && !this.#flushing ? this.#checkAt : Infinity;
   }
 }
+
+const listCopyStates = ({ buckets }: ReplicaCore): NonNullable<MemberRecord['copies']> =>
+  [...buckets.values()].filter(({ copy }) => copy !== 'serving').map(({ name, copy }) => [name, copy]);
 
 const listOwnWriterIds = (writerId: WriterId, own: MemberRecord | undefined): WriterId[] =>
   [...new Set([writerId, ...(own?.writerIds ?? [])])].slice(0, MAX_OWN_WRITER_IDS);

@@ -79,6 +79,7 @@ export class Membership implements Component {
         this.#collector.forget(bucket);
         publisher.onBucketClosed(turn, bucket);
       },
+      copyChanged: (turn) => publisher.publishSoon(turn.now),
       trustChanged: (turn) => retirement.onTrustChanged(turn),
       membersDiffer: (turn, { link }) => sync.requestSync(turn, link),
       down: (turn, { peer }) => members.markDown(turn, peer),

@@ -1,3 +1,4 @@
+import { getOrCreate } from '../../model/base/collections.js';
 import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.js';
 import { Catalog } from '../../model/placement/catalog.js';
 import type { CopyState } from '../../model/placement/copy-state.js';
@@ -13,6 +14,7 @@ export class PlacementState implements PlacementView {
   copyChanges = 0;
   readonly #getCore: () => ReplicaCore;
   readonly #configured: ReadonlySet<string>;
+  #announced = { version: -1, index: new Map<BucketName, AnnouncedCopy[]>() };
 
   /** @param configured the names of the buckets in the local config */
   constructor(getCore: () => ReplicaCore, configured: readonly string[]) {
@@ -27,11 +29,17 @@ export class PlacementState implements PlacementView {
   findBuckets(name: string): readonly BucketRef[] {
     const defined = this.catalog.find(name);
     const plain = { name, id: CONFIG_ID };
-    return this.#configured.has(name) && !this.catalog.get(plain) ? [plain, ...defined] : defined;
+    return this.#configured.has(name) && !this.catalog.get(plain) && !this.catalog.isDeleted(plain)
+      ? [plain, ...defined]
+      : defined;
   }
 
   isPlain(name: string): boolean {
-    return this.#configured.has(name) && this.catalog.find(name).length === 0;
+    return (
+      this.#configured.has(name) &&
+      this.catalog.find(name).length === 0 &&
+      this.#getCore().buckets.has(name as BucketName)
+    );
   }
 
   isPlaced(stored: BucketName): boolean {
@@ -52,19 +60,35 @@ export class PlacementState implements PlacementView {
 
   listCopies(stored: BucketName): readonly AnnouncedCopy[] {
     const core = this.#getCore();
-    const copies: AnnouncedCopy[] = [];
-    for (const record of core.members.listActive()) {
-      const { peer, name, url, vectors } = record;
-      if (peer !== core.self.peer && vectors.some(([bucket]) => bucket === stored))
-        copies.push({ peer, name, url, state: 'serving', isDown: isDown(record) });
-    }
+    const others = this.#indexAnnounced().get(stored) ?? [];
     const state = actsAsMember(core) ? this.getCopyState(stored) : undefined;
+    if (!state) return others;
     const { name, url } = core.options;
-    if (state) copies.push({ peer: core.self.peer, name, url, state, isDown: false });
-    return copies.sort((a, b) => (a.peer < b.peer ? -1 : 1));
+    return [...others, { peer: core.self.peer, name, url, state, isDown: false }].sort(compareByPeer);
+  }
+
+  /** Returns the copies that the other members announce, by stored name. */
+  #indexAnnounced(): ReadonlyMap<BucketName, readonly AnnouncedCopy[]> {
+    const { members, self } = this.#getCore();
+    if (this.#announced.version === members.version) return this.#announced.index;
+    const index = new Map<BucketName, AnnouncedCopy[]>();
+    for (const record of [...members.listActive()].sort(compareByPeer)) {
+      const { peer, name, url } = record;
+      if (peer === self.peer) continue;
+      const states = new Map(record.copies);
+      for (const [stored] of record.vectors) {
+        const state = states.get(stored) ?? 'serving';
+        getOrCreate(index, stored, () => []).push({ peer, name, url, state, isDown: isDown(record) });
+      }
+    }
+    this.#announced = { version: members.version, index };
+    return index;
   }
 
   getLabels(): Labels {
     return {};
   }
 }
+
+const compareByPeer = (a: { readonly peer: PeerId }, b: { readonly peer: PeerId }): number =>
+  a.peer < b.peer ? -1 : 1;

@@ -1,5 +1,5 @@
 import { RumeurError } from '../../model/base/errors.js';
-import { type BucketName, type PeerId, WRITERS_BUCKET } from '../../model/base/ids.js';
+import { type BucketName, CATALOG_BUCKET, type PeerId, WRITERS_BUCKET } from '../../model/base/ids.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { VerifyResult, RepairReport } from '../core/repair-result.js';
 import {
@@ -11,6 +11,8 @@ import {
 } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
 import type { RepairInitiator } from './initiator.js';
+
+const UNVERIFIED: ReadonlySet<BucketName> = new Set([WRITERS_BUCKET, CATALOG_BUCKET]);
 
 /**
  * The maximum number of queued `verify` requests. The limit is low because each request takes time
@@ -101,8 +103,8 @@ export class Verification {
 
   #resolveBuckets(name: BucketName | undefined): BucketState[] {
     if (name === undefined)
-      return [...this.#core.buckets.values()].filter((one) => one.name !== WRITERS_BUCKET);
-    const bucket = name === WRITERS_BUCKET ? undefined : this.#core.buckets.get(name);
+      return [...this.#core.buckets.values()].filter((one) => !UNVERIFIED.has(one.name));
+    const bucket = UNVERIFIED.has(name) ? undefined : this.#core.buckets.get(name);
     if (!bucket) throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${name}'`);
     return [bucket];
   }

@@ -70,7 +70,7 @@ export interface ChangeMetadata {
   restored?: true;
 }
 
-export interface EncodedMember {
+export interface EncodedMember extends Pick<MemberRecord, 'copies' | 'labels'> {
   readonly peer: PeerId;
   readonly name: string;
   readonly url: string | null;
@@ -146,6 +146,8 @@ export const encodeMember = (record: MemberRecord, getBase: BaseVectors): Encode
   url: record.url,
   number: stampToText(record.number),
   writerIds: record.writerIds,
+  ...(record.copies && { copies: record.copies }),
+  ...(record.labels && { labels: record.labels }),
   vectors: record.vectors.map(([bucket, vector]) => [bucket, encodeVector(vector, getBase(bucket))]),
   status: Object.fromEntries(
     STATUS_FIELDS.filter((field) => record[field] !== STAMP_ZERO).map((field) => [

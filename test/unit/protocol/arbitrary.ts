@@ -7,7 +7,7 @@ import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { COPY_STATES } from '../../../src/model/placement/copy-state.js';
 import { Frame } from '../../../src/protocol/frame/write-frame.js';
 import { buildFrames } from '../../../src/protocol/frame/frame-builder.js';
-import type { MemberRecord } from '../../../src/protocol/member-records.js';
+import { type MemberRecord, STATUS_FIELDS } from '../../../src/protocol/member-records.js';
 import type {
   BucketDigest,
   CompareMessage,
@@ -119,15 +119,22 @@ const listed: fc.Arbitrary<ListedEntry[]> = fc.uniqueArray(
 
 const statusStamps = { evictedUpTo: stamp, downUpTo: stamp, bannedAt: stamp, readmittedAt: stamp };
 
-export const record: fc.Arbitrary<MemberRecord> = fc.record({
-  peer,
-  name: text,
-  url: fc.option(text),
-  number: stamp,
-  writerIds: fc.uniqueArray(writerId, { maxLength: 3 }),
-  vectors: fc.uniqueArray(fc.tuple(bucket, vector), { selector: ([name]) => name, maxLength: 3 }),
-  ...statusStamps,
-});
+export const record: fc.Arbitrary<MemberRecord> = fc.record(
+  {
+    peer,
+    name: text,
+    url: fc.option(text),
+    number: stamp,
+    writerIds: fc.uniqueArray(writerId, { maxLength: 3 }),
+    vectors: fc.uniqueArray(fc.tuple(bucket, vector), { selector: ([name]) => name, maxLength: 3 }),
+    ...statusStamps,
+    copies: fc.array(fc.tuple(bucket, fc.constantFrom('joining' as const, 'leaving' as const)), {
+      maxLength: 1,
+    }),
+    labels: fc.array(text, { maxLength: 2 }),
+  },
+  { requiredKeys: ['peer', 'name', 'url', 'number', 'writerIds', 'vectors', ...STATUS_FIELDS] },
+);
 
 const addresses = fc.array(fc.record({ url: text, id: peer, name: text }), { maxLength: 3 });
 
@@ -267,6 +274,8 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
     round: count,
     text: fc.string({ unit: anyCharacter }),
   }),
+  copyQuery: of('copyQuery', { bucket, round: count }),
+  copyReport: of('copyReport', { bucket, round: count, isServing: fc.boolean(), vector }),
   hostAlive: of('hostAlive', { ...ephemeralHeader, host: text }),
   bucketHeld: of('bucketHeld', { bucket, policy: text, copy: fc.constantFrom(...COPY_STATES) }),
   bucketClosed: of('bucketClosed', { bucket, isAck: fc.boolean() }),

@@ -1,0 +1,128 @@
+/** Validates the requests to create, update and delete buckets, and converts them to catalog statements. */
+import * as z from 'zod';
+import { RumeurError } from '../../model/base/errors.js';
+import type { PeerId } from '../../model/base/ids.js';
+import type { BucketChange } from '../../model/placement/placement-view.js';
+import {
+  type BucketDefinition,
+  type CatalogStatement,
+  catalogStatement,
+  createBucketId,
+} from '../../model/placement/statements.js';
+import { type BucketRef, CONFIG_ID, listStoredNames } from '../../model/placement/stored-names.js';
+import { getPolicy } from '../../model/policies/registry.js';
+import { MAX_BUCKETS } from '../../protocol/limits.js';
+import { actsAsMember, findLink, type ReplicaCore } from '../core/shared-state.js';
+
+/**
+ * The maximum number of unsharded buckets and shards in the catalog. The rest of `MAX_BUCKETS` is left for
+ * config buckets, and for definitions that other peers create at the same time.
+ */
+export const MAX_DEFINED_BUCKETS = (MAX_BUCKETS * 3) / 4;
+const ID_PREFIX_LENGTH = 6;
+
+type Change<K extends BucketChange['do']> = Extract<BucketChange, { do: K }>;
+
+export interface PlannedChange {
+  readonly statement: CatalogStatement;
+  /** The new definition, or the last definition of a deleted bucket. */
+  readonly definition: BucketDefinition;
+}
+
+/** @throws RumeurError `BUCKET_EXISTS`, `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`, `INVALID_STATE` */
+export function planChange(core: ReplicaCore, wall: number, change: BucketChange): PlannedChange {
+  if (change.do === 'delete') {
+    const { name, id } = change;
+    return { statement: { kind: 'delete', name, id }, definition: getDefinition(core, change) };
+  }
+  const definition = change.do === 'create' ? planCreate(core, wall, change) : planUpdate(core, change);
+  validate(definition);
+  return { statement: definition, definition };
+}
+
+function planCreate(core: ReplicaCore, wall: number, change: Change<'create'>): BucketDefinition {
+  const { name, policy, voters, forward, on = [], shards, replicas } = change;
+  const { placement, random } = core;
+  if (placement.findBuckets(name).length > 0)
+    throw new RumeurError('BUCKET_EXISTS', `bucket '${name}' already exists`, {
+      hint: `choose another name, or change the bucket with \`bucket update ${name}\``,
+    });
+  const count = placement.catalog.list().reduce((sum, other) => sum + (other.shards ?? 1), shards ?? 1);
+  if (count > MAX_DEFINED_BUCKETS)
+    throw new RumeurError(
+      'INVALID_STATE',
+      `a cluster can have at most ${MAX_DEFINED_BUCKETS} buckets and shards, but it would have ${count}`,
+      { hint: 'delete a bucket, or use fewer shards' },
+    );
+  const prefix = Array.from({ length: ID_PREFIX_LENGTH }, () => random.integer(0, 35).toString(36)).join('');
+  const id = createBucketId(prefix, policy, shards);
+  const settings = { policy, voters, forward, on, shards, replicas };
+  return {
+    kind: 'define',
+    name,
+    id,
+    revision: 1,
+    createdAt: wall,
+    ...settings,
+    founder: pickFounder(core),
+    epoch: 1,
+  };
+}
+
+function planUpdate(core: ReplicaCore, change: Change<'update'>): BucketDefinition {
+  const current = getDefinition(core, change);
+  const { on = current.on, replicas = current.replicas } = change;
+  const next = { ...current, revision: current.revision + 1, on, replicas };
+  if (!change.recover) return next;
+  const isLost = listStoredNames(current).some((stored) =>
+    core.placement.listCopies(stored).every(({ state }) => state === 'joining'),
+  );
+  if (!isLost)
+    throw new RumeurError('INVALID_STATE', `members still announce a complete copy of '${current.name}'`, {
+      hint: 'start these members again, or evict them if their data is lost; `bucket show` lists them',
+    });
+  // The revision exceeds every epoch that an earlier statement can have used.
+  return { ...next, founder: pickFounder(core), epoch: next.revision };
+}
+
+function getDefinition({ placement }: ReplicaCore, bucket: BucketRef): BucketDefinition {
+  const { name } = bucket;
+  const definition = placement.catalog.get(bucket);
+  if (definition) return definition;
+  if (bucket.id === CONFIG_ID && placement.findBuckets(name).some(({ id }) => id === CONFIG_ID))
+    throw new RumeurError('INVALID_STATE', `bucket '${name}' is declared in the config of this peer`, {
+      hint: 'change the config of each peer, and restart the peer',
+    });
+  throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${name}'`, {
+    hint: '`buckets` lists the buckets',
+  });
+}
+
+/** Prefers this peer, and then a neighbour. A peer without a durable store is the last choice. */
+function pickFounder(core: ReplicaCore): PeerId {
+  const { self, members, options } = core;
+  if (actsAsMember(core)) return self.peer;
+  const up = members.listActive().filter(({ peer }) => !members.isDown(peer));
+  const member = up.find(({ peer }) => findLink(core, peer)) ?? up[0];
+  if (member) return member.peer;
+  if (!options.temporary && !core.isRetiring) return self.peer;
+  throw new RumeurError('INVALID_STATE', 'no running member can hold the first copy of the bucket', {
+    hint: 'repeat the call at a peer that has a data directory, and is not temporary',
+  });
+}
+
+function validate(definition: BucketDefinition): void {
+  const { error } = catalogStatement.safeParse(definition);
+  const { policy, shards, replicas } = definition;
+  const fail = (message: string, hint: string): never => {
+    throw new RumeurError('ARGUMENT_INVALID', message, { hint });
+  };
+  if (error) fail(`invalid bucket definition: ${z.prettifyError(error)}`, 'see `bucket create --help`');
+  if (shards !== undefined && getPolicy(policy).usesConsensus)
+    fail('a leader bucket cannot be sharded', 'omit `shards`, or create several leader buckets');
+  if (shards === undefined && replicas !== undefined)
+    fail(
+      '`replicas` applies only to a sharded bucket',
+      'every peer that matches `on` holds an unsharded bucket',
+    );
+}

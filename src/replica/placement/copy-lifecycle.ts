@@ -1,0 +1,113 @@
+import type { BucketName } from '../../model/base/ids.js';
+import type { BucketDefinition } from '../../model/placement/statements.js';
+import { listStoredNames, parseStoredName } from '../../model/placement/stored-names.js';
+import { MAX_BUCKETS } from '../../protocol/limits.js';
+import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.js';
+import { LogThrottle } from '../core/rate-limits.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
+import { type CopyQueries, QUERY_INTERVAL_MS, type Source } from './copy-queries.js';
+import type { LocalCopies } from './local-copies.js';
+
+/** A joining copy waits this long for the first report of each neighbour, if another one has reported. */
+const REPORT_TIMEOUT_MS = 2_000;
+
+/** Decides when this peer opens, serves and wipes its copies. See "Copies" in docs/internals/placement.md. */
+export class CopyLifecycle {
+  readonly #core: ReplicaCore;
+  readonly #copies: LocalCopies;
+  readonly #queries: CopyQueries;
+  readonly #logThrottle = new LogThrottle();
+  /** The copies that were `joining` when the store was opened for recovery. */
+  readonly #salvaged: BucketState[];
+  /** The copies that wait for reports. */
+  #waiting: BucketState[] = [];
+  /** The version of the placement at the last `#reconcile`. */
+  #version = -1;
+  #pollAt = 0;
+
+  constructor(core: ReplicaCore, copies: LocalCopies, queries: CopyQueries) {
+    this.#core = core;
+    this.#copies = copies;
+    this.#queries = queries;
+    this.#salvaged = core.isRecovered
+      ? []
+      : [...core.buckets.values()].filter(({ copy }) => copy === 'joining');
+  }
+
+  end(turn: Turn): void {
+    const { version } = this.#core.placement;
+    if (version !== this.#version) {
+      this.#version = version;
+      this.#reconcile(turn);
+    }
+    if (this.#waiting.length === 0) return;
+    if (turn.now >= this.#pollAt) this.#pollAt = turn.now + QUERY_INTERVAL_MS / 2;
+    for (const bucket of this.#waiting)
+      if (this.#hasCaughtUp(turn, bucket)) this.#copies.update(turn, bucket, 'serving');
+  }
+
+  nextWakeAt(now: number): number {
+    if (this.#core.placement.version !== this.#version) return now;
+    return this.#waiting.length > 0 ? this.#pollAt : Infinity;
+  }
+
+  /**
+   * A corrupt store loses the completeness of its copies. If no other member has a complete copy, the recovered
+   * writes are the best copy that exists.
+   */
+  onRecovered(turn: Turn): void {
+    for (const bucket of this.#salvaged.splice(0))
+      if (this.#core.buckets.get(bucket.name) === bucket && !this.#isCompleteAnywhere(bucket.name))
+        this.#copies.update(turn, bucket, 'serving');
+    this.#version = -1;
+  }
+
+  #reconcile(turn: Turn): void {
+    const { placement, buckets } = this.#core;
+    const { catalog } = placement;
+    if (catalog.version > 0)
+      for (const name of this.#copies.listStored())
+        if (catalog.isDeleted(parseStoredName(name))) this.#copies.delete(turn, name);
+    for (const definition of catalog.list())
+      for (const name of listStoredNames(definition)) this.#reconcileCopy(turn, definition, name);
+    this.#waiting = [...buckets.values()].filter(({ copy }) => copy !== 'serving');
+  }
+
+  #reconcileCopy(turn: Turn, definition: BucketDefinition, name: BucketName): void {
+    const { buckets, self, isRecovered } = this.#core;
+    const bucket = buckets.get(name);
+    const lastEpoch = this.#copies.getEpoch(name);
+    const isFounding = definition.founder === self.peer && lastEpoch < definition.epoch;
+    // The founder decides once per epoch. While it recovers its store, it knows too little to decide.
+    const epoch = isFounding && !isRecovered ? lastEpoch : Math.max(lastEpoch, definition.epoch);
+    const isFirst = isFounding && isRecovered && !this.#isCompleteAnywhere(name);
+    if (bucket) return this.#copies.update(turn, bucket, isFirst ? 'serving' : bucket.copy, epoch);
+    if (this.#hasRoom(turn, name))
+      this.#copies.open(turn, name, definition.policy, isFirst ? 'serving' : 'joining', epoch);
+  }
+
+  #isCompleteAnywhere(name: BucketName): boolean {
+    return this.#core.placement.listCopies(name).some(({ state }) => state !== 'joining');
+  }
+
+  /** Neighbours reject a handshake that lists more than `MAX_BUCKETS` buckets. */
+  #hasRoom(turn: Turn, bucket: BucketName): boolean {
+    if (this.#core.buckets.size < MAX_BUCKETS) return true;
+    const message = `cannot open '${bucket}': a peer holds at most ${MAX_BUCKETS} buckets and shards; delete a bucket`;
+    turn.log(this.#logThrottle.level('self', 'full', turn.now), 'too-many-buckets', message, { bucket });
+    return false;
+  }
+
+  /** A joining copy catches up with all complete copies among its neighbours, because one may be outdated. */
+  #hasCaughtUp(turn: Turn, bucket: BucketState): boolean {
+    const sources = this.#queries.poll(turn, bucket);
+    const isDone = ({ link, common, firstAskedAt }: Source): boolean => {
+      if (!common) return turn.now >= firstAskedAt + REPORT_TIMEOUT_MS;
+      // No peer can apply a deferred write before its timestamp is reached.
+      const deferred = bucket.deferred.get(link.id)?.dots;
+      return (deferred ? common.minus(deferred) : common).within(bucket.vector);
+    };
+    return sources.some(({ common }) => common) && sources.every(isDone) && !hasUncoveredDeletes(bucket);
+  }
+}

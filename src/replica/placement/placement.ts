@@ -1,0 +1,101 @@
+import { toRumeurError } from '../../model/base/errors.js';
+import type { BucketChange } from '../../model/placement/placement-view.js';
+import { createConflictError } from '../../model/placement/resolve-name.js';
+import type { BucketDefinition } from '../../model/placement/statements.js';
+import type { BucketState } from '../core/bucket-state.js';
+import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
+import type { StoredState } from '../state/store-interface.js';
+import { planChange } from './bucket-changes.js';
+import { CatalogReplication } from './catalog-replication.js';
+import { CopyLifecycle } from './copy-lifecycle.js';
+import { CopyQueries } from './copy-queries.js';
+import { LocalCopies } from './local-copies.js';
+import type { PlacementState } from './placement-state.js';
+
+/**
+ * The component that replicates the bucket catalog, and makes this peer's copies follow it. See
+ * docs/internals/placement.md.
+ *
+ * The constructor loads the catalog and opens the stored copies, so that both can be read before the first
+ * input. It must run before the constructors of the other components.
+ */
+export class Placement implements Component {
+  readonly name = 'placement';
+  readonly #state: PlacementState;
+  readonly #core: ReplicaCore;
+  readonly #catalog: CatalogReplication;
+  readonly #lifecycle: CopyLifecycle;
+  /** The requests whose statements are not on disk yet. */
+  #flushing: { readonly mark: number; readonly request: number; readonly definition: BucketDefinition }[] =
+    [];
+  #catalogVersion = 0;
+  /** The names whose conflict has been logged. */
+  #conflicts: ReadonlySet<string> = new Set();
+  readonly handlers: MessageHandlers;
+  readonly inputs: InputHandlers;
+  readonly on: EventListeners;
+
+  /** @param bucket the catalog bucket */
+  constructor(core: ReplicaCore, state: PlacementState, bucket: BucketState, stored: StoredState) {
+    const queries = new CopyQueries(core);
+    this.#core = core;
+    this.#state = state;
+    this.#catalog = new CatalogReplication(core, state, bucket);
+    this.#lifecycle = new CopyLifecycle(core, new LocalCopies(core, state, stored), queries);
+    this.handlers = {
+      copyQuery: (turn, link, message) => queries.onQuery(turn, link, message),
+      copyReport: (turn, link, message) => queries.onReport(turn, link, message),
+    };
+    this.inputs = {
+      changeBucket: (turn, { request, change }) => this.#change(turn, request, change),
+      restored: (turn) => this.#lifecycle.onRecovered(turn),
+      flushed: (turn, { mark }) => {
+        queries.onFlushed(turn, mark);
+        this.#replyUpTo(turn, mark);
+      },
+    };
+    this.on = { copyChanged: (_turn, event) => queries.reset(event.bucket) };
+  }
+
+  #change(turn: Turn, request: number, change: BucketChange): void {
+    try {
+      const { statement, definition } = planChange(this.#core, turn.wall, change);
+      this.#catalog.add(turn, statement);
+      this.#flushing.push({ mark: turn.requestFlush(this.#core), request, definition });
+    } catch (error) {
+      turn.reply(request, toRumeurError(error));
+    }
+  }
+
+  #replyUpTo(turn: Turn, upTo: number): void {
+    if (this.#flushing.length === 0) return;
+    for (const { mark, request, definition } of this.#flushing)
+      if (mark <= upTo) turn.reply(request, { kind: 'bucketChanged', definition });
+    this.#flushing = this.#flushing.filter(({ mark }) => mark > upTo);
+  }
+
+  end(turn: Turn): void {
+    this.#catalog.loadChanges(turn);
+    if (this.#catalogVersion !== this.#state.catalog.version) this.#logConflicts(turn);
+    this.#lifecycle.end(turn);
+  }
+
+  #logConflicts(turn: Turn): void {
+    const state = this.#state;
+    const names = state.catalog.list().map(({ name }) => name);
+    const conflicts = new Set(names.filter((name) => state.findBuckets(name).length > 1));
+    for (const bucket of conflicts) {
+      if (this.#conflicts.has(bucket)) continue;
+      const { message, hint = '' } = createConflictError(bucket, state.findBuckets(bucket));
+      turn.log('warn', 'bucket-conflict', `${message}: ${hint}`, { bucket });
+    }
+    this.#conflicts = conflicts;
+    this.#catalogVersion = state.catalog.version;
+  }
+
+  nextWakeAt(now: number): number {
+    return this.#lifecycle.nextWakeAt(now);
+  }
+}
