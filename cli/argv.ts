@@ -52,6 +52,11 @@ const OPTIONS_WITH_VALUE: ReadonlySet<string> = new Set([
   '--out',
   '--prefix',
   '--from-bucket',
+  '--policy',
+  '--on',
+  '--shards',
+  '--replicas',
+  '--voters',
 ]);
 
 interface Words {

@@ -66,6 +66,12 @@ export const COMMANDS = {
   smembers: { group: 'crdts', aliases: [], load: loadBasic('smembers') },
   keys: { group: 'keys', aliases: ['ls'], load: loadBasic('keys') },
   buckets: { group: 'keys', aliases: [], load: loadTabular('buckets') },
+  bucket: {
+    group: 'keys',
+    aliases: [],
+    summary: 'creates, shows, updates and deletes a bucket in the whole cluster',
+    load: loadTabular('bucket'),
+  },
   doctor: {
     group: 'diagnostics',
     aliases: [],

@@ -7,8 +7,9 @@ import { formatTable } from '../format/table.js';
 export const command: CommandModule = {
   usage: {
     arguments: [],
-    details: `Lists the buckets in the peer's config. The policy determines how concurrent writes to a key are
-      resolved. For a set bucket, the count is the number of members.`,
+    details: `Lists the buckets of the peer's config and those created with bucket create. The policy
+      determines how concurrent writes to a key are resolved.
+      For a set bucket, the count is the number of members.`,
     examples: ['config1 buckets', 'config1 buckets --json'],
   },
 

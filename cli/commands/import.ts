@@ -113,9 +113,9 @@ class Import {
   static async open(context: CommandContext, input: Input): Promise<Import> {
     const { session } = context;
     const client = await session.connect();
-    const buckets = await listBuckets(client);
+    const buckets = new Map(await listBuckets(client));
     const to = session.options.bucket;
-    if (to !== undefined) requireBucket(buckets, to);
+    if (to !== undefined) buckets.set(to, requireBucket(buckets, to));
     const targets = new BucketMapper(buckets, { from: getTextOption(context, 'fromBucket'), to });
     return new Import(input, { session, client, targets, limits: (await session.target()).limits });
   }

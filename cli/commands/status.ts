@@ -11,6 +11,7 @@ import { formatDuration, formatKeyCount, formatSize } from '../format/units.js';
 import { formatGossipStats } from '../format/gossip-stats.js';
 import { formatLeader } from '../format/leader-status.js';
 import { formatLatencyTable } from '../format/latency.js';
+import { formatWarning } from '../format/placement.js';
 import { print, formatName } from '../output.js';
 import { formatLagLines, formatPeersTable, formatSyncSummary } from '../format/sync-status.js';
 import { formatTable } from '../format/table.js';
@@ -94,16 +95,20 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
 }
 
 /**
- * Returns one line for each write error. Also returns one line for each replaced cluster member whose old
- * identity still counts towards write quorums. Disk and heap errors are left out, because they are reported
- * separately.
+ * Returns one line for each write error and bucket warning. Also returns one line for each replaced cluster
+ * member whose old identity still counts towards write quorums. Disk and heap errors are left out, because
+ * they are reported separately.
  */
-function formatProblems({ buckets, readOnly, replacedMembers = [], refusedPeers = [] }: Status): string[] {
+function formatProblems(status: Status): string[] {
+  const { buckets, readOnly, replacedMembers = [], refusedPeers = [], bucketWarnings = [] } = status;
   const errors = Object.values(buckets).flatMap(({ writeError }) =>
     writeError && !readOnly && writeError.code !== 'MEMORY_FULL' ? formatWriteError(writeError) : [],
   );
   return [
-    ...[...new Set(errors)].map((error) => pc.red(formatName(`writes fail, ${error}`))),
+    ...new Set([
+      ...errors.map((error) => pc.red(formatName(`writes fail, ${error}`))),
+      ...bucketWarnings.map(formatWarning),
+    ]),
     ...refusedPeers.map(({ code, reason }) => pc.red(formatName(`${code}: ${reason}`))),
     ...replacedMembers.map((member) => pc.yellow(formatName(describeReplacedMember(member)))),
   ];

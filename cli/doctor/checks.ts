@@ -1,8 +1,10 @@
 /** The checks of `doctor`. Each is a pure function from facts to findings. */
 import { formatList } from '../../console/base/format.js';
+import { listBucketWarnings } from '../../console/network/bucket-checks.js';
 import { type HealthCode, runHealthCheck } from '../../console/network/health-checks.js';
 import { listNames, listRespondingPeers } from '../../console/network/peer-conditions.js';
 import { allowsUnauthenticated } from '../../src/config/security-mode.js';
+import type { BucketWarning } from '../../src/contract/schemas/buckets.js';
 import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
 import type { Status } from '../../src/contract/schemas/status.js';
 import { isBackupOverdue } from '../../src/contract/types/health.js';
@@ -37,6 +39,11 @@ const CLUSTER_FIXES = {
   PEER_BEHIND: 'run `rumeur <config> wait --synced`',
   MEMBER_REPLACED: 'run `rumeur <config> removePeer --evict <id>`',
 } satisfies Partial<Record<HealthCode & ProblemCode, string>>;
+
+const WARNING_CODES: Partial<Record<BucketWarning['code'], ProblemCode>> = {
+  conflict: 'BUCKET_CONFLICT',
+  unavailable: 'BUCKET_UNAVAILABLE',
+};
 
 /** Returns the findings in the order of `CHECKS`. A check without a finding has passed. */
 export function diagnose(facts: Facts): Finding[] {
@@ -121,6 +128,8 @@ function* checkRunning({ cluster, status: own }: RunningFacts, now: number): Ite
     const found = runHealthCheck(code, cluster);
     if (found) yield report(code, `${found.sentence}. ${found.detail}`, found.hint ?? CLUSTER_FIXES[code]);
   }
+  for (const { code, message, hint } of listBucketWarnings(cluster))
+    yield report(WARNING_CODES[code] ?? 'BUCKET_PLACEMENT', message, hint);
   for (const { code, reason } of own.refusedPeers ?? [])
     yield report(
       code,

@@ -1,5 +1,5 @@
 import type { BucketLag, PeerSync, Status } from '../../src/contract/schemas/status.js';
-import { TRUST_BUCKET, WRITERS_BUCKET } from '../../src/model/base/ids.js';
+import { CATALOG_BUCKET, TRUST_BUCKET, WRITERS_BUCKET } from '../../src/model/base/ids.js';
 import { pc } from './colors.js';
 import { formatDuration } from './units.js';
 import { type TableCell, formatPeerState, formatTable } from './table.js';
@@ -70,6 +70,7 @@ function formatLagCells(peer: PeerSync): [string, string] {
 }
 
 const SYSTEM_LABELS = new Map<string, string>([
+  [CATALOG_BUCKET, 'bucket definitions'],
   [TRUST_BUCKET, 'members and tokens'],
   [WRITERS_BUCKET, 'writer tables and backup schedule'],
 ]);

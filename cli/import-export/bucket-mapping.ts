@@ -79,7 +79,7 @@ export class BucketMapper {
         ? 'UNSUPPORTED_BY_POLICY'
         : 'BUCKET_UNKNOWN';
       throw new RumeurError(code, `nothing was written: ${fatal.map(describe).join('; ')}`, {
-        hint: 'add the buckets to the config, or choose a target with --from-bucket <name> --bucket <target>',
+        hint: 'create the buckets with `bucket create`, or choose a target with --from-bucket <name> --bucket <target>',
       });
     }
     for (const name of differing) printDiagnostic(`warning: ${describe(name)}`);

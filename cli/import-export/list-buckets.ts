@@ -1,4 +1,6 @@
 import { RumeurError } from '../../src/model/base/errors.js';
+import { createConflictError } from '../../src/model/placement/resolve-name.js';
+import { toUserName } from '../../src/model/placement/stored-names.js';
 import {
   ALL_KEYS,
   CLUSTER,
@@ -23,10 +25,20 @@ export async function listBuckets(client: Connection): Promise<BucketSummaries> 
   return new Map(Object.entries(value as Record<string, BucketListing>));
 }
 
-/** @throws RumeurError `BUCKET_UNKNOWN` */
+/**
+ * Finds a bucket by its plain or qualified name. A listing has ids only during a conflict, so otherwise the
+ * peer checks the id at the first request.
+ * @throws RumeurError `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`
+ */
 export function requireBucket(buckets: BucketSummaries, name: string): BucketListing {
-  const found = buckets.get(name);
+  const found = buckets.get(name) ?? buckets.get(toUserName(name));
   if (found) return found;
+  const definitions = [...buckets.keys()].filter((other) => toUserName(other) === name);
+  if (definitions.length > 1)
+    throw createConflictError(
+      name,
+      definitions.map((other) => ({ name, id: other.slice(name.length + 1) })),
+    );
   throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket ${JSON.stringify(name)}`, {
     hint: `the available buckets are ${[...buckets.keys()].join(', ')}`,
   });

@@ -1,5 +1,8 @@
 import { writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
+import type { Connection } from '../../src/client/connection.js';
+import type { BucketDetails } from '../../src/contract/schemas/buckets.js';
+import { CONFIG_ID } from '../../src/model/placement/stored-names.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { type Config, type ConfigInput, parseConfig } from '../../src/config/config.js';
 import { EnvironmentOverrides } from '../../src/config/environment.js';
@@ -7,6 +10,7 @@ import { loadConfig } from '../../src/config/load-config.js';
 import { join } from '../../src/security/join-cluster.js';
 import type { JoinResult } from '../../src/model/security/join-result.js';
 import { toDiskError } from '../../src/storage/disk-errors.js';
+import { listBuckets } from '../import-export/list-buckets.js';
 import { parseInvitation } from '../../src/protocol/invitation.js';
 import { printDiagnostic, escapeControlCharacters, formatName } from '../output.js';
 import { findNextFreePort } from '../free-ports.js';
@@ -51,14 +55,26 @@ export async function redeemInvitation(session: CliSession, invitation: string):
   };
 }
 
+type Policies = Record<string, { readonly policy: string }>;
+
 async function joinRunningPeer(session: CliSession, invitation: string): Promise<Redemption> {
   const client = await session.connect({ hasSecret: true });
-  const buckets = (await client.call('buckets', {})).value as Config['buckets'];
+  const buckets = await listConfigBuckets(client);
   // Wait twice as long as usual, because the joining peer is itself waiting for the inviter. If the joining
   // peer's request to the inviter fails, the resulting error is more useful than a timeout in the CLI.
   const joined = (await client.callWithin(2 * session.options.timeoutMs, 'join', invitation, {}))
     .value as JoinResult;
   return { joined, remarks: listConfigDifferences(buckets, joined) };
+}
+
+/** Omits the buckets that were created at run time, because the peers replicate their definitions. */
+async function listConfigBuckets(client: Connection): Promise<Policies> {
+  const buckets: Policies = {};
+  for (const label of (await listBuckets(client)).keys()) {
+    const { id, name, policy } = (await client.call('showBucket', label, {})).value as BucketDetails;
+    if (id === CONFIG_ID) buckets[name] = { policy };
+  }
+  return buckets;
 }
 
 async function joinNewPeer(invitation: string): Promise<Redemption> {
@@ -136,7 +152,7 @@ function toBucketConfig({ buckets }: JoinResult): Config['buckets'] {
   }
 }
 
-function listConfigDifferences(localBuckets: Config['buckets'], joined: JoinResult): string[] {
+function listConfigDifferences(localBuckets: Policies, joined: JoinResult): string[] {
   const [here, there] = [
     new Map(Object.entries(localBuckets)),
     new Map(Object.entries(toBucketConfig(joined))),

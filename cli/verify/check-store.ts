@@ -1,5 +1,6 @@
 import { RumeurError } from '../../src/model/base/errors.js';
-import { isSystemBucket } from '../../src/model/base/ids.js';
+import { type BucketName, isSystemBucket } from '../../src/model/base/ids.js';
+import { parseStoredName, toQualifiedName } from '../../src/model/placement/stored-names.js';
 import { type StoreReport, verifyStore } from '../../src/storage/offline-maintenance.js';
 import { pc } from '../format/colors.js';
 import type { CliSession } from '../session.js';
@@ -28,8 +29,12 @@ export async function checkStore(session: CliSession): Promise<StoreReport> {
   const shown = Object.entries(buckets).filter(([name]) => !isSystemBucket(name));
   const report = { buckets: Object.fromEntries(shown), problems };
   if (bucket === undefined) return report;
-  const found = report.buckets[bucket];
-  if (found) return { ...report, buckets: { [bucket]: found } };
+  // The report has one row for each stored copy, so a name can select several shards or definitions.
+  const found = shown.filter(([stored]) => {
+    const ref = parseStoredName(stored as BucketName);
+    return bucket === ref.name || bucket === toQualifiedName(ref);
+  });
+  if (found.length > 0) return { ...report, buckets: Object.fromEntries(found) };
   // Do not report an unknown bucket if the store is corrupt, because the corruption may be why the bucket is
   // missing.
   if (report.problems.length > 0) return { ...report, buckets: {} };

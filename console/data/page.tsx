@@ -4,6 +4,7 @@ import type { BucketSummary } from '../../src/contract/schemas/diagnostics.js';
 import { href, type PageProps } from '../base/route.js';
 import { StatusIcon } from '../base/status-icon.js';
 import { formatNumber, pluralize } from '../base/format.js';
+import { BucketPlacement, CreateBucket } from './bucket-admin.js';
 import { KeyList } from './key-list.js';
 import { KeyDetails } from './key-details.js';
 import type { DataRouteState } from './route-state.js';
@@ -19,7 +20,7 @@ const POLICY_LABELS: Readonly<Record<BucketPolicy, string>> = {
 };
 
 export function DataPage(props: PageProps): VNode {
-  const { clusterStatus, route } = props;
+  const { client, clusterStatus, route } = props;
   const buckets = new Map(
     Object.entries(clusterStatus.peers.find(({ id }) => id === clusterStatus.self)?.status?.buckets ?? {}),
   );
@@ -27,18 +28,29 @@ export function DataPage(props: PageProps): VNode {
   const [, named = '', ...key] = route.path;
   const [bucket, name] = [named || 'default', key.join('/')];
   const summary = buckets.get(bucket);
-  const routeState = summary && { ...props, bucket, summary, name };
+  const { view } = route.query;
+  const routeState = view === undefined && summary && { ...props, bucket, summary, name };
   const isOpen = routeState && (name !== '' || route.query['new'] !== undefined);
   return (
     <div class={isOpen ? 'data with-key' : 'data'}>
       <header class="actions">
-        {routeState ? <Title {...routeState} /> : <h1>This peer has no bucket {bucket}</h1>}
+        {routeState ? <Title {...routeState} /> : <h1>{formatHeading(view, bucket)}</h1>}
+        {view !== 'create' && summary && (
+          <a class="btn" href={href(['data', bucket], routeState ? { view: 'placement' } : {})}>
+            {routeState ? 'Placement' : 'Show keys'}
+          </a>
+        )}
       </header>
       <nav aria-label="Buckets">
         {[...buckets].map(([one, summary]) => (
-          <Bucket key={one} name={one} summary={summary} isCurrent={one === bucket} />
+          <Bucket key={one} name={one} summary={summary} isCurrent={one === bucket && view !== 'create'} />
         ))}
+        <a href={href(['data'], { view: 'create' })} aria-current={view === 'create'}>
+          New bucket…
+        </a>
       </nav>
+      {view === 'create' && <CreateBucket client={client} />}
+      {view === 'placement' && <BucketPlacement key={bucket} client={client} bucket={bucket} />}
       {routeState && (
         <section key={bucket} class="key-list" aria-label="Keys of the bucket">
           <Search {...routeState} />
@@ -48,6 +60,11 @@ export function DataPage(props: PageProps): VNode {
       {isOpen && <KeyDetails key={`${bucket}/${name}`} {...routeState} />}
     </div>
   );
+}
+
+function formatHeading(view: string | undefined, bucket: string): string {
+  if (view === 'create') return 'New bucket';
+  return view === 'placement' ? `Placement of ${bucket}` : `This peer has no bucket ${bucket}`;
 }
 
 function Title({ bucket, route, summary: { policy, keys, conflicts } }: DataRouteState): VNode {

@@ -1,8 +1,9 @@
-import { describeReplacedMember, isBackupOverdue } from '../../src/contract/types/health.js';
+import { describeReplacedMember, isBackupOverdue, toWriteError } from '../../src/contract/types/health.js';
 import type { ClusterStatus, ClusterPeer } from '../../src/contract/schemas/diagnostics.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/heap-pressure-levels.js';
 import type { HealthState } from '../base/health-state.js';
 import { formatDuration, formatNumber, formatElapsed, formatList, pluralize, sum } from '../base/format.js';
+import { listBucketWarnings } from './bucket-checks.js';
 import {
   type RespondingPeer,
   listRespondingPeers,
@@ -22,7 +23,7 @@ import {
 export type Remedy =
   | { readonly do: 'heal' }
   | { readonly do: 'start' | 'inspect'; readonly peer: string }
-  | { readonly do: 'resolve'; readonly bucket: string };
+  | { readonly do: 'resolve' | 'place'; readonly bucket: string };
 
 export interface HealthFinding {
   readonly state: HealthState;
@@ -191,6 +192,26 @@ const checkWrites: Check = ({ clusterStatus, groups, up }) => {
     }
   return undefined;
 };
+
+/** @param isBlocking selects the warnings that make writes fail, or the others */
+const checkBucketWarnings =
+  (isBlocking: boolean): Check =>
+  ({ clusterStatus }) => {
+    const [first, ...others] = listBucketWarnings(clusterStatus).filter(
+      (warning) => (toWriteError(warning) !== undefined) === isBlocking,
+    );
+    if (!first) return undefined;
+    const { bucket, message, hint, peers } = first;
+    const more =
+      others.length > 0 ? ` Run doctor to list ${pluralize(others.length, 'similar problem')}.` : '';
+    return {
+      state: isBlocking ? 'fault' : 'behind',
+      sentence: message.charAt(0).toUpperCase() + message.slice(1),
+      detail: `${isBlocking ? 'Requests fail at' : 'Reported by'} ${formatList([...peers])}.${more}`,
+      hint,
+      remedy: { do: 'place', bucket },
+    };
+  };
 
 const checkReplacedMembers: Check = ({ up }) => {
   const [member] = up.flatMap(({ status }) => status.replacedMembers ?? []);
@@ -371,6 +392,7 @@ const CHECKS = {
   MEMORY_LOW: checkMemory,
   PEER_UNREACHABLE: checkUnresponsive,
   PEER_STARTING: checkStarting,
+  BUCKET_UNUSABLE: checkBucketWarnings(true),
   NO_LEADER: checkLeaders,
   VOTER_MISSING: checkVoters,
   BUCKET_MISMATCH: checkRefusedBuckets,
@@ -378,6 +400,7 @@ const CHECKS = {
   CLOCK_OFFSET: checkClocks,
   WRITES_FAIL: checkWrites,
   PEER_BEHIND: checkLag,
+  BUCKET_PLACEMENT: checkBucketWarnings(false),
   BACKUP_FAILING: checkBackups,
   MEMBER_REPLACED: checkReplacedMembers,
   KEY_CONFLICTS: checkConflicts,

@@ -178,6 +178,12 @@ function RemedyButton({
           Inspect {remedy.peer}
         </a>
       );
+    case 'place':
+      return (
+        <a class="btn main" href={href(['data', remedy.bucket], { view: 'placement' })}>
+          Show placement
+        </a>
+      );
     case 'resolve':
       return (
         <a class="btn main" href={href(['data', remedy.bucket], { conflicts: '1' })}>

@@ -66,16 +66,18 @@ export function findPartitions(clusterStatus: ClusterStatus): RespondingPeer[][]
  * @returns the name of a diverged bucket, if there is one
  */
 export function findDivergedBucket(peer: ClusterPeer, { peers }: ClusterStatus): string | undefined {
-  const getHash = ({ status, lag }: ClusterPeer, bucket: string): string | undefined => {
-    const { policy, hash } = status?.buckets[bucket] ?? {};
+  const getHashes = ({ status, lag }: ClusterPeer, bucket: string): Record<string, string | null> => {
+    const { policy, hash = null, copyHashes } = status?.buckets[bucket] ?? {};
     return policy !== peer.status?.buckets[bucket]?.policy || Object.hasOwn(lag, bucket)
-      ? undefined
-      : (hash ?? undefined);
+      ? {}
+      : (copyHashes ?? { [bucket]: hash });
   };
-  return Object.keys(peer.status?.buckets ?? {}).find((bucket) => {
-    const [own, all] = [getHash(peer, bucket), peers.flatMap((one) => getHash(one, bucket) ?? [])];
-    return own !== undefined && 2 * all.filter((hash) => hash === own).length <= all.length;
-  });
+  return Object.keys(peer.status?.buckets ?? {}).find((bucket) =>
+    Object.entries(getHashes(peer, bucket)).some(([copy, own]) => {
+      const all = peers.flatMap((one) => getHashes(one, bucket)[copy] ?? []);
+      return own !== null && 2 * all.filter((hash) => hash === own).length <= all.length;
+    }),
+  );
 }
 
 export interface PeerCondition {

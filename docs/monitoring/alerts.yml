@@ -118,8 +118,17 @@ groups:
           action: Do not restart another voter. Run `rumeur <config> voters <bucket>`, which suggests a fix.
           runbook: docs/guides/replace-peer.md#replace-a-voter
 
+      - alert: RumeurBucketConflict
+        expr: max by (job) (rumeur_bucket_warnings{code="conflict"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A bucket name has several definitions, so requests that use the name fail
+          action: Run `rumeur <config> status`. Export one definition, import it into the other, and delete it.
+          runbook: docs/guides/buckets.md#resolve-a-conflict
+
       - alert: RumeurNotWritable
-        expr: rumeur_writable == 0 unless rumeur_has_leader == 0 unless on (job, instance) (rumeur_read_only == 1 or rumeur_memory_state >= 2)
+        expr: rumeur_writable == 0 unless rumeur_has_leader == 0 unless on (job, instance) (rumeur_read_only == 1 or rumeur_memory_state >= 2 or rumeur_bucket_warnings{code="conflict"} > 0)
         for: 1m
         labels: { severity: critical }
         annotations:

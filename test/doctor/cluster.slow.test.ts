@@ -58,7 +58,7 @@ test('passes a healthy cluster with a temporary peer, then reports dead voters',
 test('reports a wrong advertise setting from both ends, and buckets that differ', async () => {
   const [unused = 0] = await findFreePorts(1);
   const wrong = { advertise: `http://127.0.0.1:${unused}`, buckets: { extra: {} } };
-  const peers = await configurePair(cluster, wrong);
+  const peers = await configurePair(cluster, wrong, { buckets: { extra: { policy: 'counter' } } });
   await startAll(peers);
   for (const peer of peers) {
     const report = await waitForCodes(peer, 'ADDRESS_UNREACHABLE', 'BUCKET_MISMATCH');

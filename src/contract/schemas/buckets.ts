@@ -25,9 +25,16 @@ export const bucketWarning = z.strictObject({
 /** A problem with the definition or the placement of a bucket. @interface */
 export type BucketWarning = Infer<typeof bucketWarning>;
 
+/** A warning in a status. `bucket` is the name under which the status shows the bucket. */
+export const namedBucketWarning = bucketWarning.extend({ bucket: z.string() });
+/** A problem of a named bucket. @interface */
+export type NamedBucketWarning = Infer<typeof namedBucketWarning>;
+
 export const bucketIdentity = z.strictObject({
   name: z.string(),
-  /** Distinguishes the definitions of one name. `<name>@<id>` selects this one wherever a name is expected. */
+  /**
+   * Distinguishes the definitions of one name. `<name>@<id>` selects this one wherever a name is expected.
+   */
   id: z.string(),
   policy,
   /** Milliseconds since 1970; `null` for a bucket that only config files declare. */

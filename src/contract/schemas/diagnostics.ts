@@ -5,10 +5,12 @@
  * responses from other peers.
  */
 import * as z from 'zod';
-import { isBucketName, isId, type WriterId } from '../../model/base/ids.js';
+import { isId, type WriterId } from '../../model/base/ids.js';
 import { MEMORY_STATES } from '../../model/heap-pressure-levels.js';
+import { isStoredName } from '../../model/placement/stored-names.js';
 import { isDotText } from '../../model/vector/dot.js';
 import { MAX_LISTED_PEERS } from '../limits.js';
+import { namedBucketWarning } from './buckets.js';
 import {
   backupStatus,
   code,
@@ -23,7 +25,8 @@ import {
 const [text, number] = [z.string(), z.number()];
 const id = text.refine((one): boolean => isId(one));
 const url = text.refine((one) => one === '' || (/^https?:/.test(one) && URL.canParse(one)));
-const bucket = text.refine((name): boolean => isBucketName(name));
+/** A `nodeSummary` has stored names. A `clusterStatus` has the users' names, which may be `<name>@config`. */
+const bucket = text.refine((name): boolean => isStoredName(name.replace(/@config$/, '')));
 const VIA = ['push', 'delta', 'repair'] as const;
 
 const bucketSummary = z.object({
@@ -36,6 +39,10 @@ const bucketSummary = z.object({
    * cannot be compared with those of other peers.
    */
   hash: text.nullable(),
+  /**
+   * For a bucket that was created at run time: the hash of each local copy or shard, by its internal name.
+   */
+  copyHashes: z.record(text, text.nullable()).exactOptional(),
   leadership: z.object(leadership.shape).exactOptional(),
   /** Why a write to this bucket would currently fail; absent while writes are accepted. */
   writeError: writeError.exactOptional(),
@@ -102,6 +109,8 @@ const peerSummary = z.object({
   /** The cluster's scheduled backups; absent if the peer's config has no `backup`. */
   backup: z.object(backupStatus.shape).exactOptional(),
   buckets: z.record(bucket, bucketSummary),
+  /** The problems with the definition or the placement of any bucket; absent if there are none. */
+  bucketWarnings: z.array(namedBucketWarning).exactOptional(),
   /**
    * The former identities of peers. These identities should be evicted from the cluster. Absent if there are
    * none.

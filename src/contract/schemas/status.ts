@@ -1,6 +1,7 @@
 /* The results of `status`, `getPeers`, `buckets`, `checkSync` and `verify`. Times are ms since 1970. */
 import * as z from 'zod';
 import { MEMORY_STATES, type MemoryStatus } from '../../model/heap-pressure-levels.js';
+import { namedBucketWarning } from './buckets.js';
 import {
   backupStatus,
   code,
@@ -41,7 +42,9 @@ export const peerInfo = z.strictObject({
   direction: z.enum(['in', 'out']).nullable(),
   /** How this peer learned the address. `inbound` means that it was seen only on an incoming connection. */
   discoveredVia: z.enum(['config', 'dns', 'added', 'gossip', 'inbound']),
-  /** Present if the remote peer is temporary. Such a peer has no `url`, and is listed only while it is linked. */
+  /**
+   * Present if the remote peer is temporary. Such a peer has no `url`, and is listed only while it is linked.
+   */
   temporary: z.literal(true).exactOptional(),
   /**
    * Why the last connection attempt was rejected, for example because a peer's key was evicted from the
@@ -99,7 +102,10 @@ export const bucketStatus = z.strictObject({
   writeError: writeError.exactOptional(),
   /** The order-independent hash of the live entries, 32 hex digits. */
   hash: text,
-  /** The version vector. For each writer id, the ranges of sequence numbers seen, such as `1-5,7-9`. */
+  /**
+   * The version vector. For each writer id, the ranges of sequence numbers seen, such as `1-5,7-9`. It is
+   * empty if the peer holds several shards of the bucket.
+   */
   vector: z.record(text, text),
   /**
    * A summary of a large version vector: the number of writer ids, and a hash of the whole vector (32 hex
@@ -282,7 +288,13 @@ export const status = z.strictObject({
   disk: diskStatus.exactOptional(),
   /** How full the JavaScript heap is. Absent while the store is read-only. */
   memory: memoryStatus.exactOptional(),
+  /**
+   * The buckets that this peer holds. The shards of a bucket are summed. While a name has several
+   * definitions, each appears as `<name>@<id>`.
+   */
   buckets: z.record(text, bucketStatus),
+  /** The problems with the definition or the placement of any bucket. Absent if there are none. */
+  bucketWarnings: z.array(namedBucketWarning).exactOptional(),
   peers: z.array(peerSync),
   /**
    * The former identities of peers. These identities should be evicted from the cluster. Absent if there are

@@ -1,8 +1,22 @@
+import type { BucketWarning } from '../schemas/buckets.js';
 import type { BackupStatus, ReplacedMember, WriteError } from '../schemas/shared-reply-fields.js';
 
 /** Formats a write error as one line. */
 export const formatWriteError = ({ code, message, hint }: WriteError): string =>
   `${code}: ${message}${hint === undefined ? '' : `; ${hint}`}`;
+
+const WARNING_ERRORS: Partial<Record<BucketWarning['code'], WriteError['code']>> = {
+  conflict: 'BUCKET_CONFLICT',
+  unavailable: 'BUCKET_UNAVAILABLE',
+};
+
+/**
+ * Returns the error that writes get because of a warning, or `undefined` if the warning does not affect them.
+ */
+export function toWriteError({ code: warningCode, message, hint }: BucketWarning): WriteError | undefined {
+  const code = WARNING_ERRORS[warningCode];
+  return code && { code, message, hint };
+}
 
 /**
  * Returns a warning about a peer's former identity. The warning includes the command that evicts this

@@ -20,6 +20,7 @@ const MAX_SHOWN_WRITERS = 10;
  * - This peer has stopped, or it knows of other peers but is connected to none of them.
  * - A neighbour is unresponsive and has not confirmed some of the writes sent to it.
  * - A neighbour has configured the bucket with a different policy.
+ * - The copy of this peer, or of an assigned neighbour, is missing or still joining.
  * @param view the stored data; if it is undefined, `gcBlockedBy` is empty
  */
 export function buildBucketStatuses(
@@ -35,7 +36,8 @@ export function buildBucketStatuses(
   const isDisconnected = hasStopped || (knowsOthers && links.every(({ hello }) => hello?.temporary));
   return Object.fromEntries(
     listUserBuckets(core).map((bucket) => {
-      const inSync = !isDisconnected && links.every((link) => isInSync(core, bucket, link));
+      const inSync =
+        !isDisconnected && bucket.copy !== 'joining' && links.every((link) => isInSync(core, bucket, link));
       return [
         bucket.name,
         {
@@ -100,12 +102,12 @@ export function findDeferredUntil(core: ReplicaCore): Record<BucketName, number>
   return deferredUntil;
 }
 
-/** Returns the configured buckets, excluding system buckets. */
+/** Returns the open buckets, excluding system buckets. */
 export const listUserBuckets = ({ buckets }: ReplicaCore): BucketState[] =>
   [...buckets.values()].filter(({ name }) => !isSystemBucket(name));
 
 /** The maximum number of cluster members listed in `gcBlockedBy`. */
-const MAX_GC_BLOCKERS = 8;
+export const MAX_GC_BLOCKERS = 8;
 /**
  * The maximum number of version ranges to search for tombstones, in total for all cluster members. Searching
  * this many ranges takes a few milliseconds.

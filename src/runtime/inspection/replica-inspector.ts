@@ -1,7 +1,13 @@
 import type { LinkSummary } from '../../contract/schemas/diagnostics.js';
 import type { PeerRef, WriteError } from '../../contract/schemas/shared-reply-fields.js';
 import type { BucketInfo, PeerInfo, Status } from '../../contract/schemas/status.js';
-import { type BucketName, type WriterId, type PeerId, TRUST_BUCKET } from '../../model/base/ids.js';
+import {
+  type BucketName,
+  CATALOG_BUCKET,
+  type WriterId,
+  type PeerId,
+  TRUST_BUCKET,
+} from '../../model/base/ids.js';
 import type { TableUsage } from '../../model/base/table-size-metrics.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
 import type { MemoryState } from '../../model/heap-pressure-levels.js';
@@ -291,13 +297,17 @@ export class ReplicaInspector {
     return this.#links.some((link) => buckets.some((bucket) => findMissingDots(link, bucket).size > 0));
   }
 
-  /** Whether some neighbour has received, or has been sent, every write that was made at this peer. */
+  /** Whether, in each bucket, some neighbour has received or has been sent every write made at this peer. */
   hasPassedOnWrites(): boolean {
     const { core } = this.#replica;
     const { writerId } = core;
-    const hasAll = (link: Link, bucket: BucketState): boolean =>
-      !link.shared.has(bucket.name) || remoteHas(link, bucket, writerId, bucket.vector.get(writerId));
-    return this.#links.some((link) => listUserBuckets(core).every((bucket) => hasAll(link, bucket)));
+    const links = this.#links;
+    const isPassedOn = (bucket: BucketState): boolean => {
+      const holders = links.filter(({ shared }) => shared.has(bucket.name));
+      const written = bucket.vector.get(writerId);
+      return holders.length === 0 || holders.some((link) => remoteHas(link, bucket, writerId, written));
+    };
+    return links.length > 0 && listUserBuckets(core).every(isPassedOn);
   }
 
   /**
@@ -349,8 +359,8 @@ export class ReplicaInspector {
   }
 
   /**
-   * Returns the replication part of the status. In this result, values with a TTL are still counted as
-   * tombstones, and the buckets have no `leadership` or `writeError` field.
+   * Returns the replication part of the status. In this result, buckets have their stored names and no
+   * `leadership` or `writeError` field, and values with a TTL are still counted as tombstones.
    */
   replication(): ReplicationStatus {
     const { replica, failure, handle } = this.#supervisor.incarnation;
@@ -368,9 +378,11 @@ export class ReplicaInspector {
       members,
       handle.closeReason ? undefined : core.view,
     );
-    const trust = core.buckets.get(TRUST_BUCKET);
+    const [trust, catalog] = [core.buckets.get(TRUST_BUCKET), core.buckets.get(CATALOG_BUCKET)];
     const isLinkInSync = (link: Link): boolean =>
-      !describeRefusedBuckets(link).refused && (!trust || !link.identity || isInSync(core, trust, link));
+      !describeRefusedBuckets(link).refused &&
+      (!catalog || isInSync(core, catalog, link)) &&
+      (!trust || !link.identity || isInSync(core, trust, link));
     const deferredUntil = findDeferredUntil(core);
     return {
       buckets,

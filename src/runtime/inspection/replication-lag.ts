@@ -18,6 +18,7 @@ export function countBehind(bucket: BucketState, link: Link): number {
 
 /** Counts the writes that the local peer has but that a neighbour is not known to have. */
 export function countAhead(bucket: BucketState, link: Link): number {
+  if (!link.shared.has(bucket.name)) return 0;
   const known = link.vectors.get(bucket.name);
   if (!known) return bucket.vector.count();
   return isPresumedInSync(link, bucket) || bucket.vector.within(known)
@@ -34,15 +35,23 @@ const isVectorPending = ({ name }: BucketState, { differsSince, completeVectors 
 
 /**
  * Returns whether both peers are known to have seen the same writes of a bucket, and all sent writes are
- * confirmed. A neighbour that does not hold the bucket is in sync.
+ * confirmed. A neighbour that neither holds the bucket nor is assigned to it counts as in sync.
  */
-export const isInSync = (core: ReplicaCore, bucket: BucketState, link: Link): boolean =>
-  link.shared.has(bucket.name)
-    ? !isVectorPending(bucket, link) &&
-      countBehind(bucket, link) === 0 &&
-      countAhead(bucket, link) === 0 &&
-      countUnconfirmed(core, link) === 0
-    : !link.refused.has(bucket.name);
+export function isInSync(core: ReplicaCore, bucket: BucketState, link: Link): boolean {
+  const remoteCopy = link.shared.get(bucket.name);
+  if (remoteCopy === undefined)
+    return (
+      !link.refused.has(bucket.name) &&
+      !core.placement.listAssigned(bucket.name).some((peer) => peer === link.hello?.peer)
+    );
+  return (
+    remoteCopy !== 'joining' &&
+    !isVectorPending(bucket, link) &&
+    countBehind(bucket, link) === 0 &&
+    countAhead(bucket, link) === 0 &&
+    countUnconfirmed(core, link) === 0
+  );
+}
 
 /** Returns the user buckets that are not replicated over a link, with the reasons. */
 export function describeRefusedBuckets(link: Link): { refused?: Record<string, string> } {
@@ -119,8 +128,7 @@ function findLastKnownLag(core: ReplicaCore, peer: PeerId, { members, lastSeen }
   const isByLink = lastLink !== undefined && lastLink.at >= (announced?.at ?? 0) && lastLink.vectors.size > 0;
   const last = isByLink ? lastLink : announced;
   if (!last) return { buckets: {} };
-  // If the offline peer reported no version vector for a bucket, that peer does not have the bucket
-  // configured.
+  // If the offline peer reported no version vector for a bucket, that peer does not hold the bucket.
   const lags = [...core.buckets.values()].flatMap((bucket): [string, BucketLag][] => {
     const vector = last.vectors.get(bucket.name);
     const lag = vector ? compareVectors(bucket, vector) : { behind: 0, ahead: 0 };

@@ -1,5 +1,6 @@
 import type { RumeurError } from '../../model/base/errors.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 import { findClockError } from '../../replica/core/clock-offset.js';
 import type { ReplicaCore } from '../../replica/core/shared-state.js';
 import { explainMissingLeader } from '../../replica/consensus/status.js';
@@ -38,7 +39,7 @@ export function findWriteError(
   if (leader && (role !== 'leader' || failureTolerance >= 0)) return undefined;
   return {
     code: 'NOT_LEADER',
-    message: `bucket '${bucket}' has no leader`,
-    hint: explainMissingLeader(bucket, leadership),
+    message: `bucket '${toUserName(bucket)}' has no leader`,
+    hint: explainMissingLeader(toUserName(bucket), leadership),
   };
 }

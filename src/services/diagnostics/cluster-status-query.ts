@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RumeurError } from '../../model/base/errors.js';
 import type { TracedWrite } from '../../protocol/messages.js';
+import { nameClusterStatus, nameWrite } from '../status/bucket-names.js';
 import { ResponseCollector, type PeerResponse } from './response-collector.js';
 import type { MetricsRecorder } from './metrics-history-recorder.js';
 import { type ExpectedPeer, findMissing, LagTable } from './lag-table.js';
@@ -39,7 +40,7 @@ interface RoundResult {
   readonly demo?: DemoTopology;
 }
 
-/** The outcome of one status query. */
+/** The outcome of one status query. Buckets have their stored names. */
 export interface QueryResult extends Pick<RoundResult, 'responses'> {
   readonly status: ClusterStatus;
   /** The peers that were expected to answer, but did not. */
@@ -82,7 +83,8 @@ export class ClusterQuery {
   /** @param checkup whether each peer adds a `Checkup` to its summary */
   async clusterStatus(checkup = false): Promise<ClusterStatus> {
     this.#wantsCheckup ||= checkup;
-    return (await this.queryPeers()).status;
+    const { status } = await this.queryPeers();
+    return nameClusterStatus(this.#context.readState().engine.placement, status);
   }
 
   queryPeers(): Promise<QueryResult> {
@@ -105,8 +107,8 @@ export class ClusterQuery {
       this.#sampler.builders.find((sampled) => toWriteKey(sampled.name) === id) ??
       new TraceBuilder(name);
     this.#traced.set(id, builder);
-    await this.clusterStatus();
-    return builder.trace;
+    await this.queryPeers();
+    return nameWrite(this.#context.readState().engine.placement, builder.trace);
   }
 
   /** Ignores responses to earlier rounds. */

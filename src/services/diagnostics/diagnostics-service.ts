@@ -10,6 +10,7 @@ import type { EngineListener } from '../../runtime/replica-engine-interface.js';
 import { VERSION } from '../../model/base/package-version.js';
 import type { KvService } from '../kv/kv-service.js';
 import type { ReadContext } from '../kv/reads/reader-provider.js';
+import { nameWrite } from '../status/bucket-names.js';
 import type { StatusDependencies, StatusService } from '../status/status-service.js';
 import { ClusterMonitor } from './cluster-status-queries.js';
 import { Explainer } from './explain.js';
@@ -64,7 +65,7 @@ export class DiagnosticsService implements EngineListener {
     const bucket = engine.bucket(name);
     return kv.whenReadable(bucket, () => {
       const explainer = new Explainer(reads.reader, this.#provenance, engine.inspector, ephemeral.clock);
-      return explainer.explain(bucket, key, maxValueBytes);
+      return nameWrite(engine.placement, explainer.explain(bucket, key, maxValueBytes));
     });
   }
 
@@ -120,6 +121,7 @@ export class DiagnosticsService implements EngineListener {
       failure,
       backup: status.backupSchedule?.status,
       diskBytes: disk?.fileBytes ?? null,
+      listWarnings: () => status.listWarnings(),
       buckets: () =>
         Object.fromEntries(
           Object.entries(kv.buckets()).map(([name, info]) => [

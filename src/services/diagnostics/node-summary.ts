@@ -14,6 +14,7 @@ import type {
   BucketSummary,
   RecentWrite,
 } from '../../contract/schemas/diagnostics.js';
+import type { NamedBucketWarning } from '../../contract/schemas/buckets.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { ExpectedPeer } from './lag-table.js';
 
@@ -28,6 +29,8 @@ export interface LocalState
   readonly failure: PeerSummary['failure'];
   readonly backup: PeerSummary['backup'];
   readonly diskBytes: number | null;
+  listWarnings(): NamedBucketWarning[];
+  /** By stored name. */
   buckets(): Record<string, Omit<BucketSummary, 'hash'>>;
 }
 
@@ -39,7 +42,7 @@ export function buildNodeSummary(
 ): NodeSummary {
   const { engine, name, url, cluster, clock, version, uptimeMs, failure, provenance } = local;
   const { inspector } = engine;
-  const [infos, all] = [local.buckets(), engine.buckets()];
+  const [infos, all, bucketWarnings] = [local.buckets(), engine.buckets(), local.listWarnings()];
   const buckets = all.map((state) => {
     const [bucket, hash] = [state.name, hasUncoveredDeletes(state) ? null : state.stateHash.toText()];
     return [bucket, { ...infos[bucket], hash } as BucketSummary] as const;
@@ -58,6 +61,7 @@ export function buildNodeSummary(
       ...(inspector.memoryState !== 'ok' && { memory: inspector.memoryState }),
       ...(local.backup && { backup: local.backup }),
       buckets: Object.fromEntries(buckets),
+      ...(bucketWarnings.length > 0 && { bucketWarnings }),
       ...inspector.replacedMembers(),
       links: inspector.responsiveLinks(),
       writes: listRecentWrites(local),

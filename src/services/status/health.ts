@@ -3,6 +3,7 @@ import type { DnsStatus } from '../../contract/schemas/status.js';
 import type { Health } from '../../contract/types/health.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import { RumeurError } from '../../model/base/errors.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 
 /** How long a starting peer waits for peers that it cannot reach, or for a leader, in milliseconds. */
@@ -14,6 +15,9 @@ const MAX_UNREACHABLE_WAIT_MS = 10_000;
 const MAX_RECOVERY_MS = 60_000;
 
 const CATCHING_UP = 'the peer is still catching up';
+
+/** The checks that decide whether a peer is alive and ready. */
+export type Readiness = Omit<Health, 'writes'>;
 
 export interface HealthDependencies {
   readonly engine: Engine;
@@ -39,7 +43,7 @@ export class HealthChecker {
     this.#waitingSince = dependencies.wallClock();
   }
 
-  check(): Omit<Health, 'writes'> {
+  check(): Readiness {
     const { engine, wallClock } = this.#dependencies;
     const { inspector, state, writeRefusal } = engine;
     const { failure } = inspector.resources();
@@ -62,7 +66,7 @@ export class HealthChecker {
     const group = groups.find(({ state }) => state.leaderName !== undefined && state.isCatchingUp);
     let behind: string | undefined;
     if (source !== undefined) behind = `${CATCHING_UP} with ${source}`;
-    else if (group) behind = `${CATCHING_UP} as a voter of '${group.name}'`;
+    else if (group) behind = `${CATCHING_UP} as a voter of '${toUserName(group.name)}'`;
     else if (isIsolated && isEmpty) behind = `${CATCHING_UP}: it has no data, and reaches none of its peers`;
     if (behind !== undefined) this.#waitingSince = now;
     if (behind !== undefined || now - this.#waitingSince >= MAX_UNREACHABLE_WAIT_MS) return behind;
@@ -86,12 +90,12 @@ interface Waiter {
  * when no waiter is left.
  */
 export class ReadinessWaiter {
-  readonly #health: () => Health;
+  readonly #health: () => Readiness;
   readonly #closed: () => RumeurError | undefined;
   readonly #waiting = new Set<Waiter>();
 
   /** @param closed returns an error once the peer has closed */
-  constructor(health: () => Health, closed: () => RumeurError | undefined) {
+  constructor(health: () => Readiness, closed: () => RumeurError | undefined) {
     this.#health = health;
     this.#closed = closed;
   }

@@ -6,7 +6,6 @@ import { ALL_KEYS } from '../../model/security/grant.js';
 import { getBucket, pickOptions } from '../../contract/shared-options.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 import type { Services } from '../services.js';
-import { filterByBucket } from './single-bucket-status.js';
 
 const MAX_LISTED_KEYS = 1000;
 const LIST_KEYS_TIMEOUT_MS = 250;
@@ -19,7 +18,7 @@ export const STATUS_OPERATIONS: readonly Operation[] = [
     output: ({ reply, status }) => reply(status),
     access: 'read',
     resource: 'cluster',
-    handler: ({ service }, _args, { bucket }) => ({ value: filterByBucket(service.status.status(), bucket) }),
+    handler: ({ service }, _args, { bucket }) => ({ value: service.status.status(bucket) }),
     // The HTTP response has extra status fields, for compatibility with monitoring tools that were built for
     // other databases.
     http: {
@@ -40,7 +39,7 @@ export const STATUS_OPERATIONS: readonly Operation[] = [
     httpHandler: async ({ service, auth }, _args, options) => {
       const listed = getBucket(options);
       const keys = auth.isAllowed('read', listed, ALL_KEYS) ? await listKeys(service, listed) : [];
-      const status = filterByBucket(service.status.status(), options.bucket);
+      const status = service.status.status(options.bucket);
       const buckets = Object.values(status.buckets);
       const group = [status.buckets[DEFAULT_BUCKET], ...buckets].find(
         (bucket) => bucket?.leadership,

@@ -1,8 +1,10 @@
 import type { PeerReport, ReportedLeader } from '../../contract/types/peer-report.js';
-import type { Health } from '../../contract/types/health.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 import { type Access, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
+import { toDisplayName } from './bucket-names.js';
+import type { Readiness } from './health.js';
 
 const MAX_REPORTED_PEERS = 64;
 /** How long probes without a list of peers reuse one summary. Its cost grows with the number of peers. */
@@ -22,10 +24,10 @@ export class PeerReporter {
   readonly #engine: Engine;
   readonly #consensus: ConsensusService;
   readonly #cluster: string;
-  readonly #readHealth: () => Health;
+  readonly #readHealth: () => Readiness;
   #cached: { readonly summary: Summary; readonly until: number } | undefined;
 
-  constructor(engine: Engine, consensus: ConsensusService, cluster: string, readHealth: () => Health) {
+  constructor(engine: Engine, consensus: ConsensusService, cluster: string, readHealth: () => Readiness) {
     this.#engine = engine;
     this.#consensus = consensus;
     this.#cluster = cluster;
@@ -38,10 +40,11 @@ export class PeerReporter {
       this.#cached = { summary: this.#summarize(), until: clockMs + SUMMARY_TTL_MS };
     const { peers, ...summary } = this.#cached.summary;
     const leaders = new Map<string, ReportedLeader>();
-    for (const [name, { state }] of this.#consensus.buckets) {
+    for (const [stored, { state }] of this.#consensus.buckets) {
+      const name = toUserName(stored);
       if (!auth.isAllowed('write', name, SOME_KEY) && !auth.isAllowed('read', name, SOME_KEY)) continue;
       const { leader, term } = state.leadership;
-      leaders.set(name, { id: leader?.id ?? null, term });
+      leaders.set(toDisplayName(this.#engine.placement, stored), { id: leader?.id ?? null, term });
     }
     const lockBucket = this.#consensus.findDefaultName();
     return {

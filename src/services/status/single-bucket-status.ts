@@ -1,35 +1,46 @@
 import { RumeurError } from '../../model/base/errors.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 import type { PeerSync, Status } from '../../contract/schemas/status.js';
 
+type Filter = <T>(byBucket?: Readonly<Record<string, T>>) => Record<string, T> | undefined;
+
 /**
- * Restricts a status to one bucket, if `bucket` is given.
+ * Restricts a status to one bucket, if `bucket` is given. A name with several definitions selects all of
+ * them.
  * @throws RumeurError `BUCKET_UNKNOWN`
  */
 export function filterByBucket(full: Status, bucket: string | undefined): Status {
   if (bucket === undefined) return full;
-  const { deferredUntil, ...status } = full;
-  const only = Object.hasOwn(status.buckets, bucket) ? status.buckets[bucket] : undefined;
-  if (!only) {
+  const isSelected = (name: string): boolean => name === bucket || toUserName(name) === bucket;
+  const filter: Filter = (byBucket = {}) => {
+    const entries = Object.entries(byBucket).filter(([name]) => isSelected(name));
+    return entries.length > 0 ? Object.fromEntries(entries) : undefined;
+  };
+  const { deferredUntil: allDeferrals, bucketWarnings: allWarnings = [], ...status } = full;
+  const [buckets, deferredUntil] = [filter(status.buckets), filter(allDeferrals)];
+  if (!buckets) {
     const hint = `the buckets are: ${Object.keys(status.buckets).join(', ')}`;
     throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket ${JSON.stringify(bucket)}`, { hint });
   }
-  const until = deferredUntil?.[bucket];
+  const bucketWarnings = allWarnings.filter((warning) => isSelected(warning.bucket));
   return {
     ...status,
-    buckets: { [bucket]: only },
-    peers: status.peers.map((peer) => filterPeer(peer, bucket)),
-    inSync: only.inSync,
-    ...(until === undefined ? {} : { deferredUntil: { [bucket]: until } }),
+    buckets,
+    peers: status.peers.map((peer) => filterPeer(peer, filter)),
+    inSync: Object.values(buckets).every(({ inSync }) => inSync),
+    ...(deferredUntil && { deferredUntil }),
+    ...(bucketWarnings.length > 0 && { bucketWarnings }),
   };
 }
 
-function filterPeer({ refused, ...peer }: PeerSync, bucket: string): PeerSync {
-  const lag = peer.buckets[bucket];
+function filterPeer({ refused: allRefusals, ...peer }: PeerSync, filter: Filter): PeerSync {
+  const [buckets = {}, refused] = [filter(peer.buckets), filter(allRefusals)];
+  const lags = Object.values(buckets);
   return {
     ...peer,
-    behind: lag?.behind ?? 0,
-    ahead: lag?.ahead ?? 0,
-    buckets: lag ? { [bucket]: lag } : {},
-    ...(refused?.[bucket] === undefined ? {} : { refused: { [bucket]: refused[bucket] } }),
+    behind: lags.reduce((sum, { behind }) => sum + behind, 0),
+    ahead: lags.reduce((sum, { ahead }) => sum + ahead, 0),
+    buckets,
+    ...(refused && { refused }),
   };
 }

@@ -1,17 +1,22 @@
 import type { Config } from '../../config/config.js';
 import { allowsUnauthenticated } from '../../config/security-mode.js';
-import { formatWriteError, type Health } from '../../contract/types/health.js';
+import { formatWriteError, type Health, toWriteError } from '../../contract/types/health.js';
+import type { NamedBucketWarning } from '../../contract/schemas/buckets.js';
 import type { BucketStatus, DnsStatus, Status } from '../../contract/schemas/status.js';
 import type { BackupStatus } from '../../contract/schemas/shared-reply-fields.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
+import type { ReplicationStatus } from '../../runtime/inspection/replica-inspector.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import { VERSION } from '../../model/base/package-version.js';
 import type { Keyring } from '../../security/credentials-and-trust.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.js';
+import type { PlacementService } from '../placement/placement-service.js';
+import { nameReplication } from './bucket-names.js';
 import { HealthChecker, ReadinessWaiter } from './health.js';
 import { PeerReporter } from './peer-reporter.js';
+import { filterByBucket } from './single-bucket-status.js';
 import type { LatencyTracker } from './write-latency-tracker.js';
 
 /** The dependencies of `StatusService`. */
@@ -24,6 +29,7 @@ export interface StatusDependencies {
   readonly ephemeral: EphemeralService;
   readonly latency: LatencyTracker;
   readonly consensus: ConsensusService;
+  readonly placement: PlacementService;
   /** Absent if security is off. */
   readonly keyring: Keyring | undefined;
   /** Absent if `peers` has no DNS entries. */
@@ -42,11 +48,11 @@ export class StatusService {
 
   constructor(dependencies: StatusDependencies) {
     const { engine, config, consensus } = dependencies;
-    this.reporter = new PeerReporter(engine, consensus, config.cluster.name, () => this.health());
+    this.reporter = new PeerReporter(engine, consensus, config.cluster.name, () => this.#checker.check());
     this.#dependencies = dependencies;
     this.#checker = new HealthChecker(dependencies);
     this.#readiness = new ReadinessWaiter(
-      () => this.health(),
+      () => this.#checker.check(),
       () => engine.closedError,
     );
   }
@@ -60,16 +66,11 @@ export class StatusService {
     return this.#dependencies.keyring?.credentials.expiresAt;
   }
 
-  status(): Status {
-    const { engine, config, address, keyring, latency, ephemeral, dns } = this.#dependencies;
+  /** @param bucket restricts the status to this bucket @throws RumeurError `BUCKET_UNKNOWN` */
+  status(bucket?: string): Status {
+    const { engine, config, address, keyring, latency, dns, placement } = this.#dependencies;
     const backups = this.backupSchedule;
-    const replication = engine.inspector.replication();
-    for (const [name, bucket] of Object.entries(replication.buckets)) {
-      const expiring = ephemeral.countExpiring(name as BucketName);
-      const counts = { keys: bucket.keys + expiring, tombstones: bucket.tombstones - expiring };
-      Object.assign(bucket, counts, this.checkBucket(name));
-    }
-    return {
+    const status: Status = {
       id: engine.peerId,
       name: config.name,
       url: address.url,
@@ -85,17 +86,47 @@ export class StatusService {
       ...(config.temporary && { temporary: true }),
       durability: config.durability,
       ...engine.inspector.resources(),
-      ...replication,
+      ...this.#describeBuckets(),
       ...(dns && { dns: dns.status }),
       ...(backups && { backup: backups.status }),
       latency: latency.read(),
       counters: { ...engine.inspector.counters, ...(backups && { backupFailures: backups.failures }) },
     };
+    return filterByBucket(status, bucket?.includes('@') ? placement.resolve(bucket).label : bucket);
+  }
+
+  #describeBuckets(): ReplicationStatus & Pick<Status, 'bucketWarnings'> {
+    const { engine, ephemeral } = this.#dependencies;
+    const stored = engine.inspector.replication();
+    for (const [name, bucket] of Object.entries(stored.buckets)) {
+      const expiring = ephemeral.countExpiring(name as BucketName);
+      const counts = { keys: bucket.keys + expiring, tombstones: bucket.tombstones - expiring };
+      Object.assign(bucket, counts, this.checkBucket(name));
+    }
+    const [replication, bucketWarnings] = [nameReplication(engine.placement, stored), this.listWarnings()];
+    for (const warning of bucketWarnings) {
+      const [bucket, writeError] = [replication.buckets[warning.bucket], toWriteError(warning)];
+      if (bucket && writeError && !bucket.writeError) Object.assign(bucket, { writeError });
+    }
+    return { ...replication, ...(bucketWarnings.length > 0 && { bucketWarnings }) };
   }
 
   /**
-   * Returns two details of a bucket: its Raft state (leader buckets only), and the error that a write would
-   * get right now, if any.
+   * Lists the problems of all buckets that have a definition, including those that this peer does not hold.
+   */
+  listWarnings(): NamedBucketWarning[] {
+    const { engine, placement } = this.#dependencies;
+    const names = new Set(engine.placement.catalog.list().map(({ name }) => name));
+    return [...names]
+      .flatMap((name) => placement.find(name))
+      .flatMap(({ label }) =>
+        placement.show(label).warnings.map((warning) => ({ bucket: label, ...warning })),
+      );
+  }
+
+  /**
+   * Returns two details of a stored bucket: its Raft state (leader buckets only), and the error that a write
+   * would get right now, if any.
    */
   checkBucket(name: string): Pick<BucketStatus, 'leadership' | 'writeError'> {
     const { engine, consensus } = this.#dependencies;
@@ -106,7 +137,10 @@ export class StatusService {
 
   health(): Health {
     const { engine } = this.#dependencies;
-    const [writeError] = engine.buckets().flatMap(({ name }) => this.checkBucket(name).writeError ?? []);
+    const [writeError] = [
+      ...engine.buckets().flatMap(({ name }) => this.checkBucket(name).writeError ?? []),
+      ...this.listWarnings().flatMap((warning) => toWriteError(warning) ?? []),
+    ];
     return { ...this.#checker.check(), writes: writeError && formatWriteError(writeError) };
   }
 

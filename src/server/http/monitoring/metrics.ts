@@ -5,6 +5,7 @@ import type { TableUsage } from '../../../model/base/table-size-metrics.js';
 import type { Leadership } from '../../../model/consensus/leadership.js';
 import { MEMORY_STATES } from '../../../model/heap-pressure-levels.js';
 import type { Dispatcher, Services } from '../../../services/dispatcher.js';
+import { bucketWarning } from '../../../contract/schemas/buckets.js';
 import type { PeerInfo, PeerSync, Status, Percentiles } from '../../../contract/schemas/status.js';
 
 /** Histogram buckets in seconds. They range from an in-memory read to a slow disk. */
@@ -44,6 +45,13 @@ export const GAUGES: readonly (readonly [
     '1 if a write to the bucket would succeed now, at this peer or at its current leader.',
     (scrape) => byBucket(scrape, ({ writeError }) => Number(!writeError)),
     'bucket',
+  ],
+  [
+    'bucket_warnings',
+    'Buckets with a problem in their definition or placement, by the code of the warning.',
+    ({ bucketWarnings = [] }) =>
+      countBy(bucketWarning.shape.code.options, bucketWarnings, ({ code }) => code),
+    'code',
   ],
   [
     'write_success_ratio',

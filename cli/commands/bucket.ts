@@ -1,0 +1,105 @@
+import type { Connection } from '../../src/client/connection.js';
+import type { BucketDetails, BucketIdentity } from '../../src/contract/schemas/buckets.js';
+import { toQualifiedName } from '../../src/model/placement/stored-names.js';
+import { type CommandContext, type CommandModule, getArgument, usageError } from '../command.js';
+import { EXIT } from '../exit-codes.js';
+import { formatBucketDetails, formatDeletePlan, formatWarning } from '../format/placement.js';
+import { print, printDiagnostic } from '../output.js';
+
+/**
+ * The options of each action. `update` passes `policy` and `shards` on, so that the peer explains its
+ * refusal.
+ */
+const OPTIONS = new Map([
+  ['create', ['policy', 'on', 'shards', 'replicas', 'voters', 'forward']],
+  ['show', []],
+  ['update', ['policy', 'on', 'everywhere', 'shards', 'replicas', 'recover']],
+  ['delete', ['acceptDataLoss']],
+]);
+const ALL_OPTIONS = [...new Set([...OPTIONS.values()].flat())];
+const NUMERIC_OPTIONS = ['shards', 'replicas', 'voters'];
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [
+      ['<action>', 'create, show, update or delete'],
+      ['<name>', "the bucket's name; <name>@<id> selects one of several definitions"],
+    ],
+    options: [
+      ['--policy <policy>', 'create: lww, fww, siblings, counter, set or leader (default: lww)'],
+      [
+        '--on <selector>',
+        'create, update: place the bucket on the peers with this label, such as shop=lyon; may be repeated (default: every peer)',
+        'repeated',
+      ],
+      ['--everywhere', 'update: remove all selectors'],
+      ['--shards <count>', 'create: spread the keys over 1 to 256 shards; not for a leader bucket'],
+      ['--replicas <count>', 'create, update: how many peers hold each shard (default: 2)'],
+      ['--voters <count>', 'create: the number of voters of a leader bucket (default: 3)'],
+      ['--no-forward', 'create: followers of a leader bucket reject writes instead of forwarding them'],
+      ['--recover', 'update: start empty copies of the shards whose holders were all evicted'],
+      ['--accept-data-loss', 'delete: perform the deletion'],
+    ],
+    details: `Changes apply to the whole cluster, without a restart. The policy and the number of shards are
+      permanent. update replaces the list of selectors, and the data then moves in the background. show lists
+      the holders and the problems of a bucket. delete alone prints what would be lost, changes nothing and
+      exits with code 4. Warnings go to stderr.`,
+    examples: [
+      'config1 bucket create visits --policy counter',
+      'config1 bucket create orders-lyon --on shop=lyon --on role=hq',
+      'config1 bucket create events --shards 16 --replicas 2',
+      'config1 bucket show events',
+      'config1 bucket update events --replicas 3',
+      'config1 bucket delete visits --accept-data-loss',
+    ],
+  },
+
+  async run(context) {
+    const { session } = context;
+    const [action, name] = [getArgument(context, 0), getArgument(context, 1)];
+    const options = parseOptions(context, action);
+    const client = await session.connect();
+    if (action === 'delete') return deleteBucket(context, client, name);
+    const details = (await client.call(`${action}Bucket`, name, options)).value as BucketDetails;
+    const text = action === 'show' ? formatBucketDetails(details) : 'OK\n';
+    await print(session.json ? `${JSON.stringify(details)}\n` : text);
+    if (!session.json) for (const warning of details.warnings) printDiagnostic(formatWarning(warning));
+    return undefined;
+  },
+};
+
+/**
+ * Rejects the options of other actions. If `delete --on shop=lyon` ignored `--on`, it would delete every
+ * copy.
+ */
+function parseOptions({ options }: CommandContext, action: string): Record<string, unknown> {
+  const allowed = OPTIONS.get(action);
+  if (!allowed) throw usageError('bucket', 'expected create, show, update or delete, followed by a name');
+  // The parser sets `forward` to true unless `--no-forward` is given.
+  const given = ALL_OPTIONS.filter((name) =>
+    name === 'forward' ? options[name] === false : options[name] !== undefined,
+  );
+  const misplaced = given.find((name) => !allowed.includes(name));
+  if (misplaced !== undefined) {
+    const flag = misplaced === 'forward' ? 'no-forward' : misplaced.replace(/[A-Z]/g, '-$&').toLowerCase();
+    throw usageError('bucket', `--${flag} does not apply to bucket ${action}`);
+  }
+  const parse = (name: string, value: unknown): unknown =>
+    NUMERIC_OPTIONS.includes(name) && /^\d{1,9}$/.test(String(value)) ? Number(value) : value;
+  return Object.fromEntries(given.map((name) => [name, parse(name, options[name])]));
+}
+
+async function deleteBucket(
+  { session, options }: CommandContext,
+  client: Connection,
+  name: string,
+): Promise<number | undefined> {
+  if (options['acceptDataLoss'] !== true) {
+    const details = (await client.call('showBucket', name, {})).value as BucketDetails;
+    await print(session.json ? `${JSON.stringify(details)}\n` : formatDeletePlan(name, details));
+    return EXIT.refused;
+  }
+  const deleted = (await client.call('deleteBucket', name, {})).value as BucketIdentity;
+  await print(session.json ? `${JSON.stringify(deleted)}\n` : `deleted ${toQualifiedName(deleted)}\n`);
+  return undefined;
+}

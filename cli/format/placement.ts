@@ -1,0 +1,51 @@
+import { formatList } from '../../console/base/format.js';
+import { describePlacement, listHolderRows } from '../../console/base/placement.js';
+import type { BucketDetails, BucketWarning } from '../../src/contract/schemas/buckets.js';
+import { formatWriteError, toWriteError } from '../../src/contract/types/health.js';
+import { createConflictError } from '../../src/model/placement/resolve-name.js';
+import { toQualifiedName } from '../../src/model/placement/stored-names.js';
+import { formatName } from '../output.js';
+import { pc } from './colors.js';
+import { formatTable } from './table.js';
+
+export function formatWarning(warning: BucketWarning): string {
+  const error = toWriteError(warning);
+  return error
+    ? pc.red(formatName(`writes fail, ${formatWriteError(error)}`))
+    : pc.yellow(formatName(`warning: ${warning.message}; ${warning.hint}`));
+}
+
+export function formatBucketDetails(details: BucketDetails): string {
+  const { name, policy, createdAt, revision, shards, conflicts } = details;
+  const origin = (at: number | null): string =>
+    at === null ? 'declared in config files' : `created ${new Date(at).toISOString()}`;
+  const lines = [
+    `${pc.bold(name)}  ${toQualifiedName(details)}`,
+    formatName(`policy ${policy}, ${describePlacement(details)}`),
+    `${origin(createdAt)}${revision > 1 ? `, revision ${revision}` : ''}`,
+    ...conflicts.map(
+      (other) =>
+        `conflicts with ${toQualifiedName(other)}: policy ${other.policy}, ${origin(other.createdAt)}`,
+    ),
+  ];
+  const rows = listHolderRows(details).map((row) => [
+    row.name,
+    row.zone ?? '-',
+    row.state,
+    ...(shards === null ? [] : [row.shards.join(' ')]),
+  ]);
+  const head = ['holder', 'zone', 'state', ...(shards === null ? [] : ['shards'])];
+  return `${lines.join('\n')}\n\n${formatTable(head, rows)}`;
+}
+
+/** @throws RumeurError `BUCKET_CONFLICT` if `given` does not select one definition */
+export function formatDeletePlan(given: string, details: BucketDetails): string {
+  const { name, conflicts } = details;
+  if (given === name && conflicts.length > 0) throw createConflictError(name, [details, ...conflicts]);
+  const holders = [...new Set(listHolderRows(details).map((row) => formatName(row.name)))];
+  return `Nothing was done. With --accept-data-loss, every peer deletes ${given} permanently:
+  - the data is erased${holders.length > 0 ? ` at ${formatList(holders)}` : ''}
+  - an offline peer erases it when it returns
+  - only a backup or an export can bring it back: export ${name}.ndjson --bucket ${given}
+`;
+}

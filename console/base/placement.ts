@@ -1,0 +1,41 @@
+/* Describes the placement of a bucket, in the same words for the console and the CLI. */
+import type { BucketDetails } from '../../src/contract/schemas/buckets.js';
+import { getOrCreate } from '../../src/model/base/collections.js';
+import { pluralize } from './format.js';
+
+export function describePlacement({
+  on,
+  shards,
+  replicas,
+}: Pick<BucketDetails, 'on' | 'shards' | 'replicas'>): string {
+  const peers =
+    on.length > 0 ? `peers with ${on.join(' or ')}` : shards === null ? 'every peer' : 'any peers';
+  return shards === null
+    ? `on ${peers}`
+    : `${pluralize(shards, 'shard')} with ${pluralize(replicas ?? 0, 'replica')}, on ${peers}`;
+}
+
+export interface HolderRow {
+  readonly name: string;
+  readonly zone: string | null;
+  /** The state of the copies, such as `serving` or `joining, unreachable`. */
+  readonly state: string;
+  /** The shard numbers. The list is empty for an unsharded bucket. */
+  readonly shards: number[];
+}
+
+/** Returns one row for each holder and state, sorted by name. */
+export function listHolderRows({ placement }: BucketDetails): HolderRow[] {
+  const rows = new Map<string, HolderRow>();
+  for (const { shard, holders } of placement)
+    for (const { id, name, zone, state: copy, assigned, reachable } of holders) {
+      const notes = [
+        ...(assigned || copy === 'leaving' ? [] : ['not assigned']),
+        ...(reachable ? [] : ['unreachable']),
+      ];
+      const state = [copy, ...notes].join(', ');
+      const row = getOrCreate(rows, `${id} ${state}`, () => ({ name: name ?? id, zone, state, shards: [] }));
+      if (shard !== null) row.shards.push(shard);
+    }
+  return [...rows.values()].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
+}

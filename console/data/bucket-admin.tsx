@@ -1,0 +1,192 @@
+/* The controls that create, show, update and delete a bucket. */
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type { BucketDetails } from '../../src/contract/schemas/buckets.js';
+import { POLICIES } from '../../src/model/policies/policy.js';
+import { toQualifiedName } from '../../src/model/placement/stored-names.js';
+import type { ConsoleClient } from '../base/client.js';
+import { Dialog } from '../base/dialog.js';
+import { usePoll } from '../base/hooks.js';
+import { describePlacement, listHolderRows } from '../base/placement.js';
+import { href } from '../base/route.js';
+import { ErrorMessage, useAction } from '../base/use-action.js';
+import { Form, VERBATIM } from './form.js';
+import { REFRESH_INTERVAL_MS } from './route-state.js';
+
+type Fields = Partial<Record<string, string>>;
+
+interface Props {
+  readonly client: ConsoleClient;
+  readonly details: BucketDetails;
+}
+
+/** Converts the placement fields to options. An empty field is omitted. */
+function parsePlacement({ on = '', shards, replicas }: Fields): { on?: string[] } {
+  const selectors = on.split(/\s+/).filter(Boolean);
+  return {
+    ...(selectors.length > 0 && { on: selectors }),
+    ...(shards && { shards: Number(shards) }),
+    ...(replicas && { replicas: Number(replicas) }),
+  };
+}
+
+const SelectorsField = ({ on = [] }: { readonly on?: readonly string[] }): VNode => (
+  <label>
+    Peers with any of these labels
+    <input name="on" defaultValue={on.join(' ')} placeholder="shop=lyon role=hq" {...VERBATIM} />
+    <small>Leave it empty to select every peer.</small>
+  </label>
+);
+
+export function CreateBucket({ client }: Pick<Props, 'client'>): VNode {
+  const { run, isBusy, error } = useAction();
+  const create = ({ name = '', policy, ...fields }: Fields): void =>
+    run(async () => {
+      await client.call('createBucket', name, { policy, ...parsePlacement(fields) });
+      location.assign(href(['data', name], { view: 'placement' }));
+    });
+  return (
+    <Form class="bucket-admin" onSend={create}>
+      <label>
+        Name
+        <input name="name" required {...VERBATIM} />
+      </label>
+      <label>
+        Policy
+        <select name="policy">
+          {POLICIES.map((policy) => (
+            <option key={policy}>{policy}</option>
+          ))}
+        </select>
+      </label>
+      <SelectorsField />
+      <label>
+        Shards
+        <input name="shards" type="number" min={1} placeholder="not sharded" />
+      </label>
+      <label>
+        Replicas of each shard
+        <input name="replicas" type="number" min={1} placeholder="2" />
+      </label>
+      <small>The policy and the number of shards cannot be changed later.</small>
+      <button class="btn main" disabled={isBusy}>
+        Create bucket
+      </button>
+      <ErrorMessage error={error} />
+    </Form>
+  );
+}
+
+export function BucketPlacement({
+  client,
+  bucket,
+}: Pick<Props, 'client'> & { readonly bucket: string }): VNode {
+  const load = (): Promise<BucketDetails> => client.call('showBucket', bucket, {});
+  const { value: details, error } = usePoll(load, REFRESH_INTERVAL_MS, [client]);
+  if (!details || error) return <ErrorMessage error={error} />;
+  return (
+    <section class="bucket-admin" aria-label="Placement of the bucket">
+      <p>
+        <code>{toQualifiedName(details)}</code>: {describePlacement(details)}
+      </p>
+      {details.warnings.map(({ message, hint }) => (
+        <p key={message} class="problem">
+          {message}: {hint}
+        </p>
+      ))}
+      <Holders details={details} />
+      {details.revision === 0 ? (
+        <small>Config files declare this bucket. To change or remove it, edit them.</small>
+      ) : (
+        <>
+          <UpdateBucket key={`${details.id} ${details.revision}`} client={client} details={details} />
+          <DeleteBucket key={details.id} client={client} details={details} />
+        </>
+      )}
+    </section>
+  );
+}
+
+const Holders = ({ details }: Pick<Props, 'details'>): VNode => (
+  <table>
+    <thead>
+      <tr>
+        <th>Holder</th>
+        <th>Zone</th>
+        <th>State</th>
+        {details.shards !== null && <th>Shards</th>}
+      </tr>
+    </thead>
+    <tbody>
+      {listHolderRows(details).map(({ name, zone, state, shards }) => (
+        <tr key={`${name} ${state}`}>
+          <td>{name}</td>
+          <td>{zone ?? '-'}</td>
+          <td>{state}</td>
+          {details.shards !== null && <td>{shards.join(' ')}</td>}
+        </tr>
+      ))}
+    </tbody>
+  </table>
+);
+
+function UpdateBucket({ client, details }: Props): VNode {
+  const { run, isBusy, error } = useAction();
+  const update = (fields: Fields): void => {
+    const options = parsePlacement(fields);
+    const change = options.on ? options : { ...options, everywhere: true };
+    run(() => client.call('updateBucket', toQualifiedName(details), change));
+  };
+  return (
+    <Form class="bucket-admin" onSend={update}>
+      <SelectorsField on={details.on} />
+      {details.replicas !== null && (
+        <label>
+          Replicas of each shard
+          <input name="replicas" type="number" min={1} defaultValue={details.replicas} />
+        </label>
+      )}
+      <button class="btn" disabled={isBusy}>
+        Update placement
+      </button>
+      <ErrorMessage error={error} />
+    </Form>
+  );
+}
+
+/** Deletes by qualified name, so that it never deletes a later bucket with the same name. */
+function DeleteBucket({ client, details }: Props): VNode {
+  const { run, error } = useAction();
+  const [typed, setTyped] = useState<string | undefined>(undefined);
+  const remove = async (): Promise<void> => {
+    await client.call('deleteBucket', toQualifiedName(details), {});
+    location.assign(href(['data']));
+  };
+  return (
+    <>
+      <button class="btn" onClick={() => setTyped('')}>
+        Delete bucket…
+      </button>
+      <ErrorMessage error={error} />
+      {typed !== undefined && (
+        <Dialog title={`Delete ${toQualifiedName(details)}?`} onClose={() => setTyped(undefined)}>
+          <p class="soft">Every peer erases the data permanently. Only a backup can bring it back.</p>
+          <label>
+            Type {details.name} to confirm
+            <input
+              value={typed}
+              onInput={({ currentTarget }) => setTyped(currentTarget.value)}
+              {...VERBATIM}
+            />
+          </label>
+          <div class="actions">
+            <button class="btn">Cancel</button>
+            <button class="btn main" disabled={typed !== details.name} onClick={() => run(remove)}>
+              Delete on all peers
+            </button>
+          </div>
+        </Dialog>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,112 @@
+/**
+ * Converts reports about stored buckets into reports under the users' bucket names. The shards of a bucket
+ * are summed. While a name has several definitions, each appears as `<name>@<id>`.
+ */
+import type { BucketSummary, ClusterStatus, LinkSummary } from '../../contract/schemas/diagnostics.js';
+import type { BucketLag, BucketStatus, PeerSync } from '../../contract/schemas/status.js';
+import type { BucketName } from '../../model/base/ids.js';
+import type { PlacementView } from '../../model/placement/placement-view.js';
+import { parseStoredName, toQualifiedName } from '../../model/placement/stored-names.js';
+import { MAX_GC_BLOCKERS } from '../../runtime/inspection/bucket-status.js';
+import type { ReplicationStatus } from '../../runtime/inspection/replica-inspector.js';
+
+/** Returns the name under which reports show a stored bucket. */
+export function toDisplayName(placement: PlacementView, stored: string): string {
+  const ref = parseStoredName(stored as BucketName);
+  const isAmbiguous = placement.findBuckets(ref.name).some(({ id }) => id !== ref.id);
+  return isAmbiguous ? toQualifiedName(ref) : ref.name;
+}
+
+function groupByName<T>(
+  placement: PlacementView,
+  byStoredName: Readonly<Record<string, T>>,
+  merge: (a: T, b: T) => T,
+): Record<string, T> {
+  const groups = new Map<string, T>();
+  for (const [stored, value] of Object.entries(byStoredName)) {
+    const name = toDisplayName(placement, stored);
+    const earlier = groups.get(name);
+    groups.set(name, earlier === undefined ? value : merge(earlier, value));
+  }
+  return Object.fromEntries(groups);
+}
+
+export function nameReplication(placement: PlacementView, status: ReplicationStatus): ReplicationStatus {
+  const { buckets, peers, deferredUntil } = status;
+  const namePeer = (peer: PeerSync): PeerSync => ({
+    ...nameRefusals(placement, peer),
+    buckets: groupByName(placement, peer.buckets, mergeLags),
+  });
+  return {
+    ...status,
+    buckets: groupByName(placement, buckets, mergeStatuses),
+    peers: peers.map(namePeer),
+    ...(deferredUntil && { deferredUntil: groupByName(placement, deferredUntil, Math.max) }),
+  };
+}
+
+export function nameClusterStatus(placement: PlacementView, status: ClusterStatus): ClusterStatus {
+  const peers = status.peers.map((peer) => ({
+    ...peer,
+    lag: groupByName(placement, peer.lag, (a, b) => a + b),
+    status: peer.status && {
+      ...peer.status,
+      buckets: groupByName(placement, addCopyHashes(peer.status.buckets), mergeSummaries),
+      links: peer.status.links.map((link) => nameRefusals(placement, link)),
+      writes: peer.status.writes.map((write) => nameWrite(placement, write)),
+    },
+  }));
+  return { ...status, peers, writes: status.writes.map((write) => nameWrite(placement, write)) };
+}
+
+export const nameWrite = <T extends { readonly bucket: string }>(placement: PlacementView, write: T): T => ({
+  ...write,
+  bucket: toDisplayName(placement, write.bucket),
+});
+
+const nameRefusals = <T extends PeerSync | LinkSummary>(placement: PlacementView, row: T): T =>
+  row.refused ? { ...row, refused: groupByName(placement, row.refused, (first) => first) } : row;
+
+/** Peers may hold different shards or definitions under one name, so a comparison needs each copy's hash. */
+const addCopyHashes = (buckets: Readonly<Record<string, BucketSummary>>): Record<string, BucketSummary> =>
+  Object.fromEntries(
+    Object.entries(buckets).map(([stored, summary]) => [
+      stored,
+      stored.includes('@') ? { ...summary, copyHashes: { [stored]: summary.hash } } : summary,
+    ]),
+  );
+
+function mergeCounts(a: BucketSummary, b: BucketSummary): Omit<BucketSummary, 'hash'> {
+  const [conflicts, writeError] = [(a.conflicts ?? 0) + (b.conflicts ?? 0), a.writeError ?? b.writeError];
+  return {
+    policy: a.policy,
+    keys: a.keys + b.keys,
+    ...(conflicts > 0 && { conflicts }),
+    ...(writeError && { writeError }),
+  };
+}
+
+const mergeSummaries = (a: BucketSummary, b: BucketSummary): BucketSummary => ({
+  ...mergeCounts(a, b),
+  hash: null,
+  copyHashes: { ...a.copyHashes, ...b.copyHashes },
+});
+
+/** Each shard numbers its writes separately, so the result has no version vector. */
+function mergeStatuses(a: BucketStatus, b: BucketStatus): BucketStatus {
+  const blockers = new Map([...a.gcBlockedBy, ...b.gcBlockedBy].map((blocker) => [blocker.peer, blocker]));
+  return {
+    ...mergeCounts(a, b),
+    tombstones: a.tombstones + b.tombstones,
+    gcBlockedBy: [...blockers.values()].sort((x, y) => x.since - y.since).slice(0, MAX_GC_BLOCKERS),
+    hash: (BigInt(`0x${a.hash}`) ^ BigInt(`0x${b.hash}`)).toString(16).padStart(a.hash.length, '0'),
+    vector: {},
+    inSync: a.inSync && b.inSync,
+  };
+}
+
+const mergeLags = (a: BucketLag, b: BucketLag): BucketLag => ({
+  behind: a.behind + b.behind,
+  ahead: a.ahead + b.ahead,
+  since: a.since === null || b.since === null ? (a.since ?? b.since) : Math.min(a.since, b.since),
+});
