@@ -119,10 +119,8 @@ export class RaftLog {
     // another peer's store. With the old id, this peer could vote twice in one term (rule "voter identity").
     const [{ voterId }, { peer }] = [this.#hardState, core.self];
     // A peer may also have voted with an earlier copy of a bucket from the catalog.
-    const mayHaveForgotten =
-      stored !== undefined ||
-      !core.isRecovered ||
-      core.placement.catalog.findOwner(bucket.name) !== undefined;
+    const isDefined = core.placement.catalog.findOwner(bucket.name) !== undefined;
+    const mayHaveForgotten = stored !== undefined || !core.isRecovered || isDefined;
     this.voterId =
       voterId?.startsWith(peer) === true ? voterId : mayHaveForgotten ? `${peer}/${core.random.id()}` : peer;
   }
