@@ -133,7 +133,7 @@ export class WriterTables {
     return table;
   }
 
-  /** Forgets a dropped copy. The stored tables are deleted only with the bucket, since other holders use them. */
+  /** Forgets a dropped copy. Other holders use the stored tables until the bucket is deleted. */
   forget(bucket: string, isDeleted: boolean): void {
     this.#cache = new LruMap(CACHED_TABLES);
     this.#current.delete(bucket);
