@@ -52,11 +52,7 @@ export async function createBucket(
     ...(shards !== undefined && { shards, replicas: replicas ?? DEFAULT_REPLICAS }),
     ...(usesConsensus && { voters: voters ?? DEFAULT_VOTERS, forward: forward ?? true }),
   };
-  const { definition } = await placement.engine
-    .request({ kind: 'changeBucket', change })
-    .catch((thrown: unknown) => {
-      throw toRumeurError(thrown).code === 'EXISTS' ? createExistsError(name) : thrown;
-    });
+  const { definition } = await placement.engine.request({ kind: 'changeBucket', change });
   const qualified = toQualifiedName(definition);
   await waitUntilUsable(caller, qualified, usesConsensus);
   const deadline = performance.now() + MAX_HOLDER_WAIT_MS;
