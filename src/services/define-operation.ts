@@ -148,7 +148,7 @@ export function defineOperation<
       const bucket = needsLeader ? (options.bucket ?? consensus.findDefaultName()) : getBucket(options);
       return bucket === undefined || placement.isPlain(bucket)
         ? execute(caller, given, options)
-        : placement.route(operation, caller, given, options, bucket);
+        : execute(caller, given, { ...options, bucket: placement.resolveLocal(bucket) });
     };
     const operation: Operation = { ...spec, execute, run: isRouted ? route : execute };
     return operation;

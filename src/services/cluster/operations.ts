@@ -91,7 +91,14 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'everything',
     http: { method: 'GET', path: '/verify' },
-    handler: async ({ service }, _args, options) => ({ value: await service.cluster.verify(options) }),
+    handler: async ({ service: { cluster, placement } }, _args, { peer, bucket }) => {
+      const stored = bucket === undefined ? undefined : placement.resolveOne(bucket);
+      const comparisons = await cluster.verify({ peer, bucket: stored });
+      const labels = new Map<string, string>(
+        placement.list().flatMap(({ label, stored }) => stored.map((name) => [name, label] as const)),
+      );
+      return { value: comparisons.map((one) => ({ ...one, bucket: labels.get(one.bucket) ?? one.bucket })) };
+    },
   }),
   defineOperation({
     name: 'invite',

@@ -1,18 +1,13 @@
 import type { Config } from '../../config/config.js';
-import type { MaybePromise } from '../../contract/maybe-promise.js';
-import type { Reply } from '../../contract/operation.js';
 import type { BucketDetails } from '../../contract/schemas/buckets.js';
-import type { Options } from '../../contract/shared-options.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
-import type { Caller, Operation } from '../define-operation.js';
 import { BucketNames } from './bucket-names.js';
 import { createUnavailableError, describeBucket, listHolders } from './describe-bucket.js';
 
 /**
- * Routes each call from the user's bucket name to a copy that serves it. The other services know only stored
- * names, and do not check the state of a copy. Code that takes a name from a user must therefore go through
- * this service. See docs/internals/placement.md.
+ * Maps the user's bucket names to stored names and their holders. The other services know only stored names.
+ * Code that takes a name from a user must therefore go through this service. See docs/internals/placement.md.
  */
 export class PlacementService extends BucketNames {
   readonly engine: Engine;
@@ -37,16 +32,5 @@ export class PlacementService extends BucketNames {
     const stored = this.resolveOne(given);
     if (this.engine.placement.getCopyState(stored) === 'serving') return stored;
     throw createUnavailableError(given, null, listHolders(this.engine, stored));
-  }
-
-  /** Runs an authorized call whose bucket is not plain. */
-  route(
-    operation: Operation,
-    caller: Caller,
-    args: readonly unknown[],
-    options: Options,
-    bucket: string,
-  ): MaybePromise<Reply> {
-    return operation.execute(caller, args, { ...options, bucket: this.resolveLocal(bucket) });
   }
 }

@@ -35,8 +35,8 @@ test('a created bucket is usable at once through the library, a snapshot, a clie
 
 test('a created leader bucket has a leader, and holds locks', async () => {
   const a = await cluster.open('a');
-  await a.createBucket('seats', { policy: 'leader' });
-  await a.bucket('seats').set('12', 'ada');
+  await a.createBucket('locks', { policy: 'leader' });
+  await a.bucket('locks').set('12', 'ada');
   expect(await a.locks.request('job', () => 'held')).toBe('held');
   await expect(a.recoverQuorum({ acceptDataLoss: true } as never)).rejects.toMatchObject({
     code: 'ARGUMENT_INVALID',
@@ -86,5 +86,6 @@ test('two definitions of one name keep their data until one is deleted', async (
 
   await a.deleteBucket(nameA);
   expect(await a.bucket('orders').get('k')).toBe('b');
+  expect(await a.verify({ bucket: 'orders' })).toMatchObject([{ bucket: 'orders' }]);
   await eventually('b has one definition', async () => 'orders' in (await b.buckets()));
 });
