@@ -11,7 +11,7 @@ import {
 import { EXIT } from '../exit-codes.js';
 import { formatSeconds } from '../import-export/progress.js';
 import { print, printDiagnostic, warnIfPattern } from '../output.js';
-import { checkBuckets, checkRange, waitUntilCaughtUp } from '../restore/check-cluster.js';
+import { checkBuckets, checkRange, findTarget, waitUntilCaughtUp } from '../restore/check-cluster.js';
 import { RestoreJob, type RestorePlan } from '../restore/restore-job.js';
 import { countOutcome, formatReports, summarize } from '../restore/summary.js';
 
@@ -52,7 +52,7 @@ export const command: CommandModule = {
     try {
       await job.verify();
       if (options['allowUnsynced'] !== true)
-        await waitUntilCaughtUp(client, { bucket: session.options.bucket, prefix }, timeoutMs);
+        await waitUntilCaughtUp(client, { bucket: plan.buckets[0], prefix }, timeoutMs);
       await job.write().catch((thrown: unknown) => {
         if (!dryRun)
           printDiagnostic('the restore is incomplete; to finish it, run it again at the same peer');
@@ -85,7 +85,8 @@ async function prepare(context: CommandContext): Promise<RestorePlan> {
   warnIfPattern(prefix);
   const { bucket, timeoutMs } = session.options;
   const client = await session.connect();
-  const peer = await checkRange(client, { bucket, prefix });
+  const target = await findTarget(client, { bucket, prefix });
+  const peer = await checkRange(client, { bucket: target, prefix });
   const source = await openSource(getArgument(context, 0), peer.cluster);
   const header = await readHeader(source.read());
   if (header.cluster !== peer.cluster && options['allowOtherCluster'] !== true)
@@ -94,7 +95,8 @@ async function prepare(context: CommandContext): Promise<RestorePlan> {
       `the backup belongs to cluster '${header.cluster}', but the peer is in cluster '${peer.cluster}'`,
       { hint: 'to restore it anyway, pass --allow-other-cluster' },
     );
-  const buckets = await checkBuckets(client, header, { bucket, prefix });
+  const targets = await checkBuckets(client, header, { bucket, prefix }, target);
+  const buckets = [...new Set(targets.values())];
   const [replace, dryRun] = [mode === 'replace', options['dryRun'] === true];
-  return { client, source, header, peer, buckets, prefix, replace, dryRun, timeoutMs };
+  return { client, source, header, peer, targets, buckets, prefix, replace, dryRun, timeoutMs };
 }

@@ -1,8 +1,9 @@
 /* The checks of a restore that need the peer. They write nothing. */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { BackupHeader } from '../../src/backup/format/header.js';
+import { type BackupHeader, getLabel } from '../../src/backup/format/header.js';
 import type { Connection } from '../../src/client/connection.js';
-import { RumeurError } from '../../src/model/base/errors.js';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+import { parseStoredName, toQualifiedName, toUserName } from '../../src/model/placement/stored-names.js';
 import type { RestoreCheck } from '../../src/services/restore/restore-service.js';
 import { printDiagnostic } from '../output.js';
 
@@ -19,26 +20,52 @@ export const checkRange = async (client: Connection, selection: Selection): Prom
   (await client.call('checkRestore', selection)).value as RestoreCheck;
 
 /**
- * Returns the names of the selected buckets, after checking that each can be restored.
- * @throws RumeurError `FORBIDDEN`, `BUCKET_UNKNOWN`, `UNSUPPORTED_BY_POLICY`
+ * Returns the bucket of the cluster that receives the keys of `--bucket`. If the user has deleted one of two
+ * conflicting definitions, its keys go to the current bucket of that name.
+ */
+export async function findTarget(
+  client: Connection,
+  { bucket, prefix }: Selection,
+): Promise<string | undefined> {
+  if (bucket?.includes('@') !== true) return bucket;
+  const error = await checkRange(client, { bucket, prefix }).then(() => undefined, toRumeurError);
+  return error?.code === 'BUCKET_UNKNOWN' ? toUserName(bucket) : bucket;
+}
+
+/**
+ * Maps each selected stored bucket of the backup to a bucket of the cluster, and checks that it can be restored.
+ * @param target the result of `findTarget`
+ * @throws RumeurError `FORBIDDEN`, `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`, `UNSUPPORTED_BY_POLICY`
  */
 export async function checkBuckets(
   client: Connection,
   header: BackupHeader,
   { bucket, prefix }: Selection,
-): Promise<string[]> {
-  const selected = header.buckets.filter(({ name }) => name === (bucket ?? name));
+  target: string | undefined,
+): Promise<Map<string, string>> {
+  const all = header.buckets.map(({ name, policy }) => ({ name, policy, label: getLabel(header, name) }));
+  const selected = all.filter(
+    ({ name, label }) =>
+      bucket === undefined ||
+      bucket === toQualifiedName(parseStoredName(name)) ||
+      label === (bucket === target ? toUserName(bucket) : bucket),
+  );
   if (selected.length === 0)
     throw new RumeurError('BUCKET_UNKNOWN', `the backup has no bucket '${bucket}'`, {
-      hint: `its buckets are ${header.buckets.map(({ name }) => name).join(', ')}`,
+      hint: `its buckets are ${[...new Set(all.map(({ label }) => label))].join(', ')}`,
     });
-  const checks = selected.map(async ({ name, policy }) => {
-    const actual = (await checkRange(client, { bucket: name, prefix })).policy;
-    if (actual === policy) return name;
-    const message = `the bucket '${name}' has the policy "${policy}" in the backup, but "${actual}" in the cluster`;
+  for (const [name, policy] of new Map(selected.map(({ label, policy }) => [target ?? label, policy]))) {
+    const actual = await checkRange(client, { bucket: name, prefix }).catch((cause: unknown) => {
+      const { code, message } = toRumeurError(cause);
+      if (code !== 'BUCKET_UNKNOWN') throw cause;
+      const hint = `create it with \`bucket create ${toUserName(name)} --policy ${policy}\`, or select a bucket with --bucket`;
+      throw new RumeurError(code, message, { hint, cause });
+    });
+    if (actual.policy === policy) continue;
+    const message = `the bucket '${name}' has the policy "${policy}" in the backup, but "${actual.policy}" in the cluster`;
     throw new RumeurError('UNSUPPORTED_BY_POLICY', message, { hint: 'select another bucket with --bucket' });
-  });
-  return Promise.all(checks);
+  }
+  return new Map(selected.map(({ name, label }) => [name, target ?? label]));
 }
 
 /**

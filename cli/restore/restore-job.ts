@@ -39,6 +39,8 @@ export interface RestorePlan {
   readonly source: Source;
   readonly header: BackupHeader;
   readonly peer: RestoreCheck;
+  /** Maps each selected stored bucket of the backup to one of `buckets`, which are buckets of the cluster. */
+  readonly targets: ReadonlyMap<string, string>;
   readonly buckets: readonly string[];
   readonly prefix: string | undefined;
   readonly replace: boolean;
@@ -159,7 +161,7 @@ export class RestoreJob {
 
   /** Reads the whole backup and shows the progress. Every read selects the same keys. */
   async *#read(label: string): AsyncGenerator<SelectedKeys> {
-    const { source, header } = this.#plan;
+    const { source, header, targets } = this.#plan;
     let [position, count] = [0, 0];
     async function* countBytes(): AsyncGenerator<Uint8Array> {
       for await (const part of source.read()) {
@@ -171,7 +173,8 @@ export class RestoreJob {
     const progress = new TransferProgress({ label, total: source.size });
     try {
       for await (const { bucket, cells } of chunks) {
-        if (this.reports.has(bucket.name)) yield this.#select(bucket.name, getPolicy(bucket.policy), cells);
+        const target = targets.get(bucket.name);
+        if (target !== undefined) yield this.#select(target, getPolicy(bucket.policy), cells);
         progress.update(position, (count += cells.length));
       }
     } finally {

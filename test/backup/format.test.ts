@@ -20,7 +20,7 @@ describe.each([
     expect(size).toBe(bytes.length);
     expect(header).toMatchObject({ peer: { name: 'sample' }, unreachable: [], unconfirmed: [] });
     expect(header.sections).toEqual({});
-    expect(header.buckets.find(({ name }) => name === 'seats')?.commitIndex).toBeGreaterThan(1);
+    expect(header.buckets.find(({ name }) => name === 'seats')?.vector.count()).toBeGreaterThan(1);
     expect(buckets).toMatchObject({
       default: { policy: 'lww', keys: 3, entries: 5 },
       names: { policy: 'fww', keys: 1 },

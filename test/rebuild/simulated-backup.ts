@@ -8,7 +8,7 @@ export function backUp(source: SimPeer, createdAt: number, letter = 'b'): (peer:
   const chunks = [...source.replica.core.buckets.values()].map((state) => {
     const { name, policy, vector, gcWatermark, droppedUpTo } = state;
     const bucket: BackupBucket = {
-      ...{ name, policy: policy.name, droppedUpTo, commitIndex: 0, hash: '' },
+      ...{ name, policy: policy.name, droppedUpTo, hash: '' },
       ...{ vector: vector.clone(), gcWatermark: gcWatermark.clone() },
     };
     return { bucket, cells: Array.from(source.view.cells(name, {}), (cell) => cell.map(sealEntry)) };

@@ -1,8 +1,21 @@
 /* The first block of a backup, which describes its origin and its buckets as JSON. */
 import { Buffer } from 'node:buffer';
 import * as z from 'zod';
-import { type BucketName, isBucketName, isId, isSystemBucket, type WriterId } from '../../model/base/ids.js';
+import { type BucketName, isId, isSystemBucket, type WriterId } from '../../model/base/ids.js';
 import { type Intervals, isIntervals } from '../../model/base/intervals.js';
+import {
+  type BucketDefinition,
+  type CatalogStatement,
+  catalogStatement,
+} from '../../model/placement/statements.js';
+import {
+  CONFIG_ID,
+  isStoredName,
+  listStoredNames,
+  parseStoredName,
+  toQualifiedName,
+  toUserName,
+} from '../../model/placement/stored-names.js';
 import { POLICIES, type PolicyName } from '../../model/policies/policy.js';
 import { parseAs } from '../../model/security/trust-statement-schemas.js';
 import { type Stamp, stampFromText, stampToText } from '../../model/timestamp.js';
@@ -12,14 +25,13 @@ import { createInvalidError } from './blocks.js';
 
 /** The state of a user bucket at the time of the snapshot. */
 export interface BackupBucket {
+  /** The stored name. `getLabel` returns the name for users. */
   readonly name: BucketName;
   readonly policy: PolicyName;
   readonly vector: VersionVector;
   readonly gcWatermark: VersionVector;
   /** The greatest timestamp of any garbage-collected tombstone. */
   readonly droppedUpTo: Stamp;
-  /** The commit index of a leader bucket, and 0 for other buckets. No fencing token in the backup exceeds it. */
-  readonly commitIndex: number;
   /** The peer's own hash of the bucket, in hex. A reader computes it again from the entries. */
   readonly hash: string;
 }
@@ -36,6 +48,8 @@ export interface BackupHeader {
   readonly unreachable: readonly string[];
   /** The buckets that may lack writes: no leader confirmed them, or the peer does not replicate them. */
   readonly unconfirmed: readonly string[];
+  /** The bucket definitions, and the deletes of buckets that the config still declares. */
+  readonly catalog: readonly CatalogStatement[];
   readonly buckets: readonly BackupBucket[];
   /** Named texts that the format does not interpret. See `key-sections.ts`. */
   readonly sections: Readonly<Record<string, string>>;
@@ -50,7 +64,7 @@ const vector = failFastListOf<[WriterId, Intervals]>(
 ).transform((rows) => new VersionVector(rows));
 
 const bucket = z.object({
-  name: z.custom<BucketName>((name) => isBucketName(name) && !isSystemBucket(name)),
+  name: z.custom<BucketName>((name) => isStoredName(name) && !isSystemBucket(name)),
   policy: z.enum(POLICIES),
   vector,
   gcWatermark: vector,
@@ -58,7 +72,6 @@ const bucket = z.object({
     .string()
     .transform(stampFromText)
     .pipe(z.custom<Stamp>((stamp) => stamp !== undefined)),
-  commitIndex: z.int().nonnegative(),
   hash: z.string().regex(/^[0-9a-f]{32}$/),
 });
 
@@ -71,7 +84,10 @@ const HEADER = z.object({
   cluster: z.string(),
   peer: z.object({ id: z.custom<string>(isId), name: z.string() }),
   unreachable: failFastListOf<string>((name) => typeof name === 'string'),
-  unconfirmed: failFastListOf<string>(isBucketName),
+  unconfirmed: failFastListOf<string>((name) => typeof name === 'string'),
+  catalog: failFastListOf<unknown>((item) => catalogStatement.safeParse(item).success)
+    .pipe(z.array(catalogStatement))
+    .default([]),
   buckets: z
     .custom((list) => Array.isArray(list) && list.length <= MAX_BUCKETS)
     .pipe(z.array(bucket))
@@ -90,6 +106,33 @@ export const encodeHeader = (header: BackupHeader): Buffer =>
 /** @throws RumeurError `BACKUP_INVALID` */
 export function decodeHeader(content: Buffer): BackupHeader {
   const header = parseAs(HEADER, content.toString());
-  if (!header) throw createInvalidError('corrupt', 'its header is invalid');
+  if (!header?.buckets.every((one) => matchesCatalog(header, one)))
+    throw createInvalidError('corrupt', 'its header is invalid');
   return header;
+}
+
+/** Returns the definition of a stored bucket. A plain config bucket has none. */
+export function findDefinition(
+  { catalog }: Pick<BackupHeader, 'catalog'>,
+  stored: BucketName,
+): BucketDefinition | undefined {
+  const { name, id } = parseStoredName(stored);
+  return catalog.find(
+    (one): one is BucketDefinition => one.kind === 'define' && one.id === id && one.name === name,
+  );
+}
+
+function matchesCatalog(header: BackupHeader, { name, policy }: BackupBucket): boolean {
+  const definition = findDefinition(header, name);
+  if (!definition) return parseStoredName(name).id === CONFIG_ID;
+  return definition.policy === policy && listStoredNames(definition).includes(name);
+}
+
+/** Returns the user's name of a stored bucket, or `name@id` if the backup has several buckets of that name. */
+export function getLabel({ buckets }: Pick<BackupHeader, 'buckets'>, stored: BucketName): string {
+  const { name, id } = parseStoredName(stored);
+  const hasConflict = buckets.some(
+    (other) => toUserName(other.name) === name && parseStoredName(other.name).id !== id,
+  );
+  return hasConflict ? toQualifiedName({ name, id }) : name;
 }

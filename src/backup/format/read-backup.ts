@@ -18,7 +18,7 @@ import { validateFrame } from '../../protocol/frame/validate.js';
 import { Frame } from '../../protocol/frame/write-frame.js';
 import { MAX_MESSAGE_BYTES, MAX_OPERATIONS } from '../../protocol/limits.js';
 import { type BackupBlock, BLOCK_KINDS, createInvalidError, decodeBlocks } from './blocks.js';
-import { type BackupBucket, type BackupHeader, decodeHeader } from './header.js';
+import { type BackupBucket, type BackupHeader, decodeHeader, getLabel } from './header.js';
 
 /** The maximum number of entries in a block. It limits the memory that decoding allocates. */
 const MAX_BLOCK_ENTRIES = 2 * MAX_OPERATIONS;
@@ -47,6 +47,7 @@ export interface BackupSummary {
   readonly header: BackupHeader;
   /** The size of the backup. */
   readonly bytes: number;
+  /** The counts by the user's name of each bucket. */
   readonly buckets: Readonly<Record<string, Readonly<BucketCounts>>>;
 }
 
@@ -150,11 +151,15 @@ export async function* passVerified(
     }
   }
   const { header, chunks } = await readBackup(collect());
+  const labels = new Map(header.buckets.map(({ name }) => [name, getLabel(header, name)]));
   const buckets = Object.fromEntries(
-    header.buckets.map(({ name, policy }) => [name, { policy, keys: 0, entries: 0 }]),
+    header.buckets.map(({ name, policy }) => [labels.get(name) as string, { policy, keys: 0, entries: 0 }]),
   );
   for await (const { bucket, cells } of chunks) {
-    const [summary, policy] = [buckets[bucket.name] as BucketCounts, getPolicy(bucket.policy)];
+    const [summary, policy] = [
+      buckets[labels.get(bucket.name) as string] as BucketCounts,
+      getPolicy(bucket.policy),
+    ];
     for (const cell of cells) {
       const key = getCellKey(cell);
       const isInternal = isIdempotencyRecordKey(key) || policy.isReserved?.(key) === true;

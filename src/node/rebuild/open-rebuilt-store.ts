@@ -10,7 +10,8 @@ import { readBackup, readHeader, verifyBackup } from '../../backup/format/read-b
 import { openSource, type Source } from '../../backup/targets/locations.js';
 import type { Config } from '../../config/config.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { isSystemBucket } from '../../model/base/ids.js';
+import { CATALOG_BUCKET, isSystemBucket } from '../../model/base/ids.js';
+import { CONFIG_ID, parseStoredName } from '../../model/placement/stored-names.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
 import type { StoredState } from '../../replica/state/store-interface.js';
@@ -21,7 +22,7 @@ import { discardPartialRestore, setRestoreMarker } from '../../storage/restore-m
 import type { ReadableStore, Store } from '../../storage/store-types.js';
 import type { SecurityModule } from '../security-module.js';
 import { probeSeeds } from './probe-seeds.js';
-import { buildEntryBatch, buildFinalBatch, EMPTY_BATCH } from './restore-batches.js';
+import { buildCatalogBatch, buildEntryBatch, buildFinalBatch, EMPTY_BATCH } from './restore-batches.js';
 import { restoreTrust } from './restore-trust.js';
 
 /** Loading pauses while more than this many bytes wait for the disk. */
@@ -132,6 +133,7 @@ class Rebuild {
       await checkMemory(store.indexBytes);
     }
     if (security) await restoreTrust(security.keyring, header);
+    store.commit(buildCatalogBatch(header));
     store.commit(buildFinalBatch(header, this.#sourceHash));
     const keys =
       TRUST_SECTION in header.sections && !security ? ', without its keys because security is off' : '';
@@ -144,7 +146,8 @@ const hasData = ({ buckets, isPartial }: StoredState): boolean =>
   isPartial ||
   [...buckets].some(
     ([name, { vector, raftLog }]) =>
-      !isSystemBucket(name) && (vector.size > 0 || Boolean(raftLog?.hardState.bootstrapConfig)),
+      (name === CATALOG_BUCKET || !isSystemBucket(name)) &&
+      (vector.size > 0 || Boolean(raftLog?.hardState.bootstrapConfig)),
   );
 
 function checkCompatible(
@@ -158,6 +161,7 @@ function checkCompatible(
       { hint: 'set the same cluster name, or copy the data into this cluster with the "restore" command' },
     );
   for (const { name, policy } of buckets) {
+    if (parseStoredName(name).id !== CONFIG_ID) continue;
     const configured = Object.hasOwn(config.buckets, name) ? config.buckets[name]?.policy : undefined;
     if (configured === policy) continue;
     throw new RumeurError(

@@ -2,12 +2,15 @@
  * Converts a backup to the batches that load it into an empty store. The entries keep their versions, and the
  * result depends only on the backup. Peers that load the same backup therefore have nothing to exchange.
  */
-import type { BackupBucket, BackupHeader } from '../../backup/format/header.js';
+import { type BackupBucket, type BackupHeader, findDefinition } from '../../backup/format/header.js';
 import type { BackupChunk } from '../../backup/format/read-backup.js';
-import type { WriterId } from '../../model/base/ids.js';
+import { CATALOG_BUCKET, type WriterId } from '../../model/base/ids.js';
 import { highest } from '../../model/base/intervals.js';
 import { EMPTY_CELL, getCellKey } from '../../model/cell.js';
+import { sealEntry } from '../../model/entry.js';
+import { toCatalogEntry } from '../../model/placement/statements.js';
 import { getPolicy } from '../../model/policies/registry.js';
+import { createStamp } from '../../model/timestamp.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { StoreBatch, VectorRow } from '../../replica/state/store-interface.js';
 
@@ -27,6 +30,27 @@ export function buildEntryBatch({ bucket: { name, policy, vector }, cells }: Bac
     puts.push({ bucket: name, key, before: EMPTY_CELL, after: cell });
   }
   return { ...EMPTY_BATCH, puts };
+}
+
+/** Stores the bucket definitions, and marks the copies from the backup as complete. */
+export function buildCatalogBatch(
+  header: Pick<BackupHeader, 'id' | 'createdAt' | 'catalog' | 'buckets'>,
+): StoreBatch {
+  const writerId = header.id as WriterId;
+  const puts = header.catalog.map((statement, i) => {
+    const entry = sealEntry({
+      ...toCatalogEntry(statement),
+      writerId,
+      seq: i + 1,
+      stamp: createStamp(header.createdAt, i),
+    });
+    return { bucket: CATALOG_BUCKET, key: entry.key, before: EMPTY_CELL, after: [entry] };
+  });
+  const copies = header.buckets.flatMap(({ name: bucket, policy }) => {
+    const epoch = findDefinition(header, bucket)?.epoch;
+    return epoch === undefined ? [] : [{ bucket, policy, epoch, state: 'complete' } as const];
+  });
+  return { ...EMPTY_BATCH, puts, copies };
 }
 
 /** Builds the last batch. The GC watermarks equal the vectors, which makes all older feed cursors expire. */

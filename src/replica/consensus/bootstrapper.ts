@@ -190,6 +190,9 @@ export class Bootstrapper {
         'the bootstrap config was lost when the store was corrupted; if no other peer has a copy, ' +
         `run \`rumeur <config> voters ${toUserName(log.bucket.name)} --recover-quorum\``
       );
+    // The founder of a rebuilt bucket is lost, and several peers may have loaded the backup at the same time.
+    const initialVoters = isRestored ? core.placement.catalog.findOwner(name)?.initialVoters : undefined;
+    if (initialVoters !== undefined) return selectVoters(this.#context, turn, initialVoters);
     if (options.founder) return selectFounder(this.#context, options.founder);
     if (options.voterCount !== undefined) return selectVoters(this.#context, turn, options.voterCount);
     if (!options.hasExplicitVoters && core.options.usesDns)

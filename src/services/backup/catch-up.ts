@@ -5,8 +5,17 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BackupHeader } from '../../backup/format/header.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { isBucketName } from '../../model/base/ids.js';
+import { type BucketName, isSystemBucket } from '../../model/base/ids.js';
+import {
+  CONFIG_ID,
+  isStoredName,
+  parseStoredName,
+  toQualifiedName,
+} from '../../model/placement/stored-names.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 import type { BackupDependencies } from './backup-dependencies.js';
@@ -24,8 +33,13 @@ const createCatchingUpError = (reason: string): RumeurError =>
     hint: 'retry when "status" shows that the peer is in sync, or back up another peer',
   });
 
+/** Whether a local copy has all settled writes of its bucket, and a rebuild could find its definition. */
+export const isComplete = ({ placement }: Engine, { name, copy }: BucketState): boolean =>
+  copy !== 'joining' &&
+  (parseStoredName(name).id === CONFIG_ID || placement.catalog.findOwner(name) !== undefined);
+
 /**
- * Returns the peers and the buckets for which this peer could not confirm that it is up to date.
+ * Returns the peers and the stored buckets for which this peer could not confirm that it is up to date.
  * @throws RumeurError `CATCHING_UP`
  */
 export async function catchUp(dependencies: BackupDependencies): Promise<Gaps> {
@@ -34,14 +48,21 @@ export async function catchUp(dependencies: BackupDependencies): Promise<Gaps> {
     const { store, sync } = status.health();
     throw engine.state.error ?? createCatchingUpError(store ?? sync ?? String(error));
   });
-  const barriers = [...consensus.buckets.values()].map((bucket) =>
-    bucket.readBarrier().then(
-      () => [],
-      () => [bucket.name],
-    ),
-  );
+  const barriers = new Map<string, Promise<string[]>>();
+  const takeBarriers = (): void => {
+    for (const bucket of consensus.buckets.values())
+      getOrCreate(barriers, bucket.name, () =>
+        bucket.readBarrier().then(
+          () => [],
+          () => [bucket.name],
+        ),
+      );
+  };
+  takeBarriers();
   const { unreachable, unconfirmed } = await fetchWrites(dependencies);
-  return { unreachable, unconfirmed: [...new Set(unconfirmed.concat(...(await Promise.all(barriers))))] };
+  // This peer may have learned of more leader buckets in the meantime.
+  takeBarriers();
+  return { unreachable, unconfirmed: unconfirmed.concat(...(await Promise.all(barriers.values()))) };
 }
 
 /** Waits for the current writes of all other peers. Returns the peers and buckets that are lacking. */
@@ -60,20 +81,39 @@ async function fetchWrites({ engine, diagnostics }: BackupDependencies): Promise
   const stalled = ahead.find(isConnected);
   if (stalled) throw createCatchingUpError(`the writes of ${stalled.name} have stopped arriving`);
   const others = [...round.silent, ...failed, ...ahead].filter(({ id }) => id !== engine.peerId);
-  const policies = new Map<string, string>(engine.buckets().map(({ name, policy }) => [name, policy.name]));
-  const unconfirmed = round.responses.flatMap(({ status: { buckets } }) =>
-    Object.keys(buckets).filter((name) => isBucketName(name) && buckets[name]?.policy !== policies.get(name)),
+  const unconfirmed = round.responses.flatMap((peer) =>
+    listBuckets(engine, peer).filter((name) => !isReplicated(engine, peer, name)),
   );
   return { unreachable: others.map(({ name, url, id }) => name ?? url ?? id).sort(), unconfirmed };
 }
 
+/** Lists the stored buckets of another peer, apart from those that are deleted. */
+const listBuckets = ({ placement }: Engine, { vectors }: PeerResponse): BucketName[] =>
+  [...vectors.keys()]
+    .filter(isStoredName)
+    .filter((name) => !isSystemBucket(name) && !placement.catalog.isDeleted(parseStoredName(name)));
+
+/** Whether this peer receives the writes of a bucket from another peer, or will once it has the definition. */
+function isReplicated(engine: Engine, { status: { buckets } }: PeerResponse, name: BucketName): boolean {
+  const ref = parseStoredName(name);
+  if (ref.id !== CONFIG_ID) return true;
+  const remote = buckets[toQualifiedName(ref)] ?? buckets[name];
+  return (
+    engine.placement.getCopyState(name) !== undefined && engine.bucket(name).policy.name === remote?.policy
+  );
+}
+
 /** Waits as long as missing writes arrive. Returns the peers whose writes are still missing. */
 async function waitForWrites(engine: Engine, peers: readonly PeerResponse[]): Promise<PeerResponse[]> {
-  const countMissing = ({ vectors, status }: PeerResponse): number =>
-    engine
-      .buckets()
-      .filter(({ name, policy }) => !policy.usesConsensus && status.buckets[name]?.policy === policy.name)
-      .reduce((sum, { name, vector }) => sum + (vectors.get(name)?.minus(vector).count() ?? 0), 0);
+  const countMissing = (peer: PeerResponse): number =>
+    listBuckets(engine, peer)
+      .filter((name) => isReplicated(engine, peer, name))
+      .reduce((sum, name) => {
+        const remote = peer.vectors.get(name) as VersionVector;
+        if (engine.placement.getCopyState(name) === undefined) return sum + remote.count() + 1;
+        const { policy, vector } = engine.bucket(name);
+        return sum + (policy.usesConsensus ? 0 : remote.minus(vector).count());
+      }, 0);
   // Count polls, not elapsed time, so that a pause of this process does not end the wait.
   for (let least = Infinity, stalledMs = 0; ; stalledMs += POLL_MS) {
     if (engine.state.error) throw engine.state.error;

@@ -6,13 +6,15 @@ import { type EntryGroup, writeBackup } from '../../backup/format/write-backup.j
 import type { BackupOptions } from '../../contract/types/options.js';
 import { assert, type RumeurError } from '../../model/base/errors.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
+import type { CatalogStatement } from '../../model/placement/statements.js';
+import { CONFIG_ID, listStoredNames, toStoredName, toUserName } from '../../model/placement/stored-names.js';
 import { estimateSize } from '../../protocol/atomic-batch-size.js';
 import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
 import type { StoreSnapshot } from '../../replica/state/store-interface.js';
 import type { ReadableState } from '../../runtime/replica-engine-interface.js';
 import { createRecoveringError } from '../kv/reads/reader-provider.js';
 import type { BackupDependencies } from './backup-dependencies.js';
-import { catchUp, MAX_STALL_MS, POLL_MS } from './catch-up.js';
+import { catchUp, isComplete, MAX_STALL_MS, POLL_MS } from './catch-up.js';
 
 /** How long the backup reads before it lets other work run, in milliseconds. */
 const SLICE_MS = 0.25;
@@ -22,7 +24,7 @@ export async function* createBackup(
   dependencies: BackupDependencies,
   { withKeys = false }: BackupOptions,
 ): AsyncGenerator<Uint8Array, void> {
-  const { engine, config, consensus } = dependencies;
+  const { engine, config } = dependencies;
   const trustStore = withKeys ? dependencies.getTrustStore() : undefined;
   const gaps = await catchUp(dependencies);
   // A follower may have stored only a part of a transaction. The rest usually arrives within milliseconds.
@@ -33,20 +35,27 @@ export async function* createBackup(
     await sleep(POLL_MS);
   }
   // That check, the header and the snapshot must see the same commit, so there is no `await` between them.
-  const { state } = engine;
+  const { state, placement } = engine;
+  const buckets = engine.buckets().filter((bucket) => isComplete(engine, bucket));
+  const included = new Set(buckets.map(({ name }) => name));
+  const lacking = placement.catalog
+    .list()
+    .flatMap(listStoredNames)
+    .filter((name) => !included.has(name));
   const header: BackupHeader = {
     id: nanoid(),
     createdAt: Math.floor(engine.now()),
     cluster: config.cluster.name,
     peer: { id: engine.peerId, name: config.name },
-    ...gaps,
-    buckets: engine.buckets().map(({ name, policy, vector, gcWatermark, droppedUpTo, stateHash }) => ({
+    unreachable: gaps.unreachable,
+    unconfirmed: [...new Set([...gaps.unconfirmed, ...lacking].map(toUserName))],
+    catalog: listStatements(dependencies),
+    buckets: buckets.map(({ name, policy, vector, gcWatermark, droppedUpTo, stateHash }) => ({
       name,
       policy: policy.name,
       vector: vector.clone(),
       gcWatermark: gcWatermark.clone(),
       droppedUpTo,
-      commitIndex: consensus.buckets.get(name)?.state.position?.seq ?? 0,
       hash: stateHash.toText(),
     })),
     sections: trustStore
@@ -67,6 +76,20 @@ export async function* createBackup(
   } finally {
     snapshot.close();
   }
+}
+
+function listStatements({ engine: { placement }, config }: BackupDependencies): CatalogStatement[] {
+  const { catalog } = placement;
+  const definitions = catalog.list().map((definition) => {
+    if (definition.voters === undefined) return definition;
+    const holders = placement.listAssigned(toStoredName(definition)).length;
+    return { ...definition, initialVoters: Math.max(1, Math.min(definition.voters, holders)) };
+  });
+  // Without its delete, a bucket of the config would exist again after a rebuild.
+  const deletes = Object.keys(config.buckets).map(
+    (name) => ({ kind: 'delete', name, id: CONFIG_ID }) as const,
+  );
+  return [...definitions, ...deletes.filter((one) => catalog.isDeleted(one))];
 }
 
 function findReadError({ engine: { state }, consensus }: BackupDependencies): RumeurError | undefined {
