@@ -173,6 +173,7 @@ const STORED_TYPES = {
     'EncodedVectorPatch',
   ],
   'replica/core/raft-hard-state': ['HardState', 'StoredRaftLog', 'RaftLogChange'],
+  'replica/state/store-interface': ['StoredCopy'],
   'protocol/address-book': ['AddressRecord'],
   'protocol/generation': ['Generation'],
   'protocol/raft-bootstrap-config': ['BootstrapConfig', 'Voter'],
