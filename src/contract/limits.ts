@@ -20,3 +20,6 @@ export const MAX_LISTED_PEERS = 16;
 export const LAG_THRESHOLD_MS = 1_000;
 /** The maximum delay that the demo can add to a link. A longer delay would make handshakes time out. */
 export const MAX_DELAY_MS = 2000;
+
+/** The maximum number of cluster members listed in `gcBlockedBy`. */
+export const MAX_GC_BLOCKERS = 8;

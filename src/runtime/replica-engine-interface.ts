@@ -16,11 +16,11 @@ import type { LocalOp } from '../model/write-op.js';
 import type { BucketState } from '../replica/core/bucket-state.js';
 import type { ChangeList, Delivery, ReplicaInput, OpResult } from '../replica/core/inputs-and-effects.js';
 import type { StoreView } from '../replica/state/store-interface.js';
-import type { ReplicaInspector } from './inspection/replica-inspector.js';
+import type { ReplicaInspector, ReplicationStatus } from './inspection/replica-inspector.js';
 import type { ReplicaRequest, ReplyTo } from './loop-queues.js';
 import type { ConsensusState } from './inspection/consensus-state.js';
 
-export type { ConsensusState };
+export type { ReplicationStatus, ConsensusState };
 
 export interface Engine {
   readonly peerId: PeerId;

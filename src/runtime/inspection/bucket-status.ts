@@ -7,6 +7,7 @@ import type { ReplicaCore } from '../../replica/core/shared-state.js';
 import type { MemberTable } from '../../replica/membership/member-table.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
 import { isInSync } from './replication-lag.js';
+import { MAX_GC_BLOCKERS } from '../../contract/limits.js';
 import type { BucketInfo, BucketStatus, GcBlocker } from '../../contract/schemas/status.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { stampMillis } from '../../model/timestamp.js';
@@ -106,8 +107,6 @@ export function findDeferredUntil(core: ReplicaCore): Record<BucketName, number>
 export const listUserBuckets = ({ buckets }: ReplicaCore): BucketState[] =>
   [...buckets.values()].filter(({ name }) => !isSystemBucket(name));
 
-/** The maximum number of cluster members listed in `gcBlockedBy`. */
-export const MAX_GC_BLOCKERS = 8;
 /**
  * The maximum number of version ranges to search for tombstones, in total for all cluster members. Searching
  * this many ranges takes a few milliseconds.

@@ -2,13 +2,13 @@
  * Converts reports about stored buckets into reports under the users' bucket names. The shards of a bucket
  * are summed. While a name has several definitions, each appears as `<name>@<id>`.
  */
+import { MAX_GC_BLOCKERS } from '../../contract/limits.js';
 import type { BucketSummary, ClusterStatus, LinkSummary } from '../../contract/schemas/diagnostics.js';
 import type { BucketLag, BucketStatus, PeerSync } from '../../contract/schemas/status.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
 import { parseStoredName, toQualifiedName } from '../../model/placement/stored-names.js';
-import { MAX_GC_BLOCKERS } from '../../runtime/inspection/bucket-status.js';
-import type { ReplicationStatus } from '../../runtime/inspection/replica-inspector.js';
+import type { ReplicationStatus } from '../../runtime/replica-engine-interface.js';
 
 /** Returns the name under which reports show a stored bucket. */
 export function toDisplayName(placement: PlacementView, stored: string): string {

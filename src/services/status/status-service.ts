@@ -1,18 +1,17 @@
 import type { Config } from '../../config/config.js';
 import { allowsUnauthenticated } from '../../config/security-mode.js';
 import { formatWriteError, type Health, toWriteError } from '../../contract/types/health.js';
-import type { NamedBucketWarning } from '../../contract/schemas/buckets.js';
+import type { BucketDetails, NamedBucketWarning } from '../../contract/schemas/buckets.js';
 import type { BucketStatus, DnsStatus, Status } from '../../contract/schemas/status.js';
 import type { BackupStatus } from '../../contract/schemas/shared-reply-fields.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
-import type { ReplicationStatus } from '../../runtime/inspection/replica-inspector.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine, ReplicationStatus } from '../../runtime/replica-engine-interface.js';
 import { VERSION } from '../../model/base/package-version.js';
 import type { Keyring } from '../../security/credentials-and-trust.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.js';
-import type { PlacementService } from '../placement/placement-service.js';
+import type { BucketNames } from '../placement/bucket-names.js';
 import { nameReplication } from './bucket-names.js';
 import { HealthChecker, ReadinessWaiter } from './health.js';
 import { PeerReporter } from './peer-reporter.js';
@@ -29,7 +28,7 @@ export interface StatusDependencies {
   readonly ephemeral: EphemeralService;
   readonly latency: LatencyTracker;
   readonly consensus: ConsensusService;
-  readonly placement: PlacementService;
+  readonly placement: BucketNames & { show(name: string): BucketDetails };
   /** Absent if security is off. */
   readonly keyring: Keyring | undefined;
   /** Absent if `peers` has no DNS entries. */

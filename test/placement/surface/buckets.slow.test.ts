@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { join } from 'node:path';
 import type { BucketDetails } from '../../../src/index.js';
-import { runDoctor } from '../../doctor/helpers.js';
+import { configurePair, runDoctor, startAll } from '../../doctor/helpers.js';
 import { eventually } from '../../tools/eventually.js';
 import { Cluster, type TestPeer } from '../../tools/peer-process.js';
 
@@ -23,8 +23,8 @@ async function createOrders(peer: TestPeer, key: string): Promise<string> {
 }
 
 test('a conflict is reported everywhere, and its remedy keeps the data of both sides', async () => {
-  const config = { port: 0 };
-  const [one, two] = await Promise.all([cluster.start('one', config), cluster.start('two', config)]);
+  const [one, two] = await configurePair(cluster, { peers: [] }, { peers: [] });
+  await startAll([one, two]);
   const [kept, other] = await Promise.all([createOrders(one, 'a'), createOrders(two, 'b')]);
   expect(Object.keys((await one.status()).buckets)).toEqual(['default', 'orders']);
   expect(await run(one, 'explain', 'a', '--bucket', kept)).toContain('(bucket orders, policy lww)');
