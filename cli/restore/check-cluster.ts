@@ -33,7 +33,7 @@ export async function findTarget(
 }
 
 /**
- * Maps each selected stored bucket of the backup to a bucket of the cluster, and checks that it can be restored.
+ * Maps each selected stored bucket of the backup to a bucket of the cluster that can receive its keys.
  * @param target the result of `findTarget`
  * @throws RumeurError `FORBIDDEN`, `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`, `UNSUPPORTED_BY_POLICY`
  */

@@ -128,7 +128,7 @@ function matchesCatalog(header: BackupHeader, { name, policy }: BackupBucket): b
   return definition.policy === policy && listStoredNames(definition).includes(name);
 }
 
-/** Returns the user's name of a stored bucket, or `name@id` if the backup has several buckets of that name. */
+/** Returns the user's name of a stored bucket, or `name@id` if the backup has a conflict of that name. */
 export function getLabel({ buckets }: Pick<BackupHeader, 'buckets'>, stored: BucketName): string {
   const { name, id } = parseStoredName(stored);
   const hasConflict = buckets.some(

@@ -33,7 +33,7 @@ const define = z
     /** Leader buckets only: the number of voters, and whether followers forward writes. */
     voters: z.int().min(1).max(MAX_REPLICAS).optional(),
     forward: z.boolean().optional(),
-    /** Set in a backup. A rebuilt cluster lacks the founder, so this many peers bootstrap the bucket together. */
+    /** Set in a backup: the number of peers that bootstrap a leader bucket together after a rebuild. */
     initialVoters: z.int().min(1).max(MAX_REPLICAS).optional(),
     /** Selectors such as `shop=lyon`. A peer must match one of them. An empty list selects every peer. */
     on: z.array(z.string().max(256)).max(64),

@@ -93,7 +93,7 @@ const listBuckets = ({ placement }: Engine, { vectors }: PeerResponse): BucketNa
     .filter(isStoredName)
     .filter((name) => !isSystemBucket(name) && !placement.catalog.isDeleted(parseStoredName(name)));
 
-/** Whether this peer receives the writes of a bucket from another peer, or will once it has the definition. */
+/** Whether this peer receives a bucket from another peer, or will once it has the definition. */
 function isReplicated(engine: Engine, { status: { buckets } }: PeerResponse, name: BucketName): boolean {
   const ref = parseStoredName(name);
   if (ref.id !== CONFIG_ID) return true;
