@@ -2,6 +2,7 @@ import { formatList } from '../../console/base/format.js';
 import { describePlacement, listHolderRows } from '../../console/base/placement.js';
 import type { BucketDetails, BucketWarning } from '../../src/contract/schemas/buckets.js';
 import { formatWriteError, toWriteError } from '../../src/contract/types/health.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import { createConflictError } from '../../src/model/placement/resolve-name.js';
 import { toQualifiedName } from '../../src/model/placement/stored-names.js';
 import { formatName } from '../output.js';
@@ -38,10 +39,14 @@ export function formatBucketDetails(details: BucketDetails): string {
   return `${lines.join('\n')}\n\n${formatTable(head, rows)}`;
 }
 
-/** @throws RumeurError `BUCKET_CONFLICT` if `given` does not select one definition */
+/** @throws RumeurError `BUCKET_CONFLICT` or `INVALID_STATE`, if the deletion would fail with it */
 export function formatDeletePlan(given: string, details: BucketDetails): string {
   const { name, conflicts } = details;
   if (given === name && conflicts.length > 0) throw createConflictError(name, [details, ...conflicts]);
+  if (details.revision === 0)
+    throw new RumeurError('INVALID_STATE', `bucket '${given}' is declared only in config files`, {
+      hint: 'remove it from the config of each peer, and restart the peer',
+    });
   const holders = [...new Set(listHolderRows(details).map((row) => formatName(row.name)))];
   return `Nothing was done. With --accept-data-loss, every peer deletes ${given} permanently:
   - the data is erased${holders.length > 0 ? ` at ${formatList(holders)}` : ''}
