@@ -21,6 +21,10 @@ const PROGRAMS = {
   simulate: {
     replication: ['dist/test/simulation/long/main.js', 'gossip buckets under random faults, seed after seed'],
     leader: ['dist/test/simulation/leader/main.js', 'leader buckets under random faults, and their mutants'],
+    placement: [
+      'dist/test/simulation/placement/main.js',
+      'bucket placement under random faults, and its mutants',
+    ],
     fuzz: ['dist/test/simulation/security/main.js', 'corrupt frames before and after authentication'],
   },
   torture: {

@@ -4,7 +4,8 @@ import { promisify } from 'node:util';
 import { expect, test } from '@jest/globals';
 import { isLong, longTest } from '../../tools/long.js';
 import { MUTANTS } from './mutants.js';
-import { patchSource } from './build-mutant.js';
+import { patchSources } from '../source-patches.js';
+import { listPatches } from './build-mutant.js';
 import { runLeaderSeed } from './run-seed.js';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
@@ -28,8 +29,7 @@ test.each([
 });
 
 test("every mutant's patches match the source", () => {
-  for (const mutant of MUTANTS)
-    for (const [file] of mutant.patches) expect(() => patchSource(ROOT, mutant, file)).not.toThrow();
+  for (const mutant of MUTANTS) expect(() => patchSources(ROOT, listPatches(mutant))).not.toThrow();
 });
 
 longTest(

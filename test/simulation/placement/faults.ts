@@ -1,0 +1,78 @@
+import { PARTITION_MODES } from '../../../simulator/network.js';
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import type { Random } from '../../../src/model/base/random.js';
+import { formatPeer, type PlacementCluster } from './cluster.js';
+
+/** Injects process and network faults. Each run uses a random subset of the kinds (swarm testing). */
+export class Faults {
+  readonly #cluster: PlacementCluster;
+  readonly #random: Random;
+  readonly #kinds: readonly ((victim: SimPeer) => void)[];
+  #isOver = false;
+
+  constructor(cluster: PlacementCluster) {
+    const { world } = cluster;
+    const random = (this.#random = world.stream('faults'));
+    this.#cluster = cluster;
+    const kinds: ((victim: SimPeer) => void)[] = [
+      (victim) => this.#crash(victim),
+      (victim) => this.#crash(victim),
+      (victim) => this.#partition(victim),
+      (victim) => this.#partition(victim),
+      (victim) => this.#pause(victim),
+      () => world.network.breakLink(random.integer(0, 100)),
+      () => world.network.lag(random.integer(0, 100), random.integer(20, 400), 500),
+    ];
+    this.#kinds = kinds.filter(() => random.float() < 0.6);
+  }
+
+  inject(victim: SimPeer): void {
+    if (!this.#isOver && victim.running) this.#random.pick(this.#kinds)?.(victim);
+  }
+
+  /** Heals the network, and starts every stopped peer. */
+  end(): void {
+    this.#isOver = true;
+    this.#cluster.trace(undefined, 'faults end');
+    this.#cluster.world.heal();
+  }
+
+  #pause(peer: SimPeer): void {
+    const forMs = this.#random.integer(50, 700);
+    this.#cluster.note('pauses', peer, `${forMs} ms`);
+    peer.stop(forMs);
+  }
+
+  #crash(peer: SimPeer): void {
+    const random = this.#random;
+    const isClean = random.float() < 0.2;
+    this.#cluster.note(isClean ? 'stops' : 'crashes', peer);
+    if (isClean) peer.leave();
+    else peer.crash({ kept: random.pick([0, 0, 0.5, 1]) ?? 0, silent: random.float() < 0.1 });
+    this.#cluster.world.after(random.integer(1, random.float() < 0.5 ? 50 : 1_200), () => {
+      if (peer.running) return;
+      this.#cluster.trace(peer, 'starts');
+      peer.start();
+    });
+  }
+
+  /** Ends the current partition, and separates the victim and possibly others from the rest. */
+  #partition(victim: SimPeer): void {
+    const { world } = this.#cluster;
+    const random = this.#random;
+    const [share = 0, mode = 'drop'] = [
+      random.pick([0, 0.4]),
+      random.pick(['drop', ...PARTITION_MODES] as const),
+    ];
+    const side = world.peers.filter((peer) => peer === victim || random.float() < share);
+    world.network.heal();
+    this.#cluster.note('partitions', victim, `${mode} ${side.map(formatPeer).join(' ')}`);
+    for (const one of side)
+      for (const other of world.peers)
+        if (!side.includes(other) && random.float() < 0.9) world.network.partition(one, other, mode);
+    world.after(random.integer(200, 2_000), () => {
+      this.#cluster.trace(undefined, 'network heals');
+      world.network.heal();
+    });
+  }
+}

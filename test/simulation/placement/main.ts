@@ -1,0 +1,76 @@
+/* `npm run simulate -- placement`: runs the placement simulation for a range of seeds. */
+import { fileURLToPath } from 'node:url';
+import { Command } from 'commander';
+import { parseWholeNumber } from '../long/options.js';
+import { SeedProgress } from '../long/progress.js';
+import { importPatched } from '../source-patches.js';
+import { MUTANTS, type PlacementMutant } from './mutants.js';
+import { runPlacementSeed } from './run-seed.js';
+import { SeedSummary } from './summary.js';
+
+/** The repository root, relative to the compiled file in `dist/`. */
+const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
+
+const { seeds, from, mutants, json, trace } = new Command('npm run simulate -- placement')
+  .description(
+    'Changes buckets, labels and members of simulated clusters under faults, on one core. Exits with 1 if a seed fails.',
+  )
+  .option('--seeds <n>', 'number of seeds', parseWholeNumber, 1000)
+  .option('--from <n>', 'first seed', parseWholeNumber, 1)
+  .option('--json', 'print the summary as one line of JSON', false)
+  .option('--trace', 'print each action, fault, change of a copy and log event', false)
+  .option(
+    '--mutants [rule]',
+    'run every mutant, or those whose names start with this prefix; each must make a seed fail',
+  )
+  .parse()
+  .opts<{ seeds: number; from: number; mutants?: string | true; json: boolean; trace: boolean }>();
+
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
+
+function runSeeds(): void {
+  const [progress, summary] = [new SeedProgress(seeds), new SeedSummary()];
+  for (let seed = from; seed < from + seeds; seed++) {
+    const begin = performance.now();
+    const result = runPlacementSeed(seed, trace ? print : undefined);
+    summary.add(result);
+    if ('tally' in result)
+      progress.add(1, 0, (performance.now() - begin) / 1000, (result.tally.get('virtual ms') ?? 0) / 1000);
+    else {
+      if (!json) print(`seed ${seed}: ${result.kind}, ${result.message}`);
+      progress.add(1, 1, 0, 0);
+    }
+  }
+  progress.end();
+  const { failures, counts } = summary;
+  const idle = summary.listIdle();
+  const cpuSeconds = Math.round((process.cpuUsage().user + process.cpuUsage().system) / 1e5) / 10;
+  if (json) print(JSON.stringify({ from, seeds, cpuSeconds, failures, idle, counts }));
+  else {
+    const totals = Object.entries(counts).map(([name, sum]) => `${name} ${sum.toLocaleString('en-US')}`);
+    print(`${seeds} seeds, ${failures.length} failed, ${cpuSeconds} s of CPU: ${totals.join(', ')}`);
+    if (idle.length > 0) print(`too little activity: ${idle.join(', ')}`);
+  }
+  if (failures.length + idle.length > 0) process.exitCode = 1;
+}
+
+/** Tries the mutant's recorded seed first. A change to the protocol can make it obsolete. */
+async function runMutant({ name, patches, expected, seed: recorded }: PlacementMutant): Promise<void> {
+  const patched = await importPatched<{ runPlacementSeed: typeof runPlacementSeed }>(
+    ROOT,
+    'test/simulation/placement/run-seed.ts',
+    patches,
+  );
+  for (const seed of [recorded, ...Array.from({ length: seeds }, (_, i) => from + i)]) {
+    const result = patched.runPlacementSeed(seed);
+    if ('kind' in result && expected.test(result.kind) && 'tally' in runPlacementSeed(seed))
+      return print(`| ${name} | ${result.kind} | ${seed} |`);
+  }
+  print(`| ${name} | NOT FOUND | |`);
+  process.exitCode = 1;
+}
+
+if (mutants === undefined) runSeeds();
+else
+  for (const mutant of MUTANTS)
+    if (mutants === true || mutant.name.startsWith(mutants)) await runMutant(mutant);

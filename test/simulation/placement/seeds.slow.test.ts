@@ -1,0 +1,44 @@
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { expect, test } from '@jest/globals';
+import { isLong, longTest } from '../../tools/long.js';
+import { patchSources } from '../source-patches.js';
+import { MUTANTS } from './mutants.js';
+import { runPlacementSeed } from './run-seed.js';
+import { SeedSummary } from './summary.js';
+
+const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const MINUTES = 60_000;
+
+test(
+  'placement keeps its invariants under random faults',
+  () => {
+    const summary = new SeedSummary();
+    for (let seed = 1; seed <= (isLong ? 1_000 : 100); seed++) summary.add(runPlacementSeed(seed));
+    expect(summary.failures).toEqual([]);
+    expect(summary.listIdle()).toEqual([]);
+  },
+  10 * MINUTES,
+);
+
+test('a seed always produces the same run', () => {
+  const [first, second] = [[], []] as [string[], string[]];
+  runPlacementSeed(1, (line) => first.push(line));
+  runPlacementSeed(1, (line) => second.push(line));
+  expect(second).toEqual(first);
+});
+
+test.each(MUTANTS)('the patches of the mutant "$name" match the source', ({ patches }) => {
+  expect(patchSources(ROOT, patches).size).toBeGreaterThan(0);
+});
+
+longTest(
+  'every mutant is detected',
+  async () => {
+    const argv = ['dist/test/simulation/placement/main.js', '--mutants', '--seeds', '20000'];
+    const { stdout } = await promisify(execFile)(process.execPath, argv, { cwd: ROOT });
+    expect(stdout.trim().split('\n')).toHaveLength(MUTANTS.length);
+  },
+  60 * MINUTES,
+);

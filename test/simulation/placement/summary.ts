@@ -1,0 +1,42 @@
+import type { PlacementRunResult } from './run-seed.js';
+
+/** The minimum average count of each event per seed. Below it, a passing run proves too little. */
+const MIN_PER_SEED: Readonly<Record<string, number>> = {
+  'acknowledged writes': 10,
+  'settled writes read': 50,
+  'final reads': 20,
+  'tombstone collections': 0.5,
+  'joining to serving': 2,
+  'bucket deletes': 0.2,
+  'conflicts checked': 0.05,
+  crashes: 0.4,
+  partitions: 0.4,
+};
+
+/** With fewer seeds, the averages vary too much for a minimum. */
+const MIN_SEEDS = 30;
+
+/** Adds up the results of several seeds. */
+export class SeedSummary {
+  readonly failures: Exclude<PlacementRunResult, { tally: unknown }>[] = [];
+  readonly #counts = new Map<string, number>();
+  #passed = 0;
+
+  add(result: PlacementRunResult): void {
+    if ('kind' in result) return void this.failures.push(result);
+    this.#passed++;
+    for (const [name, count] of result.tally) this.#counts.set(name, (this.#counts.get(name) ?? 0) + count);
+  }
+
+  get counts(): Record<string, number> {
+    return Object.fromEntries([...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1)));
+  }
+
+  /** Lists the events that happened too rarely. */
+  listIdle(): string[] {
+    if (this.#passed < MIN_SEEDS) return [];
+    return Object.entries(MIN_PER_SEED)
+      .filter(([name, min]) => (this.#counts.get(name) ?? 0) < min * this.#passed)
+      .map(([name]) => name);
+  }
+}
