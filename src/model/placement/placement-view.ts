@@ -62,10 +62,10 @@ type Optional<T> = { readonly [K in keyof T]?: T[K] | undefined };
 /** The settings of a bucket that an update can change. */
 type MutableSettings = Optional<Pick<BucketDefinition, 'on' | 'replicas'>>;
 
-/** A change of the catalog. The replica chooses the id, the revision and the founder. */
+/** A change of the catalog. The replica chooses the id, the revision and the initial holder. */
 export type BucketChange =
   | ({ readonly do: 'create' } & Pick<BucketDefinition, 'name' | 'policy' | 'voters' | 'forward' | 'shards'> &
       MutableSettings)
-  /** `recover` lets a new founder start the shards that have no complete copy again, empty. */
+  /** `recover` lets a new initial holder start the shards that have no complete copy again, empty. */
   | ({ readonly do: 'update'; readonly recover?: boolean | undefined } & BucketRef & MutableSettings)
   | ({ readonly do: 'delete' } & BucketRef);

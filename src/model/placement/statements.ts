@@ -41,7 +41,7 @@ const define = z
     shards: z.int().min(1).max(MAX_SHARDS).optional(),
     replicas: z.int().min(1).max(MAX_REPLICAS).optional(),
     /** The peer that starts the first, empty copies. It does so once for each `epoch`. */
-    founder: peer,
+    initialHolder: peer,
     epoch: revision,
   })
   .refine(({ id, policy, shards }) =>

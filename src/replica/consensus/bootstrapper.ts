@@ -11,7 +11,7 @@ import type { Turn } from '../core/turn-context.js';
 import type { GroupContext } from './group-context.js';
 import { chooseBaseIndex } from './raft-log.js';
 import { LEADER_KEY } from './system-keys.js';
-import { selectFounder, selectVoters, sortVoters } from './voter-selection.js';
+import { selectInitialHolder, selectVoters, sortVoters } from './voter-selection.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 
 /**
@@ -53,7 +53,7 @@ export class Bootstrapper {
     const { bucket, voterId, hardState } = this.#context.log;
     if (!link.hello || !link.shared.has(bucket.name)) return;
     // A new bucket has no writes that could overtake the hello, which follows after the flush.
-    if (this.#isUnflushed && this.#context.options.founder && bucket.vector.size === 0) return;
+    if (this.#isUnflushed && this.#context.options.initialHolder && bucket.vector.size === 0) return;
     if (this.#isUnflushed) turn.close(link, 'a leader bucket is being bootstrapped');
     else
       turn.send(link, {
@@ -190,10 +190,10 @@ export class Bootstrapper {
         'the bootstrap config was lost when the store was corrupted; if no other peer has a copy, ' +
         `run \`rumeur <config> voters ${toUserName(log.bucket.name)} --recover-quorum\``
       );
-    // The founder of a rebuilt bucket is lost, and several peers may have loaded the backup at the same time.
+    // The initial holder of a rebuilt bucket is lost, and several peers may have loaded the backup at the same time.
     const initialVoters = isRestored ? core.placement.catalog.findOwner(name)?.initialVoters : undefined;
     if (initialVoters !== undefined) return selectVoters(this.#context, turn, initialVoters);
-    if (options.founder) return selectFounder(this.#context, options.founder);
+    if (options.initialHolder) return selectInitialHolder(this.#context, options.initialHolder);
     if (options.voterCount !== undefined) return selectVoters(this.#context, turn, options.voterCount);
     if (!options.hasExplicitVoters && core.options.usesDns)
       return 'with DNS discovery, the config must set "voters" for the bucket, for example to 3';

@@ -19,7 +19,7 @@ export interface ConsensusOptions {
   /** The number of voters, if the config gives a number instead of a list. */
   readonly voterCount?: number | undefined;
   /** The peer that bootstraps a bucket that was created at run time. */
-  readonly founder?: PeerId | undefined;
+  readonly initialHolder?: PeerId | undefined;
   readonly forward: boolean;
   readonly heartbeatMs: number;
   readonly electionTimeoutMs: number;
@@ -33,8 +33,8 @@ export const followDefinition = (
   ...timing,
   initialVoters: [],
   hasExplicitVoters: true,
-  get founder() {
-    return getDefinition()?.founder;
+  get initialHolder() {
+    return getDefinition()?.initialHolder;
   },
   get voterCount() {
     return getDefinition()?.voters;

@@ -60,8 +60,8 @@ export function buildLeadership(
 }
 
 function describeVacancies({ log: { voters }, options }: GroupContext): string | undefined {
-  const { founder, voterCount = 0 } = options;
-  if (!founder || voters.length >= voterCount) return undefined;
+  const { initialHolder, voterCount = 0 } = options;
+  if (!initialHolder || voters.length >= voterCount) return undefined;
   return `it has only ${voters.length} of ${voterCount} voters: the leader adds permanent holders once they have caught up`;
 }
 

@@ -10,12 +10,16 @@ export const sortVoters = (voters: readonly Voter[]): Voter[] =>
 
 /**
  * Selects the only initial voter of a bucket that was created at run time, or returns the reason to wait. The
- * definition names one founder, so no partition can produce a second group. The leader adds the other voters.
- * A founder whose copy is not serving has learned of a complete copy, and must adopt its bootstrap config.
+ * definition names one initial holder, so no partition can produce a second group. The leader adds the other voters.
+ * An initial holder whose copy is not serving has learned of a complete copy, and must adopt its bootstrap config.
  */
-export function selectFounder({ core, log, peers }: GroupContext, founder: PeerId): Voter[] | string {
-  if (founder === core.self.peer && log.bucket.copy === 'serving') return [peers.toVoter(founder) as Voter];
-  return `waiting for a holder, or for the founder ${core.members.get(founder)?.name ?? founder}`;
+export function selectInitialHolder(
+  { core, log, peers }: GroupContext,
+  initialHolder: PeerId,
+): Voter[] | string {
+  if (initialHolder === core.self.peer && log.bucket.copy === 'serving')
+    return [peers.toVoter(initialHolder) as Voter];
+  return `waiting for a holder, or for the initial holder ${core.members.get(initialHolder)?.name ?? initialHolder}`;
 }
 
 /**

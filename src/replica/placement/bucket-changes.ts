@@ -64,7 +64,7 @@ function planCreate(core: ReplicaCore, wall: number, change: Change<'create'>): 
     revision: 1,
     createdAt: wall,
     ...settings,
-    founder: pickFounder(core),
+    initialHolder: pickInitialHolder(core),
     epoch: 1,
   };
 }
@@ -82,7 +82,7 @@ function planUpdate(core: ReplicaCore, change: Change<'update'>): BucketDefiniti
       hint: 'start these members again, or evict them if their data is lost; `bucket show` lists them',
     });
   // The revision exceeds every epoch that an earlier statement can have used.
-  return { ...next, founder: pickFounder(core), epoch: next.revision };
+  return { ...next, initialHolder: pickInitialHolder(core), epoch: next.revision };
 }
 
 function getDefinition({ placement }: ReplicaCore, bucket: BucketRef): BucketDefinition {
@@ -99,7 +99,7 @@ function getDefinition({ placement }: ReplicaCore, bucket: BucketRef): BucketDef
 }
 
 /** Prefers this peer, and then a neighbour. A peer without a durable store is the last choice. */
-function pickFounder(core: ReplicaCore): PeerId {
+function pickInitialHolder(core: ReplicaCore): PeerId {
   const { self, members, options } = core;
   if (actsAsMember(core)) return self.peer;
   const up = members.listActive().filter(({ peer }) => !members.isDown(peer));

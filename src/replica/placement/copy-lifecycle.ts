@@ -78,10 +78,10 @@ export class CopyLifecycle {
     const { buckets, self, isRecovered } = this.#core;
     const bucket = buckets.get(name);
     const lastEpoch = this.#copies.getEpoch(name);
-    const isFounding = definition.founder === self.peer && lastEpoch < definition.epoch;
-    // The founder decides once per epoch. While it recovers its store, it knows too little to decide.
-    const epoch = isFounding && !isRecovered ? lastEpoch : Math.max(lastEpoch, definition.epoch);
-    const isFirst = isFounding && isRecovered && !this.#isCompleteAnywhere(name);
+    const isInitialHolder = definition.initialHolder === self.peer && lastEpoch < definition.epoch;
+    // The initial holder decides once per epoch. While it recovers its store, it knows too little to decide.
+    const epoch = isInitialHolder && !isRecovered ? lastEpoch : Math.max(lastEpoch, definition.epoch);
+    const isFirst = isInitialHolder && isRecovered && !this.#isCompleteAnywhere(name);
     if (bucket) return this.#copies.update(turn, bucket, isFirst ? 'serving' : bucket.copy, epoch);
     if (this.#hasRoom(turn, name))
       this.#copies.open(turn, name, definition.policy, isFirst ? 'serving' : 'joining', epoch);

@@ -85,7 +85,7 @@ test('a bucket whose only complete copy is lost serves again only after an evict
   const { name, id } = cluster.change(first, CREATE);
   const stored = toStoredName({ name, id });
   const serve = first.take.bind(first);
-  // The founder still sends, but answers nothing.
+  // The initial holder still sends, but answers nothing.
   first.take = (input) => (input.kind === 'received' ? undefined : serve(input));
   cluster.run(2_000);
   first.crash();

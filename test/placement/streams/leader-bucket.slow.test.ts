@@ -21,13 +21,13 @@ const holdLock = ({ locks }: Database, options: { bucket?: string }): Promise<vo
 
 describe('a leader bucket that is created at run time', () => {
   test(
-    'starts with its founder during a partition, grows afterwards, and survives the founder',
+    'starts with its initial holder during a partition, grows afterwards, and survives the initial holder',
     withPeers(async (fixture) => {
       const two = await fixture.start('two');
       const three = await fixture.start('three', two);
       const one = await fixture.start('one');
       await one.createBucket('seats', LEADER);
-      await eventually('the founder commits', () => one.bucket('seats').set('12', 'ada'));
+      await eventually('the initial holder commits', () => one.bucket('seats').set('12', 'ada'));
       expect((await one.voters(SEATS)).warning).toContain('only 1 of 3 voters');
 
       await one.addPeer(two.url);
@@ -44,11 +44,11 @@ describe('a leader bucket that is created at run time', () => {
     withPeers(async (fixture) => {
       const first = await fixture.start('one');
       await first.createBucket('seats', { ...LEADER, voters: 1 });
-      await eventually('the founder commits', () => first.bucket('seats').set('12', 'ada'));
+      await eventually('the initial holder commits', () => first.bucket('seats').set('12', 'ada'));
       await first.close();
       const peer = await fixture.start('one');
       await waitForBucket(peer, 'seats');
-      await eventually('the founder commits again', () => peer.bucket('seats').set('13', 'bob'));
+      await eventually('the initial holder commits again', () => peer.bucket('seats').set('13', 'bob'));
       expect(await peer.bucket('seats').get('12')).toBe('ada');
 
       const { db } = await fixture.connect(peer);

@@ -50,10 +50,10 @@ export const MUTANTS: readonly PlacementMutant[] = [
     '',
   ]),
   mutant(
-    'one founder: every peer starts an empty copy that serves',
+    'one initial holder: every peer starts an empty copy that serves',
     /not found/,
     1,
-    [LIFECYCLE, 'definition.founder === self.peer', 'true'],
+    [LIFECYCLE, 'definition.initialHolder === self.peer', 'true'],
     [LIFECYCLE, 'isRecovered && !this.#isCompleteAnywhere(name)', 'isRecovered'],
   ),
   mutant('catch-up: a copy serves before it has the reported writes', /not found/, 1, [

@@ -129,7 +129,7 @@ export class SafetyChecks implements SimObserver {
     const copies = peers.flatMap(({ replica }) => replica.core.buckets.get(name) ?? []);
     const hasCompleteCopy = copies.some(({ copy }) => copy !== 'joining');
     for (const write of writes) {
-      // A founder that crashes before its first flush has acknowledged nothing, and may start again empty.
+      // An initial holder that crashes before its first flush has acknowledged nothing, and may start again empty.
       if (!hasCompleteCopy) write.settledAt = undefined;
       else if (copies.every(({ vector }) => vector.covers(write))) write.settledAt ??= now;
     }
