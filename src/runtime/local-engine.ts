@@ -20,6 +20,8 @@ import { listUserBuckets } from './inspection/bucket-status.js';
 import { closedError, type ReplicaLoop } from './replica-loop.js';
 import type { ReplicaRequest, ReplyTo } from './loop-queues.js';
 import { Supervisor, type SupervisorOptions } from './replica-supervisor.js';
+import { createNotServingError } from '../model/placement/not-serving-error.js';
+import { toUserName } from '../model/placement/stored-names.js';
 
 export type EngineOptions = Omit<SupervisorOptions, 'onChange' | 'onCopyChange' | 'onDelivery' | 'onLoss'>;
 
@@ -106,7 +108,9 @@ export class LocalEngine implements Engine {
   bucket(name: string): BucketState {
     const bucket = this.#core.buckets.get(name as BucketName);
     if (bucket && !isSystemBucket(name)) return bucket;
-    throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${name}'`, {
+    const { catalog } = this.placement;
+    if (catalog.findOwner(name as BucketName)) throw createNotServingError(catalog, name as BucketName);
+    throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${toUserName(name)}'`, {
       hint: `configured buckets: ${Object.keys(this.#options.config.buckets).join(', ')}`,
     });
   }

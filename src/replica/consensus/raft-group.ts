@@ -266,6 +266,7 @@ export class RaftGroup {
     if (this.#leader) this.#runLeader(turn, this.#leader);
     if (!this.#leader) this.#forwardRequests(turn);
     this.#readSystemKeys(turn);
+    log.bucket.isVoter = log.voterSets.some((voters) => voters.some(this.context.peers.isSelf));
     this.#pinnedLinks.publish(turn);
     this.bootstrapper.announceRole(turn, this.#leader !== undefined);
     this.readBarrier.advance(turn);

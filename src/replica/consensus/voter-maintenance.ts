@@ -10,6 +10,8 @@ import type { GroupContext } from './group-context.js';
 import type { Leader } from './leader.js';
 import { isMajority } from './raft-log.js';
 import { sortVoters } from './voter-selection.js';
+import type { PeerId } from '../../model/base/ids.js';
+import type { CopyState } from '../../model/placement/copy-state.js';
 
 /** A voter counts as up to date if it lags by at most this many writes. */
 const MAX_VOTER_LAG = 10_000;
@@ -21,12 +23,15 @@ export function isUpToDate({ log, peers }: GroupContext, voter: Voter): boolean 
   return log.commitIndex - count(link.vectors.get(log.bucket.name)?.get(log.writerId) ?? []) <= MAX_VOTER_LAG;
 }
 
-/** Starts at most one voter change, which replaces a voter that lost its store or adds a missing voter. */
+/** Starts at most one voter change, which replaces a lost or misplaced voter or adds a missing voter. */
 export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn): void {
   const { core, log, peers, options } = context;
   const [current = [], next] = leader.voterSets;
   const hasVacancy = current.length < (options.voterCount ?? 0);
-  if (next || (!hasVacancy && current.every(peers.isConnected))) return;
+  const { name } = log.bucket;
+  const assigned = core.placement.isPlaced(name) ? core.placement.listAssigned(name) : undefined;
+  const misplaced = current.find(({ peer }) => assigned?.includes(peer) === false);
+  if (next || (!hasVacancy && !misplaced && current.every(peers.isConnected))) return;
   if (!isMajority([current], (voter) => peers.isConnected(voter) && !context.isSuspect(voter.peer))) return;
   const isVoter = ({ voterId }: Voter): boolean => current.some((voter) => voter.voterId === voterId);
   const candidates = peers.listPermanent().filter((voter) => hasCaughtUp(context, leader, voter));
@@ -46,12 +51,40 @@ export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn
     const record = core.members.get(peer);
     return !(record && isEvicted(record)) && !peers.pastVoters.get(peer);
   };
-  const [spare] = sortVoters(candidates).filter((one) => !isVoter(one) && isWanted(one));
+  const isEligible = (one: Voter): boolean =>
+    assigned?.includes(one.peer) !== false &&
+    (misplaced !== undefined || isWanted(one)) &&
+    getCopyState(context, one) === 'serving';
+  const [spare] = sortVoters(candidates).filter((one) => !isVoter(one) && isEligible(one));
+  if (assigned && misplaced) return moveVote(context, leader, turn, { assigned, misplaced, spare });
   if (!hasVacancy || !spare) return;
   leader.changeVoters(turn, [...current, spare]);
   const message = `${spare.name} has filled a vacant place among the voters of bucket '${log.bucket.name}'`;
   leader.whenConfirmed((later) => later.log('info', 'voter-added', message, { peer: spare.peer }));
 }
+
+/**
+ * Replaces a voter that no longer matches the bucket's selectors. Without a replacement, the voter is removed
+ * only if every assigned peer is already a voter, so that a slow handover does not shrink the group.
+ */
+function moveVote(
+  context: GroupContext,
+  leader: Leader,
+  turn: Turn,
+  { assigned, misplaced, spare }: { assigned: readonly PeerId[]; misplaced: Voter; spare: Voter | undefined },
+): void {
+  const [current = []] = leader.voterSets;
+  const isComplete = assigned.length > 0 && assigned.every((id) => current.some(({ peer }) => peer === id));
+  const voters = [...current.filter((voter) => voter !== misplaced), ...(spare ? [spare] : [])];
+  const isReady = (voter: Voter): boolean => isUpToDate(context, voter) && !context.isSuspect(voter.peer);
+  if (!(spare ?? isComplete) || !isMajority([voters], isReady)) return;
+  leader.changeVoters(turn, voters);
+  const message = `${misplaced.name} has left the voters of bucket '${context.log.bucket.name}', which is not placed on it`;
+  leader.whenConfirmed((later) => later.log('info', 'voter-moved', message, { peer: misplaced.peer }));
+}
+
+const getCopyState = ({ log, peers }: GroupContext, voter: Voter): CopyState | undefined =>
+  peers.isSelf(voter) ? log.bucket.copy : peers.findVoterLink(voter)?.shared.get(log.bucket.name);
 
 /** Whether this peer has lost its store, and waits for the leader to make it a voter again. */
 export function awaitsVote({ core, log, peers }: GroupContext): boolean {

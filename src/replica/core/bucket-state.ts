@@ -34,6 +34,8 @@ export interface BucketState {
   readonly policy: Policy;
   /** The state of this peer's copy. Once the bucket is open, only `setCopyState` changes it. */
   copy: CopyState;
+  /** Whether this peer may be a voter of a leader bucket. It must keep its copy for as long as it is one. */
+  isVoter: boolean;
   readonly vector: VersionVector;
   readonly recentWriters: RecentWriters;
   /** The set of versions whose tombstones this peer may have garbage-collected (rule "watermark update"). */
@@ -90,6 +92,7 @@ export function openBucket(
     name,
     policy: getPolicy(policy),
     copy: 'serving',
+    isVoter: getPolicy(policy).usesConsensus,
     vector: stored?.vector.clone() ?? new VersionVector(),
     recentWriters: new RecentWriters(stored?.recentWriters),
     gcWatermark,

@@ -6,6 +6,7 @@ import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { BucketLocks } from './bucket-locks.js';
 import type { ConsensusState, Engine } from '../../runtime/replica-engine-interface.js';
 import { toUserName } from '../../model/placement/stored-names.js';
+import { findCopyError } from '../kv/reads/serving-copy.js';
 
 const READ_BARRIER: LeaderCommand = { do: 'read' };
 
@@ -29,8 +30,9 @@ export class ConsensusBucket {
     this.locks = new BucketLocks(this, peerName);
   }
 
+  /** Whether a retry at this peer is pointless, because the peer is closed or no longer serves the bucket. */
   get isClosed(): boolean {
-    return this.#engine.closedError !== undefined;
+    return (this.#engine.closedError ?? findCopyError(this.#engine, this.name)) !== undefined;
   }
 
   /**

@@ -37,6 +37,7 @@ import { MAX_SESSION_WAIT_MS, SessionWaiters } from './session-waiters.js';
 import { WriteCauses } from './write-causes.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
 import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
+import { findCopyError } from '../kv/reads/serving-copy.js';
 
 /** A longer token is pruned. The rest of `MAX_TOKEN_LENGTH` leaves room for the rows of concurrent calls. */
 const MAX_EXACT_LENGTH = 1_200;
@@ -109,11 +110,12 @@ export class SessionService implements EngineListener {
     handle: (caller: C, args: readonly unknown[], options: Options) => MaybePromise<Reply>,
   ): MaybePromise<Reply> {
     const session = this.#parse(options.session);
-    const { name, policy } = this.#engine.bucket(getBucket(options));
+    const bucket = this.#engine.bucket(getBucket(options));
+    const { name, policy } = bucket;
     const isWrite = operation.access === 'write';
     const extend = (reply: Reply): MaybePromise<Reply> => {
       const call = { operation, args, written: isWrite ? listWrittenDots(reply) : [] };
-      return this.#extendReply(reply, session, name, call, caller);
+      return this.#extendReply(reply, session, bucket, call, caller);
     };
     const execute = (): MaybePromise<Reply> => {
       const call = (): MaybePromise<Reply> => handle(caller, args, options);
@@ -222,7 +224,9 @@ export class SessionService implements EngineListener {
     return () => {
       // This peer may join a generation while the call waits.
       this.#checkCluster(session);
+      const error = findCopyError(this.#engine, bucket as BucketName);
       const { vector } = this.#engine.bucket(bucket);
+      if (error) throw error;
       if (!missing || vector.covers(missing)) missing = findMissingWrite(session, bucket, vector);
       if (missing) return false;
       // Every member has the pruned writes. A new peer has them after its first sync.
@@ -233,12 +237,15 @@ export class SessionService implements EngineListener {
   #extendReply(
     reply: Reply,
     session: Session,
-    name: BucketName,
+    before: BucketState,
     call: CompletedCall,
     { auth }: SessionCaller,
   ): MaybePromise<Reply> {
-    const bucket = this.#engine.bucket(name);
-    const rows = this.#listRows(bucket, this.#findDependencies(call, bucket));
+    const { name } = before;
+    // The call has succeeded, so a handover since then must not make it throw.
+    const isServing = findCopyError(this.#engine, name) === undefined;
+    const bucket = isServing ? this.#engine.bucket(name) : before;
+    const rows = this.#listRows(bucket, isServing ? this.#findDependencies(call, bucket) : bucket.vector);
     const added = rows.filter((row) => findUnseen(session, row).length > 0);
     const isPruned = session.isPruned || hasManyWriters(bucket);
     if (added.length === 0 && isPruned === session.isPruned) return reply;
@@ -261,7 +268,7 @@ export class SessionService implements EngineListener {
       return dots;
     }
     // The call has succeeded, so a store that has failed since then must not make it throw.
-    if (this.#engine.state.error ?? bucket.copy !== 'serving') return bucket.vector;
+    if (this.#engine.state.error) return bucket.vector;
     const collected = hasManyWriters(bucket) ? undefined : bucket.gcWatermark;
     const readCell = (key: string): Cell => this.#reads.reader.cell(bucket, key);
     return findDependencies(call, bucket, this.#readCauses, readCell, collected);
