@@ -104,7 +104,7 @@ export function parseConfig(
   };
 }
 
-/** Validates the election timing, and the fields that apply only to leader buckets. */
+/** Validates the election timing, and the fields that apply only to some buckets. */
 function findLeaderProblems({
   buckets,
   leader: { heartbeatMs, electionTimeoutMs },
@@ -114,7 +114,17 @@ function findLeaderProblems({
     const text = `found ${electionTimeoutMs}, expected at least twice heartbeatMs, which is ${heartbeatMs}`;
     problems.push({ path: ['leader', 'electionTimeoutMs'], text });
   }
-  for (const [name, { policy, voters, forward }] of Object.entries(buckets)) {
+  for (const [name, { policy, voters, forward, shards, replicas }] of Object.entries(buckets)) {
+    if (shards !== undefined && getPolicy(policy).usesConsensus)
+      problems.push({
+        path: ['buckets', name, 'shards'],
+        text: `found ${shards}, but a leader bucket cannot be sharded`,
+      });
+    if (replicas !== undefined && shards === undefined)
+      problems.push({
+        path: ['buckets', name, 'replicas'],
+        text: `found ${replicas}, expected it only with shards`,
+      });
     if (!getPolicy(policy).usesConsensus && (voters ?? forward) !== undefined)
       problems.push({
         path: ['buckets', name, 'policy'],

@@ -11,7 +11,10 @@ import {
 } from './field-builders.js';
 import { isDnsEntry, parseDnsEntry } from './dns-peers.js';
 import { WHOLE_SENTENCE } from './config-errors.js';
-import { MAX_VOTERS } from '../protocol/limits.js';
+import { LABEL_WORD, MAX_SELECTORS, SELECTOR, SELECTOR_FORMAT } from '../model/placement/selectors.js';
+import { MAX_REPLICAS } from '../model/placement/statements.js';
+import { MAX_SHARDS } from '../model/placement/stored-names.js';
+import { MAX_LABELS, MAX_VOTERS } from '../protocol/limits.js';
 import { callerLimits, securityFields } from './security-schema.js';
 
 const STORAGES = ['disk', 'memory'] as const;
@@ -66,6 +69,25 @@ const bucket = section(
       BUCKET_POLICIES,
       'How concurrent writes to a key are resolved. lww: the last write wins. fww: the first write wins and cannot be replaced. siblings: all values are kept until a write resolves them. counter: increments are summed. set: keys hold sets of strings, and an add wins over a concurrent remove. leader: an elected leader puts all writes in one order.',
     ).default('lww'),
+    on: z
+      .array(z.string({ error: SELECTOR_FORMAT }).regex(SELECTOR, { error: SELECTOR_FORMAT }), {
+        error: 'a list of selectors',
+      })
+      .max(MAX_SELECTORS, { error: `at most ${MAX_SELECTORS} selectors` })
+      .optional()
+      .describe(
+        'The peers that hold the bucket: those whose labels match any of these selectors, such as "shop=lyon" or "zone=eu,role=hq". The first matching peer defines the bucket for the whole cluster. Afterwards, use `bucket update`. Default: every peer with this bucket in its config.',
+      ),
+    shards: integerField(
+      1,
+      MAX_SHARDS,
+      'The number of shards over which the keys are spread. It cannot be changed later. Leader buckets cannot be sharded. Default: not sharded.',
+    ).optional(),
+    replicas: integerField(
+      1,
+      MAX_REPLICAS,
+      'Sharded buckets only. The number of peers that hold each shard. Default: 2.',
+    ).optional(),
     voters: z
       .union(
         [
@@ -94,6 +116,15 @@ const buckets = z
     { error: 'an object of bucket names' },
   )
   .describe('The buckets by name, each with its conflict policy. The bucket "default" always exists.');
+
+const WORD = '1 to 63 letters, digits, _, ., / and -, starting with a letter or digit';
+const labelWord = z.string({ error: WORD }).regex(LABEL_WORD, { error: WORD });
+const labels = z
+  .record(labelWord, labelWord, { error: 'an object of labels' })
+  .refine((all) => Object.keys(all).length <= MAX_LABELS, { error: `at most ${MAX_LABELS} labels` })
+  .describe(
+    'Up to 16 labels, such as { "shop": "lyon" }. The `on` selectors of a bucket choose its holders by their labels.',
+  );
 
 const gossip = section(
   {
@@ -314,6 +345,7 @@ export const configSchema = z
         HOUR_MS,
         'How long a temporary peer that is stopping waits until a permanent member has its writes on disk, in milliseconds. After that, it stops with QUORUM_NOT_REACHED and the number of writes at risk.',
       ).default(20_000),
+      labels: labels.optional(),
       buckets: buckets.default({ default: { policy: 'lww' } }),
       backup: backup.optional(),
       gossip: gossip.prefault({}),

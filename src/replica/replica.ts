@@ -8,7 +8,7 @@ import {
 import { Random } from '../model/base/random.js';
 import type { LruMap } from '../model/base/lru-map.js';
 import { findLargest, TableRegistry } from '../model/base/table-size-metrics.js';
-import type { PolicyName } from '../model/policies/policy.js';
+import type { ConfigBucket } from '../model/placement/config-buckets.js';
 import { AddressBook } from '../protocol/address-book.js';
 import { MAX_WRITER_IDS, PROTOCOL_MAX, PROTOCOL_MIN } from '../protocol/limits.js';
 import type { StoredState, StoreView } from './state/store-interface.js';
@@ -54,15 +54,7 @@ import { Placement } from './placement/placement.js';
 import { PlacementState } from './placement/placement-state.js';
 import { TrustReplication } from './trust/trust-replication.js';
 
-export interface BucketSettings {
-  readonly policy: PolicyName;
-  /**
-   * These apply only to leader buckets. `voters` lists the canonical URLs of the initial voters, or gives
-   * their number. `forward` says whether followers forward writes to the leader.
-   */
-  readonly voters?: readonly string[] | number | undefined;
-  readonly forward?: boolean | undefined;
-}
+export type BucketSettings = ConfigBucket;
 
 export interface ReplicaSettings extends ReplicaOptions {
   readonly cluster: string;
@@ -105,7 +97,7 @@ export class Replica {
     view: StoreView,
     seed: readonly [number, number, number, number],
   ) {
-    const placement = new PlacementState(() => this.core, Object.keys(settings.buckets));
+    const placement = new PlacementState(() => this.core, settings.buckets);
     const core = openCore(settings, stored, view, new Random(seed), placement);
     this.core = core;
     const catalog = core.buckets.get(CATALOG_BUCKET);

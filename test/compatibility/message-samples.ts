@@ -18,6 +18,13 @@ const WRITER = 'writer-of-peer-one-01';
 const patches = [{ index: 0, base: HASH, removed: [WRITER] }];
 const generation = { id: 'backup', createdAt: 1_700_000_000_000, source: 's', leaderBuckets: ['seats'] };
 const voter = { peer: PEER, voterId: PEER, name: 'one', url: null };
+const NO_STAMP = '0000000000000000';
+const placedMember = {
+  ...{ peer: PEER, name: 'one', url: null, number: '018bcfe568000003', writerIds: [WRITER], vectors: [] },
+  ...{ evictedUpTo: NO_STAMP, downUpTo: NO_STAMP, bannedAt: NO_STAMP, readmittedAt: NO_STAMP },
+  copies: [['orders@k3x9ab000', 'leaving']],
+  labels: ['shop=lyon'],
+};
 const lock = { name: 'report', id: 'holder-1' };
 
 /** A sample of each command. The compiler requires an entry for each. */
@@ -62,7 +69,7 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
   digest: [{ ttl: { cutoff: 29_000_000, hashes: [{ bucket: 'default', hash: HASH }] } }],
   vectors: [{ changes: true, patches }],
   deltaRequest: [{ patches }],
-  members: [{ patches }],
+  members: [{ patches }, { records: [placedMember] }],
   statusRequest: [{ checkupFor: PEER }],
   forward: Object.values(COMMANDS).map((command) => ({ command })),
   forwardResult: [

@@ -1,11 +1,11 @@
 import type { BucketName, PeerId } from '../base/ids.js';
 import type { Catalog } from './catalog.js';
 import type { CopyState } from './copy-state.js';
+import type { Labels } from './selectors.js';
 import type { BucketDefinition } from './statements.js';
 import type { BucketRef } from './stored-names.js';
 
-/** Labels such as `{ shop: 'lyon' }`. */
-export type Labels = Readonly<Record<string, string>>;
+export type { Labels };
 
 /** A member that announces a copy of a stored bucket. */
 export interface AnnouncedCopy {
@@ -46,6 +46,11 @@ export interface PlacementView {
    * current state of its copy.
    */
   listCopies(stored: BucketName): readonly AnnouncedCopy[];
+  /**
+   * Whether this peer should have a copy of a stored bucket. A peer that is not a member may have one without
+   * being assigned.
+   */
+  wantsCopy(stored: BucketName): boolean;
   /** Returns the labels that count for the placement of a peer. An unknown peer has none. */
   getLabels(peer: PeerId): Labels;
 }

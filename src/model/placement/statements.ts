@@ -3,9 +3,11 @@ import { digest128, toHex, utf8 } from '../base/bytes.js';
 import { isBucketName, isId, isSystemBucket, type PeerId } from '../base/ids.js';
 import { isJson } from '../base/is-json.js';
 import { POLICIES, type PolicyName } from '../policies/policy.js';
+import { MAX_SELECTORS, SELECTOR, SELECTOR_FORMAT } from './selectors.js';
 import { BUCKET_ID, CONFIG_ID, MAX_SHARDS } from './stored-names.js';
 
 export const MAX_REPLICAS = 15;
+export const DEFAULT_REPLICAS = 2;
 
 const ref = {
   name: z.string().refine((name) => isBucketName(name) && !isSystemBucket(name)),
@@ -36,7 +38,7 @@ const define = z
     /** Set in a backup: the number of peers that bootstrap a leader bucket together after a rebuild. */
     initialVoters: z.int().min(1).max(MAX_REPLICAS).optional(),
     /** Selectors such as `shop=lyon`. A peer must match one of them. An empty list selects every peer. */
-    on: z.array(z.string().max(256)).max(64),
+    on: z.array(z.string().regex(SELECTOR, `expected ${SELECTOR_FORMAT}`)).max(MAX_SELECTORS),
     /** Sharded buckets only. */
     shards: z.int().min(1).max(MAX_SHARDS).optional(),
     replicas: z.int().min(1).max(MAX_REPLICAS).optional(),

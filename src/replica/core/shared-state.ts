@@ -13,7 +13,7 @@ import type { IdempotencyTable } from '../state/idempotency-table.js';
 import type { PauseDetector } from './pause-detector.js';
 import type { StoreView } from '../state/store-interface.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
-import type { PlacementView } from '../../model/placement/placement-view.js';
+import type { Labels, PlacementView } from '../../model/placement/placement-view.js';
 import type { MemoryState } from '../../model/heap-pressure-levels.js';
 
 /** The configuration of a replica. docs/reference/config.md describes the user-facing options. */
@@ -32,6 +32,7 @@ export interface ReplicaOptions {
   readonly evictAfterMs: number;
   readonly dialBackoffMs: readonly [min: number, max: number];
   readonly name: string;
+  readonly labels?: Labels | undefined;
   readonly version: string;
   /** The advertised URL of this peer, or `null` if it cannot be dialled. */
   readonly url: string | null;

@@ -1,5 +1,6 @@
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import type { WriterId } from '../../model/base/ids.js';
+import { formatLabels } from '../../model/placement/selectors.js';
 import { nextStamp, type Stamp, STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
 import {
   isEvicted,
@@ -55,6 +56,7 @@ export class DurableWatermarkPublisher {
   readonly #members: MemberTable;
   readonly #sync: MembershipSync;
   readonly #logThrottle = new LogThrottle();
+  readonly #labels: readonly string[];
   #checkAt = 0;
   /** When the last announcement was started. */
   #begunAt = -Infinity;
@@ -76,6 +78,7 @@ export class DurableWatermarkPublisher {
     this.#core = core;
     this.#members = members;
     this.#sync = sync;
+    this.#labels = formatLabels(core.options.labels);
   }
 
   wake(turn: Turn): void {
@@ -103,6 +106,7 @@ export class DurableWatermarkPublisher {
     if (!own || isEvicted(own) || this.#members.isBeyondHorizon(own, turn.wall)) return true;
     if (own.number < this.#getPreviousNumber(turn)) return true;
     if (own.writerIds[0] !== writerId || own.name !== options.name || own.url !== options.url) return true;
+    if (String(own.labels ?? []) !== String(this.#labels)) return true;
     return turn.wall - stampMillis(own.number) >= options.evictAfterMs / ANNOUNCEMENTS_BEFORE_EVICTION;
   }
 
@@ -172,6 +176,7 @@ export class DurableWatermarkPublisher {
       writerIds: listOwnWriterIds(this.#core.writerId, own),
       vectors: flushed.vectors,
       ...(flushed.copies.length > 0 && { copies: flushed.copies }),
+      ...(this.#labels.length > 0 && { labels: this.#labels }),
       ...pickStatusStamps(valid ?? NO_STATUS_STAMPS),
     };
     if (countIntervals(record) > MAX_RECORD_INTERVALS) {

@@ -1,13 +1,16 @@
 /** Validates the requests to create, update and delete buckets, and converts them to catalog statements. */
 import * as z from 'zod';
 import { RumeurError } from '../../model/base/errors.js';
-import type { PeerId } from '../../model/base/ids.js';
+import type { BucketName, PeerId } from '../../model/base/ids.js';
+import type { ConfigBucket } from '../../model/placement/config-buckets.js';
 import type { BucketChange } from '../../model/placement/placement-view.js';
+import { matchesSelectors } from '../../model/placement/selectors.js';
 import {
   type BucketDefinition,
   type CatalogStatement,
   catalogStatement,
   createBucketId,
+  DEFAULT_REPLICAS,
 } from '../../model/placement/statements.js';
 import { type BucketRef, CONFIG_ID, listStoredNames } from '../../model/placement/stored-names.js';
 import { getPolicy } from '../../model/policies/registry.js';
@@ -35,13 +38,13 @@ export function planChange(core: ReplicaCore, wall: number, change: BucketChange
     const { name, id } = change;
     return { statement: { kind: 'delete', name, id }, definition: getDefinition(core, change) };
   }
-  const definition = change.do === 'create' ? planCreate(core, wall, change) : planUpdate(core, change);
+  const definition = change.do === 'create' ? planCreate(core, wall, change) : planUpdate(core, wall, change);
   validate(definition);
   return { statement: definition, definition };
 }
 
 function planCreate(core: ReplicaCore, wall: number, change: Change<'create'>): BucketDefinition {
-  const { name, policy, voters, forward, on = [], shards, replicas } = change;
+  const { name, policy, shards } = change;
   const { placement, random } = core;
   if (placement.findBuckets(name).length > 0)
     throw new RumeurError('BUCKET_EXISTS', `bucket '${name}' already exists`, {
@@ -55,22 +58,35 @@ function planCreate(core: ReplicaCore, wall: number, change: Change<'create'>): 
       { hint: 'delete a bucket, or use fewer shards' },
     );
   const prefix = Array.from({ length: ID_PREFIX_LENGTH }, () => random.integer(0, 35).toString(36)).join('');
-  const id = createBucketId(prefix, policy, shards);
-  const settings = { policy, voters, forward, on, shards, replicas };
-  return {
-    kind: 'define',
+  return createDefinition(core, wall, { ...change, id: createBucketId(prefix, policy, shards) });
+}
+
+/** Returns the first revision of a definition. */
+export function createDefinition(
+  core: ReplicaCore,
+  wall: number,
+  {
     name,
     id,
-    revision: 1,
-    createdAt: wall,
-    ...settings,
-    initialHolder: pickInitialHolder(core),
+    policy,
+    voters,
+    forward,
+    on = [],
+    shards,
+    replicas,
+  }: BucketRef & ConfigBucket & { readonly voters?: number | undefined },
+): BucketDefinition {
+  return {
+    kind: 'define',
+    ...{ name, id, revision: 1, createdAt: wall, policy, voters, forward, on: [...on], shards },
+    replicas: replicas ?? (shards && DEFAULT_REPLICAS),
+    initialHolder: pickInitialHolder(core, on),
     epoch: 1,
   };
 }
 
-function planUpdate(core: ReplicaCore, change: Change<'update'>): BucketDefinition {
-  const current = getDefinition(core, change);
+function planUpdate(core: ReplicaCore, wall: number, change: Change<'update'>): BucketDefinition {
+  const current = defineConfigBucket(core, wall, change) ?? getDefinition(core, change);
   const { on = current.on, replicas = current.replicas } = change;
   const next = { ...current, revision: current.revision + 1, on, replicas };
   if (!change.recover) return next;
@@ -82,7 +98,18 @@ function planUpdate(core: ReplicaCore, change: Change<'update'>): BucketDefiniti
       hint: 'start these members again, or evict them if their data is lost; `bucket show` lists them',
     });
   // The revision exceeds every epoch that an earlier statement can have used.
-  return { ...next, initialHolder: pickInitialHolder(core), epoch: next.revision };
+  return { ...next, initialHolder: pickInitialHolder(core, on), epoch: next.revision };
+}
+
+/** An update of a plain config bucket defines it under its stored name, so that it keeps its data. */
+function defineConfigBucket(
+  core: ReplicaCore,
+  wall: number,
+  { name, id }: BucketRef,
+): BucketDefinition | undefined {
+  const isPlain = id === CONFIG_ID && !core.placement.catalog.get({ name, id });
+  const policy = isPlain ? core.buckets.get(name as BucketName)?.policy.name : undefined;
+  return policy && createDefinition(core, wall, { name, id, policy });
 }
 
 function getDefinition({ placement }: ReplicaCore, bucket: BucketRef): BucketDefinition {
@@ -98,13 +125,22 @@ function getDefinition({ placement }: ReplicaCore, bucket: BucketRef): BucketDef
   });
 }
 
-/** Prefers this peer, and then a neighbour. A peer without a durable store is the last choice. */
-function pickInitialHolder(core: ReplicaCore): PeerId {
-  const { self, members, options } = core;
-  if (actsAsMember(core)) return self.peer;
-  const up = members.listActive().filter(({ peer }) => !members.isDown(peer));
-  const member = up.find(({ peer }) => findLink(core, peer)) ?? up[0];
-  if (member) return member.peer;
+/**
+ * Prefers a running member that matches the selectors. Among equals, it prefers this peer, and then a neighbour.
+ * A peer without a durable store is the last choice.
+ */
+function pickInitialHolder(core: ReplicaCore, on: readonly string[]): PeerId {
+  const { self, members, options, placement } = core;
+  const others = members
+    .listActive()
+    .flatMap(({ peer }) => (peer === self.peer || members.isDown(peer) ? [] : peer));
+  const up = [
+    ...(actsAsMember(core) ? [self.peer] : []),
+    ...others.filter((peer) => findLink(core, peer)),
+    ...others,
+  ];
+  const member = up.find((peer) => matchesSelectors(on, placement.getLabels(peer))) ?? up[0];
+  if (member) return member;
   if (!options.temporary && !core.isRetiring) return self.peer;
   throw new RumeurError('INVALID_STATE', 'no running member can hold the first copy of the bucket', {
     hint: 'repeat the call at a peer that has a data directory, and is not temporary',

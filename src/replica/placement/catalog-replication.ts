@@ -44,16 +44,17 @@ export class CatalogReplication {
     }
   }
 
-  /** Adds a statement to the catalog of the cluster. @throws RumeurError `OVERLOADED`, `CLOCK_DRIFT` */
-  add(turn: Turn, statement: CatalogStatement): void {
+  /** Adds a statement to the catalog of the cluster. @returns `OVERLOADED` or `CLOCK_DRIFT` if it cannot */
+  add(turn: Turn, statement: CatalogStatement): RumeurError | undefined {
     if (statement.kind !== 'delete' && this.#bucket.keys >= MAX_STATEMENTS)
-      throw new RumeurError('OVERLOADED', `the bucket catalog has reached ${MAX_STATEMENTS} statements`, {
+      return new RumeurError('OVERLOADED', `the bucket catalog has reached ${MAX_STATEMENTS} statements`, {
         hint: 'rebuild the cluster from a backup, which keeps only the current definitions',
       });
     const entry = toCatalogEntry(statement);
     turn.emit({ kind: 'internalWrite', write: { bucket: CATALOG_BUCKET, ops: [entry] } });
     if (turn.get(this.#bucket, entry.key).length === 0)
-      throw findClockError(this.#core, turn) ?? new RumeurError('INTERNAL', 'cannot store the statement');
+      return findClockError(this.#core, turn) ?? new RumeurError('INTERNAL', 'cannot store the statement');
     this.#state.catalog.add(statement);
+    return undefined;
   }
 }

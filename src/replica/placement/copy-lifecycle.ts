@@ -1,32 +1,38 @@
 import type { BucketName } from '../../model/base/ids.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
-import { listStoredNames, parseStoredName } from '../../model/placement/stored-names.js';
+import { CONFIG_ID, listStoredNames, parseStoredName } from '../../model/placement/stored-names.js';
 import { MAX_BUCKETS } from '../../protocol/limits.js';
 import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.js';
 import { LogThrottle } from '../core/rate-limits.js';
 import type { ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
-import { type CopyQueries, QUERY_INTERVAL_MS, type Source } from './copy-queries.js';
+import type { CopyQueries, Source } from './copy-queries.js';
+import type { Handover } from './handover.js';
 import type { LocalCopies } from './local-copies.js';
 
 /** A joining copy waits this long for the first report of each neighbour, if another one has reported. */
 const REPORT_TIMEOUT_MS = 2_000;
+/** The interval between the steps of a handover. It also limits how often a copy changes its state. */
+const POLL_MS = 250;
 
 /** Decides when this peer opens, serves and wipes its copies. See "Copies" in docs/internals/placement.md. */
 export class CopyLifecycle {
   readonly #core: ReplicaCore;
   readonly #copies: LocalCopies;
   readonly #queries: CopyQueries;
+  readonly #handover: Handover;
   readonly #logThrottle = new LogThrottle();
   /** The copies that were `joining` when the store was opened for recovery. */
   readonly #salvaged: BucketState[];
-  /** The copies that wait for reports. */
-  #waiting: BucketState[] = [];
+  #joining: BucketState[] = [];
+  /** The complete copies that this peer should not have. */
+  #unassigned: BucketState[] = [];
   /** The version of the placement at the last `#reconcile`. */
   #version = -1;
   #pollAt = 0;
 
-  constructor(core: ReplicaCore, copies: LocalCopies, queries: CopyQueries) {
+  constructor(core: ReplicaCore, copies: LocalCopies, queries: CopyQueries, handover: Handover) {
+    this.#handover = handover;
     this.#core = core;
     this.#copies = copies;
     this.#queries = queries;
@@ -41,15 +47,17 @@ export class CopyLifecycle {
       this.#version = version;
       this.#reconcile(turn);
     }
-    if (this.#waiting.length === 0) return;
-    if (turn.now >= this.#pollAt) this.#pollAt = turn.now + QUERY_INTERVAL_MS / 2;
-    for (const bucket of this.#waiting)
+    if (this.#joining.length + this.#unassigned.length === 0) return;
+    for (const bucket of this.#joining)
       if (this.#hasCaughtUp(turn, bucket)) this.#copies.update(turn, bucket, 'serving');
+    if (turn.now < this.#pollAt) return;
+    this.#pollAt = turn.now + POLL_MS;
+    for (const bucket of this.#unassigned) this.#handover.advance(turn, bucket);
   }
 
   nextWakeAt(now: number): number {
     if (this.#core.placement.version !== this.#version) return now;
-    return this.#waiting.length > 0 ? this.#pollAt : Infinity;
+    return this.#joining.length + this.#unassigned.length > 0 ? this.#pollAt : Infinity;
   }
 
   /**
@@ -71,20 +79,33 @@ export class CopyLifecycle {
         if (catalog.isDeleted(parseStoredName(name))) this.#copies.delete(turn, name);
     for (const definition of catalog.list())
       for (const name of listStoredNames(definition)) this.#reconcileCopy(turn, definition, name);
-    this.#waiting = [...buckets.values()].filter(({ copy }) => copy !== 'serving');
+    const open = [...buckets.values()];
+    this.#joining = open.filter(({ copy }) => copy === 'joining');
+    this.#unassigned = open.filter(({ name, copy }) => copy !== 'joining' && !placement.wantsCopy(name));
   }
 
   #reconcileCopy(turn: Turn, definition: BucketDefinition, name: BucketName): void {
-    const { buckets, self, isRecovered } = this.#core;
+    const { buckets, self, isRecovered, placement } = this.#core;
     const bucket = buckets.get(name);
     const lastEpoch = this.#copies.getEpoch(name);
     const isInitialHolder = definition.initialHolder === self.peer && lastEpoch < definition.epoch;
     // The initial holder decides once per epoch. While it recovers its store, it knows too little to decide.
     const epoch = isInitialHolder && !isRecovered ? lastEpoch : Math.max(lastEpoch, definition.epoch);
     const isFirst = isInitialHolder && isRecovered && !this.#isCompleteAnywhere(name);
-    if (bucket) return this.#copies.update(turn, bucket, isFirst ? 'serving' : bucket.copy, epoch);
-    if (this.#hasRoom(turn, name))
-      this.#copies.open(turn, name, definition.policy, isFirst ? 'serving' : 'joining', epoch);
+    const isWanted = placement.wantsCopy(name);
+    const { policy } = definition;
+    if (!bucket) {
+      if ((isFirst || isWanted) && this.#hasRoom(turn, name))
+        this.#copies.open(turn, name, policy, isFirst ? 'serving' : 'joining', epoch);
+      else if (isRecovered && (isInitialHolder || definition.id === CONFIG_ID))
+        this.#copies.putMarker(turn, name, policy, epoch);
+      return;
+    }
+    const serves = isFirst || (isWanted && bucket.copy === 'leaving');
+    this.#copies.update(turn, bucket, serves ? 'serving' : bucket.copy, epoch);
+    // A joining copy with writes may have acknowledged them. It finishes joining, and is then handed over.
+    if (!isWanted && isRecovered && bucket.copy === 'joining' && bucket.vector.size === 0 && !bucket.isVoter)
+      this.#copies.drop(turn, bucket);
   }
 
   #isCompleteAnywhere(name: BucketName): boolean {

@@ -3,11 +3,11 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
 import type { CopyQuery, CopyReport } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
+import { actsAsMember, activeLinks, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
 
 /** How often a query is repeated while its caller still waits. */
-export const QUERY_INTERVAL_MS = 1_000;
+const QUERY_INTERVAL_MS = 1_000;
 
 /** What a neighbour has reported about its complete copy since the local copy last changed its state. */
 export interface Source {
@@ -84,7 +84,8 @@ export class CopyQueries {
     if (!bucket || bucket.copy === 'joining' || !core.isRecovered || !canPush(link)) return;
     const pending = getOrCreate(this.#pending, link, () => new Map<BucketState, PendingReport>());
     if (pending.has(bucket)) return;
-    const isServing = bucket.copy === 'serving';
+    // No peer may drop its copy because of a peer that is temporary or is being decommissioned.
+    const isServing = bucket.copy === 'serving' && actsAsMember(core);
     pending.set(bucket, {
       mark: turn.requestFlush(core),
       vectorRollbacks: core.counters.vectorRollbacks,

@@ -1,6 +1,8 @@
 import type { BucketName } from '../../model/base/ids.js';
 import { highest } from '../../model/base/intervals.js';
+import { type ConfigBucket, needsDefinition } from '../../model/placement/config-buckets.js';
 import type { CopyState } from '../../model/placement/copy-state.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 import type { PolicyName } from '../../model/policies/policy.js';
 import { addBucket, removeBucket, setCopyState } from '../core/bucket-lifecycle.js';
 import { type BucketState, openBucket } from '../core/bucket-state.js';
@@ -19,7 +21,7 @@ export class LocalCopies {
   readonly #closed = new Map<BucketName, StoredBucket>();
 
   /** Adds the stored copies to `core.buckets`. Create it before the components that read that map. */
-  constructor(core: ReplicaCore, state: PlacementState, { buckets }: StoredState) {
+  constructor(core: ReplicaCore, state: PlacementState, { buckets, isPartial }: StoredState) {
     this.#core = core;
     this.#state = state;
     for (const [name, stored] of buckets) {
@@ -32,6 +34,15 @@ export class LocalCopies {
         bucket.copy = copy.state === 'joining' ? 'joining' : 'serving';
         core.buckets.set(name, bucket);
       } else if (!core.buckets.has(name)) this.#closed.set(name, stored);
+    }
+    // An empty copy must not serve before the catalog says whether the bucket has data elsewhere.
+    for (const [name, bucket] of state.configured as ReadonlyMap<BucketName, ConfigBucket>) {
+      const stored = buckets.get(name);
+      // A store that is being recovered looks empty. Its records show whether the bucket was defined.
+      const mayHaveData = isPartial
+        ? ![...this.#records.keys()].some((one) => toUserName(one) === name)
+        : Boolean(stored?.vector.size) || stored?.raftLog;
+      if (needsDefinition(bucket) && !this.#records.has(name) && !mayHaveData) core.buckets.delete(name);
     }
   }
 
@@ -61,6 +72,18 @@ export class LocalCopies {
     if (copy === before) return;
     setCopyState(turn, bucket, copy);
     this.#report(turn, name, before, copy);
+  }
+
+  /** Wipes a copy whose writes other peers have. */
+  drop(turn: Turn, bucket: BucketState): void {
+    this.#close(turn, bucket);
+    this.putMarker(turn, bucket.name, bucket.policy.name, this.getEpoch(bucket.name));
+    if (bucket.ownSeq > 0) turn.emit({ kind: 'ownWritesWiped' });
+  }
+
+  /** Records that this peer has no copy in an epoch. The marker also keeps a config bucket closed. */
+  putMarker(turn: Turn, name: BucketName, policy: PolicyName, epoch: number): void {
+    if (!this.#closed.has(name)) this.#record(turn, name, { policy, state: 'dropped', epoch });
   }
 
   /** Wipes a bucket whose definition was deleted. */

@@ -1,10 +1,12 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.js';
 import { Catalog } from '../../model/placement/catalog.js';
+import { type ConfigBucket, toConfigRef } from '../../model/placement/config-buckets.js';
 import type { CopyState } from '../../model/placement/copy-state.js';
-import type { AnnouncedCopy, Labels, PlacementView } from '../../model/placement/placement-view.js';
+import type { AnnouncedCopy, PlacementView } from '../../model/placement/placement-view.js';
+import { type Labels, matchesSelectors, parseLabels } from '../../model/placement/selectors.js';
 import { type BucketRef, CONFIG_ID } from '../../model/placement/stored-names.js';
-import { isDown } from '../../protocol/member-records.js';
+import { isDown, type MemberRecord } from '../../protocol/member-records.js';
 import { actsAsMember, type ReplicaCore } from '../core/shared-state.js';
 
 /** Derives the placement of each bucket from the catalog, the member records and the local copies. */
@@ -13,13 +15,15 @@ export class PlacementState implements PlacementView {
   /** Counts the changes of local copies. */
   copyChanges = 0;
   readonly #getCore: () => ReplicaCore;
-  readonly #configured: ReadonlySet<string>;
+  /** The user buckets of the local config. */
+  readonly configured: ReadonlyMap<string, ConfigBucket>;
   #announced = { version: -1, index: new Map<BucketName, AnnouncedCopy[]>() };
 
-  /** @param configured the names of the buckets in the local config */
-  constructor(getCore: () => ReplicaCore, configured: readonly string[]) {
+  readonly #labels = new WeakMap<MemberRecord, Labels>();
+
+  constructor(getCore: () => ReplicaCore, configured: Readonly<Record<string, ConfigBucket>>) {
     this.#getCore = getCore;
-    this.#configured = new Set(configured.filter((name) => !isSystemBucket(name)));
+    this.configured = new Map(Object.entries(configured).filter(([name]) => !isSystemBucket(name)));
   }
 
   get version(): number {
@@ -28,15 +32,17 @@ export class PlacementState implements PlacementView {
 
   findBuckets(name: string): readonly BucketRef[] {
     const defined = this.catalog.find(name);
+    const configured = this.configured.get(name);
     const plain = { name, id: CONFIG_ID };
-    return this.#configured.has(name) && !this.catalog.get(plain) && !this.catalog.isDeleted(plain)
-      ? [plain, ...defined]
-      : defined;
+    if (!configured || this.catalog.get(plain) || this.catalog.isDeleted(plain)) return defined;
+    // A config bucket that needs a definition is unavailable until it has one.
+    const isPending = defined.length === 0 && !this.catalog.isDeleted(toConfigRef(name, configured));
+    return isPending || this.#getCore().buckets.has(name as BucketName) ? [plain, ...defined] : defined;
   }
 
   isPlain(name: string): boolean {
     return (
-      this.#configured.has(name) &&
+      this.configured.has(name) &&
       this.catalog.find(name).length === 0 &&
       this.#getCore().buckets.has(name as BucketName)
     );
@@ -52,10 +58,22 @@ export class PlacementState implements PlacementView {
   }
 
   listAssigned(stored: BucketName): readonly PeerId[] {
-    const members = this.catalog.findOwner(stored)
-      ? this.#getCore().members.listActive()
-      : this.listCopies(stored);
-    return members.map(({ peer }) => peer).sort();
+    const definition = this.catalog.findOwner(stored);
+    return definition ? this.listMatching(definition.on) : this.listCopies(stored).map(({ peer }) => peer);
+  }
+
+  /** Lists the members that match the selectors, sorted by id. */
+  listMatching(on: readonly string[]): PeerId[] {
+    const core = this.#getCore();
+    const peers = core.members.listActive().flatMap(({ peer }) => (peer === core.self.peer ? [] : peer));
+    if (actsAsMember(core)) peers.push(core.self.peer);
+    return peers.filter((peer) => matchesSelectors(on, this.getLabels(peer))).sort();
+  }
+
+  wantsCopy(stored: BucketName): boolean {
+    const { self, buckets } = this.#getCore();
+    const definition = this.catalog.findOwner(stored);
+    return definition ? matchesSelectors(definition.on, this.getLabels(self.peer)) : buckets.has(stored);
   }
 
   listCopies(stored: BucketName): readonly AnnouncedCopy[] {
@@ -85,8 +103,14 @@ export class PlacementState implements PlacementView {
     return index;
   }
 
-  getLabels(): Labels {
-    return {};
+  getLabels(peer: PeerId): Labels {
+    const { self, options, members } = this.#getCore();
+    if (peer === self.peer) return options.labels ?? {};
+    const record = members.get(peer);
+    if (!record) return {};
+    const labels = this.#labels.get(record) ?? parseLabels(record.labels);
+    this.#labels.set(record, labels);
+    return labels;
   }
 }
 

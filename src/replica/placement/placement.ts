@@ -1,4 +1,5 @@
 import { toRumeurError } from '../../model/base/errors.js';
+import { describeConfigDifference } from '../../model/placement/config-buckets.js';
 import type { BucketChange } from '../../model/placement/placement-view.js';
 import { createConflictError } from '../../model/placement/resolve-name.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
@@ -9,8 +10,10 @@ import type { Turn } from '../core/turn-context.js';
 import type { StoredState } from '../state/store-interface.js';
 import { planChange } from './bucket-changes.js';
 import { CatalogReplication } from './catalog-replication.js';
+import { ConfigSeeding } from './config-seeding.js';
 import { CopyLifecycle } from './copy-lifecycle.js';
 import { CopyQueries } from './copy-queries.js';
+import { Handover } from './handover.js';
 import { LocalCopies } from './local-copies.js';
 import type { PlacementState } from './placement-state.js';
 
@@ -26,13 +29,14 @@ export class Placement implements Component {
   readonly #state: PlacementState;
   readonly #core: ReplicaCore;
   readonly #catalog: CatalogReplication;
+  readonly #seeding: ConfigSeeding;
   readonly #lifecycle: CopyLifecycle;
   /** The requests whose statements are not on disk yet. */
   #flushing: { readonly mark: number; readonly request: number; readonly definition: BucketDefinition }[] =
     [];
   #catalogVersion = 0;
-  /** The names whose conflict has been logged. */
-  #conflicts: ReadonlySet<string> = new Set();
+  /** The warnings about the current catalog, which have been logged. */
+  #warnings: ReadonlySet<string> = new Set();
   readonly handlers: MessageHandlers;
   readonly inputs: InputHandlers;
   readonly on: EventListeners;
@@ -40,10 +44,12 @@ export class Placement implements Component {
   /** @param bucket the catalog bucket */
   constructor(core: ReplicaCore, state: PlacementState, bucket: BucketState, stored: StoredState) {
     const queries = new CopyQueries(core);
+    const copies = new LocalCopies(core, state, stored);
     this.#core = core;
     this.#state = state;
     this.#catalog = new CatalogReplication(core, state, bucket);
-    this.#lifecycle = new CopyLifecycle(core, new LocalCopies(core, state, stored), queries);
+    this.#seeding = new ConfigSeeding(core, state, bucket);
+    this.#lifecycle = new CopyLifecycle(core, copies, queries, new Handover(core, copies, queries));
     this.handlers = {
       copyQuery: (turn, link, message) => queries.onQuery(turn, link, message),
       copyReport: (turn, link, message) => queries.onReport(turn, link, message),
@@ -62,7 +68,8 @@ export class Placement implements Component {
   #change(turn: Turn, request: number, change: BucketChange): void {
     try {
       const { statement, definition } = planChange(this.#core, turn.wall, change);
-      this.#catalog.add(turn, statement);
+      const error = this.#catalog.add(turn, statement);
+      if (error) throw error;
       this.#flushing.push({ mark: turn.requestFlush(this.#core), request, definition });
     } catch (error) {
       turn.reply(request, toRumeurError(error));
@@ -76,26 +83,38 @@ export class Placement implements Component {
     this.#flushing = this.#flushing.filter(({ mark }) => mark > upTo);
   }
 
+  wake(turn: Turn): void {
+    for (const definition of this.#seeding.takeDue(turn)) this.#catalog.add(turn, definition);
+  }
+
   end(turn: Turn): void {
     this.#catalog.loadChanges(turn);
-    if (this.#catalogVersion !== this.#state.catalog.version) this.#logConflicts(turn);
+    if (this.#catalogVersion !== this.#state.catalog.version) this.#logWarnings(turn);
     this.#lifecycle.end(turn);
   }
 
-  #logConflicts(turn: Turn): void {
+  #logWarnings(turn: Turn): void {
     const state = this.#state;
-    const names = state.catalog.list().map(({ name }) => name);
-    const conflicts = new Set(names.filter((name) => state.findBuckets(name).length > 1));
-    for (const bucket of conflicts) {
-      if (this.#conflicts.has(bucket)) continue;
-      const { message, hint = '' } = createConflictError(bucket, state.findBuckets(bucket));
-      turn.log('warn', 'bucket-conflict', `${message}: ${hint}`, { bucket });
+    const warnings = new Set<string>();
+    const warn = (event: string, bucket: string, message: string): void => {
+      if (!this.#warnings.has(message) && !warnings.has(message))
+        turn.log('warn', event, message, { bucket });
+      warnings.add(message);
+    };
+    for (const { name } of state.catalog.list()) {
+      const named = state.findBuckets(name);
+      const error = named.length > 1 ? createConflictError(name, named) : undefined;
+      if (error) warn('bucket-conflict', name, `${error.message}: ${error.hint ?? ''}`);
     }
-    this.#conflicts = conflicts;
+    for (const [name, configured] of state.configured) {
+      const difference = describeConfigDifference(state.catalog, name, configured);
+      if (difference !== undefined) warn('bucket-config-ignored', name, difference);
+    }
+    this.#warnings = warnings;
     this.#catalogVersion = state.catalog.version;
   }
 
   nextWakeAt(now: number): number {
-    return this.#lifecycle.nextWakeAt(now);
+    return Math.min(this.#lifecycle.nextWakeAt(now), this.#seeding.nextWakeAt);
   }
 }

@@ -35,7 +35,8 @@ export function writeBlind(core: ReplicaCore, turn: Turn, writes: readonly Local
     const { bucket: name, ops } = writes[i] as LocalWrite;
     const op = ops[0];
     const bucket = draft?.bucket.name === name ? draft.bucket : core.buckets.get(name);
-    if (!op || ops.length > 1 || !isBlind(op) || !bucket?.policy.hasBlindWrites) break;
+    if (!op || ops.length > 1 || !isBlind(op) || !bucket?.policy.hasBlindWrites || bucket.copy !== 'serving')
+      break;
     if (draft?.bucket !== bucket) draft = drafts.get(bucket);
     if (!draft?.hasRoom(op)) {
       draft?.commit();

@@ -15,6 +15,8 @@ import {
   NO_INTERVALS,
   subtract,
 } from '../../model/base/intervals.js';
+import { createNotServingError } from '../../model/placement/not-serving-error.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 import { filterVisible } from '../../model/ttl.js';
 import { counterValue } from '../../model/policies/counter.js';
 import type { WriteContent, WriterState } from '../../model/policies/policy.js';
@@ -162,7 +164,9 @@ export class LocalWriter {
    */
   #applyWrite(turn: Turn, write: LocalWrite, fresh: NewEntries, slot?: RecordSlot): WriteOutcome {
     const bucket = this.#core.buckets.get(write.bucket);
-    if (!bucket) return new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${write.bucket}'`);
+    if (!bucket && !this.#core.placement.catalog.findOwner(write.bucket))
+      return new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${toUserName(write.bucket)}'`);
+    if (bucket?.copy !== 'serving') return createNotServingError(this.#core.placement.catalog, write.bucket);
     const { ops } = write;
     // Allocate the arrays at their exact size, because most writes have only one op. An array that grows by
     // `push` would reserve many unused slots.

@@ -342,8 +342,9 @@ export class ReplicaInspector {
     return [...core.buckets.values()].flatMap(({ name, policy, vector }) => {
       if (policy.usesConsensus) return [];
       let dots = vector.clone();
-      for (const [{ peer, writerIds }, announced] of members.listAnnouncedVectors(name)) {
+      for (const [{ peer, writerIds, copies }, announced] of members.listAnnouncedVectors(name)) {
         if (peer === core.self.peer || (among === 'linked' && !findLink(core, peer))) continue;
+        if (copies?.some(([bucket, state]) => bucket === name && state === 'leaving')) continue;
         dots = dots.minus(announced).minus(new VersionVector(writerIds.map((id) => [id, vector.get(id)])));
       }
       return dots.size > 0 ? { bucket: name, dots } : [];

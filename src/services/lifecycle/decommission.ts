@@ -6,6 +6,7 @@ import { waitAtMost } from '../../contract/abort.js';
 import type { DecommissionProgress } from '../../contract/schemas/lock-and-admin-replies.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { PeerId } from '../../model/base/ids.js';
+import { listStoredNames, toUserName } from '../../model/placement/stored-names.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { ClusterService } from '../cluster/cluster-service.js';
 import type { Admissions } from '../cluster/invite-and-evict.js';
@@ -116,12 +117,21 @@ function planRemoval(dependencies: DecommissionDependencies, target: NamedPeer):
 }
 
 function checkOtherCopies(engine: Engine, { id, name }: NamedPeer): void {
-  const last = engine
-    .buckets()
-    .find((bucket) => engine.inspector.listLiveHolders(bucket.name).every((holder) => holder.id === id));
+  const { placement, inspector } = engine;
+  const remote = placement.catalog
+    .list()
+    .flatMap(listStoredNames)
+    .filter((stored) => placement.listCopies(stored).some(({ peer }) => peer === id));
+  const last = [...engine.buckets().map((bucket) => bucket.name), ...remote].find((stored) => {
+    // A copy that is joining cannot serve without a complete copy, and one that is leaving acknowledges nothing.
+    const others = placement
+      .listCopies(stored)
+      .filter(({ peer, state }) => peer !== id && state === 'serving');
+    return !inspector.listLiveHolders(stored).some((holder) => others.some(({ peer }) => peer === holder.id));
+  });
   if (last)
-    throw new RumeurError('INVALID_STATE', `${name} may have the last copy of bucket '${last.name}'`, {
-      hint: 'nothing was changed: first connect another permanent peer that stores this bucket on disk',
+    throw new RumeurError('INVALID_STATE', `${name} may have the last copy of bucket '${toUserName(last)}'`, {
+      hint: 'nothing was changed: first connect another permanent peer that stores this bucket on disk. `bucket update --on` assigns it to more peers',
     });
 }
 

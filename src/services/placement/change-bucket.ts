@@ -13,7 +13,6 @@ import type { ResolvedBucket } from './bucket-names.js';
 import { identifyBucket } from './describe-bucket.js';
 import type { PlacementService } from './placement-service.js';
 
-const DEFAULT_REPLICAS = 2;
 const DEFAULT_VOTERS = 3;
 /** How long `createBucket` waits until the bucket is usable through this peer, in milliseconds. */
 const MAX_USABLE_WAIT_MS = 30_000;
@@ -49,7 +48,7 @@ export async function createBucket(
     name,
     policy,
     on: [...on],
-    ...(shards !== undefined && { shards, replicas: replicas ?? DEFAULT_REPLICAS }),
+    ...(shards !== undefined && { shards, replicas }),
     ...(usesConsensus && { voters: voters ?? DEFAULT_VOTERS, forward: forward ?? true }),
   };
   const { definition } = await placement.engine.request({ kind: 'changeBucket', change });

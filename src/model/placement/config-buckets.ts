@@ -1,0 +1,47 @@
+/** Relates the buckets of a config file to the catalog. See "Config files" in docs/internals/placement.md. */
+import type { PolicyName } from '../policies/policy.js';
+import type { Catalog } from './catalog.js';
+import { createBucketId, DEFAULT_REPLICAS } from './statements.js';
+import { type BucketRef, CONFIG_ID } from './stored-names.js';
+
+export interface ConfigBucket {
+  readonly policy: PolicyName;
+  readonly on?: readonly string[] | undefined;
+  readonly shards?: number | undefined;
+  readonly replicas?: number | undefined;
+  /**
+   * These apply only to leader buckets. `voters` lists the canonical URLs of the initial voters, or gives
+   * their number. `forward` says whether followers forward writes to the leader.
+   */
+  readonly voters?: readonly string[] | number | undefined;
+  readonly forward?: boolean | undefined;
+}
+
+/** Whether a config bucket needs a definition in the catalog, because not every peer holds it. */
+export const needsDefinition = ({ on = [], shards }: ConfigBucket): boolean =>
+  on.length > 0 || shards !== undefined;
+
+/** All peers derive the same id, so that their definitions of one config bucket are no conflict. */
+export const toConfigRef = (name: string, { policy, shards }: ConfigBucket): BucketRef => ({
+  name,
+  id: shards === undefined ? CONFIG_ID : createBucketId('cfg', policy, shards),
+});
+
+/** Explains why the catalog overrides a config bucket. Returns `undefined` if they agree. */
+export function describeConfigDifference(
+  catalog: Omit<Catalog, 'add'>,
+  name: string,
+  configured: ConfigBucket,
+): string | undefined {
+  const ref = toConfigRef(name, configured);
+  if (catalog.isDeleted(ref)) return `bucket '${name}' was deleted, so its entry in the config is ignored`;
+  if (!needsDefinition(configured)) return undefined;
+  const definition = catalog.get(ref) ?? catalog.find(name)[0];
+  const [actual, wanted] = [definition && formatSettings(definition), formatSettings(configured)];
+  return actual && actual !== wanted
+    ? `the cluster defines bucket '${name}' with ${actual}, and ignores ${wanted} in the config`
+    : undefined;
+}
+
+const formatSettings = ({ policy, on = [], shards, replicas = DEFAULT_REPLICAS }: ConfigBucket): string =>
+  JSON.stringify({ policy, on: [...on].sort(), ...(shards !== undefined && { shards, replicas }) });

@@ -1,0 +1,65 @@
+import type { BucketName } from '../../model/base/ids.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
+import type { BucketState } from '../core/bucket-state.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
+import type { CopyQueries } from './copy-queries.js';
+import type { LocalCopies } from './local-copies.js';
+
+/** Hands over and drops the complete copies that this peer is no longer assigned. */
+export class Handover {
+  readonly #core: ReplicaCore;
+  readonly #copies: LocalCopies;
+  readonly #queries: CopyQueries;
+  /** The writes that each `leaving` copy had when it stopped serving and acknowledging. */
+  readonly #vectors = new WeakMap<BucketState, VersionVector>();
+
+  constructor(core: ReplicaCore, copies: LocalCopies, queries: CopyQueries) {
+    this.#core = core;
+    this.#copies = copies;
+    this.#queries = queries;
+  }
+
+  /** Performs the next step for an unassigned copy. Call it periodically. */
+  advance(turn: Turn, bucket: BucketState): void {
+    if (bucket.isVoter || !this.#isReplaced(bucket.name)) return this.#copies.update(turn, bucket, 'serving');
+    if (bucket.copy === 'serving') {
+      this.#vectors.set(bucket, bucket.vector.clone());
+      this.#copies.update(turn, bucket, 'leaving');
+    }
+    const dots = this.#listWrites(bucket);
+    // Announcements may be outdated, so two peers could each rely on the other. A report is newer than the start
+    // of this handover. Of two such peers, the one that started leaving later therefore gets no confirmation.
+    const isConfirmed = this.#queries
+      .poll(turn, bucket)
+      .some(({ latest }) => latest?.isServing && dots.within(latest.vector));
+    if (isConfirmed && this.#isAnnounced(bucket.name, dots)) this.#copies.drop(turn, bucket);
+  }
+
+  /** Whether the bucket has assigned peers, and all of them serve it. */
+  #isReplaced(name: BucketName): boolean {
+    const { placement, isRecovered } = this.#core;
+    const assigned = placement.listAssigned(name);
+    const serving = new Set(
+      placement.listCopies(name).flatMap(({ peer, state }) => (state === 'serving' ? peer : [])),
+    );
+    return isRecovered && assigned.length > 0 && assigned.every((peer) => serving.has(peer));
+  }
+
+  /** After the reuse of a writer id, this peer's writes have new versions, and the former ones are void. */
+  #listWrites(bucket: BucketState): VersionVector {
+    const { writerId } = this.#core;
+    const dots = bucket.vector.intersect(this.#vectors.get(bucket) ?? bucket.vector);
+    if (bucket.ownSeq > 0) dots.addAll(writerId, bucket.vector.get(writerId));
+    return dots;
+  }
+
+  #isAnnounced(name: BucketName, dots: VersionVector): boolean {
+    const { placement, members } = this.#core;
+    return placement
+      .listAssigned(name)
+      .every((peer) =>
+        members.get(peer)?.vectors.some(([bucket, vector]) => bucket === name && dots.within(vector)),
+      );
+  }
+}
