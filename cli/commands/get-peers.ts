@@ -1,3 +1,4 @@
+import { formatLabels } from '../../src/model/placement/selectors.js';
 import type { PeerInfo } from '../../src/contract/schemas/status.js';
 import type { CommandModule } from '../command.js';
 import { formatName, print } from '../output.js';
@@ -7,8 +8,8 @@ import { isUnencrypted } from '../format/security.js';
 export const command: CommandModule = {
   usage: {
     arguments: [],
-    details: `Prints each peer's address, id, name, state and round-trip time. The state is connected,
-      connecting, suspect (not responding, or link lost), down (suspect for a long time, and no other peer has
+    details: `Prints each peer's address, id, name, state, round-trip time and labels. The state is
+      connected, connecting, suspect (not responding, or link lost), down (suspect for a long time, and no other peer has
       heard from it) or alive (not linked in a partial view, and not reported down). In a secure cluster, the
       table also shows each member's fingerprint, or that the link is not encrypted.`,
     examples: ['config1 getPeers', 'config1 members --json'],
@@ -23,6 +24,7 @@ export const command: CommandModule = {
     }
     const peers = value as readonly PeerInfo[];
     const hasKeys = client.url.startsWith('https:') || peers.some(({ fingerprint }) => fingerprint);
+    const hasLabels = peers.some(({ labels }) => labels);
     const rows = peers.map((peer) => [
       peer.url ?? (peer.temporary ? '(temporary)' : '-'),
       peer.id ?? '-',
@@ -30,10 +32,10 @@ export const command: CommandModule = {
       formatPeerState(peer.state),
       peer.rttMs === null ? '-' : `${peer.rttMs.toFixed(1)} ms`,
       ...(hasKeys ? [peer.fingerprint ?? (isUnencrypted(peer) ? 'not encrypted' : '-')] : []),
+      ...(hasLabels ? [formatLabels(peer.labels).join(' ') || '-'] : []),
     ]);
-    await print(
-      formatTable(['url', 'id', 'name', 'state', 'round trip', ...(hasKeys ? ['fingerprint'] : [])], rows),
-    );
+    const optional = [...(hasKeys ? ['fingerprint'] : []), ...(hasLabels ? ['labels'] : [])];
+    await print(formatTable(['url', 'id', 'name', 'state', 'round trip', ...optional], rows));
     for (const { url, name, lastError } of peers)
       if (lastError !== undefined) await print(`${formatName(`${url ?? name}: ${lastError}`)}\n`);
     return undefined;

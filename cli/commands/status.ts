@@ -1,4 +1,5 @@
 import { pc } from '../format/colors.js';
+import { formatLabels } from '../../src/model/placement/selectors.js';
 import type { PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/heap-pressure-levels.js';
 import {
@@ -11,7 +12,7 @@ import { formatDuration, formatKeyCount, formatSize } from '../format/units.js';
 import { formatGossipStats } from '../format/gossip-stats.js';
 import { formatLeader } from '../format/leader-status.js';
 import { formatLatencyTable } from '../format/latency.js';
-import { formatWarning } from '../format/placement.js';
+import { formatPlacementLines, formatWarning } from '../format/placement.js';
 import { print, formatName } from '../output.js';
 import { formatLagLines, formatPeersTable, formatSyncSummary } from '../format/sync-status.js';
 import { formatTable } from '../format/table.js';
@@ -60,6 +61,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
   const lines = [
     `${pc.bold(formatName(name))}  ${url}  ${id}`,
     `cluster ${formatName(cluster)}, version ${version}, storage ${storage}, durability ${durability}, up ${formatDuration(uptimeMs)}`,
+    ...(status.labels ? [formatName(`labels ${formatLabels(status.labels).join(' ')}`)] : []),
     ...(status.restoredBackup ? [`rebuilt from backup ${formatName(status.restoredBackup)}`] : []),
     ...formatSecurityStatus(status, members, now),
     ...formatDisk(status, now),
@@ -76,6 +78,9 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     info.hash,
     { styled: info.inSync ? pc.green('in sync') : pc.yellow('catching up') },
   ]);
+  for (const [bucket, { policy }] of Object.entries(status.placement ?? {}))
+    if (!Object.hasOwn(status.buckets, bucket))
+      buckets.push([bucket, policy, '-', '-', 'held by other peers']);
   const parts = [
     lines.join('\n'),
     formatTable(['bucket', 'policy', 'keys', 'hash', 'state'], buckets).trimEnd(),
@@ -87,7 +92,12 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
   const leaders = Object.entries(status.buckets).flatMap(([bucket, { leadership }]) =>
     leadership ? [`bucket ${bucket}: ${formatLeader(leadership)}`] : [],
   );
-  const remarks = [...leaders, ...formatLagLines(status, now), ...formatTombstones(status, now)];
+  const remarks = [
+    ...formatPlacementLines(status),
+    ...leaders,
+    ...formatLagLines(status, now),
+    ...formatTombstones(status, now),
+  ];
   if (remarks.length > 0) parts.push(remarks.join('\n'));
   const gossip = formatGossipStats(status.counters);
   if (gossip.length > 0) parts.push(gossip.join('\n'));

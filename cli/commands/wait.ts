@@ -75,7 +75,8 @@ async function buildTimeoutError(
   timeoutMs: number,
   { timedOut = 0 }: SyncCheck,
 ): Promise<RumeurError> {
-  const { peers } = await fetchStatus(client);
+  const { peers, buckets } = await fetchStatus(client);
+  const unsynced = Object.keys(buckets).filter((name) => !buckets[name]?.inSync);
   const linked = peers.filter(({ state }) => state === 'connected');
   const diverged = linked.filter(({ behind, ahead }) => behind + ahead > 0);
   const behind = diverged.reduce((max, peer) => Math.max(max, peer.behind), 0);
@@ -94,6 +95,8 @@ async function buildTimeoutError(
         ]
       : []),
   ];
+  if (reasons.length === 0 && unsynced.length > 0)
+    reasons.push(`no other holder of ${unsynced.join(', ')} is linked, or a new copy is still incomplete`);
   return new RumeurError(
     'TIMEOUT',
     `not in sync within ${timeoutMs} ms: ${reasons.join('; ') || 'run the "status" command for details'}`,

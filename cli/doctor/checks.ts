@@ -36,6 +36,7 @@ const CLUSTER_FIXES = {
   DATA_DIFFERS: 'run `rumeur <config> verify`; if the difference remains, report a bug',
   CLOCK_OFFSET: 'run `timedatectl set-ntp true` on that machine',
   WRITES_FAIL: 'run the `status` command at that peer',
+  BUCKET_MOVING: 'wait; `rumeur <config> bucket show <name>` lists the holders, which must all be running',
   PEER_BEHIND: 'run `rumeur <config> wait --synced`',
   MEMBER_REPLACED: 'run `rumeur <config> removePeer --evict <id>`',
 } satisfies Partial<Record<HealthCode & ProblemCode, string>>;

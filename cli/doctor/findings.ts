@@ -43,6 +43,7 @@ export const CODES = {
   BUCKET_CONFLICT: ['buckets', 'error'],
   BUCKET_UNAVAILABLE: ['buckets', 'error'],
   BUCKET_PLACEMENT: ['buckets', 'warning'],
+  BUCKET_MOVING: ['buckets', 'warning'],
   NO_LEADER: ['voters', 'error'],
   VOTER_MISSING: ['voters', 'warning'],
   VOTERS_UNSAFE: ['voters', 'warning'],

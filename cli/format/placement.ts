@@ -1,6 +1,7 @@
 import { formatList } from '../../console/base/format.js';
-import { describePlacement, listHolderRows } from '../../console/base/placement.js';
+import { describePlacement, describeProgress, listHolderRows } from '../../console/base/placement.js';
 import type { BucketDetails, BucketWarning } from '../../src/contract/schemas/buckets.js';
+import type { Status } from '../../src/contract/schemas/status.js';
 import { formatWriteError, toWriteError } from '../../src/contract/types/health.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { createConflictError } from '../../src/model/placement/resolve-name.js';
@@ -14,6 +15,17 @@ export function formatWarning(warning: BucketWarning): string {
   return error
     ? pc.red(formatName(`writes fail, ${formatWriteError(error)}`))
     : pc.yellow(formatName(`warning: ${warning.message}; ${warning.hint}`));
+}
+
+/** Returns a line for each bucket that has selectors or shards. */
+export function formatPlacementLines({ placement = {} }: Status): string[] {
+  return Object.entries(placement).map(([bucket, summary]) => {
+    const [line, progress] = [
+      formatName(`bucket ${bucket}: ${describePlacement(summary)}`),
+      describeProgress(summary),
+    ];
+    return progress === undefined ? line : pc.yellow(`${line}; ${progress}`);
+  });
 }
 
 export function formatBucketDetails(details: BucketDetails): string {

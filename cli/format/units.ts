@@ -43,6 +43,6 @@ export function formatSize(bytes: number): string {
 }
 
 /** Formats a bucket's key count, for example "1,200" or "1,200 (3 in conflict)". */
-export const formatKeyCount = ({ keys, conflicts }: BucketInfo): string =>
-  keys.toLocaleString('en-US') +
+export const formatKeyCount = ({ keys, conflicts }: Partial<BucketInfo>): string =>
+  (keys?.toLocaleString('en-US') ?? '-') +
   (conflicts === undefined ? '' : ` (${conflicts.toLocaleString('en-US')} in conflict)`);

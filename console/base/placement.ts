@@ -1,5 +1,5 @@
 /* Describes the placement of a bucket, in the same words for the console and the CLI. */
-import type { BucketDetails } from '../../src/contract/schemas/buckets.js';
+import type { BucketDetails, PlacementSummary } from '../../src/contract/schemas/buckets.js';
 import { getOrCreate } from '../../src/model/base/collections.js';
 import { pluralize } from './format.js';
 
@@ -14,6 +14,10 @@ export function describePlacement({
     ? `on ${peers}`
     : `${pluralize(shards, 'shard')} with ${pluralize(replicas ?? 0, 'replica')}, on ${peers}`;
 }
+
+/** Describes the progress of a move, or returns `undefined` if all assigned copies are complete. */
+export const describeProgress = ({ copies: { assigned, complete } }: PlacementSummary): string | undefined =>
+  complete < assigned ? `${complete} of ${assigned} copies are complete` : undefined;
 
 export interface HolderRow {
   readonly name: string;

@@ -4,6 +4,7 @@ import type { BucketSummary } from '../../src/contract/schemas/diagnostics.js';
 import { href, type PageProps } from '../base/route.js';
 import { StatusIcon } from '../base/status-icon.js';
 import { formatNumber, pluralize } from '../base/format.js';
+import { listOwnBuckets } from '../network/bucket-checks.js';
 import { BucketPlacement, CreateBucket } from './bucket-admin.js';
 import { KeyList } from './key-list.js';
 import { KeyDetails } from './key-details.js';
@@ -21,9 +22,7 @@ const POLICY_LABELS: Readonly<Record<BucketPolicy, string>> = {
 
 export function DataPage(props: PageProps): VNode {
   const { client, clusterStatus, route } = props;
-  const buckets = new Map(
-    Object.entries(clusterStatus.peers.find(({ id }) => id === clusterStatus.self)?.status?.buckets ?? {}),
-  );
+  const buckets = listOwnBuckets(clusterStatus);
   // A hand-typed URL may contain unescaped slashes in the key.
   const [, named = '', ...key] = route.path;
   const [bucket, name] = [named || 'default', key.join('/')];

@@ -1,5 +1,5 @@
 import type { NamedBucketWarning } from '../../src/contract/schemas/buckets.js';
-import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
+import type { BucketSummary, ClusterPeer, ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
 import { getOrCreate } from '../../src/model/base/collections.js';
 import { listRespondingPeers } from './peer-conditions.js';
 
@@ -16,3 +16,23 @@ export function listBucketWarnings(clusterStatus: ClusterStatus): ReportedWarnin
       getOrCreate(all, warning.message, () => ({ ...warning, peers: new Set<string>() })).peers.add(name);
   return [...all.values()];
 }
+
+/**
+ * Returns the buckets that the connected peer serves. It forwards requests for those that it does not hold.
+ */
+export function listOwnBuckets({ peers, self, placement = {} }: ClusterStatus): Map<string, BucketSummary> {
+  const buckets = new Map(Object.entries(peers.find(({ id }) => id === self)?.status?.buckets ?? {}));
+  for (const [name, { policy, keys }] of Object.entries(placement)) {
+    const atHolder = peers.find(({ status }) => status?.buckets[name])?.status?.buckets[name];
+    buckets.set(name, { policy, hash: null, ...(buckets.get(name) ?? atHolder), keys });
+  }
+  return buckets;
+}
+
+/** Whether a peer may hold a bucket. That is unknown, and assumed, if the peer did not respond. */
+export const mayHold = ({ status }: ClusterPeer, bucket: string): boolean =>
+  !status || Object.hasOwn(status.buckets, bucket);
+
+/** Returns how many peers a write to a bucket should reach. */
+export const countHolders = ({ peers, placement }: ClusterStatus, bucket: string): number =>
+  placement?.[bucket]?.replicas ?? peers.filter((peer) => mayHold(peer, bucket)).length;

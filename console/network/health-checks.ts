@@ -1,9 +1,10 @@
 import { describeReplacedMember, isBackupOverdue, toWriteError } from '../../src/contract/types/health.js';
 import type { ClusterStatus, ClusterPeer } from '../../src/contract/schemas/diagnostics.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/heap-pressure-levels.js';
+import { describeProgress } from '../base/placement.js';
 import type { HealthState } from '../base/health-state.js';
 import { formatDuration, formatNumber, formatElapsed, formatList, pluralize, sum } from '../base/format.js';
-import { listBucketWarnings } from './bucket-checks.js';
+import { listBucketWarnings, listOwnBuckets } from './bucket-checks.js';
 import {
   type RespondingPeer,
   listRespondingPeers,
@@ -333,11 +334,22 @@ const checkStarting: Check = ({ up }) => {
   };
 };
 
-const listOwnBuckets = ({ clusterStatus, up }: CheckInput) =>
-  Object.entries(up.find(({ id }) => id === clusterStatus.self)?.status.buckets ?? {});
+const checkMoves: Check = ({ clusterStatus: { placement = {} } }) => {
+  for (const [bucket, summary] of Object.entries(placement)) {
+    const progress = describeProgress(summary);
+    if (progress === undefined) continue;
+    return {
+      state: 'behind',
+      sentence: `The bucket ${bucket} is moving: ${progress}`,
+      detail: 'The former holders serve it until the new holders have caught up.',
+      remedy: { do: 'place', bucket },
+    };
+  }
+  return undefined;
+};
 
-const checkConflicts: Check = (cluster) => {
-  const all = listOwnBuckets(cluster).filter(([, { conflicts = 0 }]) => conflicts > 0);
+const checkConflicts: Check = ({ clusterStatus }) => {
+  const all = [...listOwnBuckets(clusterStatus)].filter(([, { conflicts = 0 }]) => conflicts > 0);
   const keys = sum(all.map(([, { conflicts = 0 }]) => conflicts));
   return (
     all[0] && {
@@ -351,7 +363,7 @@ const checkConflicts: Check = (cluster) => {
 
 function buildHealthyFinding(cluster: CheckInput): HealthFinding {
   const { up, clusterStatus } = cluster;
-  const buckets = listOwnBuckets(cluster);
+  const buckets = [...listOwnBuckets(clusterStatus)];
   const keys = sum(buckets.map(([, bucket]) => bucket.keys));
   const isMoving = up.some((peer) => countMissingWrites(peer) > 0);
   const contents = `${pluralize(keys, 'key')} in ${pluralize(buckets.length, 'bucket')}.`;
@@ -369,6 +381,9 @@ function buildHealthyFinding(cluster: CheckInput): HealthFinding {
     };
   const ms =
     clusterStatus.writes.find((write) => write.replicas === up.length && write.ms !== null)?.ms ?? null;
+  const isPartial =
+    clusterStatus.placement !== undefined ||
+    new Set(up.map(({ status }) => Object.keys(status.buckets).sort().join())).size > 1;
   const all = up.length === 2 ? 'Both peers' : `All ${up.length} peers`;
   return {
     state: 'sync',
@@ -377,7 +392,7 @@ function buildHealthyFinding(cluster: CheckInput): HealthFinding {
     sentence:
       isMoving || clusterStatus.writesPerSecond >= 2
         ? `${all} are linked and keeping up with writes`
-        : `${all} hold the same data`,
+        : `${all} ${isPartial ? 'are in sync' : 'hold the same data'}`,
     detail: ms === null ? contents : `${contents} A recent write reached all peers in ${formatDuration(ms)}.`,
   };
 }
@@ -399,6 +414,7 @@ const CHECKS = {
   DATA_DIFFERS: checkDivergence,
   CLOCK_OFFSET: checkClocks,
   WRITES_FAIL: checkWrites,
+  BUCKET_MOVING: checkMoves,
   PEER_BEHIND: checkLag,
   BUCKET_PLACEMENT: checkBucketWarnings(false),
   BACKUP_FAILING: checkBackups,

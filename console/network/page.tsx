@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { Fault } from '../../src/contract/demo-fault.js';
-import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
+import type { ClusterPeer, ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { ConsoleClient } from '../base/client.js';
 import { useKeys } from '../base/hooks.js';
@@ -12,6 +12,7 @@ import type { MapLink } from '../visualization/types.js';
 import { usePlayhead } from '../visualization/playhead.js';
 import { Timeline } from '../visualization/timeline.js';
 import { getPeerCondition, findPartitions, getNamesById, listLeaderBuckets } from './peer-conditions.js';
+import { mayHold } from './bucket-checks.js';
 import { DemoChecklist } from './demo-checklist.js';
 import { type HealthFinding, runHealthChecks, type Remedy } from './health-checks.js';
 import { LeaderStatus } from './leader-status.js';
@@ -33,6 +34,10 @@ export function NetworkPage(props: PageProps): VNode {
   );
   const open = peers.find(({ name }) => name === route.query['peer']);
   const writer = getNamesById(clusterStatus).get(trace?.by ?? '');
+  // The trace does not name the shard, so the holders that a write has not reached yet are unknown.
+  const isSharded = typeof clusterStatus.placement?.[trace?.bucket ?? '']?.shards === 'number';
+  const isExpected = (peer: ClusterPeer): boolean =>
+    arrivals.some((one) => one.peer === peer.id) || (!isSharded && mayHold(peer, trace?.bucket ?? ''));
   const injectFault = (fault: Fault): void =>
     action.run(() => pickFaultClient(fault, props).call('fault', fault));
   const toggleLinks = (touched: readonly MapLink[], by: 'click' | 'line'): void => {
@@ -69,7 +74,7 @@ export function NetworkPage(props: PageProps): VNode {
             onLinks={clusterStatus.demo && toggleLinks}
           />
           {trace ? (
-            <Timeline {...{ peers, arrivals, head: playhead }}>
+            <Timeline peers={peers.filter(isExpected)} {...{ arrivals, head: playhead }}>
               <code class="subject">{trace.key ?? trace.version}</code>{' '}
               {writer !== undefined && <span class="soft">written by {writer},</span>}
             </Timeline>
@@ -83,7 +88,7 @@ export function NetworkPage(props: PageProps): VNode {
           ))}
         </div>
         <div class="side">
-          <PeerList {...props} {...{ peers, links, arrivals, injectFault }} open={open?.id} />
+          <PeerList {...props} {...{ peers, links, arrivals, injectFault, isExpected }} open={open?.id} />
           {clusterStatus.demo && <DemoChecklist clusterStatus={clusterStatus} demo={clusterStatus.demo} />}
         </div>
       </div>

@@ -6,6 +6,7 @@ import { useFingerprint } from '../auth/security-status.js';
 import { href, type PageProps, updateQuery } from '../base/route.js';
 import { StatusIcon } from '../base/status-icon.js';
 import { formatElapsed, formatList, pluralize } from '../base/format.js';
+import { formatLabels } from '../../src/model/placement/selectors.js';
 import { MAX_NAMED_PEERS } from '../visualization/peer-map.js';
 import type { MapArrival, MapPeer } from '../visualization/types.js';
 import { explainAbsence, describeArrival } from '../visualization/timeline.js';
@@ -18,6 +19,8 @@ interface Props extends PageProps {
   readonly peers: readonly (ClusterPeer & MapPeer)[];
   readonly links: readonly NamedLink[];
   readonly arrivals: readonly MapArrival[];
+  /** Whether the selected write should reach a peer. */
+  readonly isExpected: (peer: ClusterPeer) => boolean;
   readonly open: string | undefined;
   readonly injectFault: (fault: Fault) => void;
 }
@@ -100,12 +103,14 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
       </a>
     ),
     Fingerprint: fingerprint && <code class="fingerprint">{fingerprint}</code>,
+    Labels: formatLabels(status?.labels).join(' '),
+    Buckets: clusterStatus.placement && formatList(Object.keys(status?.buckets ?? {}), Infinity),
     Uptime: status && `${formatElapsed(status.uptimeMs)}, version ${status.version}`,
     Failure: status?.failure?.message ?? peer.lastError,
     Missing: missing.length > 0 ? formatList(missing, Infinity) : status && 'nothing',
     'This write': arrival
       ? describeArrival(arrival, getNamesById(clusterStatus))
-      : arrivals.length > 0 && explainAbsence(id, props.peers),
+      : arrivals.length > 0 && props.isExpected(peer) && explainAbsence(id, props.peers),
     'Latest writes': writes?.[0] && writes,
   };
   return (

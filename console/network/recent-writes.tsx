@@ -6,7 +6,7 @@ import { ErrorMessage, useAction } from '../base/use-action.js';
 import { ConsoleClient } from '../base/client.js';
 import { type PageProps, updateQuery } from '../base/route.js';
 import { formatDuration, formatNumber, escapeKey } from '../base/format.js';
-import { listRespondingPeers } from './peer-conditions.js';
+import { countHolders, listOwnBuckets } from './bucket-checks.js';
 import { formatWriteId } from './use-selected-write.js';
 
 const MAX_LISTED_WRITES = 4;
@@ -47,7 +47,7 @@ export function RecentWrites(props: Props): VNode {
             >
               <code>{escapeKey(write.key ?? write.version)}</code>
               <span class="soft">
-                {write.replicas} of {clusterStatus.peers.length}
+                {write.replicas} of {countHolders(clusterStatus, write.bucket)}
                 {write.ms !== null && write.replicas > 1 && ` · ${formatDuration(write.ms)}`}
               </span>
             </button>
@@ -70,8 +70,7 @@ export function RecentWrites(props: Props): VNode {
 function WriteForm({ clusterStatus, client, onWritten }: Props): VNode {
   const action = useAction();
   const { demo } = clusterStatus;
-  const own = listRespondingPeers(clusterStatus).find(({ id }) => id === clusterStatus.self);
-  const buckets = Object.entries(own?.status.buckets ?? {}).filter(
+  const buckets = [...listOwnBuckets(clusterStatus)].filter(
     ([, { policy }]) => policy !== 'counter' && policy !== 'set',
   );
   const write = async (form: HTMLFormElement): Promise<void> => {

@@ -127,8 +127,26 @@ groups:
           action: Run `rumeur <config> status`. Export one definition, import it into the other, and delete it.
           runbook: docs/guides/buckets.md#resolve-a-conflict
 
+      - alert: RumeurBucketUnavailable
+        expr: rumeur_bucket_warnings{code="unavailable"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} reaches no complete copy of a bucket or a shard'
+          action: Run `rumeur <config> status`, which names the holders. Start one of them, or repair the network.
+          runbook: docs/guides/placement.md#warnings
+
+      - alert: RumeurBucketMisplaced
+        expr: max by (job, code) (rumeur_bucket_warnings{code!~"conflict|unavailable"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A bucket is not placed as intended: {{ $labels.code }}'
+          action: Run `rumeur <config> doctor`, which names the bucket and the fix.
+          runbook: docs/guides/placement.md#warnings
+
       - alert: RumeurNotWritable
-        expr: rumeur_writable == 0 unless rumeur_has_leader == 0 unless on (job, instance) (rumeur_read_only == 1 or rumeur_memory_state >= 2 or rumeur_bucket_warnings{code="conflict"} > 0)
+        expr: rumeur_writable == 0 unless rumeur_has_leader == 0 unless on (job, instance) (rumeur_read_only == 1 or rumeur_memory_state >= 2 or rumeur_bucket_warnings{code=~"conflict|unavailable"} > 0)
         for: 1m
         labels: { severity: critical }
         annotations:

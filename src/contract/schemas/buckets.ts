@@ -17,7 +17,14 @@ export const bucketHolder = peerRef.extend({
 export type BucketHolder = Infer<typeof bucketHolder>;
 
 export const bucketWarning = z.strictObject({
-  code: z.enum(['conflict', 'no-matching-peer', 'too-few-peers', 'unavailable', 'config-differs']),
+  code: z.enum([
+    'conflict',
+    'no-matching-peer',
+    'too-few-peers',
+    'unavailable',
+    'isolated',
+    'config-differs',
+  ]),
   message: z.string(),
   /** The remedy. */
   hint: z.string(),
@@ -59,3 +66,15 @@ export const bucketDetails = bucketIdentity.extend({
 });
 /** The definition and the holders of a bucket, as far as one peer knows. @interface */
 export type BucketDetails = Infer<typeof bucketDetails>;
+
+export const placementSummary = bucketDetails
+  .pick({ policy: true, on: true, shards: true, replicas: true })
+  .extend({
+    /**
+     * The copies in the cluster, over all shards: how many should exist, how many of those are complete, and
+     * how many others exist. Data is moving while `complete` is less than `assigned`.
+     */
+    copies: z.strictObject({ assigned: count, complete: count, surplus: count }),
+  });
+/** The placement of a bucket that has selectors or shards. @interface */
+export type PlacementSummary = Infer<typeof placementSummary>;

@@ -10,7 +10,7 @@ import { MEMORY_STATES } from '../../model/heap-pressure-levels.js';
 import { isStoredName } from '../../model/placement/stored-names.js';
 import { isDotText } from '../../model/vector/dot.js';
 import { MAX_LISTED_PEERS } from '../limits.js';
-import { namedBucketWarning } from './buckets.js';
+import { namedBucketWarning, placementSummary } from './buckets.js';
 import {
   backupStatus,
   code,
@@ -102,6 +102,8 @@ const peerSummary = z.object({
   /** The versions of the peer protocol that the peer supports. */
   protocol: z.object({ min: count, max: count }).exactOptional(),
   uptimeMs: number,
+  /** The labels that count for placement; absent if the peer has none. */
+  labels: z.record(text, text).exactOptional(),
   /** Why the peer rejects all writes; absent if it does not. */
   failure: z.object({ code, message: text }).exactOptional(),
   /** The memory pressure on the peer's heap; absent if the state is `ok`. */
@@ -250,6 +252,11 @@ export const clusterStatus = z.object({
    */
   writes: z.array(propagation),
   writesPerSecond: number,
+  /**
+   * The buckets that have selectors or shards; absent if there are none. `keys` counts each shard once, and
+   * omits the shards of which no holder responded.
+   */
+  placement: z.record(text, placementSummary.extend({ keys: count })).exactOptional(),
   /** Present only in a demo cluster. */
   demo: demo.exactOptional().describe('only in a demo'),
 });

@@ -1,7 +1,7 @@
 /* The results of `status`, `getPeers`, `buckets`, `checkSync` and `verify`. Times are ms since 1970. */
 import * as z from 'zod';
 import { MEMORY_STATES, type MemoryStatus } from '../../model/heap-pressure-levels.js';
-import { namedBucketWarning } from './buckets.js';
+import { namedBucketWarning, placementSummary } from './buckets.js';
 import {
   backupStatus,
   code,
@@ -57,6 +57,8 @@ export const peerInfo = z.strictObject({
    * encrypted.
    */
   fingerprint: text.exactOptional(),
+  /** The labels that count for placement. Absent if the remote peer has none, or is not a member. */
+  labels: z.record(text, text).exactOptional(),
 });
 /** One row of `getPeers`. @interface */
 export type PeerInfo = Infer<typeof peerInfo>;
@@ -266,6 +268,8 @@ export const status = z.strictObject({
   url: text,
   version: text,
   cluster: text,
+  /** The labels that count for placement. Absent if the peer has none. */
+  labels: z.record(text, text).exactOptional(),
   /** The fingerprint of the peer's public key. Present only if security is on. */
   fingerprint: text.exactOptional(),
   /** When the peer's certificate expires, in milliseconds since 1970. Present only if security is on. */
@@ -293,6 +297,10 @@ export const status = z.strictObject({
    * definitions, each appears as `<name>@<id>`.
    */
   buckets: z.record(text, bucketStatus),
+  /**
+   * The buckets that have selectors or shards, whether or not this peer holds them. Absent if there are none.
+   */
+  placement: z.record(text, placementSummary).exactOptional(),
   /** The problems with the definition or the placement of any bucket. Absent if there are none. */
   bucketWarnings: z.array(namedBucketWarning).exactOptional(),
   peers: z.array(peerSync),

@@ -21,6 +21,7 @@ const MAX_SHOWN_WRITERS = 10;
  * - This peer has stopped, or it knows of other peers but is connected to none of them.
  * - A neighbour is unresponsive and has not confirmed some of the writes sent to it.
  * - A neighbour has configured the bucket with a different policy.
+ * - Other members hold the bucket, but no neighbour does.
  * - The copy of this peer, or of an assigned neighbour, is missing or still joining.
  * @param view the stored data; if it is undefined, `gcBlockedBy` is empty
  */
@@ -38,7 +39,10 @@ export function buildBucketStatuses(
   return Object.fromEntries(
     listUserBuckets(core).map((bucket) => {
       const inSync =
-        !isDisconnected && bucket.copy !== 'joining' && links.every((link) => isInSync(core, bucket, link));
+        !isDisconnected &&
+        bucket.copy !== 'joining' &&
+        !isCopyIsolated(core, links, bucket.name) &&
+        links.every((link) => isInSync(core, bucket, link));
       return [
         bucket.name,
         {
@@ -53,6 +57,14 @@ export function buildBucketStatuses(
     }),
   );
 }
+
+/** Whether other members hold a stored bucket, but no link replicates this peer's copy of it. */
+export const isCopyIsolated = (core: ReplicaCore, links: readonly Link[], stored: BucketName): boolean =>
+  core.buckets.has(stored) &&
+  !links.some(({ shared, hello }) => shared.has(stored) && !hello?.temporary) &&
+  [...core.placement.listAssigned(stored), ...core.placement.listCopies(stored).map(({ peer }) => peer)].some(
+    (peer) => peer !== core.self.peer,
+  );
 
 /** @param expiring the number of values with a TTL. The replica's own key count excludes them. */
 export const buildBucketInfo = ({ policy, keys, conflicts }: BucketState, expiring = 0): BucketInfo => ({

@@ -177,6 +177,12 @@ export function listReplacedMembers(
   return replacedMembers.length > 0 ? { replacedMembers } : {};
 }
 
+/** Returns the `labels` field of a report about a peer. */
+export function describeLabels({ placement }: ReplicaCore, peer: PeerId | null): Pick<PeerInfo, 'labels'> {
+  const labels = peer === null ? {} : placement.getLabels(peer);
+  return Object.keys(labels).length > 0 ? { labels } : {};
+}
+
 /** Adds the peers of other generations, with the reason for their refusal. */
 export function addRefusedPeers({ refusedPeers }: ReplicaCore, rows: PeerInfo[]): PeerInfo[] {
   return refusedPeers.reduce((all, { id, name, url, reason }): PeerInfo[] => {

@@ -28,11 +28,18 @@ import {
   isInSync,
   listPeerLags,
 } from './replication-lag.js';
-import { buildBucketInfo, buildBucketStatuses, findDeferredUntil, listUserBuckets } from './bucket-status.js';
+import {
+  buildBucketInfo,
+  buildBucketStatuses,
+  findDeferredUntil,
+  isCopyIsolated,
+  listUserBuckets,
+} from './bucket-status.js';
 import { type CatchUpProgress, CatchUpTracker } from './catch-up-progress.js';
 import {
   addRefusedPeers,
   describeGeneration,
+  describeLabels,
   listReplacedMembers,
   listPeers,
   describeOverlay,
@@ -228,7 +235,18 @@ export class ReplicaInspector {
   /** Returns one row for each peer that is currently connected, or is disconnected but still known. */
   peers(): PeerInfo[] {
     const { core } = this.#replica;
-    return addRefusedPeers(core, listPeers(core, this.#links, this.#replica));
+    const rows = addRefusedPeers(core, listPeers(core, this.#links, this.#replica));
+    return rows.map((row) => ({ ...row, ...describeLabels(core, row.id) }));
+  }
+
+  /** Returns the labels of this peer, as a field of its status. */
+  labels(): Pick<Status, 'labels'> {
+    return describeLabels(this.#replica.core, this.#replica.core.self.peer);
+  }
+
+  /** Whether other members hold a stored bucket, but no link replicates this peer's copy of it. */
+  isCopyIsolated(stored: BucketName): boolean {
+    return isCopyIsolated(this.#replica.core, this.#links, stored);
   }
 
   /** Like `peers`, and also lists the members without a known address. */

@@ -84,7 +84,8 @@ export class ClusterQuery {
   async clusterStatus(checkup = false): Promise<ClusterStatus> {
     this.#wantsCheckup ||= checkup;
     const { status } = await this.queryPeers();
-    return nameClusterStatus(this.#context.readState().engine.placement, status);
+    const local = this.#context.readState();
+    return nameClusterStatus(local.engine.placement, status, local.describePlacement().placement);
   }
 
   queryPeers(): Promise<QueryResult> {

@@ -121,7 +121,7 @@ export class DiagnosticsService implements EngineListener {
       failure,
       backup: status.backupSchedule?.status,
       diskBytes: disk?.fileBytes ?? null,
-      listWarnings: () => status.listWarnings(),
+      describePlacement: () => status.describePlacement(),
       buckets: () =>
         Object.fromEntries(
           Object.entries(kv.buckets()).map(([name, info]) => [

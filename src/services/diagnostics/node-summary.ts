@@ -14,8 +14,8 @@ import type {
   BucketSummary,
   RecentWrite,
 } from '../../contract/schemas/diagnostics.js';
-import type { NamedBucketWarning } from '../../contract/schemas/buckets.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { PlacementReport } from '../status/placement-report.js';
 import type { ExpectedPeer } from './lag-table.js';
 
 /** The maximum number of recent local writes in a peer's summary. */
@@ -29,7 +29,7 @@ export interface LocalState
   readonly failure: PeerSummary['failure'];
   readonly backup: PeerSummary['backup'];
   readonly diskBytes: number | null;
-  listWarnings(): NamedBucketWarning[];
+  describePlacement(): PlacementReport;
   /** By stored name. */
   buckets(): Record<string, Omit<BucketSummary, 'hash'>>;
 }
@@ -42,7 +42,7 @@ export function buildNodeSummary(
 ): NodeSummary {
   const { engine, name, url, cluster, clock, version, uptimeMs, failure, provenance } = local;
   const { inspector } = engine;
-  const [infos, all, bucketWarnings] = [local.buckets(), engine.buckets(), local.listWarnings()];
+  const [infos, all, { bucketWarnings }] = [local.buckets(), engine.buckets(), local.describePlacement()];
   const buckets = all.map((state) => {
     const [bucket, hash] = [state.name, hasUncoveredDeletes(state) ? null : state.stateHash.toText()];
     return [bucket, { ...infos[bucket], hash } as BucketSummary] as const;
@@ -57,11 +57,12 @@ export function buildNodeSummary(
       version,
       protocol: { min: PROTOCOL_MIN, max: PROTOCOL_MAX },
       uptimeMs,
+      ...inspector.labels(),
       ...(failure && { failure: { code: failure.code, message: failure.message } }),
       ...(inspector.memoryState !== 'ok' && { memory: inspector.memoryState }),
       ...(local.backup && { backup: local.backup }),
       buckets: Object.fromEntries(buckets),
-      ...(bucketWarnings.length > 0 && { bucketWarnings }),
+      ...(bucketWarnings && { bucketWarnings }),
       ...inspector.replacedMembers(),
       links: inspector.responsiveLinks(),
       writes: listRecentWrites(local),

@@ -4,6 +4,7 @@ import type { BucketName } from '../../model/base/ids.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import { BucketNames } from './bucket-names.js';
 import { createUnavailableError, describeBucket, listHolders } from './describe-bucket.js';
+import { findPlacementWarnings } from './placement-warnings.js';
 
 /**
  * Maps the user's bucket names to stored names and their holders. The other services know only stored names.
@@ -11,17 +12,21 @@ import { createUnavailableError, describeBucket, listHolders } from './describe-
  */
 export class PlacementService extends BucketNames {
   readonly engine: Engine;
+  readonly #config: Config;
 
   constructor(engine: Engine, config: Config) {
     super(engine, config);
     this.engine = engine;
+    this.#config = config;
   }
 
   /** Describes a bucket, or the oldest definition of a name that has several. @throws `BUCKET_UNKNOWN` */
   show(given: string): BucketDetails {
     const [bucket] = this.find(given);
     if (!bucket) throw this.createUnknownError(given);
-    return describeBucket(this.engine, bucket, this.find(bucket.name));
+    const details = describeBucket(this.engine, bucket, this.find(bucket.name));
+    const warnings = findPlacementWarnings(this.engine, this.#config, bucket, details);
+    return { ...details, warnings: [...details.warnings, ...warnings] };
   }
 
   /**

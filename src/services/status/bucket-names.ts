@@ -4,7 +4,7 @@
  */
 import { MAX_GC_BLOCKERS } from '../../contract/limits.js';
 import type { BucketSummary, ClusterStatus, LinkSummary } from '../../contract/schemas/diagnostics.js';
-import type { BucketLag, BucketStatus, PeerSync } from '../../contract/schemas/status.js';
+import type { BucketLag, BucketStatus, PeerSync, Status } from '../../contract/schemas/status.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
 import { parseStoredName, toQualifiedName } from '../../model/placement/stored-names.js';
@@ -45,7 +45,12 @@ export function nameReplication(placement: PlacementView, status: ReplicationSta
   };
 }
 
-export function nameClusterStatus(placement: PlacementView, status: ClusterStatus): ClusterStatus {
+/** @param placed the summaries to include, to which this function adds the number of keys */
+export function nameClusterStatus(
+  placement: PlacementView,
+  status: ClusterStatus,
+  placed: Status['placement'],
+): ClusterStatus {
   const peers = status.peers.map((peer) => ({
     ...peer,
     lag: groupByName(placement, peer.lag, (a, b) => a + b),
@@ -56,7 +61,22 @@ export function nameClusterStatus(placement: PlacementView, status: ClusterStatu
       writes: peer.status.writes.map((write) => nameWrite(placement, write)),
     },
   }));
-  return { ...status, peers, writes: status.writes.map((write) => nameWrite(placement, write)) };
+  const named = { ...status, peers, writes: status.writes.map((write) => nameWrite(placement, write)) };
+  if (!placed) return named;
+  const keys = new Map(Object.entries(groupByName(placement, countKeys(status), (a, b) => a + b)));
+  const rows = Object.entries(placed).map(
+    ([name, one]) => [name, { ...one, keys: keys.get(name) ?? 0 }] as const,
+  );
+  return { ...named, placement: Object.fromEntries(rows) };
+}
+
+/** Returns the number of keys in the largest copy of each stored bucket. */
+function countKeys({ peers }: ClusterStatus): Record<string, number> {
+  const counts = new Map<string, number>();
+  for (const { status } of peers)
+    for (const [stored, { keys }] of Object.entries(status?.buckets ?? {}))
+      counts.set(stored, Math.max(keys, counts.get(stored) ?? 0));
+  return Object.fromEntries(counts);
 }
 
 export const nameWrite = <T extends { readonly bucket: string }>(placement: PlacementView, write: T): T => ({

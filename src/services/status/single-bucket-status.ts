@@ -16,10 +16,16 @@ export function filterByBucket(full: Status, bucket: string | undefined): Status
     const entries = Object.entries(byBucket).filter(([name]) => isSelected(name));
     return entries.length > 0 ? Object.fromEntries(entries) : undefined;
   };
-  const { deferredUntil: allDeferrals, bucketWarnings: allWarnings = [], ...status } = full;
-  const [buckets, deferredUntil] = [filter(status.buckets), filter(allDeferrals)];
-  if (!buckets) {
-    const hint = `the buckets are: ${Object.keys(status.buckets).join(', ')}`;
+  const {
+    deferredUntil: allDeferrals,
+    bucketWarnings: allWarnings = [],
+    placement: allPlaced,
+    ...status
+  } = full;
+  const [buckets = {}, placement] = [filter(status.buckets), filter(allPlaced)];
+  const deferredUntil = filter(allDeferrals);
+  if (Object.keys(buckets).length === 0 && !placement) {
+    const hint = `the buckets are: ${Object.keys({ ...status.buckets, ...allPlaced }).join(', ')}`;
     throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket ${JSON.stringify(bucket)}`, { hint });
   }
   const bucketWarnings = allWarnings.filter((warning) => isSelected(warning.bucket));
@@ -28,6 +34,7 @@ export function filterByBucket(full: Status, bucket: string | undefined): Status
     buckets,
     peers: status.peers.map((peer) => filterPeer(peer, filter)),
     inSync: Object.values(buckets).every(({ inSync }) => inSync),
+    ...(placement && { placement }),
     ...(deferredUntil && { deferredUntil }),
     ...(bucketWarnings.length > 0 && { bucketWarnings }),
   };

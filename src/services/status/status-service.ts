@@ -1,7 +1,7 @@
 import type { Config } from '../../config/config.js';
 import { allowsUnauthenticated } from '../../config/security-mode.js';
 import { formatWriteError, type Health, toWriteError } from '../../contract/types/health.js';
-import type { BucketDetails, NamedBucketWarning } from '../../contract/schemas/buckets.js';
+import type { BucketDetails } from '../../contract/schemas/buckets.js';
 import type { BucketStatus, DnsStatus, Status } from '../../contract/schemas/status.js';
 import type { BackupStatus } from '../../contract/schemas/shared-reply-fields.js';
 import type { BucketName } from '../../model/base/ids.js';
@@ -14,6 +14,7 @@ import type { EphemeralService } from '../ephemeral/ephemeral-service.js';
 import type { BucketNames } from '../placement/bucket-names.js';
 import { nameReplication } from './bucket-names.js';
 import { HealthChecker, ReadinessWaiter } from './health.js';
+import { type PlacementReport, reportPlacement } from './placement-report.js';
 import { PeerReporter } from './peer-reporter.js';
 import { filterByBucket } from './single-bucket-status.js';
 import type { LatencyTracker } from './write-latency-tracker.js';
@@ -75,6 +76,7 @@ export class StatusService {
       url: address.url,
       version: VERSION,
       cluster: config.cluster.name,
+      ...engine.inspector.labels(),
       ...(keyring && {
         fingerprint: keyring.trustStore.self,
         certificateExpiresAt: keyring.credentials.expiresAt,
@@ -94,7 +96,7 @@ export class StatusService {
     return filterByBucket(status, bucket?.includes('@') ? placement.resolve(bucket).label : bucket);
   }
 
-  #describeBuckets(): ReplicationStatus & Pick<Status, 'bucketWarnings'> {
+  #describeBuckets(): ReplicationStatus & PlacementReport {
     const { engine, ephemeral } = this.#dependencies;
     const stored = engine.inspector.replication();
     for (const [name, bucket] of Object.entries(stored.buckets)) {
@@ -102,25 +104,19 @@ export class StatusService {
       const counts = { keys: bucket.keys + expiring, tombstones: bucket.tombstones - expiring };
       Object.assign(bucket, counts, this.checkBucket(name));
     }
-    const [replication, bucketWarnings] = [nameReplication(engine.placement, stored), this.listWarnings()];
-    for (const warning of bucketWarnings) {
+    const [replication, report] = [nameReplication(engine.placement, stored), this.describePlacement()];
+    for (const warning of report.bucketWarnings ?? []) {
       const [bucket, writeError] = [replication.buckets[warning.bucket], toWriteError(warning)];
       if (bucket && writeError && !bucket.writeError) Object.assign(bucket, { writeError });
     }
-    return { ...replication, ...(bucketWarnings.length > 0 && { bucketWarnings }) };
+    return { ...replication, ...report };
   }
 
-  /**
-   * Lists the problems of all buckets that have a definition, including those that this peer does not hold.
-   */
-  listWarnings(): NamedBucketWarning[] {
+  /** Describes the buckets that are not plain, including those that this peer does not hold. */
+  describePlacement(): PlacementReport {
     const { engine, placement } = this.#dependencies;
-    const names = new Set(engine.placement.catalog.list().map(({ name }) => name));
-    return [...names]
-      .flatMap((name) => placement.find(name))
-      .flatMap(({ label }) =>
-        placement.show(label).warnings.map((warning) => ({ bucket: label, ...warning })),
-      );
+    const buckets = placement.list().filter(({ name }) => !engine.placement.isPlain(name));
+    return reportPlacement(buckets.map(({ label }) => [label, placement.show(label)]));
   }
 
   /**
@@ -138,7 +134,7 @@ export class StatusService {
     const { engine } = this.#dependencies;
     const [writeError] = [
       ...engine.buckets().flatMap(({ name }) => this.checkBucket(name).writeError ?? []),
-      ...this.listWarnings().flatMap((warning) => toWriteError(warning) ?? []),
+      ...(this.describePlacement().bucketWarnings ?? []).flatMap((warning) => toWriteError(warning) ?? []),
     ];
     return { ...this.#checker.check(), writes: writeError && formatWriteError(writeError) };
   }

@@ -6,6 +6,7 @@ import type { Leadership } from '../../../model/consensus/leadership.js';
 import { MEMORY_STATES } from '../../../model/heap-pressure-levels.js';
 import type { Dispatcher, Services } from '../../../services/dispatcher.js';
 import { bucketWarning } from '../../../contract/schemas/buckets.js';
+import { toWriteError } from '../../../contract/types/health.js';
 import type { PeerInfo, PeerSync, Status, Percentiles } from '../../../contract/schemas/status.js';
 
 /** Histogram buckets in seconds. They range from an in-memory read to a slow disk. */
@@ -43,7 +44,7 @@ export const GAUGES: readonly (readonly [
   [
     'writable',
     '1 if a write to the bucket would succeed now, at this peer or at its current leader.',
-    (scrape) => byBucket(scrape, ({ writeError }) => Number(!writeError)),
+    sampleWritable,
     'bucket',
   ],
   [
@@ -52,6 +53,13 @@ export const GAUGES: readonly (readonly [
     ({ bucketWarnings = [] }) =>
       countBy(bucketWarning.shape.code.options, bucketWarnings, ({ code }) => code),
     'code',
+  ],
+  [
+    'bucket_copies_incomplete',
+    'Copies of a bucket with selectors or shards that the assigned peers have yet to complete.',
+    ({ placement = {} }) =>
+      Object.entries(placement).map(([bucket, { copies }]) => [copies.assigned - copies.complete, bucket]),
+    'bucket',
   ],
   [
     'write_success_ratio',
@@ -253,6 +261,15 @@ const percentiles = (times: Percentiles | undefined): Sample[] =>
 
 const byBucket = ({ buckets }: Scrape, read: (bucket: Status['buckets'][string]) => number): Sample[] =>
   Object.entries(buckets).map(([bucket, status]) => [read(status), bucket]);
+
+/** Covers the buckets for which this peer forwards writes too. */
+function sampleWritable({ buckets, placement, bucketWarnings = [] }: Scrape): Sample[] {
+  const blocked = new Set(bucketWarnings.filter(toWriteError).map(({ bucket }) => bucket));
+  return Object.keys({ ...buckets, ...placement }).map((name) => [
+    Number(!buckets[name]?.writeError && !blocked.has(name)),
+    name,
+  ]);
+}
 
 const byConsensusBucket = (
   { buckets }: Scrape,

@@ -1,0 +1,51 @@
+/** Finds settings that are valid, but that do not place a bucket as the operator probably intended. */
+import type { Config } from '../../config/config.js';
+import type { BucketDetails, BucketWarning } from '../../contract/schemas/buckets.js';
+import { describeConfigDifference } from '../../model/placement/config-buckets.js';
+import { matchesSelectors } from '../../model/placement/selectors.js';
+import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { ResolvedBucket } from './bucket-names.js';
+
+export function* findPlacementWarnings(
+  { placement, inspector, peerId }: Engine,
+  config: Config,
+  { name, label, definition, stored }: ResolvedBucket,
+  details: BucketDetails,
+): Iterable<BucketWarning> {
+  const declared = config.buckets[name];
+  // A config bucket has no definition until a matching peer has started.
+  const { on = [], replicas = 0 } = definition ?? declared ?? {};
+  const labels = on.length + replicas > 0 ? inspector.members().map(({ id }) => placement.getLabels(id)) : [];
+  const unmatched = on.filter((selector) => !labels.some((one) => matchesSelectors([selector], one)));
+  if (unmatched.length > 0)
+    yield {
+      code: 'no-matching-peer',
+      message: `no permanent peer matches ${unmatched.join(' or ')} of bucket '${label}'`,
+      hint: `start a peer with these labels, or correct the selectors ${definition ? `with \`bucket update ${label}\`` : 'in the config'}`,
+    };
+  const matching = labels.filter((one) => matchesSelectors(on, one)).length;
+  if (matching < replicas)
+    yield {
+      code: 'too-few-peers',
+      message: `bucket '${label}' needs ${replicas} peers for its replicas, but has ${matching}`,
+      hint: `add peers, or run \`bucket update ${label} --replicas <count>\``,
+    };
+  // With discovery, a peer dials the other holders by itself.
+  const isIsolated = (shard: number): boolean =>
+    stored[shard] !== undefined &&
+    inspector.isCopyIsolated(stored[shard]) &&
+    details.placement[shard]?.holders.some(({ id, reachable }) => id !== peerId && reachable) === true;
+  if (!config.gossip.discovery && stored.some((_, shard) => isIsolated(shard)))
+    yield {
+      code: 'isolated',
+      message: `${config.name} has no link to another holder of bucket '${label}'`,
+      hint: 'add a holder to "peers", or also place the bucket on the peers between the holders',
+    };
+  const difference = declared && describeConfigDifference(placement.catalog, name, declared);
+  if (difference !== undefined)
+    yield {
+      code: 'config-differs',
+      message: `${difference} of ${config.name}`,
+      hint: `a config only creates the definition: correct the config, or run \`bucket update ${label}\``,
+    };
+}
