@@ -59,6 +59,8 @@ export interface Argument<T = unknown> extends Parameter {
   readonly httpBody?: 'value' | 'changes';
   /** Validates and converts the argument. @throws RumeurError */
   readonly parse: (given: unknown, context: ParseContext, options: RawOption) => T;
+  /** Converts a parsed argument back to one with values as stored text. Default: the parsed argument. */
+  format?(parsed: T): unknown;
 }
 
 function memoize<T>(build: () => T): () => T {
@@ -93,7 +95,7 @@ export const boundedString = (max: number): z.ZodString =>
     .max(max)
     .refine((text) => text.length <= max);
 
-interface ArgumentDefinition<T> extends Omit<Argument, 'parse' | 'schema'> {
+interface ArgumentDefinition<T> extends Omit<Argument, 'parse' | 'schema' | 'format'> {
   readonly schema: () => z.ZodType<T>;
   /** Completes the error message "argument x must be ...". Default: derived from the schema. */
   readonly expected?: string;
@@ -105,7 +107,7 @@ export function defineArgument<T>({
   expected,
   hint,
   ...definition
-}: ArgumentDefinition<T>): Omit<Argument, 'parse'> & { readonly parse: (given: unknown) => T } {
+}: ArgumentDefinition<T>): Omit<Argument, 'parse' | 'format'> & { readonly parse: (given: unknown) => T } {
   const argument = { ...definition, schema: memoize(definition.schema) };
   const parse = (given: unknown): T => {
     if (accepts(argument, given)) return given as T;

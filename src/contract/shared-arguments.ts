@@ -63,6 +63,7 @@ export const PAIRS: Argument<PutOp[]> = {
   example: [['city', 'Lyon']],
   schema: () => z.array(z.array(z.unknown()).length(2)).max(MAX_LIST),
   parse: (given, context, options) => parsePairs(given, (key, value) => toPut(key, value, context, options)),
+  format: (ops) => ops.map(({ key, value }) => [key, value]),
 };
 
 const CHANGE_OPTIONS = pickOptions('ifVersion', 'ttlMs', 'expiresAt', 'tags');
@@ -95,6 +96,7 @@ export const CHANGES: Argument<PutOp[]> = {
         ? { key: KEY.parse(key, context, options), value: null }
         : toPut(key, value, context, options),
     ),
+  format: (ops) => ops.map((op) => (op.value === null ? { ...op, value: undefined, deleted: true } : op)),
 };
 
 export const MEMBERS: Argument<string[]> = {

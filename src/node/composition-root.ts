@@ -19,6 +19,7 @@ import type { TransportWrapper } from '../net/transport.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { attachHttp } from '../server/http/attach.js';
 import { attachSocketIo, type SocketIoServer } from '../server/socketio/attach.js';
+import { BucketRouter } from '../services/placement/bucket-router.js';
 import { Dispatcher } from '../services/dispatcher.js';
 import type { BackupScheduler } from '../services/backup/schedule/backup-scheduler.js';
 import { type DecommissionStage, readDecommissionStage } from '../services/lifecycle/decommission-state.js';
@@ -73,6 +74,7 @@ export class PeerNode {
   readonly logger: Logger;
   readonly #http: HttpMux;
   readonly #engine: LocalEngine;
+  readonly #router: BucketRouter;
   readonly #security: SecurityModule | undefined;
   readonly #socketIo: SocketIoServer;
   readonly #prepareHttp: () => Promise<void>;
@@ -131,7 +133,8 @@ export class PeerNode {
     });
     const report = (error: RumeurError, event: string): void =>
       logger.error({ event, err: error }, `'${event}' failed: ${error.message}`);
-    this.dispatcher = new Dispatcher(this.services, config.limits);
+    this.#router = new BucketRouter(engine, () => this.dispatcher.defaultCaller);
+    this.dispatcher = new Dispatcher(this.services, config.limits, this.#router);
     http.registerTables?.(tables);
     security?.registerTables(tables);
     if (security) http.mount('/membership/').on('request', security.serveMembershipProof);
@@ -256,7 +259,7 @@ export class PeerNode {
     this.ownAddress.remember();
     this.services.status.markStopping();
     if (this.#backupScheduler) await this.#backupScheduler.close();
-    await this.#socketIo.close(500);
+    await Promise.all([this.#socketIo.close(500), this.#router.drain()]);
     await this.services.ephemeral.close();
     await this.services.cluster.handOverWrites();
     const handoverError = this.config.temporary ? await this.#handOver() : undefined;

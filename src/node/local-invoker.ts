@@ -6,6 +6,7 @@ import type { Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
 import { formatChange, STORED_CODEC } from '../contract/value-codec.js';
 import { StreamBuffer } from '../contract/stream-buffer.js';
 import type { RowChange, FeedBatch } from '../contract/types/watch-and-topic-events.js';
+import { LOCAL_ROUTER } from '../services/define-operation.js';
 import type { Caller, Dispatcher } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
 import { Bookmark } from '../services/watch/cursor-cache.js';
@@ -28,6 +29,7 @@ export function createLocalInvoker(
   const caller: Caller = {
     ...dispatcher.defaultCaller,
     service,
+    ...(service !== dispatcher.defaultCaller.service && { router: LOCAL_ROUTER }),
     codec,
     maxPageBytes: MAX_LOCAL_PAGE_BYTES,
     getOwner: () => service.ephemeral.embeddedOwner,

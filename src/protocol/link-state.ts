@@ -41,6 +41,8 @@ export interface Link {
   clock: { readonly lead: number; readonly gap: number };
   readonly flow: FlowControl;
   readonly traffic: LinkTraffic;
+  /** The total size of the payloads of the `relay` messages that this peer has sent. */
+  relayedBytes: number;
   /** The versions that the remote peer is known to have, per bucket. */
   readonly vectors: Map<BucketName, VersionVector>;
   /**
@@ -230,6 +232,7 @@ export function openLink(
     clock: { lead: 0, gap: NaN },
     flow: { sent: 0, acknowledged: 0, received: 0, receivedAcknowledged: 0, lagging: false },
     traffic: { pushesSent: 0, pushesReceived: 0, deltasSent: 0, deltasReceived: 0, rounds: 0 },
+    relayedBytes: 0,
     vectors: new Map(),
     patches: undefined,
     completeVectors: new Set(),

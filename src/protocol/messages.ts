@@ -340,6 +340,7 @@ export const MESSAGE_TABLE = {
   bucketClosed: [46, record({ bucket, isAck: flag })],
   copyQuery: [47, record({ bucket, round: uint })],
   copyReport: [48, record({ bucket, round: uint, isServing: flag, vector })],
+  relay: [49, record({ payload: bytes })],
 } satisfies Record<string, [number, unknown]>;
 
 type Table = typeof MESSAGE_TABLE;

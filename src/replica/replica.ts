@@ -41,6 +41,7 @@ import type { ReplicaInput, Now, Effects } from './core/inputs-and-effects.js';
 import { DeliveryStats } from './stats/received-change-counts.js';
 import { Turn } from './core/turn-context.js';
 import { AckCollector } from './ephemeral/write-ack-collector.js';
+import { Relay } from './ephemeral/relay.js';
 import { ScatterGather } from './ephemeral/status-scatter-gather.js';
 import { HostHeartbeats } from './ephemeral/host-heartbeats.js';
 import { PubSub } from './ephemeral/pubsub.js';
@@ -133,6 +134,7 @@ export class Replica {
       new HostHeartbeats(core, ephemeral),
       new AckCollector(core, ephemeral),
       new ScatterGather(core),
+      new Relay(core),
       new MemoryPressure(core),
       this.deliveryStats,
       ...createTrustReplication(core),

@@ -3,6 +3,9 @@
  * Socket.IO events, the HTTP routes, OpenAPI, AsyncAPI and the reference docs derive from them.
  */
 import type { RumeurError } from '../model/base/errors.js';
+import type { BucketName } from '../model/base/ids.js';
+import { toQualifiedName } from '../model/placement/stored-names.js';
+import { DEFAULT_PAGE_ROWS } from '../contract/limits.js';
 import type { Access, Keys } from '../model/security/grant.js';
 import type { Identity } from '../contract/schemas/lock-and-admin-replies.js';
 import { accessesKeys, accessesLeader, type OperationSpec, type Reply } from '../contract/operation.js';
@@ -51,9 +54,61 @@ export interface Subscriptions {
   stop(id: string): boolean;
 }
 
+/**
+ * Carries the calls of one client connection to one holder. It closes with that connection or with the link,
+ * which aborts the `disconnectSignal` of its calls at the holder.
+ */
+export interface Channel {
+  readonly isClosed: boolean;
+  /**
+   * Runs an operation at the holder, and decodes the reply for `caller`. The values in `args` must be stored
+   * text, and `options.bucket` must be a stored name.
+   * @throws the holder's error; `PEER_UNREACHABLE` if the link closes first
+   */
+  call(caller: Caller, name: string, args: readonly unknown[], options: Options): Promise<Reply>;
+}
+
+/** A call that can run at any serving copy. A method that fails with `BUCKET_UNAVAILABLE` must have no effect. */
+export interface RoutedCall {
+  /** A write is not repeated after its reply is lost. It fails with `OUTCOME_UNKNOWN`. */
+  readonly isWrite: boolean;
+  /** Set for a call that may wait for long, such as a long poll. Later calls neither follow it nor wait for it. */
+  readonly isUnordered?: true;
+  /** Returns the size of the call in bytes. */
+  measure?(): number;
+  runLocal(): MaybePromise<Reply>;
+  runRemote(channel: Channel): Promise<Reply>;
+}
+
+/** Takes calls to a copy that serves their bucket. See docs/internals/placement.md. */
+export interface Router {
+  /** Runs an authorized call. @param bucket the user's name of a bucket that is not plain */
+  route(
+    operation: Operation,
+    caller: Caller,
+    args: readonly unknown[],
+    options: Options,
+    bucket: string,
+  ): MaybePromise<Reply>;
+  /**
+   * Runs a call at this peer or at a holder, after the caller's earlier calls for the stored bucket have
+   * started. If a copy refuses it, the router tries another.
+   * @throws `BUCKET_UNAVAILABLE`, `OUTCOME_UNKNOWN`, `OVERLOADED`, and the errors of the call
+   */
+  submit(caller: Caller, stored: BucketName, call: RoutedCall): MaybePromise<Reply>;
+}
+
+/** A router that never forwards. A snapshot uses it, because a holder's reply is not part of the snapshot. */
+export const LOCAL_ROUTER: Router = {
+  route: (operation, caller, args, options, bucket) =>
+    operation.execute(caller, args, { ...options, bucket: caller.service.placement.resolveLocal(bucket) }),
+  submit: (_caller, _stored, call) => call.runLocal(),
+};
+
 /** The client or program that calls a handler. */
 export interface Caller extends ParseContext {
   readonly service: Services;
+  readonly router: Router;
   readonly auth: AuthContext;
   /** Present only if the caller has a connection. */
   readonly watches?: Subscriptions;
@@ -82,20 +137,22 @@ export interface Operation extends OperationSpec {
   readonly run: (caller: Caller, args: readonly unknown[], options: Options) => MaybePromise<Reply>;
   /** Parses the arguments and calls the handler. `options.bucket` must be a stored name that this peer serves. */
   readonly execute: Operation['run'];
-  /** Variants of this operation that use its `httpHandler` or its `ndjsonHandler`. */
+  /** Whether the resource belongs to one bucket, so that any holder of that bucket can execute the call. */
+  readonly isRouted: boolean;
+  /** Variants of this operation that use its `httpHandler`, or that return all pages as a `RowsReply`. */
   readonly httpVariant?: Operation;
   readonly ndjsonVariant?: Operation;
 }
 
-type Handler<A extends readonly Argument[], O extends OptionSet, R = Reply> = (
+type Handler<A extends readonly Argument[], O extends OptionSet> = (
   caller: Caller,
   args: { readonly [I in keyof A]: A[I] extends Argument<infer T> ? T : never },
   options: InferOptions<O>,
-) => MaybePromise<R>;
+) => MaybePromise<Reply>;
 
 type UntypedHandler = (caller: Caller, args: readonly unknown[], options: object) => MaybePromise<Reply>;
 
-/** The reply of an `ndjsonHandler`: pages of rows. */
+/** The reply of an `ndjsonVariant`: pages of rows. */
 export interface RowsReply {
   readonly value: AsyncIterable<readonly unknown[]>;
 }
@@ -110,8 +167,10 @@ interface Definition<A extends readonly Argument[], O extends OptionSet> extends
   readonly handler: Handler<A, O>;
   /** Used instead of `handler` for HTTP requests. */
   readonly httpHandler?: Handler<A, O>;
-  /** Replaces `handler` for an HTTP request that accepts NDJSON. */
-  readonly ndjsonHandler?: Handler<A, O, RowsReply>;
+  /** Set for a scan whose pages an HTTP client can request as one NDJSON stream. */
+  readonly streamsPages?: true;
+  /** Replaces `Router.route` for this operation. */
+  readonly route?: Router['route'];
 }
 
 /**
@@ -132,7 +191,7 @@ interface Definition<A extends readonly Argument[], O extends OptionSet> extends
 export function defineOperation<
   const A extends readonly Argument[] = readonly [],
   O extends OptionSet = Readonly<Record<string, never>>,
->({ handler, httpHandler, ndjsonHandler, ...definition }: Definition<A, O>): Operation {
+>({ handler, httpHandler, streamsPages, route, ...definition }: Definition<A, O>): Operation {
   const spec: OperationSpec = { args: [], options: {}, ...definition };
   const needsLeader = accessesLeader(spec);
   const isRouted = !spec.isLocal && (needsLeader || accessesKeys(spec) || spec.resource === 'rangeContent');
@@ -143,19 +202,55 @@ export function defineOperation<
         ? handle(caller, args as Parameters<typeof handle>[1], options as InferOptions<O>)
         : caller.service.sessions.run(spec, caller, args, options, handle as unknown as UntypedHandler);
     };
-    const route: Operation['run'] = (caller, given, options) => {
+    const run: Operation['run'] = (caller, given, options) => {
       const { placement, consensus } = caller.service;
       const bucket = needsLeader ? (options.bucket ?? consensus.findDefaultName()) : getBucket(options);
-      return bucket === undefined || placement.isPlain(bucket)
-        ? execute(caller, given, options)
-        : execute(caller, given, { ...options, bucket: placement.resolveLocal(bucket) });
+      if (bucket === undefined || placement.isPlain(bucket)) return execute(caller, given, options);
+      return route
+        ? route(operation, caller, given, options, bucket)
+        : caller.router.route(operation, caller, given, options, bucket);
     };
-    const operation: Operation = { ...spec, execute, run: isRouted ? route : execute };
+    const operation: Operation = { ...spec, isRouted, execute, run: isRouted ? run : execute };
     return operation;
   };
+  const main = bind(handler);
+  const runAll: Operation['run'] = (caller, _args, options) => readAllPages(main, caller, options);
   return {
-    ...bind(handler),
+    ...main,
     ...(httpHandler && { httpVariant: bind(httpHandler) }),
-    ...(ndjsonHandler && { ndjsonVariant: bind(ndjsonHandler) }),
+    ...(streamsPages && { ndjsonVariant: { ...main, run: runAll } }),
   };
+}
+
+/**
+ * The page size of a streamed scan, in bytes. It is small because a page stays in memory until the client
+ * reads it, which the client may never do.
+ */
+const MAX_STREAM_PAGE_BYTES = 2 ** 16;
+
+/**
+ * Streams all pages of a scan. The first page is read before the promise resolves, so that an invalid request
+ * fails before the response starts.
+ */
+async function readAllPages(scan: Operation, caller: Caller, given: Options): Promise<Reply & RowsReply> {
+  const { placement } = caller.service;
+  const name = getBucket(given);
+  // The qualified name keeps the scan from continuing in a new bucket of the same name.
+  const bucket = placement.isPlain(name) ? name : toQualifiedName(placement.resolve(name));
+  const reader = { ...caller, maxPageBytes: MAX_STREAM_PAGE_BYTES };
+  let remaining = given.limit ?? Infinity;
+  const read = (options: Options): MaybePromise<Reply> =>
+    scan.run(reader, [], { ...options, bucket, limit: Math.min(DEFAULT_PAGE_ROWS, remaining) });
+  const first = await read(given);
+  // Only the first page waits for a read barrier or a session.
+  const range = { ...given, consistency: undefined, session: undefined } as unknown as Options;
+  async function* pages(): RowsReply['value'] {
+    for (let page = first; ; page = await read({ ...range, after: page.after })) {
+      const rows = page.value as readonly unknown[];
+      remaining -= rows.length;
+      if (rows.length > 0) yield rows;
+      if (page.after === undefined || remaining <= 0) return;
+    }
+  }
+  return { value: pages(), ...(first.session !== undefined && { session: first.session }) };
 }

@@ -29,7 +29,7 @@ import { DIAGNOSTICS_OPERATIONS } from './diagnostics/operations.js';
 import { EPHEMERAL_OPERATIONS } from './ephemeral/operations.js';
 import { KV_OPERATIONS } from './kv/operations.js';
 import { Meter } from './operation-metrics.js';
-import type { Caller, Operation } from './define-operation.js';
+import { type Caller, LOCAL_ROUTER, type Operation } from './define-operation.js';
 import { PLACEMENT_OPERATIONS } from './placement/operations.js';
 import { PUBSUB_OPERATIONS } from './pubsub/operations.js';
 import { RESTORE_OPERATIONS } from './restore/operations.js';
@@ -104,9 +104,10 @@ export class Dispatcher {
   /** A caller with all permissions and no quotas. Transports copy it and override fields. */
   readonly defaultCaller: Caller;
 
-  constructor(service: Services, limits: ValueLimits) {
+  constructor(service: Services, limits: ValueLimits, router = LOCAL_ROUTER) {
     this.defaultCaller = {
       service,
+      router,
       limits,
       codec: WIRE_CODEC,
       auth: ALLOW_ALL,

@@ -77,6 +77,7 @@ const TYPES: Readonly<Record<PeerMessage['type'], number | undefined>> = {
   bucketClosed: 46,
   copyQuery: 47,
   copyReport: 48,
+  relay: 49,
 };
 
 const page = readPage('docs/internals/protocol.md');

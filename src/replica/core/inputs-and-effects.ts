@@ -97,6 +97,12 @@ export type ReplicaInput =
     }
   /** Sends an ephemeral message to the subscribers on all peers. */
   | { readonly kind: 'publish'; readonly topic: string; readonly message: string }
+  /** Sends bytes of forwarded calls to a neighbour. */
+  | { readonly kind: 'relay'; readonly link: LinkId; readonly payload: Uint8Array }
+  /** The bytes that a neighbour has relayed are malformed. */
+  | { readonly kind: 'relayFailed'; readonly link: LinkId; readonly reason: string }
+  /** Dials these members, because calls wait for them. It has no effect if discovery is off. */
+  | { readonly kind: 'reach'; readonly peers: readonly PeerId[] }
   /** Broadcasts a heartbeat of this peer as a host of ephemeral keys. */
   | { readonly kind: 'hostAlive'; readonly host: string }
   /** The hosts whose ephemeral keys are visible to writes. The caller may update the set between inputs. */
@@ -224,8 +230,14 @@ export interface HostHeartbeat {
   readonly host: string;
 }
 
+/** Bytes of forwarded calls from a neighbour. `payload` is `null` if the link has closed. */
+export interface RelayedBytes {
+  readonly link: LinkId;
+  readonly payload: Uint8Array | null;
+}
+
 /** A payload that the replica carries between peers without interpreting it. */
-export type Delivery = PublishedMessage | HostHeartbeat | StatusRequest | StatusResponse;
+export type Delivery = PublishedMessage | HostHeartbeat | RelayedBytes | StatusRequest | StatusResponse;
 
 /**
  * The time at which a `ReplicaInput` is handled. Deadlines use the monotonic clock, so a jump of the wall

@@ -18,6 +18,7 @@ import type { BucketState } from '../../replica/core/bucket-state.js';
 import { activeLinks, findLink, type ReplicaCounters } from '../../replica/core/shared-state.js';
 import { isReachableFrom } from '../../replica/core/remote-host.js';
 import { isUnjoined } from '../../replica/overlay/generation-check.js';
+import { RelayLinks } from './relay-links.js';
 import type { Replica } from '../../replica/replica.js';
 import { findMissingDots, countUnconfirmed, remoteHas } from '../../replica/sync/remote-vectors.js';
 import type { Supervisor, DiskState } from '../replica-supervisor.js';
@@ -188,6 +189,10 @@ export class ReplicaInspector {
   /** Returns the cluster members that count towards write quorums. */
   members(): PeerRef[] {
     return this.#replica.members.listActive().map(({ peer: id, name }) => ({ id, name }));
+  }
+
+  get relayLinks(): RelayLinks {
+    return new RelayLinks(this.#replica);
   }
 
   /** Whether the failure detector suspects a peer, or has confirmed that it is down. */

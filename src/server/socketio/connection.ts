@@ -51,6 +51,7 @@ type Ack = (body: object) => void;
 export class ClientConnection implements Caller {
   readonly codec: ValueCodec;
   readonly service: Services;
+  readonly router: Caller['router'];
   readonly limits: EventLimits;
   readonly auth: AuthContext;
   readonly watches: ConnectionWatches;
@@ -67,6 +68,7 @@ export class ClientConnection implements Caller {
   constructor(socket: Socket, auth: AuthContext, shared: ServerState) {
     this.auth = auth;
     this.service = shared.dispatcher.defaultCaller.service;
+    this.router = shared.dispatcher.defaultCaller.router;
     this.limits = shared.limits;
     this.#shared = shared;
     this.#socket = socket;

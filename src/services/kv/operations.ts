@@ -23,7 +23,7 @@ import type { Argument } from '../../contract/parameter-builders.js';
 import { parseList } from '../../contract/key-value-validation.js';
 import { listVisibleBuckets } from '../auth/allow-all.js';
 import { readWithConsistency } from '../consensus/linearizable-read.js';
-import { type Caller, defineOperation, type Operation, type RowsReply } from '../define-operation.js';
+import { type Caller, defineOperation, type Operation } from '../define-operation.js';
 import { EPHEMERAL_OPTIONS, writeEphemeral } from '../ephemeral/operations.js';
 import type { Page, Row, WriteResult } from '../../contract/types/rows.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
@@ -194,7 +194,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'range',
     http: { method: 'GET', path: '/keys', list: 'keys' },
     handler: (caller, _args, options) => readPage(caller, options, KEYS_ONLY),
-    ndjsonHandler: (caller, _args, options) => readAllPages(caller, options, KEYS_ONLY),
+    streamsPages: true,
   }),
   defineOperation({
     name: 'entries',
@@ -205,8 +205,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'range',
     http: { method: 'GET', path: '/entries', list: 'entries' },
     handler: (caller, _args, options) => readPage(caller, options, createEntryFormat(caller, options)),
-    ndjsonHandler: (caller, _args, options) =>
-      readAllPages(caller, options, createEntryFormat(caller, options)),
+    streamsPages: true,
   }),
   defineOperation({
     name: 'clear',
@@ -378,47 +377,6 @@ function readPage(
 function toPageReply<T>({ rows, after }: Page<T>, format: (row: T) => unknown): Reply {
   const value = rows.map(format);
   return after === undefined ? { value } : { value, more: true, after };
-}
-
-/**
- * The page size of a streamed scan, in bytes. It is small because a page stays in memory until the client
- * reads it, which the client may never do.
- */
-const MAX_STREAM_PAGE_BYTES = 2 ** 16;
-
-/**
- * Streams all pages of a scan. The first page is read before the promise resolves, so that an invalid request
- * fails before the response starts.
- */
-async function readAllPages(
-  { service }: Caller,
-  options: Options,
-  { keysOnly, format }: RowFormat,
-): Promise<RowsReply> {
-  const { conflicts, maxValueBytes } = options;
-  const range = {
-    ...parseRange(options),
-    keysOnly,
-    conflicts,
-    maxValueBytes,
-    maxBytes: MAX_STREAM_PAGE_BYTES,
-  };
-  let remaining = options.limit ?? Infinity;
-  const read = (after?: string): MaybePromise<Page<Row>> =>
-    service.kv.scan(getBucket(options), {
-      ...range,
-      ...(after !== undefined && { after }),
-      limit: Math.min(DEFAULT_PAGE_ROWS, remaining),
-    });
-  const first = await readWithConsistency(service.kv, options, () => read());
-  async function* pages(): RowsReply['value'] {
-    for (let page = first; ; page = await read(page.after)) {
-      remaining -= page.rows.length;
-      if (page.rows.length > 0) yield page.rows.map(format);
-      if (page.after === undefined || remaining <= 0) return;
-    }
-  }
-  return { value: pages() };
 }
 
 type PublicWriteResult = Omit<WriteResult, 'found'>;

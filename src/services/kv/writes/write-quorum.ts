@@ -94,7 +94,16 @@ export async function awaitBatchQuorum<W extends Versioned>(
   const keys = ops.flatMap(({ key }, i) =>
     policy.storesMembers || written[i]?.version === undefined ? key : [],
   );
-  const confirmation = await source.confirm(bucket, { dots, keys, idempotencyKey }, acks, timeoutMs);
+  const confirmation = await source
+    .confirm(bucket, { dots, keys, idempotencyKey }, acks, timeoutMs)
+    .catch((thrown: unknown) => {
+      // `BUCKET_UNAVAILABLE` would make the router or the client repeat the write.
+      if (!(thrown instanceof RumeurError) || thrown.code !== 'BUCKET_UNAVAILABLE') throw thrown;
+      throw new RumeurError('QUORUM_NOT_REACHED', 'the bucket moved before a quorum confirmed the write', {
+        hint: 'the write is applied and keeps replicating: do not repeat it',
+        cause: thrown,
+      });
+    });
   if (confirmation.isReached) return written.map((result) => ({ ...result, ackedBy: confirmation.holders }));
   throw buildQuorumError(
     confirmation,

@@ -1,0 +1,88 @@
+import { CATALOG_BUCKET, type PeerId } from '../../model/base/ids.js';
+import type { Link } from '../../protocol/link-state.js';
+import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
+
+/** How long a link stays pinned after its last use, in milliseconds. */
+const PIN_MS = 600_000;
+/** The share of `limits.links` that may be pinned for forwarded calls. */
+const MAX_PINNED_SHARE = 0.5;
+
+/**
+ * Carries the bytes of forwarded calls between the services of two neighbours, without interpreting them. It
+ * dials holders on demand, and keeps the links that are in use open in a partial view.
+ */
+export class Relay implements Component {
+  readonly name = 'relay';
+  readonly #core: ReplicaCore;
+  /** When each pin ends, in the order of last use. */
+  readonly #pinned = new Map<PeerId, number>();
+  readonly #used = new WeakSet<Link>();
+
+  readonly handlers: MessageHandlers = {
+    relay: (turn, link, { payload }) => {
+      this.#use(turn, link);
+      turn.deliver({ link: link.id, payload });
+    },
+  };
+
+  readonly inputs: InputHandlers = {
+    relay: (turn, { link: id, payload }) => {
+      const link = this.#core.links.get(id);
+      if (!link || link.closing) return turn.deliver({ link: id, payload: null });
+      this.#use(turn, link);
+      link.relayedBytes += payload.length;
+      turn.send(link, { type: 'relay', payload });
+    },
+    relayFailed: (turn, { link: id, reason }) => {
+      const link = this.#core.links.get(id);
+      if (link && !link.closing) turn.emit({ kind: 'malformed', link, reason });
+    },
+    reach: (turn, { peers }) => peers.forEach((peer) => this.#pin(turn, peer)),
+  };
+
+  readonly on: EventListeners = {
+    unlinked: (turn, { link }) => {
+      if (this.#used.has(link)) turn.deliver({ link: link.id, payload: null });
+    },
+  };
+
+  constructor(core: ReplicaCore) {
+    this.#core = core;
+  }
+
+  #use(turn: Turn, link: Link): void {
+    this.#used.add(link);
+    if (link.hello) this.#pin(turn, link.hello.peer);
+  }
+
+  #pin(turn: Turn, peer: PeerId): void {
+    if (!this.#core.options.discovery) return;
+    const wasPinned = this.#pinned.delete(peer);
+    this.#pinned.set(peer, turn.now + PIN_MS);
+    if (!wasPinned) this.#publish(turn);
+  }
+
+  wake(turn: Turn): void {
+    if (turn.now >= this.nextWakeAt()) this.#publish(turn);
+  }
+
+  nextWakeAt(): number {
+    return this.#pinned.size === 0 ? Infinity : (this.#pinned.values().next().value ?? Infinity);
+  }
+
+  #publish(turn: Turn): void {
+    const { buckets, members, options } = this.#core;
+    for (const [peer, until] of this.#pinned)
+      if (until <= turn.now || this.#pinned.size > MAX_PINNED_SHARE * options.links)
+        this.#pinned.delete(peer);
+    const peers = [...this.#pinned.keys()].map((peer) => {
+      const { name = '', url = null } = members.get(peer) ?? {};
+      return { peer, voterId: peer, name, url };
+    });
+    // Pins are grouped by bucket. No other component pins links for the catalog.
+    const bucket = buckets.get(CATALOG_BUCKET);
+    if (bucket) turn.emit({ kind: 'linksPinned', bucket, peers });
+  }
+}

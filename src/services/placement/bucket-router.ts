@@ -1,0 +1,109 @@
+import type { MaybePromise } from '../../contract/maybe-promise.js';
+import type { Reply } from '../../contract/operation.js';
+import type { Options } from '../../contract/shared-options.js';
+import { toRumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import type { Delivery } from '../../replica/core/inputs-and-effects.js';
+import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
+import type { Caller, Operation, RoutedCall, Router } from '../define-operation.js';
+import type { Forwarder } from './forwarding/forwarder.js';
+
+/** Runs each call on this peer's copy if it is serving, and otherwise at a holder. */
+export class BucketRouter implements Router, EngineListener {
+  readonly #engine: Engine;
+  readonly #getBaseCaller: () => Caller;
+  #forwarder: Forwarder | undefined;
+  #loading: Promise<Forwarder> | undefined;
+  /** The number of actions that wait for the forwarder to load. */
+  #delayed = 0;
+  #calls = 0;
+
+  /** @param getBaseCaller returns a caller without limits, from which the forwarded callers derive */
+  constructor(engine: Engine, getBaseCaller: () => Caller) {
+    this.#engine = engine;
+    this.#getBaseCaller = getBaseCaller;
+    engine.addListener(this);
+  }
+
+  route(
+    operation: Operation,
+    caller: Caller,
+    args: readonly unknown[],
+    options: Options,
+    bucket: string,
+  ): MaybePromise<Reply> {
+    const stored = caller.service.placement.resolveOne(bucket);
+    return this.submit(caller, stored, createCall(operation, caller, args, { ...options, bucket: stored }));
+  }
+
+  submit(caller: Caller, stored: BucketName, call: RoutedCall): MaybePromise<Reply> {
+    const order = this.#calls++;
+    const enqueue = (): MaybePromise<Reply> =>
+      this.#withForwarder((forwarder) => forwarder.submit(caller, stored, call, order));
+    const hasEarlierCalls = this.#delayed > 0 || this.#forwarder?.hasCalls(stored) === true;
+    if (hasEarlierCalls || this.#engine.placement.getCopyState(stored) !== 'serving') return enqueue();
+    const reply = call.runLocal();
+    if (!(reply instanceof Promise)) return reply;
+    // The copy may stop serving while the call waits.
+    return reply.catch((thrown: unknown) => {
+      if (toRumeurError(thrown).code !== 'BUCKET_UNAVAILABLE') throw thrown;
+      return enqueue();
+    });
+  }
+
+  /** Runs the actions in order, also while the forwarder is loading. */
+  #withForwarder<T>(action: (forwarder: Forwarder) => MaybePromise<T>): MaybePromise<T> {
+    if (this.#forwarder && this.#delayed === 0) return action(this.#forwarder);
+    this.#delayed++;
+    this.#loading ??= import('./forwarding/forwarder.js').then(
+      ({ Forwarder }) => (this.#forwarder = new Forwarder(this.#engine, this.#getBaseCaller())),
+    );
+    return this.#loading.then((forwarder) => (this.#delayed--, action(forwarder)));
+  }
+
+  onDelivery(delivery: Delivery): void {
+    if ('payload' in delivery) void this.#withForwarder(({ channels }) => channels.receive(delivery));
+  }
+
+  onFailure(): void {
+    if (this.#loading) void this.#withForwarder(({ channels }) => channels.closeAll());
+  }
+
+  onClose(): void {
+    this.onFailure();
+  }
+
+  /** Refuses further forwarded calls, and waits briefly for the pending ones. */
+  async drain(): Promise<void> {
+    await this.#forwarder?.channels.drain();
+  }
+}
+
+/** @param options `bucket` must be a stored name */
+function createCall(
+  operation: Operation,
+  caller: Caller,
+  given: readonly unknown[],
+  options: Options,
+): RoutedCall {
+  let formatted: unknown[] | undefined;
+  /** Validates the arguments, and converts their values to stored text. */
+  const format = (): unknown[] =>
+    (formatted ??= operation.args.map((argument, i) => {
+      const parsed = argument.parse(given[i], caller, options);
+      return argument.format ? argument.format(parsed) : parsed;
+    }));
+  return {
+    isWrite: operation.access !== 'read',
+    measure: () => measureText(format()) + (options.session?.length ?? 0),
+    runLocal: () => operation.execute(caller, given, options),
+    runRemote: (channel) => channel.call(caller, operation.name, format(), options),
+  };
+}
+
+/** Sums the lengths of the strings in the arguments of a call. */
+function measureText(value: unknown, depth = 0): number {
+  if (typeof value === 'string') return value.length;
+  if (typeof value !== 'object' || value === null || depth > 3) return 0;
+  return Object.values(value).reduce<number>((sum, item) => sum + measureText(item, depth + 1), 0);
+}

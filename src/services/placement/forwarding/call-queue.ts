@@ -1,0 +1,110 @@
+import type { Reply } from '../../../contract/operation.js';
+import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
+import type { Channel, RoutedCall } from '../../define-operation.js';
+
+/** How long a call waits for a holder, in milliseconds. That is enough to dial one. */
+const MAX_HOLDER_WAIT_MS = 3_000;
+const RETRY_MS = 20;
+
+/** A channel to a holder, or this peer's own copy. */
+export type Target = Channel | 'local';
+
+export interface TargetSource {
+  /** Returns `undefined` while no copy is reachable. @throws if the calls can never succeed */
+  find(): Target | undefined;
+  /** The target has refused a call, or its link has closed. */
+  onRefusal(): void;
+  createUnavailableError(): RumeurError;
+  onIdle(): void;
+}
+
+interface QueuedCall {
+  readonly call: RoutedCall;
+  readonly order: number;
+  readonly resolve: (reply: Reply) => void;
+  readonly reject: (error: RumeurError) => void;
+  /** Set when the call first has to wait. */
+  deadline?: number;
+}
+
+/**
+ * Runs the calls of one client connection for one stored bucket in order. All calls in flight have the same
+ * target. After a refusal, the queue waits for those calls before it sends the rest to another target.
+ */
+export class CallQueue {
+  readonly #source: TargetSource;
+  #waiting: QueuedCall[] = [];
+  #target: Target | undefined;
+  #inFlight = 0;
+  #isBlocked = false;
+
+  /** @param ready no call starts before it resolves */
+  constructor(source: TargetSource, ready?: Promise<unknown>) {
+    this.#source = source;
+    this.#isBlocked = ready !== undefined;
+    void ready?.then(() => this.#resume());
+  }
+
+  /** @param order increases with each call that the router receives */
+  add(call: RoutedCall, order: number): Promise<Reply> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ call, order, resolve, reject });
+      if (!this.#isBlocked) this.#resume();
+    });
+  }
+
+  #resume(): void {
+    this.#isBlocked = false;
+    const calls = this.#waiting.sort((a, b) => a.order - b.order);
+    this.#waiting = [];
+    try {
+      const target = (this.#target = this.#inFlight > 0 ? this.#target : this.#source.find());
+      if (target === undefined) return this.#retryLater(calls);
+      this.#inFlight += calls.length;
+      for (const queued of calls) void this.#run(queued, target);
+    } catch (thrown) {
+      for (const { reject } of calls) reject(toRumeurError(thrown));
+      this.#source.onIdle();
+    }
+  }
+
+  async #run(queued: QueuedCall, target: Target): Promise<void> {
+    const { call } = queued;
+    try {
+      queued.resolve(await (async () => (target === 'local' ? call.runLocal() : call.runRemote(target)))());
+    } catch (thrown) {
+      const error = toRumeurError(thrown);
+      const isLost = target !== 'local' && target.isClosed && error.code === 'PEER_UNREACHABLE';
+      if (isLost || error.code === 'BUCKET_UNAVAILABLE') {
+        this.#isBlocked = true;
+        this.#source.onRefusal();
+        if (isLost && call.isWrite) queued.reject(createUnknownOutcomeError(error));
+        else this.#waiting.push(queued);
+      } else queued.reject(error);
+    }
+    if (--this.#inFlight === 0) this.#retryLater(this.#waiting);
+  }
+
+  /** Rejects the calls that have waited for too long, and schedules another attempt for the others. */
+  #retryLater(calls: readonly QueuedCall[]): void {
+    const now = performance.now();
+    let error: RumeurError | undefined;
+    this.#waiting = [];
+    for (const queued of calls)
+      if (now < (queued.deadline ??= now + MAX_HOLDER_WAIT_MS)) this.#waiting.push(queued);
+      else queued.reject((error ??= this.#source.createUnavailableError()));
+    this.#isBlocked = true;
+    if (this.#waiting.length === 0) this.#source.onIdle();
+    else setTimeout(() => this.#resume(), RETRY_MS);
+  }
+}
+
+const createUnknownOutcomeError = (cause: RumeurError): RumeurError =>
+  new RumeurError(
+    'OUTCOME_UNKNOWN',
+    'the link to the holder closed before it replied to the forwarded write',
+    {
+      hint: 'the write may have been applied. Read the key, or retry with the same idempotency key',
+      cause,
+    },
+  );

@@ -1,0 +1,140 @@
+import { waitAtMost, whenAborted } from '../../../contract/abort.js';
+import { getOrCreate } from '../../../model/base/collections.js';
+import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
+import type { LinkId } from '../../../model/base/ids.js';
+import type { RelayedBytes } from '../../../replica/core/inputs-and-effects.js';
+import type { Engine } from '../../../runtime/replica-engine-interface.js';
+import type { Caller } from '../../define-operation.js';
+import { HolderChannel } from './holder-channel.js';
+import { OriginChannel } from './origin-channel.js';
+import { type Packet, type PacketOf, RelayStream } from './relay-stream.js';
+
+/** The limits that a holder applies to each link. */
+const MAX_CHANNELS = 16_384;
+const MAX_PENDING_CALLS = 16_384;
+/** How long a stopping holder waits for the calls that it has started, in milliseconds. */
+const MAX_DRAIN_MS = 500;
+
+/** The channels of one link, in both directions. */
+interface LinkChannels {
+  readonly stream: RelayStream;
+  readonly opened: Map<number, OriginChannel>;
+  readonly accepted: Map<number, HolderChannel>;
+  readonly pending: Set<Promise<void>>;
+}
+
+/** Opens and accepts the channels of all links, and passes each packet to its channel. */
+export class ChannelTable {
+  readonly #engine: Engine;
+  readonly #base: Caller;
+  readonly #links = new Map<LinkId, LinkChannels>();
+  /** The id of each client connection. All channels of a connection have its id. */
+  readonly #ids = new WeakMap<AbortSignal, number>();
+  #nextId = 0;
+  #isStopping = false;
+
+  constructor(engine: Engine, base: Caller) {
+    this.#engine = engine;
+    this.#base = base;
+  }
+
+  /** Returns the channel of a client connection on a link. @param connection is aborted when the client is gone */
+  open(connection: AbortSignal, link: LinkId): OriginChannel {
+    const id = getOrCreate(this.#ids, connection, () => this.#nextId++);
+    const { stream, opened } = this.#getLink(link);
+    return getOrCreate(opened, id, () => {
+      const channel = new OriginChannel(id, stream, () => (cancel(), opened.delete(id)));
+      const cancel = whenAborted(connection, () => channel.close(createDisconnectedError()));
+      return channel;
+    });
+  }
+
+  #getLink(link: LinkId): LinkChannels {
+    return getOrCreate(this.#links, link, () => ({
+      stream: new RelayStream(this.#engine, link),
+      opened: new Map<number, OriginChannel>(),
+      accepted: new Map<number, HolderChannel>(),
+      pending: new Set<Promise<void>>(),
+    }));
+  }
+
+  receive({ link, payload }: RelayedBytes): void {
+    if (payload === null) return this.#closeLink(link);
+    const channels = this.#getLink(link);
+    try {
+      for (const packet of channels.stream.receive(payload)) this.#dispatch(channels, packet);
+    } catch (thrown) {
+      this.#closeLink(link);
+      this.#engine.enqueue({
+        kind: 'relayFailed',
+        link,
+        reason: toRumeurError(thrown).message.slice(0, 100),
+      });
+    }
+  }
+
+  #dispatch(channels: LinkChannels, packet: Packet): void {
+    if (packet.type === 'call') this.#serve(channels, packet);
+    else if (packet.type === 'close') {
+      channels.accepted.get(packet.channel)?.close();
+      channels.accepted.delete(packet.channel);
+    } else channels.opened.get(packet.channel)?.receive(packet);
+  }
+
+  #serve({ stream, accepted, pending }: LinkChannels, call: PacketOf<'call'>): void {
+    const { channel, id } = call;
+    const succeed = (reply: object): void => stream.send({ type: 'reply', channel, id, reply: { ...reply } });
+    const fail = (thrown: unknown): void => {
+      const { code, message, hint, details } = toRumeurError(thrown).toBody();
+      stream.send({
+        type: 'error',
+        channel,
+        id,
+        error: { code, message, ...(hint && { hint }), ...(details && { details }) },
+      });
+    };
+    try {
+      if (this.#isStopping) throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder is stopping');
+      if (pending.size >= MAX_PENDING_CALLS || (accepted.size >= MAX_CHANNELS && !accepted.has(channel)))
+        throw new RumeurError('OVERLOADED', 'the holder has too many forwarded calls from this peer', {
+          hint: 'retry, or send the call to a holder',
+        });
+      const reply = getOrCreate(accepted, channel, () => new HolderChannel(this.#base, stream)).execute(call);
+      if (!(reply instanceof Promise)) return succeed(reply);
+      const done: Promise<void> = reply
+        .then(succeed)
+        .catch(fail)
+        .finally(() => pending.delete(done));
+      pending.add(done);
+    } catch (thrown) {
+      fail(thrown);
+    }
+  }
+
+  #closeLink(link: LinkId): void {
+    const channels = this.#links.get(link);
+    if (!channels) return;
+    this.#links.delete(link);
+    channels.stream.close();
+    const error =
+      this.#engine.closedError ?? new RumeurError('PEER_UNREACHABLE', 'the link to the holder has closed');
+    for (const channel of [...channels.opened.values()]) channel.close(error);
+    for (const channel of channels.accepted.values()) channel.close();
+  }
+
+  closeAll(): void {
+    for (const link of [...this.#links.keys()]) this.#closeLink(link);
+  }
+
+  /** Refuses further calls, so that their peers use another holder, and waits for the pending ones. */
+  drain(): Promise<void> {
+    this.#isStopping = true;
+    return waitAtMost(
+      Promise.all([...this.#links.values()].flatMap(({ pending }) => [...pending])),
+      MAX_DRAIN_MS,
+    );
+  }
+}
+
+export const createDisconnectedError = (): RumeurError =>
+  new RumeurError('CLOSED', 'the client has disconnected');

@@ -1,0 +1,125 @@
+/** Forwards calls to holders, and serves the calls that other peers forward. It is loaded on first use. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { Reply } from '../../../contract/operation.js';
+import { getOrCreate } from '../../../model/base/collections.js';
+import { RumeurError } from '../../../model/base/errors.js';
+import { FairShare } from '../../../model/base/fair-share.js';
+import type { BucketName, LinkId } from '../../../model/base/ids.js';
+import { LruMap } from '../../../model/base/lru-map.js';
+import { createNotServingError } from '../../../model/placement/not-serving-error.js';
+import { parseStoredName } from '../../../model/placement/stored-names.js';
+import { MAX_BUCKETS } from '../../../protocol/limits.js';
+import type { Engine } from '../../../runtime/replica-engine-interface.js';
+import type { Caller, RoutedCall } from '../../define-operation.js';
+import { createUnavailableError, listHolders } from '../describe-bucket.js';
+import { CallQueue, type Target } from './call-queue.js';
+import { ChannelTable, createDisconnectedError } from './channel-table.js';
+
+/** The total size of the calls that wait for a holder or for its reply. One token may use half of it. */
+const MAX_PENDING_BYTES = 32 * 2 ** 20;
+/** Added to the size of each call, which limits their number too. */
+const CALL_OVERHEAD_BYTES = 2 ** 11;
+/** How many holders of one stored bucket this peer dials at once. */
+const MAX_DIALLED_HOLDERS = 2;
+
+export class Forwarder {
+  readonly channels: ChannelTable;
+  readonly #engine: Engine;
+  /** The queues that have calls, by stored bucket and client connection. */
+  readonly #queues = new Map<BucketName, Map<AbortSignal, CallQueue>>();
+  /** The link in use for each stored bucket. All callers keep to it, so that they read their own writes. */
+  readonly #routes = new LruMap<BucketName, { readonly link: LinkId; isRefused: boolean }>(MAX_BUCKETS);
+  readonly #share = new FairShare(MAX_PENDING_BYTES);
+  /** Stands for the connection of the embedded library, which never ends. */
+  readonly #embedded = new AbortController().signal;
+
+  constructor(engine: Engine, base: Caller) {
+    this.#engine = engine;
+    this.channels = new ChannelTable(engine, base);
+  }
+
+  /** Whether a later call for this stored bucket could overtake one that was submitted. */
+  hasCalls(stored: BucketName): boolean {
+    return this.#queues.has(stored);
+  }
+
+  /** See `Router.submit`. */
+  async submit(caller: Caller, stored: BucketName, call: RoutedCall, order: number): Promise<Reply> {
+    const { callerId } = caller.auth;
+    const bytes = CALL_OVERHEAD_BYTES + (call.measure?.() ?? 0);
+    if (!this.#share.hasRoom(callerId, bytes))
+      throw new RumeurError('OVERLOADED', 'this peer has too many calls that wait for a holder', {
+        hint: 'wait for some replies before sending more, or send the calls to a holder',
+      });
+    const connection = caller.disconnectSignal?.() ?? this.#embedded;
+    const queue = call.isUnordered
+      ? this.#createQueue(stored, connection, () => undefined)
+      : this.#getQueue(stored, connection);
+    this.#share.charge(callerId, bytes);
+    try {
+      return await queue.add(call, order);
+    } finally {
+      this.#share.charge(callerId, -bytes);
+    }
+  }
+
+  #getQueue(stored: BucketName, connection: AbortSignal): CallQueue {
+    const queues = getOrCreate(this.#queues, stored, () => new Map<AbortSignal, CallQueue>());
+    return getOrCreate(queues, connection, () =>
+      this.#createQueue(stored, connection, () => {
+        queues.delete(connection);
+        if (queues.size === 0) this.#queues.delete(stored);
+      }),
+    );
+  }
+
+  #createQueue(stored: BucketName, connection: AbortSignal, onIdle: () => void): CallQueue {
+    const engine = this.#engine;
+    const { name, shard = null } = parseStoredName(stored);
+    // A copy that has just stopped serving may still refuse earlier calls. They must enter the queue first.
+    const isLeaving = engine.placement.getCopyState(stored) === 'leaving';
+    return new CallQueue(
+      {
+        find: () => this.#findTarget(stored, connection),
+        onRefusal: () => {
+          const route = this.#routes.get(stored);
+          if (route) route.isRefused = true;
+        },
+        createUnavailableError: () => createUnavailableError(name, shard, listHolders(engine, stored)),
+        onIdle,
+      },
+      isLeaving ? Promise.allSettled([engine.whenApplied()]).then(() => nextTurn()) : undefined,
+    );
+  }
+
+  #findTarget(stored: BucketName, connection: AbortSignal): Target | undefined {
+    const { placement, inspector, closedError } = this.#engine;
+    if (closedError ?? connection.aborted) throw closedError ?? createDisconnectedError();
+    if (placement.getCopyState(stored) === 'serving') return 'local';
+    if (placement.catalog.isDeleted(parseStoredName(stored)))
+      throw createNotServingError(placement.catalog, stored);
+    if (this.#engine.failure) return undefined;
+    const route = this.#routes.get(stored);
+    if (route && !route.isRefused && inspector.relayLinks.isServing(route.link, stored))
+      return this.channels.open(connection, route.link);
+    // After a refusal, the holders take turns.
+    const links = inspector.relayLinks.listServing(stored);
+    const link = links[((route ? links.indexOf(route.link) : -1) + 1) % links.length];
+    if (link === undefined || link === route?.link) this.#dialHolders(stored);
+    if (link === undefined) return undefined;
+    this.#routes.set(stored, { link, isRefused: false });
+    return this.channels.open(connection, link);
+  }
+
+  #dialHolders(stored: BucketName): void {
+    const { placement, inspector } = this.#engine;
+    const peers = placement
+      .listCopies(stored)
+      .filter(({ state }) => state === 'serving')
+      .map(({ peer, isDown }) => ({ peer, rank: Number(isDown || inspector.isSuspected(peer)) }))
+      .sort((a, b) => a.rank - b.rank)
+      .slice(0, MAX_DIALLED_HOLDERS)
+      .map(({ peer }) => peer);
+    if (peers.length > 0) this.#engine.enqueue({ kind: 'reach', peers });
+  }
+}

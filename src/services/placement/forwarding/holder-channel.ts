@@ -1,0 +1,66 @@
+import { MAX_PAGE_BYTES } from '../../../contract/limits.js';
+import { andThen, type MaybePromise } from '../../../contract/maybe-promise.js';
+import type { Reply } from '../../../contract/operation.js';
+import { RumeurError } from '../../../model/base/errors.js';
+import { isSystemBucket } from '../../../model/base/ids.js';
+import { isStoredName } from '../../../model/placement/stored-names.js';
+import { ALLOW_ALL } from '../../auth/allow-all.js';
+import type { Caller, Operation } from '../../define-operation.js';
+import { findOperation, validateOptions } from '../../dispatcher.js';
+import { MARKING_CODEC } from './marked-values.js';
+import type { PacketOf, RelayStream } from './relay-stream.js';
+
+/** A link with more unread bytes gets no further replies to reads. */
+const MAX_LINK_BACKLOG_BYTES = 32 * 2 ** 20;
+
+/** The operations that only peers call. */
+const PEER_OPERATIONS: readonly Operation[] = [];
+
+/** The holder's end of a `Channel`. The forwarding peer has authorized the client, and charged its quotas. */
+export class HolderChannel {
+  readonly #base: Caller;
+  readonly #stream: RelayStream;
+  readonly #closed = new AbortController();
+
+  /** @param base a caller of this peer without limits */
+  constructor(base: Caller, stream: RelayStream) {
+    this.#base = base;
+    this.#stream = stream;
+  }
+
+  /** Runs a call on this peer's copy. It is never forwarded again. */
+  execute(call: PacketOf<'call'>): MaybePromise<Reply> {
+    const { name, callerId, maxPageBytes = MAX_PAGE_BYTES } = call;
+    const operation = PEER_OPERATIONS.find((one) => one.name === name) ?? findOperation(name);
+    const options = validateOptions(operation, call.options);
+    this.#admit(operation, options.bucket);
+    const caller: Caller = {
+      ...this.#base,
+      auth: { ...ALLOW_ALL, callerId, isAllowed: (_access, bucket) => bucket === options.bucket },
+      codec: MARKING_CODEC,
+      maxPageBytes: Math.min(maxPageBytes, MAX_PAGE_BYTES),
+      disconnectSignal: () => this.#closed.signal,
+    };
+    const reply = operation.execute(caller, call.args, options);
+    return operation.access === 'read' ? andThen(reply, (read) => (this.#checkBacklog(), read)) : reply;
+  }
+
+  #admit({ name, isRouted }: Operation, bucket: string | undefined): void {
+    if (!isRouted || !isStoredName(bucket) || isSystemBucket(bucket))
+      throw new RumeurError('FORBIDDEN', `a peer cannot forward this call of "${name}"`);
+    if (this.#base.service.placement.engine.placement.getCopyState(bucket) !== 'serving')
+      throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder does not serve the bucket');
+    this.#checkBacklog();
+  }
+
+  #checkBacklog(): void {
+    if (this.#stream.backlog > MAX_LINK_BACKLOG_BYTES)
+      throw new RumeurError('OVERLOADED', 'the link from the holder of the bucket is congested', {
+        hint: 'send fewer calls at once, or send them to a holder',
+      });
+  }
+
+  close(): void {
+    this.#closed.abort();
+  }
+}

@@ -1,0 +1,66 @@
+import type { Reply } from '../../../contract/operation.js';
+import type { Options } from '../../../contract/shared-options.js';
+import { RumeurError } from '../../../model/base/errors.js';
+import type { Caller, Channel } from '../../define-operation.js';
+import { decodeMarked } from './marked-values.js';
+import type { PacketOf, RelayStream } from './relay-stream.js';
+
+interface PendingCall {
+  readonly resolve: (reply: unknown) => void;
+  readonly reject: (error: RumeurError) => void;
+}
+
+/** The forwarding peer's end of a `Channel`. It belongs to one client connection and one link. */
+export class OriginChannel implements Channel {
+  readonly id: number;
+  readonly stream: RelayStream;
+  readonly #onClose: () => void;
+  readonly #pending = new Map<number, PendingCall>();
+  #nextCall = 0;
+  #closedError: RumeurError | undefined;
+
+  constructor(id: number, stream: RelayStream, onClose: () => void) {
+    this.#onClose = onClose;
+    this.id = id;
+    this.stream = stream;
+  }
+
+  get isClosed(): boolean {
+    return this.#closedError !== undefined;
+  }
+
+  async call(caller: Caller, name: string, args: readonly unknown[], options: Options): Promise<Reply> {
+    if (this.#closedError) throw this.#closedError;
+    const id = this.#nextCall++;
+    this.stream.send({
+      type: 'call',
+      channel: this.id,
+      id,
+      name,
+      // An omitted argument would arrive as `null`.
+      args: args.filter((argument) => argument !== undefined),
+      options: { ...options, signal: undefined },
+      callerId: caller.auth.callerId,
+      maxPageBytes: caller.maxPageBytes,
+    });
+    const reply = await new Promise((resolve, reject) => this.#pending.set(id, { resolve, reject }));
+    return decodeMarked(reply, caller.codec, options) as Reply;
+  }
+
+  receive(packet: PacketOf<'reply' | 'error'>): void {
+    const call = this.#pending.get(packet.id);
+    this.#pending.delete(packet.id);
+    if (packet.type === 'reply') call?.resolve(packet.reply);
+    else call?.reject(new RumeurError(packet.error.code, packet.error.message, packet.error));
+  }
+
+  /** Rejects the pending calls, and makes the holder cancel those that wait. */
+  close(error: RumeurError): void {
+    if (this.#closedError) return;
+    this.#closedError = error;
+    this.stream.send({ type: 'close', channel: this.id });
+    for (const call of this.#pending.values()) call.reject(error);
+    this.#pending.clear();
+    this.#onClose();
+  }
+}

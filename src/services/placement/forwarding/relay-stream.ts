@@ -1,0 +1,127 @@
+/**
+ * The packets of forwarded calls. Each is one line of JSON in the byte stream that the `relay` messages of a
+ * link carry. Small packets thus share a message, and a large packet spans several.
+ */
+import { Buffer } from 'node:buffer';
+import * as z from 'zod';
+import { ERROR_CODES, RumeurError } from '../../../model/base/errors.js';
+import type { LinkId } from '../../../model/base/ids.js';
+import { MAX_ELEMENTS } from '../../../protocol/limits.js';
+import type { Engine } from '../../../runtime/replica-engine-interface.js';
+
+/** It fits the largest batch or page, even if every character of its values needs an escape. */
+const MAX_PACKET_BYTES = 24 * 2 ** 20;
+const MAX_PAYLOAD_BYTES = 2 ** 18;
+const NEWLINE = 0x0a;
+
+const id = z.int().nonnegative();
+const fields = z.record(z.string(), z.unknown());
+const errorBody = z.object({
+  code: z.enum(ERROR_CODES).catch('INTERNAL'),
+  message: z.string(),
+  hint: z.string().exactOptional(),
+  details: fields.exactOptional(),
+});
+
+const packet = z.discriminatedUnion('type', [
+  z.object({
+    type: z.literal('call'),
+    channel: id,
+    id,
+    name: z.string(),
+    args: z.array(z.unknown()).max(2),
+    options: fields,
+    callerId: z.string().max(128).optional(),
+    maxPageBytes: z.int().positive().optional(),
+  }),
+  z.object({ type: z.literal('close'), channel: id }),
+  // The holder sends these.
+  z.object({ type: z.literal('reply'), channel: id, id, reply: fields }),
+  z.object({ type: z.literal('error'), channel: id, id, error: errorBody }),
+]);
+
+export type Packet = z.output<typeof packet>;
+export type PacketOf<T extends Packet['type']> = Extract<Packet, { type: T }>;
+
+export class RelayStream {
+  readonly link: LinkId;
+  readonly #engine: Engine;
+  #outgoing: string[] = [];
+  #outgoingLength = 0;
+  #enqueued = 0;
+  /** The start of a packet whose end has not arrived. */
+  #partial: Uint8Array[] = [];
+  #partialBytes = 0;
+  #isClosed = false;
+
+  constructor(engine: Engine, link: LinkId) {
+    this.#engine = engine;
+    this.link = link;
+  }
+
+  /** The bytes that the remote peer has not read yet. */
+  get backlog(): number {
+    return this.#outgoingLength + this.#engine.inspector.relayLinks.measureBacklog(this.link, this.#enqueued);
+  }
+
+  /** @throws `BATCH_TOO_LARGE` */
+  send(sent: Packet): void {
+    const line = `${JSON.stringify(sent)}\n`;
+    if (3 * line.length > MAX_PACKET_BYTES && Buffer.byteLength(line) > MAX_PACKET_BYTES)
+      throw new RumeurError('BATCH_TOO_LARGE', 'the call or its reply is too large to be forwarded', {
+        hint: 'split the call, or send it to a holder of the bucket',
+      });
+    this.#outgoingLength += line.length;
+    if (this.#outgoing.push(line) === 1) process.nextTick(() => this.#flush());
+  }
+
+  #flush(): void {
+    const bytes = Buffer.from(this.#outgoing.join(''));
+    [this.#outgoing, this.#outgoingLength] = [[], 0];
+    this.#enqueued += bytes.length;
+    for (let at = 0; at < bytes.length && !this.#isClosed; at += MAX_PAYLOAD_BYTES)
+      this.#engine.enqueue({
+        kind: 'relay',
+        link: this.link,
+        payload: bytes.subarray(at, at + MAX_PAYLOAD_BYTES),
+      });
+  }
+
+  /** Yields the packets that a payload completes. @throws if a packet is malformed or too large */
+  *receive(payload: Uint8Array): Generator<Packet> {
+    for (let from = 0; from < payload.length;) {
+      const end = payload.indexOf(NEWLINE, from);
+      const part = payload.subarray(from, end < 0 ? undefined : end);
+      this.#partial.push(part);
+      this.#partialBytes += part.length;
+      // A sender splits a packet only into full payloads, apart from the first and the last part.
+      if (
+        this.#partialBytes > MAX_PACKET_BYTES ||
+        this.#partial.length > MAX_PACKET_BYTES / MAX_PAYLOAD_BYTES + 2
+      )
+        throw new Error('the packet is too large');
+      if (end < 0) return;
+      const line = Buffer.concat(this.#partial);
+      [this.#partial, this.#partialBytes, from] = [[], 0, end + 1];
+      if (line.length > MAX_ELEMENTS && countStructuralBytes(line) > MAX_ELEMENTS)
+        throw new Error('the packet has too many elements');
+      yield packet.parse(JSON.parse(line.toString()));
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+}
+
+/** Counts the bytes of JSON text that are outside strings. They bound the objects that parsing allocates. */
+function countStructuralBytes(json: Uint8Array): number {
+  const [quote, backslash] = [0x22, 0x5c];
+  let [count, isInString] = [0, false];
+  for (let i = 0; i < json.length; i++) {
+    if (json[i] === quote) isInString = !isInString;
+    else if (!isInString) count++;
+    else if (json[i] === backslash) i++;
+  }
+  return count;
+}
