@@ -1,5 +1,5 @@
-import type { LinkId, WriterId } from '../../src/model/base/ids.js';
-import type { BroadcastStrategy } from '../../src/replica/broadcast/plumtree.js';
+import type { LinkId } from '../../src/model/base/ids.js';
+import type { BroadcastStrategy, TreeId } from '../../src/replica/broadcast/plumtree.js';
 
 /**
  * Flooding, the baseline that broadcast trees are compared with. Forwards each frame to every neighbour
@@ -16,7 +16,7 @@ export class FloodingStrategy implements BroadcastStrategy {
     this.#links.delete(link);
   }
 
-  *targets(_: WriterId, from: LinkId | undefined): Iterable<LinkId> {
+  *targets(_: TreeId, from: LinkId | undefined): Iterable<LinkId> {
     for (const link of this.#links) if (link !== from) yield link;
   }
 

@@ -53,6 +53,8 @@ export interface SampleLimit {
   readonly isLinked?: (id: PeerId) => boolean;
 }
 
+type PinnedPeer = Pick<Voter, 'peer' | 'name' | 'url'>;
+
 export interface AddressBookOptions {
   /** The address of this peer, which is never dialled. */
   readonly ownUrl: string | null;
@@ -75,8 +77,8 @@ export class AddressBook {
   readonly #options: AddressBookOptions;
   readonly #random: Random;
   #changed = false;
-  /** The voters of each leader bucket, by bucket name. Their addresses are never dropped (see `pin`). */
-  readonly #pinned = new Map<string, readonly Voter[]>();
+  /** The pinned peers, by the reason for the pin. Their addresses are never dropped (see `pin`). */
+  readonly #pinned = new Map<string, readonly PinnedPeer[]>();
 
   constructor(
     configured: readonly string[],
@@ -200,12 +202,12 @@ export class AddressBook {
   }
 
   /**
-   * Sets the voters of a leader bucket. The addresses of these voters are redialled with the minimum backoff,
+   * Sets a group of peers that must stay linked, such as the voters of a bucket. Their addresses are redialled with the minimum backoff,
    * and are never dropped from the address book.
    */
-  pin(bucket: string, peers: readonly Voter[]): void {
-    if (peers.length > 0) this.#pinned.set(bucket, peers);
-    else this.#pinned.delete(bucket);
+  pin(group: string, peers: readonly PinnedPeer[]): void {
+    if (peers.length > 0) this.#pinned.set(group, peers);
+    else this.#pinned.delete(group);
     for (const { url, peer, name } of peers)
       if (url !== null && isCanonicalUrl(url)) this.learn(url, peer, name);
   }

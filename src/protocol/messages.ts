@@ -283,7 +283,7 @@ export const MESSAGE_TABLE = {
   members: [21, withPatches(record({ records: withWriterIds((name) => eachMember(memberRecord(name))) }))],
   have: [22, record({ buckets: vectors, onRequest: flag, lossTimeoutMs: uint })],
   graft: [23, record({ buckets: graftDots, eager: flag })],
-  prune: [24, record({ writerIds: eachWriterId(writerId, MAX_WRITER_IDS) })],
+  prune: [24, withOptional(record({ writerIds: eachWriterId(writerId, MAX_WRITER_IDS) }), { bucket })],
   probe: [25, record({ id: uint, peer })],
   probed: [26, record({ id: uint, peer, heardMsAgo: orNull(uint) })],
   shuffle: [

@@ -68,6 +68,7 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
   ],
   digest: [{ ttl: { cutoff: 29_000_000, hashes: [{ bucket: 'default', hash: HASH }] } }],
   vectors: [{ changes: true, patches }],
+  prune: [{ bucket: 'orders@k3x9ab12' }],
   deltaRequest: [{ patches }],
   members: [{ patches }, { records: [placedMember] }],
   statusRequest: [{ checkupFor: PEER }],

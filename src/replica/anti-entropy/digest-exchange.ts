@@ -199,7 +199,14 @@ export class DigestExchange {
     // usually converged since then, but it takes another digest exchange to confirm it.
     const differing = links.filter(({ differsSince }) => differsSince.size > 0);
     const link = random.pick(differing.length > 0 && random.float() < 0.5 ? differing : links);
-    if (link) this.#rounds.sendDigest(turn, link);
+    if (!link) return;
+    this.#rounds.sendDigest(turn, link);
+    // Few neighbours may hold a placed bucket, so a random neighbour would rarely be one of them.
+    const { buckets, placement } = this.#core;
+    const skipped = [...buckets.keys()].filter((name) => !link.shared.has(name) && placement.isPlaced(name));
+    const name = skipped.length > 0 ? random.pick(skipped) : undefined;
+    const holder = name && random.pick(links.filter(({ shared }) => shared.has(name)));
+    if (holder) this.#rounds.sendDigest(turn, holder);
   }
 
   nextWakeAt(now: number): number {

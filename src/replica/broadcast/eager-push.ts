@@ -2,7 +2,7 @@ import { omitIncompleteBatches } from '../../model/atomic-batch.js';
 import type { Entry } from '../../model/entry.js';
 import { equal, fromAscending, has, type Intervals, subtract, union } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import type { BroadcastStrategy } from './plumtree.js';
+import { type BroadcastStrategy, toTreeId } from './plumtree.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { BatchRun } from '../../protocol/frame/batch-table.js';
 import { checkStampsRise, validateFrame } from '../../protocol/frame/validate.js';
@@ -195,7 +195,8 @@ export class EagerPush {
     this.#count(link, count, count);
     addRemoteDots(link, bucket, writerId, seqs);
     if (hops === 0) return this.#lazyPush.onNeedlessRepair(turn, bucket, writerId, seqs);
-    if (this.#broadcast.duplicate(writerId, link.id)) this.#lazyPush.prune(turn, link, writerId);
+    const tree = toTreeId(this.#core.placement, bucket.name, writerId);
+    if (this.#broadcast.duplicate(tree, link.id)) this.#lazyPush.prune(turn, link, bucket, writerId);
   }
 
   /** Records that a link has delivered new writes. */
@@ -209,7 +210,7 @@ export class EagerPush {
       counters.hopsMax = Math.max(counters.hopsMax, hops);
       // Only regular push messages affect the broadcast tree. A resent write (0 hops) does not show which
       // path is fastest.
-      this.#broadcast.delivered(writerId, link.id);
+      this.#broadcast.delivered(toTreeId(this.#core.placement, bucket.name, writerId), link.id);
     } else this.#lazyPush.onRepaired(turn, bucket, writerId, seqs);
     this.#grafts.onPush(link);
   }
@@ -238,7 +239,8 @@ export class EagerPush {
     for (const frame of frames) turn.keepFrame(frame);
     if (frames.some(isLargeValue)) return this.#lazyPush.offer(turn, bucket, writerId, seqs);
     let bytes: Uint8Array | undefined;
-    for (const id of this.#broadcast.targets(writerId, from?.id, hops)) {
+    const tree = toTreeId(this.#core.placement, bucket.name, writerId);
+    for (const id of this.#broadcast.targets(tree, from?.id, hops)) {
       const link = this.#core.links.get(id);
       if (!link || link.closing || !link.shared.has(bucket.name)) continue;
       if (remoteHas(link, bucket, writerId, seqs)) continue;

@@ -3,7 +3,7 @@ import type { WriterId } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
 import { atMost, type Intervals, pairs } from '../../model/base/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { BroadcastStrategy } from './plumtree.js';
+import { type BroadcastStrategy, toTreeId } from './plumtree.js';
 import { BatchCutter, estimateSize } from '../../protocol/atomic-batch-size.js';
 import { Frame } from '../../protocol/frame/write-frame.js';
 import { splitIntoFrames } from '../../protocol/frame/frame-builder.js';
@@ -42,15 +42,16 @@ export class GraftHandler {
     this.#broadcast = broadcast;
   }
 
-  onPrune(turn: Turn, link: Link, { writerIds }: Prune): void {
+  onPrune(turn: Turn, link: Link, { writerIds, bucket: name }: Prune): void {
     this.#core.counters.prunesReceived++;
     if (!this.#chargeQuota(turn, link, writerIds.length)) return;
-    const buckets = [...this.#core.buckets.values()];
+    const { placement } = this.#core;
+    const buckets = [...this.#core.buckets.values()].filter((one) => name === undefined || one.name === name);
     for (const writerId of writerIds) {
       // Ignore unknown writer ids. Otherwise forged ids could displace the broadcast trees of real writers
       // from the LRU map.
       const isReal = buckets.some(({ vector }) => vector.get(writerId).length > 0);
-      if (isReal) this.#broadcast.prune(writerId, link.id);
+      if (isReal) this.#broadcast.prune(name ? toTreeId(placement, name, writerId) : writerId, link.id);
     }
   }
 
@@ -61,7 +62,8 @@ export class GraftHandler {
     for (const [name, vector] of buckets) {
       const bucket = getSharedBucket(this.#core, link, name);
       if (!bucket) continue;
-      if (eager) for (const [writerId] of vector.entries()) this.#broadcast.graft(writerId, link.id);
+      for (const [writerId] of eager ? vector.entries() : [])
+        this.#broadcast.graft(toTreeId(this.#core.placement, name, writerId), link.id);
       this.enqueue(link, bucket, vector.intersect(bucket.vector));
     }
   }

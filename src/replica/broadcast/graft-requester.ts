@@ -12,7 +12,7 @@ import { isReplicationPaused } from '../core/memory-pressure.js';
 import { findOverWriterLimit } from '../state/vector-limits.js';
 import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn-context.js';
-import type { BroadcastStrategy } from './plumtree.js';
+import { type BroadcastStrategy, toTreeId } from './plumtree.js';
 import { getOrCreateVector } from './recent-write-ids.js';
 
 /**
@@ -202,8 +202,9 @@ export class GraftRequester {
     const buckets = [...request].map(([{ name }, vector]) => [name, vector] as const);
     this.#core.counters.graftsSent++;
     turn.send(link, { type: 'graft', buckets, eager });
-    for (const [, vector] of eager ? buckets : [])
-      for (const [writerId] of vector.entries()) this.#broadcast.graft(writerId, link.id);
+    for (const [name, vector] of eager ? buckets : [])
+      for (const [writerId] of vector.entries())
+        this.#broadcast.graft(toTreeId(this.#core.placement, name, writerId), link.id);
   }
 
   nextWakeAt(): number {

@@ -1,5 +1,5 @@
 import { getOrCreate } from '../../model/base/collections.js';
-import type { WriterId } from '../../model/base/ids.js';
+import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
@@ -32,7 +32,8 @@ export class LazyPush {
   readonly #recent: RecentDots;
   /** The writes that neighbours have recently resent because this peer had missed them. */
   readonly #repaired = new RecentDots(HISTORY_MS / 10, HISTORY_MS);
-  readonly #prunes = new Map<Link, Set<WriterId>>();
+  /** The pending prunes of each link, by placed bucket. `undefined` represents all other buckets. */
+  readonly #prunes = new Map<Link, Map<BucketName | undefined, Set<WriterId>>>();
   #lossTimeoutMs = LOSS_TIMEOUT_MS.min;
   #alertUntil = -Infinity;
   /** When each link was last sent a `have`. */
@@ -69,8 +70,11 @@ export class LazyPush {
   }
 
   /** Schedules a `prune`, which asks the remote peer to stop pushing the writes of the given writer. */
-  prune(turn: Turn, link: Link, writerId: WriterId): void {
-    getOrCreate(this.#prunes, link, () => new Set()).add(writerId);
+  prune(turn: Turn, link: Link, { name }: BucketState, writerId: WriterId): void {
+    const byBucket = getOrCreate(this.#prunes, link, () => new Map());
+    getOrCreate(byBucket, this.#core.placement.isPlaced(name) ? name : undefined, () => new Set()).add(
+      writerId,
+    );
     this.#scheduleRound(turn.now);
   }
 
@@ -121,20 +125,34 @@ export class LazyPush {
   wake(turn: Turn): void {
     if (turn.now < this.#dueAt) return;
     this.#dueAt = Infinity;
-    for (const [link, writerIds] of this.#prunes) {
-      this.#core.counters.prunesSent++;
-      turn.send(link, { type: 'prune', writerIds: [...writerIds] });
-    }
+    for (const [link, byBucket] of this.#prunes)
+      for (const [bucket, writerIds] of byBucket) {
+        this.#core.counters.prunesSent++;
+        turn.send(link, { type: 'prune', writerIds: [...writerIds], ...(bucket && { bucket }) });
+      }
     this.#prunes.clear();
     const getSentAt = (link: Link): number => this.#sentAt.get(link) ?? -1;
     // Pick the neighbour that has gone longest without being sent a `have`. List all writes received since
     // the last `have` to that neighbour.
-    const links = selectTargets(this.#core).sort((a, b) => getSentAt(a) - getSentAt(b));
+    const links = this.#listTargets().sort((a, b) => getSentAt(a) - getSentAt(b));
     const [next] = links;
     if (!next) return;
     this.#sendHave(turn, next, this.#recent.between(getSentAt(next), turn.now), false);
     this.#sentAt.set(next, turn.now);
     if (links.some((link) => getSentAt(link) < this.#lastWriteAt)) this.#scheduleRound(turn.now);
+  }
+
+  /** The general targets may include no holder of a placed bucket, so each such bucket adds its own. */
+  #listTargets(): Link[] {
+    const links = activeLinks(this.#core);
+    const targets = new Set(selectTargets(this.#core, links));
+    for (const { name } of targets.size < links.length ? this.#recent.listBuckets() : []) {
+      const holders = this.#core.placement.isPlaced(name)
+        ? links.filter(({ shared }) => shared.has(name))
+        : [];
+      for (const link of selectTargets(this.#core, holders)) targets.add(link);
+    }
+    return [...targets];
   }
 
   /**
@@ -168,8 +186,7 @@ export class LazyPush {
  * Every peer in a full mesh then receives `have` messages from the same number of peers, and the traffic per
  * peer does not grow with the cluster. With a random selection, some peers would get no `have` at all.
  */
-function selectTargets(core: ReplicaCore): Link[] {
-  const links = activeLinks(core);
+function selectTargets(core: ReplicaCore, links: Link[]): Link[] {
   const { activeViewSize } = core.options;
   if (links.length <= 1.5 * activeViewSize) return links;
   const isBefore = ({ hello }: Link): boolean => hello !== undefined && hello.peer < core.self.peer;

@@ -1,6 +1,16 @@
-import type { LinkId, WriterId } from '../../model/base/ids.js';
+import type { BucketName, LinkId, WriterId } from '../../model/base/ids.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { LruMap } from '../../model/base/lru-map.js';
+import type { PlacementView } from '../../model/placement/placement-view.js';
+
+export type TreeId = string;
+
+/**
+ * A writer has one tree for the buckets that every peer holds, and one for each placed bucket. A shared tree
+ * could lead through a peer that does not hold the bucket.
+ */
+export const toTreeId = (placement: PlacementView, bucket: BucketName, writerId: WriterId): TreeId =>
+  placement.isPlaced(bucket) ? `${writerId} ${bucket}` : writerId;
 
 /**
  * Chooses the links on which new writes are pushed. A strategy has no timers and does no I/O, which makes it
@@ -11,19 +21,19 @@ export interface BroadcastStrategy {
   linkUp(link: LinkId): void;
   linkDown(link: LinkId): void;
   /**
-   * Returns the links on which to push a new frame of `writerId`. The other links get only a `have`.
+   * Returns the links on which to push a new frame of a tree. The other links get only a `have`.
    * @param from the link that delivered the frame, or `undefined` for a local write
    * @param hops the number of links that the frame has crossed, or 0 if unknown
    */
-  targets(writerId: WriterId, from: LinkId | undefined, hops: number): Iterable<LinkId>;
+  targets(id: TreeId, from: LinkId | undefined, hops: number): Iterable<LinkId>;
   /** Called when a link has delivered a frame with new writes. */
-  delivered(writerId: WriterId, link: LinkId): void;
+  delivered(id: TreeId, link: LinkId): void;
   /** Called when a link has delivered a duplicate frame. Returns whether to send a `prune` on it. */
-  duplicate(writerId: WriterId, link: LinkId): boolean;
+  duplicate(id: TreeId, link: LinkId): boolean;
   /** Called when the remote peer asks the local peer to stop pushing one writer's writes on this link. */
-  prune(writerId: WriterId, link: LinkId): void;
+  prune(id: TreeId, link: LinkId): void;
   /** Makes the link eager again for this writer id. Called when the peer at either end has missed a write. */
-  graft(writerId: WriterId, link: LinkId): void;
+  graft(id: TreeId, link: LinkId): void;
 }
 
 /**
@@ -63,7 +73,7 @@ const createTree = (lazy: Iterable<LinkId>, directLink: LinkId | undefined): Tre
 });
 
 /**
- * Plumtree (Leitão, Pereira and Rodrigues, "Epidemic Broadcast Trees", 2007), with one tree per writer id.
+ * Plumtree (Leitão, Pereira and Rodrigues, "Epidemic Broadcast Trees", 2007), with one tree per `TreeId`.
  * Frames are pushed on eager links and announced on lazy links. Duplicates make a link lazy, and a graft
  * makes it eager again.
  *
@@ -72,7 +82,7 @@ const createTree = (lazy: Iterable<LinkId>, directLink: LinkId | undefined): Tre
  */
 export class Plumtree implements BroadcastStrategy {
   readonly #links = new Set<LinkId>();
-  readonly #trees = new LruMap<WriterId, Tree>(MIN_TRACKED_TREES);
+  readonly #trees = new LruMap<TreeId, Tree>(MIN_TRACKED_TREES);
   readonly #isFullMesh: () => boolean;
   readonly #pruneAfter: number;
 
@@ -102,11 +112,11 @@ export class Plumtree implements BroadcastStrategy {
     }
   }
 
-  *targets(writerId: WriterId, from: LinkId | undefined, hops: number): Iterable<LinkId> {
-    const known = this.#trees.get(writerId);
+  *targets(id: TreeId, from: LinkId | undefined, hops: number): Iterable<LinkId> {
+    const known = this.#trees.get(id);
     const tree = known?.directLink !== undefined ? known : (this.#createStar(from, hops) ?? known);
     // Refresh the tree's position in the LRU map.
-    if (tree) this.#trees.set(writerId, tree);
+    if (tree) this.#trees.set(id, tree);
     for (const link of this.#links)
       if (link !== from && link !== tree?.directLink && tree?.lazy.has(link) !== true) yield link;
   }
@@ -117,13 +127,13 @@ export class Plumtree implements BroadcastStrategy {
     return createTree(others, from);
   }
 
-  /** Returns the tree of a writer id. In a new tree, all links are eager. */
-  #getTree(writerId: WriterId): Tree {
-    return getOrCreate(this.#trees, writerId, () => createTree([], undefined));
+  /** In a new tree, all links are eager. */
+  #getTree(id: TreeId): Tree {
+    return getOrCreate(this.#trees, id, () => createTree([], undefined));
   }
 
-  delivered(writerId: WriterId, link: LinkId): void {
-    const tree = this.#trees.get(writerId);
+  delivered(id: TreeId, link: LinkId): void {
+    const tree = this.#trees.get(id);
     if (!tree) return;
     const { lazy, duplicates } = tree;
     tree.lazyDeliveries = lazy.has(link) ? tree.lazyDeliveries + 1 : 0;
@@ -133,8 +143,8 @@ export class Plumtree implements BroadcastStrategy {
     else duplicates.delete(link);
   }
 
-  duplicate(writerId: WriterId, link: LinkId): boolean {
-    const { duplicates, lazy, lazyDeliveries } = this.#getTree(writerId);
+  duplicate(id: TreeId, link: LinkId): boolean {
+    const { duplicates, lazy, lazyDeliveries } = this.#getTree(id);
     const count = (duplicates.get(link) ?? 0) + 1;
     // Do not prune `link` if the last new frame arrived on a lazy link. In that case, `link` may be the only
     // eager link left.
@@ -148,12 +158,12 @@ export class Plumtree implements BroadcastStrategy {
     return true;
   }
 
-  prune(writerId: WriterId, link: LinkId): void {
-    if (this.#links.has(link)) this.#getTree(writerId).lazy.add(link);
+  prune(id: TreeId, link: LinkId): void {
+    if (this.#links.has(link)) this.#getTree(id).lazy.add(link);
   }
 
-  graft(writerId: WriterId, link: LinkId): void {
-    const tree = this.#trees.get(writerId);
+  graft(id: TreeId, link: LinkId): void {
+    const tree = this.#trees.get(id);
     tree?.lazy.delete(link);
     tree?.duplicates.delete(link);
   }

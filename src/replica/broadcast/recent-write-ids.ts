@@ -39,6 +39,10 @@ export class RecentDots {
     getOrCreateVector(last.dots, bucket).addAll(writerId, seqs);
   }
 
+  listBuckets(): Set<BucketState> {
+    return new Set(this.#slices.flatMap(({ dots }) => [...dots.keys()]));
+  }
+
   forget(bucket: BucketState): void {
     for (const { dots } of this.#slices) dots.delete(bucket);
   }

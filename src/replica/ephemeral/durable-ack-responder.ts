@@ -71,7 +71,7 @@ export class AckResponder {
     if (!actsAsMember(this.#core)) return;
     this.#removeRequester(sender);
     const rows = writes
-      .filter(({ bucket }) => this.#core.buckets.has(bucket))
+      .filter(({ bucket }) => (this.#core.buckets.get(bucket)?.copy ?? 'leaving') !== 'leaving')
       .map((requested) => ({ requested, seen: undefined, acked: NO_INTERVALS }));
     if (this.#rowCount + 1 + rows.length > MAX_REQUESTED_ROWS) return;
     this.#rowCount += 1 + rows.length;
@@ -79,8 +79,8 @@ export class AckResponder {
     this.#requesters.set(sender, { rows, expiresAt, throttledUntil: now });
   }
 
-  /** A copy that is being wiped acknowledges nothing, even if its flush has already started. */
-  onBucketClosed(bucket: BucketName): void {
+  /** A leaving or wiped copy acknowledges nothing, even if its flush has already started. */
+  forget(bucket: BucketName): void {
     const isKept = ({ requested }: Row): boolean => requested.bucket !== bucket;
     for (const requester of this.#requesters.values()) {
       const rows = requester.rows.filter(isKept);

@@ -1,4 +1,5 @@
 import { RumeurError } from '../../model/base/errors.js';
+import { findQuorumPeers } from '../../model/placement/quorum-peers.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, WriterId, PeerId } from '../../model/base/ids.js';
@@ -80,6 +81,9 @@ export class AckCollector implements Component {
   readonly inputs: InputHandlers;
   readonly on: EventListeners = {
     bucketClosed: (turn, { bucket }) => this.#onBucketClosed(turn, bucket.name),
+    copyChanged: (_turn, { bucket }) => {
+      if (bucket.copy === 'leaving') this.#responder.forget(bucket.name);
+    },
     // The neighbour has ignored the earlier requests for this bucket.
     shared: (turn) => {
       if (this.#waitCount > 0) this.#requestAt = turn.now;
@@ -119,8 +123,8 @@ export class AckCollector implements Component {
     }
     this.#nextDeadline = Math.min(this.#nextDeadline, waiter.until);
     this.#waitCount++;
-    this.#completeIfQuorumReached(turn, [waiter]);
-    if (this.#waitCount > MAX_WAITS) this.#complete(turn, waiter, countQuorumMembers(this.#core), false);
+    this.#completeIfQuorumReached(turn, bucket, [waiter]);
+    if (this.#waitCount > MAX_WAITS) this.#complete(turn, waiter, findQuorumBase(this.#core, bucket), false);
   }
 
   #addToRow(turn: Turn, waiter: Waiter, bucket: BucketName, writerId: WriterId): void {
@@ -146,7 +150,7 @@ export class AckCollector implements Component {
     const { to, peer, buckets } = message;
     if (to !== this.#core.self.session) return this.#ephemeral.sendBack(turn, to, message);
     // Ignore acks from non-members, because their peer ids could be forged.
-    if (!isQuorumMember(this.#core, peer)) return;
+    if (!isMember(this.#core, peer)) return;
     for (const [bucket, vector] of buckets) {
       const confirmed = [...this.#probes].filter(({ request }) => request.bucket === bucket);
       for (const [writerId, seqs] of vector.entries()) {
@@ -157,34 +161,26 @@ export class AckCollector implements Component {
           if (!this.#probes.has(waiter) && hasAll(peer, waiter)) confirmed.push(waiter);
       }
       for (const { ackedBy } of confirmed) ackedBy.add(peer);
-      this.#completeIfQuorumReached(turn, confirmed);
+      this.#completeIfQuorumReached(turn, bucket, confirmed);
     }
   }
 
-  #completeIfQuorumReached(turn: Turn, waiters: readonly Waiter[]): void {
+  #completeIfQuorumReached(turn: Turn, bucket: BucketName, waiters: readonly Waiter[]): void {
     if (waiters.length === 0) return;
-    const members = countQuorumMembers(this.#core);
-    const quorumSizes = { majority: Math.floor(members / 2) + 1, all: Math.max(1, members) };
+    const base = findQuorumBase(this.#core, bucket);
+    const quorumSizes = { majority: Math.floor(base.size / 2) + 1, all: Math.max(1, base.size) };
     for (const one of waiters) {
       const { wanted } = one.request;
       const needed = typeof wanted === 'number' ? wanted : quorumSizes[wanted];
-      if (one.ackedBy.size >= needed && this.#listAcked(one).length >= needed)
-        this.#complete(turn, one, members, true);
+      if (one.ackedBy.size >= needed && listAcked(one, base).length >= needed)
+        this.#complete(turn, one, base, true);
     }
   }
 
-  /**
-   * Lists the peers whose acks still count. It leaves out any peer that was evicted from the cluster after
-   * responding.
-   */
-  #listAcked({ ackedBy }: Waiter): PeerId[] {
-    return [...ackedBy].filter((peer) => isQuorumMember(this.#core, peer));
-  }
-
-  #complete(turn: Turn, waiter: Waiter, members: number, isReached: boolean): void {
+  #complete(turn: Turn, waiter: Waiter, base: QuorumBase, isReached: boolean): void {
     if (!this.#remove(waiter)) return;
-    const holders = this.#listAcked(waiter);
-    turn.reply(waiter.request.request, { kind: 'confirmed', isReached, holders, members });
+    const holders = listAcked(waiter, base);
+    turn.reply(waiter.request.request, { kind: 'confirmed', isReached, holders, members: base.size });
   }
 
   /** Returns `false` if the waiter was already removed. One response can match it once per writer id. */
@@ -197,7 +193,7 @@ export class AckCollector implements Component {
   }
 
   #onBucketClosed(turn: Turn, bucket: BucketName): void {
-    this.#responder.onBucketClosed(bucket);
+    this.#responder.forget(bucket);
     for (const [key, row] of this.#rows) {
       if (row.bucket !== bucket) continue;
       this.#rows.delete(key);
@@ -219,7 +215,8 @@ export class AckCollector implements Component {
     this.#nextDeadline = Infinity;
     for (const row of this.#rows.values())
       for (const waiter of row.waiters)
-        if (waiter.until <= turn.now) this.#complete(turn, waiter, countQuorumMembers(this.#core), false);
+        if (waiter.until <= turn.now)
+          this.#complete(turn, waiter, findQuorumBase(this.#core, row.bucket), false);
         else this.#nextDeadline = Math.min(this.#nextDeadline, waiter.until);
   }
 
@@ -265,29 +262,41 @@ const createBucketClosedError = (bucket: BucketName): RumeurError =>
   );
 
 /**
- * Returns whether a peer counts towards a write quorum. Every member that is not evicted counts, and so does
- * the local peer before its first announcement.
+ * Returns whether a peer is a member that is not evicted. The local peer is one even before its first
+ * announcement.
  */
-function isQuorumMember(core: ReplicaCore, peer: PeerId): boolean {
+function isMember(core: ReplicaCore, peer: PeerId): boolean {
   const record = core.members.get(peer);
   return peer === core.self.peer ? actsAsMember(core) : record !== undefined && !isEvicted(record);
 }
 
+/** The peers on which the `majority` and `all` quorums of a bucket are based. */
+interface QuorumBase {
+  /** The members whose acks count, whether connected or not. */
+  readonly peers: ReadonlySet<PeerId>;
+  /** Their number, plus the number of unknown peers that may be holders. */
+  readonly size: number;
+}
+
+/** Leaves out any peer that was evicted, or stopped being a holder, after it responded. */
+const listAcked = ({ ackedBy }: Waiter, { peers }: QuorumBase): PeerId[] =>
+  [...ackedBy].filter((peer) => peers.has(peer));
+
 /**
- * Returns the cluster size on which the `majority` and `all` quorums are based. It includes every member,
- * whether connected or not. It also includes each seed address that was never reached, because the peer at
- * that address may be a member. An address from DNS counts only until another member is known, because DNS
- * also lists second addresses of the same peer, and peers that have stopped.
+ * The size includes each seed address that was never reached, because the peer at that address may be a holder.
+ * An address from DNS counts only until another member is known, because DNS also lists second addresses of the
+ * same peer, and peers that have stopped. So does any address for a placed bucket, which few peers hold.
  */
-function countQuorumMembers(core: ReplicaCore): number {
-  const { self, members, addresses, links } = core;
-  const known = new Set(members.listActive().map(({ peer }) => peer));
-  if (actsAsMember(core)) known.add(self.peer);
+function findQuorumBase(core: ReplicaCore, bucket: BucketName): QuorumBase {
+  const { self, members, addresses, links, placement } = core;
+  const peers = findQuorumPeers(placement, bucket);
+  if (!actsAsMember(core)) peers.delete(self.peer);
   const linkedAt = new Set([...links.values()].flatMap(({ url, hello }) => [url, hello?.url]));
+  const isPlaced = placement.isPlaced(bucket);
   let unreachedSeeds = 0;
   for (const { record } of addresses.active()) {
-    if (record.source === 'dns' && members.hasOthers) continue;
+    if ((isPlaced || record.source === 'dns') && members.hasOthers) continue;
     if (record.id === undefined && !linkedAt.has(record.url)) unreachedSeeds++;
   }
-  return known.size + unreachedSeeds;
+  return { peers, size: peers.size + unreachedSeeds };
 }

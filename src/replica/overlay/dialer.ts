@@ -83,7 +83,7 @@ export class Dialer {
   }
 
   /**
-   * A dial is urgent if the target was just added with `addPeer`, is a fellow voter, or is suspected of being
+   * A dial is urgent if the target was just added with `addPeer`, is pinned, or is suspected of being
    * down.
    */
   #isUrgent({ record: { id, readmits } }: KnownAddress): boolean {

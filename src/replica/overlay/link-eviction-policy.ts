@@ -41,7 +41,7 @@ export class LinkEvictionPolicy {
   }
 
   /**
-   * Returns the links that count towards the limits. Links that a leader bucket needs (pinned links) are
+   * Returns the links that count towards the limits. Links that a bucket needs (pinned links) are
    * exempt. So are links to temporary peers, which cannot replace a closed link by linking to each other.
    */
   listUnpinned(active: readonly Link[]): Link[] {

@@ -22,6 +22,7 @@ import { HelloValidator, createDuplicateIdError } from './handshake-validator.js
 import { getRemoteHost } from '../core/remote-host.js';
 import { BanList } from './ban-list.js';
 import { Shuffles } from './shuffles.js';
+import { HolderLinks } from './holder-links.js';
 import { Heartbeat } from './heartbeat.js';
 import { FailureDetector } from './failure-detector.js';
 import { PartialView } from './partial-view.js';
@@ -67,6 +68,7 @@ export class Overlay implements Component {
   readonly #shuffles: Shuffles;
   readonly #discovery: Discovery;
   readonly #dialer: Dialer;
+  readonly #holderLinks: HolderLinks;
   readonly #logThrottle = new LogThrottle();
   readonly #banList = new BanList();
   readonly #validator: HelloValidator;
@@ -92,6 +94,7 @@ export class Overlay implements Component {
     this.#discovery = discovery;
     this.#shuffles = shuffles;
     this.#dialer = new Dialer(core, view, failureDetector);
+    this.#holderLinks = new HolderLinks(core);
     this.#validator = new HelloValidator(core, view, this.#banList);
     this.handlers = {
       // Pings and pongs do not clear the cached wake time, because they schedule nothing. If they did clear
@@ -364,11 +367,12 @@ export class Overlay implements Component {
   }
 
   nextWakeAt(): number {
-    return this.#wakeAt ?? 0;
+    return Math.min(this.#wakeAt ?? 0, this.#leaving ? Infinity : this.#holderLinks.nextWakeAt());
   }
 
   /** Performs the work that is due, and returns the next wake time. */
   #evaluate(turn: Turn): number {
+    this.#holderLinks.wake(turn.now);
     let next = Math.min(
       this.views.wake(turn.now, (link) => this.#evictLink(turn, link)),
       this.#dialer.wake(turn),

@@ -14,7 +14,8 @@ import type {
 } from '../../contract/types/rows.js';
 import type { BucketInfo } from '../../contract/schemas/status.js';
 import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
+import type { BucketName, PeerId } from '../../model/base/ids.js';
+import { findQuorumPeers } from '../../model/placement/quorum-peers.js';
 import type { SetMembersOp } from '../../model/consensus/leader-command-types.js';
 import type { Policy } from '../../model/policies/policy.js';
 import type { Quorum } from '../../model/quorum-type.js';
@@ -270,11 +271,12 @@ export class KvService implements Reads, EngineListener {
       withinMs,
     });
     const { inspector } = this.#engine;
-    const confirmed = new Set(reply.holders);
+    const missing = reply.isReached ? undefined : findQuorumPeers(this.#engine.placement, bucket.name);
+    for (const peer of reply.holders) missing?.delete(peer);
     return {
       ...reply,
       holders: reply.holders.map((peer) => inspector.identifyPeer(peer)),
-      missing: reply.isReached ? [] : inspector.members().filter(({ id }) => !confirmed.has(id)),
+      missing: missing ? inspector.members().filter(({ id }) => missing.has(id as PeerId)) : [],
     };
   }
 

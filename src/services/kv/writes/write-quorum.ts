@@ -21,9 +21,9 @@ export interface QuorumOutcome {
   /** Whether the requested number of peers has confirmed. */
   readonly isReached: boolean;
   readonly holders: readonly PeerRef[];
-  /** The number of cluster members, including unreachable ones. */
+  /** The number of members that hold the bucket, including unreachable ones. */
   readonly members: number;
-  /** The cluster members that have not confirmed the write. Empty if the quorum was reached. */
+  /** The holders that have not confirmed the write. Empty if the quorum was reached. */
   readonly missing: readonly PeerRef[];
 }
 

@@ -1,0 +1,12 @@
+import type { BucketName, PeerId } from '../base/ids.js';
+import type { PlacementView } from './placement-view.js';
+
+/**
+ * Returns the members that count for a write quorum: those that should hold the bucket, and those that still
+ * serve it. During a handover, a quorum is therefore based on both the old and the new holders.
+ */
+export function findQuorumPeers(placement: PlacementView, bucket: BucketName): Set<PeerId> {
+  const peers = new Set(placement.listAssigned(bucket));
+  for (const { peer, state } of placement.listCopies(bucket)) if (state === 'serving') peers.add(peer);
+  return peers;
+}

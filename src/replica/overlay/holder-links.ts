@@ -1,0 +1,67 @@
+import type { PeerId } from '../../model/base/ids.js';
+import type { AnnouncedCopy } from '../../model/placement/placement-view.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+
+/** Each holder links to the holders at these distances on a ring. The long distances keep paths short. */
+const RING_OFFSETS = [1, 2, 8, 32];
+/** The minimum interval between two updates, because every announcement changes the placement's version. */
+const UPDATE_MS = 500;
+const INACTIVE = -1;
+
+/**
+ * Keeps the holders of each placed bucket connected in a partial view, where random links rarely join two of
+ * them. The holders form a ring in the order of their ids, and pin the links to their ring neighbours.
+ */
+export class HolderLinks {
+  readonly #core: ReplicaCore;
+  #version = INACTIVE;
+  #dueAt = 0;
+
+  constructor(core: ReplicaCore) {
+    this.#core = core;
+  }
+
+  get #currentVersion(): number {
+    const { isPartialView, placement } = this.#core;
+    return isPartialView && placement.catalog.version > 0 ? placement.version : INACTIVE;
+  }
+
+  nextWakeAt(): number {
+    return this.#version === this.#currentVersion ? Infinity : this.#dueAt;
+  }
+
+  wake(now: number): void {
+    if (now < this.nextWakeAt()) return;
+    const { addresses, buckets, isPartialView, placement, self } = this.#core;
+    [this.#version, this.#dueAt] = [this.#currentVersion, now + UPDATE_MS];
+    const pinned = new Map<PeerId, AnnouncedCopy>();
+    for (const name of isPartialView ? buckets.keys() : []) {
+      const holders = placement.isPlaced(name) ? placement.listCopies(name).filter((one) => !one.isDown) : [];
+      for (const holder of selectRingNeighbours(holders, self.peer)) pinned.set(holder.peer, holder);
+    }
+    addresses.pin('@holders', [...pinned.values()]);
+  }
+}
+
+/**
+ * Returns the holders that `self` dials, and those that dial `self`. Both ends must pin a link, or one of them
+ * would close it as surplus. A holder that cannot be dialled links to the ring, but is not a part of it.
+ * @param holders sorted by id
+ */
+export function selectRingNeighbours<H extends Pick<AnnouncedCopy, 'peer' | 'url'>>(
+  holders: readonly H[],
+  self: PeerId,
+): H[] {
+  const ring = holders.filter(({ url }) => url !== null);
+  const listTargets = (successor: number): H[] =>
+    RING_OFFSETS.flatMap((offset) =>
+      offset > ring.length ? [] : (ring[(successor + offset - 1) % ring.length] ?? []),
+    );
+  const neighbours = listTargets(ring.filter(({ peer }) => peer <= self).length);
+  let successor = 0;
+  for (const holder of holders) {
+    if (holder.url !== null) successor++;
+    if (listTargets(successor).some(({ peer }) => peer === self)) neighbours.push(holder);
+  }
+  return neighbours.filter(({ peer }) => peer !== self);
+}
