@@ -96,19 +96,19 @@ export class Placement implements Component {
   #logWarnings(turn: Turn): void {
     const state = this.#state;
     const warnings = new Set<string>();
-    const warn = (event: string, bucket: string, message: string): void => {
-      if (!this.#warnings.has(message) && !warnings.has(message))
-        turn.log('warn', event, message, { bucket });
+    const isNew = (message: string): boolean => {
       warnings.add(message);
+      return !this.#warnings.has(message);
     };
-    for (const { name } of state.catalog.list()) {
-      const named = state.findBuckets(name);
-      const error = named.length > 1 ? createConflictError(name, named) : undefined;
-      if (error) warn('bucket-conflict', name, `${error.message}: ${error.hint ?? ''}`);
+    for (const bucket of new Set(state.catalog.list().map(({ name }) => name))) {
+      const named = state.findBuckets(bucket);
+      if (named.length < 2) continue;
+      const { message, hint = '' } = createConflictError(bucket, named);
+      if (isNew(hint)) turn.log('warn', 'bucket-conflict', `${message}: ${hint}`, { bucket });
     }
-    for (const [name, configured] of state.configured) {
-      const difference = describeConfigDifference(state.catalog, name, configured);
-      if (difference !== undefined) warn('bucket-config-ignored', name, difference);
+    for (const [bucket, configured] of state.configured) {
+      const message = describeConfigDifference(state.catalog, bucket, configured);
+      if (message && isNew(message)) turn.log('warn', 'bucket-config-ignored', message, { bucket });
     }
     this.#warnings = warnings;
     this.#catalogVersion = state.catalog.version;

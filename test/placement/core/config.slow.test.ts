@@ -16,7 +16,7 @@ test('a config bucket with selectors is usable at once, and its last holder cann
   const paris = await cluster.open('paris', [lyon], { labels: { shop: 'paris' }, buckets });
   await waitForHolders(paris, 'orders', ['lyon']);
   await waitForHolders(lyon, 'default', 2);
-  const { stderr } = await cli(['--url', lyon.url, 'decommission', '--yes']);
+  const { stderr } = await cli(['--url', lyon.url, 'decommission']);
   expect(stderr).toContain("last copy of bucket 'orders'");
 });
 
