@@ -24,6 +24,7 @@ import {
   SUSPECT_AFTER_MS,
   TICK_MS,
 } from './health.js';
+import { isOnlyHolder, listHolders } from './holders.js';
 import type { ClusterSettings, EndpointInfo } from './options.js';
 
 /** How long writes wait for a new leader after the leader has announced its shutdown, in milliseconds. */
@@ -47,6 +48,8 @@ export class EndpointPool {
   /** The endpoints that accept calls, and the healthy ones among them. */
   #available: ClusterEndpoint[] = [];
   #healthy: ClusterEndpoint[] = [];
+  /** Whether an available endpoint serves a placed bucket. */
+  #hasCopies = false;
   #leaders = new Map<string, ReportedLeader>();
   #pinned: { readonly endpoint: ClusterEndpoint; readonly connection: Connection | undefined } | undefined;
   /** How long each endpoint has been impaired while a healthy one was available. */
@@ -116,18 +119,30 @@ export class EndpointPool {
     if (target === 'first-available')
       return this.#available.find((one) => !tried?.has(one)) ?? this.#available[0];
     const leaderId = target === 'leader' ? this.#findLeader(route)?.id : undefined;
-    if (typeof leaderId !== 'string')
-      return preferred && !tried && acceptsCalls(preferred) ? preferred : this.#balance(tried);
+    const holders = this.#hasCopies ? listHolders(this.#available, route) : [];
+    if (typeof leaderId !== 'string') {
+      const isUsable =
+        preferred && acceptsCalls(preferred) && (holders.length === 0 || holders.includes(preferred));
+      return isUsable && !tried ? preferred : this.#balance(tried, holders);
+    }
     const matches = this.#endpoints.filter(({ report }) => report?.id === leaderId);
     // A follower would forward the write to the stopping leader, and its outcome could then be unknown.
     const isStopping = matches.some(({ stoppingAt }) => performance.now() - stoppingAt < MAX_STEP_DOWN_MS);
-    return matches.find(acceptsCalls) ?? (isStopping ? undefined : this.#balance(tried));
+    return matches.find(acceptsCalls) ?? (isStopping ? undefined : this.#balance(tried, holders));
   }
 
-  #balance(tried?: ReadonlySet<ClusterEndpoint>): ClusterEndpoint | undefined {
+  /** Prefers even an impaired holder to a healthy endpoint, which may be unable to forward the call. */
+  #balance(
+    tried?: ReadonlySet<ClusterEndpoint>,
+    holders: ClusterEndpoint[] = [],
+  ): ClusterEndpoint | undefined {
     const choose = (all: ClusterEndpoint[]): ClusterEndpoint | undefined =>
       chooseEndpoint(this.#options.balance, tried ? all.filter((one) => !tried.has(one)) : all, Math.random);
-    return choose(this.#healthy) ?? choose(this.#available) ?? this.#available[0];
+    const holder =
+      holders.length > 0
+        ? (choose(holders.filter((one) => this.#healthy.includes(one))) ?? choose(holders))
+        : undefined;
+    return holder ?? choose(this.#healthy) ?? choose(this.#available) ?? this.#available[0];
   }
 
   #findLeader({ bucket }: CallRoute): ReportedLeader | undefined {
@@ -172,7 +187,11 @@ export class EndpointPool {
   #moveStreamsIfImpaired(endpoint: ClusterEndpoint): void {
     const isInUse = endpoint.openStreams > 0 || this.#findPinned() === endpoint;
     const shouldMove = endpoint.isUp && this.#healthy.length > 0 && isImpaired(endpoint, this.#endpoints);
-    const impairedMs = isInUse && shouldMove ? (this.#impairedMs.get(endpoint) ?? 0) + TICK_MS : 0;
+    // The streams of a bucket would return to its only holder.
+    const impairedMs =
+      isInUse && shouldMove && !isOnlyHolder(endpoint, this.#healthy)
+        ? (this.#impairedMs.get(endpoint) ?? 0) + TICK_MS
+        : 0;
     this.#impairedMs.set(endpoint, impairedMs);
     // Ignore a short impairment, because the compared reports differ in age by up to one probe interval.
     if (impairedMs > SUSPECT_AFTER_MS) endpoint.drain(FROZEN_AFTER_MS);
@@ -182,6 +201,7 @@ export class EndpointPool {
     const all = this.#endpoints;
     this.#available = all.filter(acceptsCalls);
     this.#healthy = this.#available.filter((endpoint) => !isImpaired(endpoint, all));
+    this.#hasCopies = this.#available.some(({ report }) => report?.copies);
     if (this.#available.length > 0) this.#leaders = mergeLeaders(all);
     if (this.#pinned && !this.#findPinned() && !this.isClosed) this.#pin();
     this.#change?.release();

@@ -27,6 +27,11 @@ export interface PeerReport {
   readonly reachable: number;
   /** The leader buckets that the client's token may use. */
   readonly leaders: Readonly<Record<string, ReportedLeader>>;
+  /**
+   * The placed buckets that the peer serves and that the client's token may use. Each value has one character
+   * per shard, which is `1` if the peer serves that shard. An unsharded bucket counts as one shard.
+   */
+  readonly copies?: Readonly<Record<string, string>>;
   /** The bucket of a lock request that names no bucket. */
   readonly lockBucket?: string;
   /** Up to 64 other peers. Present only if the probe asks for them. */

@@ -1,5 +1,5 @@
 import type { PeerReport, ReportedLeader } from '../../contract/types/peer-report.js';
-import { toUserName } from '../../model/placement/stored-names.js';
+import { listStoredNames, toUserName } from '../../model/placement/stored-names.js';
 import { type Access, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
@@ -14,7 +14,9 @@ interface Permissions {
   isAllowed(access: Access, bucket: string, keys: Keys): boolean;
 }
 
-type Summary = Required<Pick<PeerReport, 'isServing' | 'known' | 'reachable' | 'peers'>>;
+type Summary = Required<Pick<PeerReport, 'isServing' | 'known' | 'reachable' | 'peers'>> & {
+  readonly copies: readonly (readonly [bucket: string, shards: string])[];
+};
 
 /**
  * Builds the replies to the probes of cluster clients. A report needs no grant. It reveals the ids and
@@ -38,11 +40,14 @@ export class PeerReporter {
     const clockMs = performance.now();
     if (!this.#cached || listsPeers || clockMs > this.#cached.until)
       this.#cached = { summary: this.#summarize(), until: clockMs + SUMMARY_TTL_MS };
-    const { peers, ...summary } = this.#cached.summary;
+    const { peers, copies: served, ...summary } = this.#cached.summary;
+    const mayUse = (bucket: string): boolean =>
+      auth.isAllowed('write', toUserName(bucket), SOME_KEY) ||
+      auth.isAllowed('read', toUserName(bucket), SOME_KEY);
+    const copies = served.filter(([bucket]) => mayUse(bucket));
     const leaders = new Map<string, ReportedLeader>();
     for (const [stored, { state }] of this.#consensus.buckets) {
-      const name = toUserName(stored);
-      if (!auth.isAllowed('write', name, SOME_KEY) && !auth.isAllowed('read', name, SOME_KEY)) continue;
+      if (!mayUse(stored)) continue;
       const { leader, term } = state.leadership;
       leaders.set(toDisplayName(this.#engine.placement, stored), { id: leader?.id ?? null, term });
     }
@@ -54,6 +59,7 @@ export class PeerReporter {
       ...summary,
       leaders: Object.fromEntries(leaders),
       ...(lockBucket !== undefined && leaders.has(lockBucket) && { lockBucket }),
+      ...(copies.length > 0 && { copies: Object.fromEntries(copies) }),
       ...(listsPeers && { peers }),
     };
   }
@@ -74,6 +80,18 @@ export class PeerReporter {
       known: 1 + rows.length,
       reachable: 1 + rows.filter(({ isReachable }) => isReachable).length,
       peers: peers.slice(0, MAX_REPORTED_PEERS),
+      copies: this.#listCopies(),
     };
+  }
+
+  #listCopies(): Summary['copies'] {
+    const { placement } = this.#engine;
+    return placement.catalog.list().flatMap((definition) => {
+      const stored = listStoredNames(definition);
+      const serving = stored.map((shard) => placement.getCopyState(shard) === 'serving');
+      const shard = stored[serving.indexOf(true)];
+      if (shard === undefined || !placement.isPlaced(shard)) return [];
+      return [[toDisplayName(placement, shard), serving.map(Number).join('')] as const];
+    });
   }
 }

@@ -1,0 +1,56 @@
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { isOnlyHolder, listHolders } from '../../../src/client/cluster/holders.js';
+import { type ClusterDatabase, connect, type EndpointOptions } from '../../../src/client/connect.js';
+import type { Peer } from '../../../src/index.js';
+import { countRequests } from '../../failover/helpers.js';
+import { eventually } from '../../tools/eventually.js';
+import { TestCluster, waitForHolders } from '../router/cluster.js';
+
+jest.setTimeout(90_000);
+let cluster: TestCluster;
+let db: ClusterDatabase | undefined;
+beforeEach(() => void (cluster = new TestCluster()));
+afterEach(async () => {
+  await db?.close();
+  await cluster.close();
+});
+
+const open = async (
+  peers: readonly Peer[],
+  options: Partial<EndpointOptions> = {},
+): Promise<ClusterDatabase> =>
+  (db = await connect({ endpoints: peers.map(({ url }) => url), balance: 'round-robin', ...options }));
+
+/** Waits until a round of calls goes to exactly the endpoints with these indexes. */
+const waitForTargets = (
+  client: ClusterDatabase,
+  call: () => Promise<unknown>,
+  expected: number[],
+): Promise<unknown> =>
+  eventually(`the calls go to the endpoints ${expected.join()}`, async () => {
+    const before = await countRequests(client);
+    for (let i = 0; i < 12; i++) await call();
+    const used = (await countRequests(client)).flatMap((count, i) => (count > (before[i] ?? 0) ? i : []));
+    expect(used).toEqual(expected);
+    return true;
+  });
+
+test('calls go to the holders, follow a handover, and use all endpoints for other buckets', async () => {
+  const hq = await cluster.open('hq', [], { labels: { site: 'hq' } });
+  const lyon = await cluster.open('lyon', [hq], { labels: { site: 'lyon' } });
+  const nice = await cluster.open('nice', [hq], { labels: { site: 'nice' } });
+  const client = await open([hq, lyon, nice]);
+  await hq.createBucket('orders', { on: ['site=hq', 'site=lyon'] });
+  await waitForHolders(hq, 'orders', 2);
+  const write = (): Promise<unknown> => client.set('k', 1, { bucket: 'orders' });
+  await waitForTargets(client, write, [0, 1]);
+  await waitForTargets(client, () => client.set('k', 1), [0, 1, 2]);
+  await hq.updateBucket('orders', { on: ['site=nice'] });
+  await waitForTargets(client, write, [2]);
+});
+
+test('an inherited property is not a copy, and the only holder is recognized', () => {
+  const [lyon, hq] = [{ report: { copies: { orders: '1' } } }, { report: { copies: { stock: '1' } } }];
+  expect(listHolders([lyon], { bucket: 'constructor' })).toEqual([]);
+  expect([isOnlyHolder(lyon, [hq]), isOnlyHolder(lyon, [hq, { ...lyon }])]).toEqual([true, false]);
+});
