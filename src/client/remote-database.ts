@@ -12,7 +12,7 @@ import { createDatabase } from './create-database.js';
 import { EphemeralKeys } from './ephemeral-keys.js';
 import { SessionInvoker } from './sessions/session-invoker.js';
 
-export interface Credentials {
+export interface ClientCredentials {
   readonly token?: string | undefined;
   readonly tls?: object | undefined;
 }
@@ -23,7 +23,7 @@ export const toDatabase = (invoker: Invoker): Database =>
 /** Creates every connection of the library, to a single peer and to each endpoint of a cluster. */
 export function createConnection(
   url: string,
-  { token, tls, timeoutMs }: Credentials & { readonly timeoutMs: number },
+  { token, tls, timeoutMs }: ClientCredentials & { readonly timeoutMs: number },
   handshake: object,
 ): Connection {
   return new Connection(io, url, {

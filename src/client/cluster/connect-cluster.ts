@@ -1,6 +1,6 @@
 /** The entry point of the cluster client. `connect` loads it only when it is given `endpoints`. */
 import { CLUSTER_HANDSHAKE } from '../../contract/client-handshake.js';
-import { createConnection, type Credentials, toDatabase } from '../remote-database.js';
+import { createConnection, type ClientCredentials, toDatabase } from '../remote-database.js';
 import { ClusterInvoker } from './cluster-invoker.js';
 import { EndpointPool, type PoolOptions } from './endpoint-pool.js';
 import {
@@ -13,7 +13,7 @@ import {
 /** The validated options that the cluster client shares with the client of a single peer. */
 export interface ClientParts extends Omit<PoolOptions, keyof ClusterSettings | 'createConnection'> {
   readonly resolveUrl: (address: string) => string;
-  readonly credentials: Credentials;
+  readonly credentials: ClientCredentials;
 }
 
 export async function connectCluster(options: EndpointOptions, parts: ClientParts): Promise<ClusterDatabase> {

@@ -6,7 +6,7 @@ import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.js';
 import { LogThrottle } from '../core/rate-limits.js';
 import type { ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
-import type { CopyQueries, Source } from './copy-queries.js';
+import type { CopyQueries, CopySource } from './copy-queries.js';
 import type { Handover } from './handover.js';
 import type { LocalCopies } from './local-copies.js';
 
@@ -123,7 +123,7 @@ export class CopyLifecycle {
   /** A joining copy catches up with all complete copies among its neighbours, because one may be outdated. */
   #hasCaughtUp(turn: Turn, bucket: BucketState): boolean {
     const sources = this.#queries.poll(turn, bucket);
-    const isDone = ({ link, common, firstAskedAt }: Source): boolean => {
+    const isDone = ({ link, common, firstAskedAt }: CopySource): boolean => {
       if (!common) return turn.now >= firstAskedAt + REPORT_TIMEOUT_MS;
       // No peer can apply a deferred write before its timestamp is reached.
       const deferred = bucket.deferred.get(link.id)?.dots;

@@ -10,7 +10,7 @@ import type { Turn } from '../core/turn-context.js';
 const QUERY_INTERVAL_MS = 1_000;
 
 /** What a neighbour has reported about its complete copy since the local copy last changed its state. */
-export interface Source {
+export interface CopySource {
   readonly link: Link;
   readonly firstAskedAt: number;
   askedAt: number;
@@ -34,7 +34,7 @@ export class CopyQueries {
   readonly #core: ReplicaCore;
   readonly #rounds = new WeakMap<
     BucketState,
-    { readonly id: number; readonly sources: WeakMap<Link, Source> }
+    { readonly id: number; readonly sources: WeakMap<Link, CopySource> }
   >();
   #lastRound = 0;
   /** At most one report for each link and bucket. */
@@ -50,7 +50,7 @@ export class CopyQueries {
   }
 
   /** Sends the queries that are due, and lists the neighbours that have a complete copy. */
-  poll(turn: Turn, bucket: BucketState): Source[] {
+  poll(turn: Turn, bucket: BucketState): CopySource[] {
     let round = this.#rounds.get(bucket);
     if (!round) this.#rounds.set(bucket, (round = { id: ++this.#lastRound, sources: new WeakMap() }));
     const { id, sources } = round;
@@ -107,7 +107,7 @@ export class CopyQueries {
   }
 }
 
-const createSource = (link: Link, now: number): Source => ({
+const createSource = (link: Link, now: number): CopySource => ({
   link,
   firstAskedAt: now,
   askedAt: -Infinity,

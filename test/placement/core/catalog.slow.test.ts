@@ -2,12 +2,12 @@ import { expect, test } from '@jest/globals';
 import { CATALOG_BUCKET } from '../../../src/model/base/ids.js';
 import { toCatalogEntry } from '../../../src/model/placement/statements.js';
 import { toStoredName } from '../../../src/model/placement/stored-names.js';
-import { Cluster, read } from './cluster.js';
+import { CatalogCluster, read } from './cluster.js';
 
 const CREATE = { do: 'create', name: 'orders', policy: 'lww' } as const;
 
 test('a new copy serves only after it has the data, and is readable at once after a restart', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const first = cluster.add();
   const stored = toStoredName(cluster.change(first, CREATE));
   for (let i = 0; i < 50; i++) first.write(stored, { key: `key${i}`, value: '1' });
@@ -28,7 +28,7 @@ test('a new copy serves only after it has the data, and is readable at once afte
 });
 
 test('two definitions of one name keep their own data, and the conflict is logged', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const peers = [cluster.add(), cluster.add()] as const;
   cluster.run(2_000);
   cluster.world.network.partition(...peers);
@@ -46,7 +46,7 @@ test('two definitions of one name keep their own data, and the conflict is logge
 });
 
 test('a returning peer wipes a deleted bucket, and a new bucket of the same name is empty', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const [first, second] = [cluster.add(), cluster.add()];
   const old = cluster.change(first, CREATE);
   first.write(toStoredName(old), { key: 'key', value: '1' });
@@ -68,7 +68,7 @@ test('a returning peer wipes a deleted bucket, and a new bucket of the same name
 });
 
 test('a statement that changes the policy or the shard count is ignored', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const peer = cluster.add();
   const definition = cluster.change(peer, CREATE);
   peer.write(CATALOG_BUCKET, toCatalogEntry({ ...definition, revision: 2, policy: 'set' }));
@@ -79,7 +79,7 @@ test('a statement that changes the policy or the shard count is ignored', () => 
 });
 
 test('a bucket whose only complete copy is lost serves again only after an eviction and a recovery', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const [first, second] = [cluster.add(), cluster.add()];
   cluster.run(2_000);
   const { name, id } = cluster.change(first, CREATE);
@@ -106,6 +106,6 @@ test.each([
   [{ do: 'delete', name: 'default', id: 'config' }, 'declared in the config'],
   [{ do: 'update', name: 'orders', id: 'abc000' }, 'unknown bucket'],
 ] as const)('rejects %j', (change, message) => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   expect(() => cluster.change(cluster.add(), change)).toThrow(message);
 });

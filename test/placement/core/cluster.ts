@@ -8,7 +8,7 @@ import type { BucketDefinition } from '../../../src/model/placement/statements.j
 import type { ReplicaReply } from '../../../src/replica/core/inputs-and-effects.js';
 
 /** A simulated cluster with a bucket catalog. */
-export class Cluster {
+export class CatalogCluster {
   readonly world: World;
   readonly #replies = new Map<number, ReplicaReply['outcome']>();
   #lastRequest = 1_000;

@@ -3,19 +3,19 @@ import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { BucketName } from '../../../src/model/base/ids.js';
 import type { ConfigBucket } from '../../../src/model/placement/config-buckets.js';
 import { toStoredName } from '../../../src/model/placement/stored-names.js';
-import { Cluster, read } from './cluster.js';
+import { CatalogCluster, read } from './cluster.js';
 
 const ORDERS = 'orders' as BucketName;
 const CREATE = { do: 'create', name: 'orders', policy: 'lww' } as const;
 
-const addShops = <const T extends readonly string[]>(cluster: Cluster, ...shops: T) =>
+const addShops = <const T extends readonly string[]>(cluster: CatalogCluster, ...shops: T) =>
   shops.map((shop) => cluster.add({ settings: { labels: { shop } } })) as { [K in keyof T]: SimPeer };
 
-const addConfigured = (cluster: Cluster, shop: string, orders: ConfigBucket): SimPeer =>
+const addConfigured = (cluster: CatalogCluster, shop: string, orders: ConfigBucket): SimPeer =>
   cluster.add({ settings: { labels: { shop }, buckets: { 'rumeur-catalog': { policy: 'fww' }, orders } } });
 
 test('a bucket moves to the peers that match, and back, with a new writer id', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const [lyon, paris, nice] = addShops(cluster, 'lyon', 'paris', 'nice');
   cluster.run(2_000);
   const { name, id } = cluster.change(nice, { ...CREATE, on: ['shop=lyon'] });
@@ -43,7 +43,7 @@ test('a bucket moves to the peers that match, and back, with a new writer id', (
 });
 
 test('a copy stays while its selector matches no peer', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const [lyon] = addShops(cluster, 'lyon', 'paris');
   const stored = toStoredName(cluster.change(lyon, { ...CREATE, on: ['shop=rome'] }));
   cluster.run(30_000);
@@ -51,7 +51,7 @@ test('a copy stays while its selector matches no peer', () => {
 });
 
 test('two peers that each see only the other as assigned keep their copies', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const [lyon, paris] = addShops(cluster, 'lyon', 'paris');
   const { name, id } = cluster.change(lyon, CREATE);
   const stored = toStoredName({ name, id });
@@ -67,7 +67,7 @@ test('two peers that each see only the other as assigned keep their copies', () 
 });
 
 test('adding `on` to a config keeps the data, and a config that differs gets a warning', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const old = addConfigured(cluster, 'paris', { policy: 'lww' });
   old.write(ORDERS, { key: 'a', value: '1' });
   cluster.run(1_000);
@@ -83,7 +83,7 @@ test('adding `on` to a config keeps the data, and a config that differs gets a w
 });
 
 test('an update places a plain config bucket', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const [lyon, paris] = addShops(cluster, 'lyon', 'paris');
   paris.set('a', 'b');
   cluster.change(paris, { do: 'update', name: 'default', id: 'config', on: ['shop=lyon'] });
@@ -92,7 +92,7 @@ test('an update places a plain config bucket', () => {
 });
 
 test('the only copy serves again after its store was corrupt', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const peer = cluster.add();
   const stored = toStoredName(cluster.change(peer, CREATE));
   const keys = Array.from({ length: 40 }, (_, i) => `key${i}`);

@@ -7,23 +7,27 @@ import type { ReplicaReply } from '../../../src/replica/core/inputs-and-effects.
 import { findLink } from '../../../src/replica/core/shared-state.js';
 import { selectRingNeighbours } from '../../../src/replica/overlay/holder-links.js';
 import type { ReplicaSettings } from '../../../src/replica/replica.js';
-import { Cluster, read } from '../core/cluster.js';
+import { CatalogCluster, read } from '../core/cluster.js';
 
 const LYON = { labels: { shop: 'lyon' } };
 
-function createOrders(cluster: Cluster, at: SimPeer): BucketName {
+function createOrders(cluster: CatalogCluster, at: SimPeer): BucketName {
   const [name, on] = ['orders', ['shop=lyon']];
   const stored = toStoredName(cluster.change(at, { do: 'create', name, policy: 'lww', on }));
   cluster.run(20_000);
   return stored;
 }
 
-function addPeers(cluster: Cluster, count: number, settings: Partial<ReplicaSettings> = {}): SimPeer[] {
+function addPeers(
+  cluster: CatalogCluster,
+  count: number,
+  settings: Partial<ReplicaSettings> = {},
+): SimPeer[] {
   return Array.from({ length: count }, () => cluster.add({ settings }));
 }
 
 /** Writes a key, and returns the outcome of waiting for its acks. */
-function confirm(cluster: Cluster, peer: SimPeer, bucket: BucketName, wanted: Quorum): unknown {
+function confirm(cluster: CatalogCluster, peer: SimPeer, bucket: BucketName, wanted: Quorum): unknown {
   let outcome: ReplicaReply['outcome'] | undefined;
   cluster.world.observer.handled = (_peer, _input, { replies }) => void (outcome ??= replies[0]?.outcome);
   peer.write(bucket, { key: 'k', value: '1' });
@@ -54,7 +58,7 @@ test('ring neighbours choose each other, and connect all holders, also those tha
 });
 
 test('the holders of a bucket link to each other in a partial view, and stay linked', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const view = { fullMeshMaxPeers: 8, activeViewSize: 4 };
   const peers = Array.from({ length: 24 }, (_, i) => {
     const seeds = cluster.world.peers.slice(-1).map(({ url }) => url);
@@ -78,7 +82,7 @@ test('the holders of a bucket link to each other in a partial view, and stay lin
 }, 60_000);
 
 test('pruning the tree of one bucket does not stop the pushes of a placed bucket', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   // The writes of `default` reach c faster through b, which does not hold `orders`.
   const a = cluster.add({ discovery: false, settings: LYON });
   cluster.add({ discovery: false });
@@ -102,7 +106,7 @@ test('pruning the tree of one bucket does not stop the pushes of a placed bucket
 });
 
 test('lazy push and anti-entropy reach the one other holder among many neighbours', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const view = { activeViewSize: 2 };
   const peers = Array.from({ length: 14 }, (_, i) =>
     cluster.add({ settings: { ...view, ...(i % 7 === 0 && LYON) } }),
@@ -128,7 +132,7 @@ test('lazy push and anti-entropy reach the one other holder among many neighbour
 }, 60_000);
 
 test('quorums and tombstone collection do not wait for peers that do not hold the bucket', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const [a, b, c] = addPeers(cluster, 3, LYON) as [SimPeer, SimPeer, SimPeer];
   const others = addPeers(cluster, 4);
   cluster.run(10_000);
@@ -147,7 +151,7 @@ test('quorums and tombstone collection do not wait for peers that do not hold th
 });
 
 test('the quorum of a plain config bucket counts the members that declare it', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const own = 'own' as BucketName;
   const buckets = { default: { policy: 'lww' }, own: { policy: 'lww' } } as const;
   const [a] = addPeers(cluster, 2, { buckets }) as [SimPeer];
@@ -157,7 +161,7 @@ test('the quorum of a plain config bucket counts the members that declare it', (
 });
 
 test('the only copy counts for a quorum although its peer matches no selector', () => {
-  const cluster = new Cluster();
+  const cluster = new CatalogCluster();
   const [a] = addPeers(cluster, 3) as [SimPeer];
   cluster.run(10_000);
   const orders = createOrders(cluster, a);

@@ -27,7 +27,7 @@ export const withPeers = (body: (fixture: PlacementFixture) => Promise<void>) =>
 export const waitForBucket = (db: Database, bucket: string): Promise<unknown> =>
   eventually(`'${bucket}' is readable`, async () => (await db.bucket(bucket).get('absent')) === undefined);
 
-export interface StreamItem {
+export interface ReceivedItem {
   readonly bucket?: string;
   readonly key?: string;
   readonly value?: unknown;
@@ -37,7 +37,7 @@ export interface StreamItem {
 
 /** Records the items of a watch or feed, and the error that ends it. */
 export class Recorder {
-  readonly items: StreamItem[] = [];
+  readonly items: ReceivedItem[] = [];
   readonly values = new Map<string, unknown>();
   cursor = '';
   error: unknown;
@@ -46,7 +46,7 @@ export class Recorder {
     this.#record(stream).catch((error: unknown) => (this.error = error));
   }
 
-  async #record(stream: AsyncIterable<StreamItem>): Promise<void> {
+  async #record(stream: AsyncIterable<ReceivedItem>): Promise<void> {
     for await (const item of stream) {
       this.items.push(item);
       this.cursor = item.cursor ?? this.cursor;

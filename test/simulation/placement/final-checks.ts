@@ -3,11 +3,11 @@ import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { type BucketName, CATALOG_BUCKET } from '../../../src/model/base/ids.js';
 import { Violation } from '../violation.js';
 import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
-import type { ClusterModel, ModelBucket } from './model.js';
+import type { ClusterModel, ExpectedBucket } from './model.js';
 import { checkWiped } from './safety-checks.js';
 
 /** Lists the peers that must hold a bucket at the end. */
-function listExpectedHolders(peers: readonly SimPeer[], bucket: ModelBucket): readonly SimPeer[] {
+function listExpectedHolders(peers: readonly SimPeer[], bucket: ExpectedBucket): readonly SimPeer[] {
   return peers[0]?.replica.core.placement.catalog.get(bucket) ? peers : [];
 }
 

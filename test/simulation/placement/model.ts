@@ -5,7 +5,7 @@ import { listStoredNames, toQualifiedName } from '../../../src/model/placement/s
 import { BucketHistory } from './history.js';
 
 /** What the operator has done to one definition of a bucket. */
-export interface ModelBucket {
+export interface ExpectedBucket {
   readonly name: string;
   readonly id: string;
   /** One history for each stored bucket. */
@@ -18,13 +18,13 @@ export interface ModelBucket {
 /** The true state of the cluster, which no single peer knows. */
 export class ClusterModel {
   /** By qualified name. */
-  readonly buckets = new Map<string, ModelBucket>();
+  readonly buckets = new Map<string, ExpectedBucket>();
   /** By stored name. */
   readonly histories = new Map<BucketName, BucketHistory>();
-  readonly #owners = new Map<BucketHistory, ModelBucket>();
+  readonly #owners = new Map<BucketHistory, ExpectedBucket>();
 
   /** Records a definition that some peer has issued, whether or not the change is acknowledged later. */
-  addDefinition(definition: BucketDefinition): ModelBucket {
+  addDefinition(definition: BucketDefinition): ExpectedBucket {
     const known = this.buckets.get(toQualifiedName(definition));
     if (known) return known;
     const { name, id } = definition;
@@ -38,8 +38,8 @@ export class ClusterModel {
     return bucket;
   }
 
-  getOwner(history: BucketHistory): ModelBucket {
-    return this.#owners.get(history) as ModelBucket;
+  getOwner(history: BucketHistory): ExpectedBucket {
+    return this.#owners.get(history) as ExpectedBucket;
   }
 
   /** Lists the histories of which a peer has a copy, in any state. */

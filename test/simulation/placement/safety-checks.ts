@@ -7,14 +7,14 @@ import type { Effects, ReplicaInput } from '../../../src/replica/core/inputs-and
 import { Violation } from '../violation.js';
 import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
 import type { BucketHistory } from './history.js';
-import type { ClusterModel, ModelBucket } from './model.js';
+import type { ClusterModel, ExpectedBucket } from './model.js';
 
 /** What the checks remember about one peer. */
 interface PeerRecord {
   /** The state of each copy after the last turn, and when the copy was opened. */
   readonly copies: Map<BucketHistory, { state: CopyState; readonly since: number }>;
   /** The buckets whose deletion the running process has seen. */
-  readonly deleted: Set<ModelBucket>;
+  readonly deleted: Set<ExpectedBucket>;
   catalogVersion: number;
 }
 

@@ -7,11 +7,11 @@ const MAX_HOLDER_WAIT_MS = 3_000;
 const RETRY_MS = 20;
 
 /** A channel to a holder, or this peer's own copy. */
-export type Target = Channel | 'local';
+export type ForwardTarget = Channel | 'local';
 
 export interface TargetSource {
   /** Returns `undefined` while no copy is reachable. @throws if the calls can never succeed */
-  find(): Target | undefined;
+  find(): ForwardTarget | undefined;
   /** The target has refused a call, or its link has closed. */
   onRefusal(): void;
   createUnavailableError(): RumeurError;
@@ -34,7 +34,7 @@ interface QueuedCall {
 export class CallQueue {
   readonly #source: TargetSource;
   #waiting: QueuedCall[] = [];
-  #target: Target | undefined;
+  #target: ForwardTarget | undefined;
   #inFlight = 0;
   #isBlocked = false;
 
@@ -68,7 +68,7 @@ export class CallQueue {
     }
   }
 
-  async #run(queued: QueuedCall, target: Target): Promise<void> {
+  async #run(queued: QueuedCall, target: ForwardTarget): Promise<void> {
     const { call } = queued;
     try {
       queued.resolve(await (async () => (target === 'local' ? call.runLocal() : call.runRemote(target)))());

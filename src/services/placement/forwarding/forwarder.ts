@@ -12,7 +12,7 @@ import { MAX_BUCKETS } from '../../../protocol/limits.js';
 import type { Engine } from '../../../runtime/replica-engine-interface.js';
 import type { Caller, RoutedCall } from '../../define-operation.js';
 import { createUnavailableError, listHolders } from '../describe-bucket.js';
-import { CallQueue, type Target } from './call-queue.js';
+import { CallQueue, type ForwardTarget } from './call-queue.js';
 import { ChannelTable, createDisconnectedError } from './channel-table.js';
 
 /** The total size of the calls that wait for a holder or for its reply. One token may use half of it. */
@@ -92,7 +92,7 @@ export class Forwarder {
     );
   }
 
-  #findTarget(stored: BucketName, connection: AbortSignal): Target | undefined {
+  #findTarget(stored: BucketName, connection: AbortSignal): ForwardTarget | undefined {
     const { placement, inspector, closedError } = this.#engine;
     if (closedError ?? connection.aborted) throw closedError ?? createDisconnectedError();
     if (placement.getCopyState(stored) === 'serving') return 'local';
