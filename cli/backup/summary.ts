@@ -1,3 +1,4 @@
+import { listMissing } from '../../src/backup/format/header.js';
 import { PRIVATE_KEY_SECTION } from '../../src/backup/format/key-sections.js';
 import type { BackupSummary } from '../../src/backup/format/read-backup.js';
 import { formatTable } from '../format/table.js';
@@ -40,6 +41,7 @@ export async function printSummary(
 ): Promise<void> {
   const { id, createdAt, cluster, peer, unreachable, unconfirmed } = header;
   const sections = Object.keys(header.sections);
+  const missing = listMissing(header);
   const result = {
     location,
     bytes,
@@ -50,6 +52,7 @@ export async function printSummary(
     buckets,
     unreachable,
     unconfirmed,
+    missing,
     sections,
   };
   const rows = Object.entries(buckets).map(([name, { policy, keys }]) => [
@@ -63,9 +66,12 @@ export async function printSummary(
   const warn = (warning: string): void => printDiagnostic(escapeControlCharacters(`warning: ${warning}`));
   if (unreachable.length > 0)
     warn(`the backup may lack the latest writes of these unreachable peers: ${unreachable.join(', ')}`);
-  if (unconfirmed.length > 0)
+  if (missing.length > 0)
+    warn(`the backup lacks data of these buckets, because no holder supplied it: ${missing.join(', ')}`);
+  const stale = unconfirmed.filter((name) => !missing.includes(name));
+  if (stale.length > 0)
     warn(
-      `the backup may lack writes of these buckets, which have no leader or which the peer does not replicate: ${unconfirmed.join(', ')}`,
+      `the backup may lack writes of these buckets, which have no leader or which the peer does not replicate: ${stale.join(', ')}`,
     );
   if (sections.includes(PRIVATE_KEY_SECTION))
     warn('the backup contains the private key of a member: anyone who can read it can join the cluster');

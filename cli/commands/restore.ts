@@ -51,8 +51,7 @@ export const command: CommandModule = {
     const job = new RestoreJob(plan);
     try {
       await job.verify();
-      if (options['allowUnsynced'] !== true)
-        await waitUntilCaughtUp(client, { bucket: plan.buckets[0], prefix }, timeoutMs);
+      if (options['allowUnsynced'] !== true) await waitUntilCaughtUp(client, plan.buckets, prefix, timeoutMs);
       await job.write().catch((thrown: unknown) => {
         if (!dryRun)
           printDiagnostic('the restore is incomplete; to finish it, run it again at the same peer');

@@ -1,6 +1,6 @@
 /* The checks of a restore that need the peer. They write nothing. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { type BackupHeader, getLabel } from '../../src/backup/format/header.js';
+import { type BackupHeader, getLabel, listMissing } from '../../src/backup/format/header.js';
 import type { Connection } from '../../src/client/connection.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { parseStoredName, toQualifiedName, toUserName } from '../../src/model/placement/stored-names.js';
@@ -50,6 +50,14 @@ export async function checkBuckets(
       bucket === toQualifiedName(parseStoredName(name)) ||
       label === (bucket === target ? toUserName(bucket) : bucket),
   );
+  if (bucket !== undefined && listMissing(header).includes(toUserName(bucket)) && selected.length === 0)
+    throw new RumeurError(
+      'BUCKET_UNKNOWN',
+      `the backup has the definition of '${bucket}', but not its data`,
+      {
+        hint: 'no holder was reachable during the backup: use another backup',
+      },
+    );
   if (selected.length === 0)
     throw new RumeurError('BUCKET_UNKNOWN', `the backup has no bucket '${bucket}'`, {
       hint: `its buckets are ${[...new Set(all.map(({ label }) => label))].join(', ')}`,
@@ -69,17 +77,20 @@ export async function checkBuckets(
 }
 
 /**
- * Waits until the peer has the writes of its neighbours. Until then, a key that it lacks may exist.
+ * Waits until the holder of each bucket has the writes of its neighbours.
+ * Until then, a key that it lacks may exist.
  * @throws RumeurError `CATCHING_UP`
  */
 export async function waitUntilCaughtUp(
   client: Connection,
-  selection: Selection,
+  buckets: readonly string[],
+  prefix: string | undefined,
   timeoutMs: number,
 ): Promise<void> {
   for (const deadline = performance.now() + timeoutMs; performance.now() < deadline;) {
-    const { isCaughtUp, unreachable } = await checkRange(client, selection);
-    if (!isCaughtUp) {
+    const checks = await Promise.all(buckets.map((bucket) => checkRange(client, { bucket, prefix })));
+    const unreachable = Math.max(...checks.map((check) => check.unreachable));
+    if (!checks.every(({ isCaughtUp }) => isCaughtUp)) {
       await pause(POLL_MS);
       continue;
     }

@@ -60,8 +60,8 @@ async function scanStore(dataDir: string): Promise<StoreReport> {
 }
 
 export function formatStoreReport({ buckets, problems }: StoreReport): string {
-  const rows = Object.entries(buckets).map(([bucket, { keys, entries, tombstones }]) => [
-    bucket,
+  const rows = Object.entries(buckets).map(([bucket, { keys, entries, tombstones, copy = 'complete' }]) => [
+    copy === 'complete' ? bucket : `${bucket} (${copy})`,
     ...[keys, entries, tombstones].map((number) => number.toLocaleString('en-US')),
   ]);
   const advice =

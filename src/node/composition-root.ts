@@ -120,6 +120,7 @@ export class PeerNode {
       dns,
       decommissionStage,
       faultInjector,
+      getCaller: () => this.dispatcher.defaultCaller,
     });
     dns?.start(engine);
     security?.keyring.onChange(() => engine.enqueue({ kind: 'wake' }));

@@ -14,6 +14,7 @@ import { ReadContext } from '../services/kv/reads/reader-provider.js';
 import { type DecommissionStage, DecommissionState } from '../services/lifecycle/decommission-state.js';
 import { PlacementService } from '../services/placement/placement-service.js';
 import { PubSubService } from '../services/pubsub/pubsub-service.js';
+import type { Caller } from '../services/define-operation.js';
 import type { Services } from '../services/services.js';
 import { SessionService } from '../services/sessions/session-service.js';
 import { LatencyTracker } from '../services/status/write-latency-tracker.js';
@@ -37,6 +38,8 @@ export interface ServiceEnvironment {
   readonly dns: DnsDiscovery | undefined;
   /** Absent unless the data directory belongs to a peer whose decommission has started. */
   readonly decommissionStage: DecommissionStage | undefined;
+  /** Returns this peer's own caller, which has all permissions. It exists only after the services do. */
+  readonly getCaller: () => Caller;
   /** Present only in a demo cluster. */
   readonly faultInjector: FaultInjector | undefined;
 }
@@ -65,7 +68,9 @@ export function createServices(environment: ServiceEnvironment): Services {
     secureChannels: security?.secureChannels,
   });
   const getTrustStore = () => requireSecurity(security).keyring.trustStore;
-  const backupStreams = new BackupStreams({ ...shared, status, diagnostics, getTrustStore });
+  const createParts = async () =>
+    new (await import('../services/backup/fetch-parts.js')).PartFetcher(environment.getCaller());
+  const backupStreams = new BackupStreams({ ...shared, status, diagnostics, getTrustStore, createParts });
 
   // The watch service is added last, because it runs callbacks that expect the other services to be up to
   // date.

@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import { RumeurError } from '../model/base/errors.js';
 import { hasLive, isLive, getCellKey } from '../model/cell.js';
 import { isIdempotencyRecordKey } from '../model/idempotency-record-keys.js';
+import type { StoredCopy } from '../replica/state/store-interface.js';
 import { checkManifest, type Manifest } from './cluster-settings-manifest.js';
 import { toDiskError } from './disk-errors.js';
 import { lockDirectory } from './lock/directory-lock.js';
@@ -13,7 +14,6 @@ import type { FileSystem } from './log/file-system.js';
 import { RecordReader } from './log/record-codec.js';
 import { type ReplayResult, Replay } from './log/replay.js';
 import { segmentFileName } from './log/segment-frame-source.js';
-import type { LogIndex } from './index/log-index.js';
 import { openStore } from './open-store.js';
 import { runCooperatively } from './cooperative-run.js';
 import type { StoreSizes } from './store-types.js';
@@ -66,6 +66,8 @@ export interface BucketReport {
   readonly keys: number;
   readonly entries: number;
   readonly tombstones: number;
+  /** The state of this peer's copy. A `joining` copy lacks keys. Absent for a plain config bucket. */
+  readonly copy?: StoredCopy['state'];
 }
 
 /**
@@ -90,7 +92,7 @@ export async function verifyStore(
     const problems = await runCooperatively(findProblems(fs, segments, progress));
     // `findProblems` does not detect a missing file, so report the position from the replay error instead.
     if (!isIntact && found.position && problems.length === 0) problems.push(found.position);
-    return { buckets: isIntact ? buildReport(found.index) : {}, problems };
+    return { buckets: isIntact ? buildReport(found) : {}, problems };
   } catch (error) {
     throw toDiskError(error, directory);
   } finally {
@@ -141,8 +143,9 @@ function* findProblems(
   return problems;
 }
 
-function buildReport(index: LogIndex): Record<string, BucketReport> {
-  const buckets = [...index.buckets].map((name): [string, BucketReport] => {
+function buildReport({ index, state }: ReplayResult): Record<string, BucketReport> {
+  const copies = [...state.buckets].flatMap(([name, { copy }]) => (copy ? name : []));
+  const buckets = [...new Set([...index.buckets, ...copies])].map((name): [string, BucketReport] => {
     let [keys, entries, tombstones] = [0, 0, 0];
     for (const cell of index.all(name)) {
       if (isIdempotencyRecordKey(getCellKey(cell))) continue;
@@ -150,7 +153,8 @@ function buildReport(index: LogIndex): Record<string, BucketReport> {
       entries += cell.length;
       tombstones += cell.filter((entry) => !isLive(entry)).length;
     }
-    return [name, { keys, entries, tombstones }];
+    const copy = state.buckets.get(name)?.copy?.state;
+    return [name, { keys, entries, tombstones, ...(copy && { copy }) }];
   });
   return Object.fromEntries(buckets);
 }

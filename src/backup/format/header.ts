@@ -46,7 +46,7 @@ export interface BackupHeader {
   readonly peer: { readonly id: string; readonly name: string };
   /** The names of the peers whose latest writes could not be fetched, and so may be missing. */
   readonly unreachable: readonly string[];
-  /** The buckets that may lack writes: no leader confirmed them, or the peer does not replicate them. */
+  /** The buckets that may lack writes: no leader confirmed them, or no peer supplied them. */
   readonly unconfirmed: readonly string[];
   /** The bucket definitions, and the deletes of buckets that the config still declares. */
   readonly catalog: readonly CatalogStatement[];
@@ -135,4 +135,12 @@ export function getLabel({ buckets }: Pick<BackupHeader, 'buckets'>, stored: Buc
     (other) => toUserName(other.name) === name && parseStoredName(other.name).id !== id,
   );
   return hasConflict ? toQualifiedName({ name, id }) : name;
+}
+
+/** Lists the user's names of the defined buckets that have no data in the backup, or lack a shard. */
+export function listMissing({ catalog, buckets }: Pick<BackupHeader, 'catalog' | 'buckets'>): string[] {
+  const included = new Set(buckets.map(({ name }) => name));
+  return catalog
+    .filter((one) => one.kind === 'define' && !listStoredNames(one).every((name) => included.has(name)))
+    .map(({ name }) => name);
 }

@@ -29,7 +29,7 @@ export interface BackupChunk {
   readonly cells: readonly Cell[];
 }
 
-interface OpenBackup {
+export interface OpenBackup {
   readonly header: BackupHeader;
   /** The chunks, in the order of the header's buckets. The caller must iterate it, and only once. */
   readonly chunks: AsyncIterable<BackupChunk>;

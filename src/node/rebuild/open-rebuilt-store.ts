@@ -4,14 +4,13 @@
  */
 import { hash } from 'node:crypto';
 import { resolve } from 'node:path';
-import type { BackupHeader } from '../../backup/format/header.js';
+import { type BackupHeader, findDefinition, listMissing } from '../../backup/format/header.js';
 import { TRUST_SECTION } from '../../backup/format/key-sections.js';
 import { readBackup, readHeader, verifyBackup } from '../../backup/format/read-backup.js';
 import { openSource, type Source } from '../../backup/targets/locations.js';
 import type { Config } from '../../config/config.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { CATALOG_BUCKET, isSystemBucket } from '../../model/base/ids.js';
-import { CONFIG_ID, parseStoredName } from '../../model/placement/stored-names.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
 import type { StoredState } from '../../replica/state/store-interface.js';
@@ -139,6 +138,10 @@ class Rebuild {
       TRUST_SECTION in header.sections && !security ? ', without its keys because security is off' : '';
     const message = `restored backup ${header.id} of ${new Date(header.createdAt).toISOString()}${keys}; locks and ephemeral keys are not restored`;
     onLog({ level: 'info', event: 'restored', message });
+    for (const bucket of listMissing(header)) {
+      const warning = `the backup lacks data of '${bucket}'; \`bucket update ${bucket} --recover\` continues without it`;
+      onLog({ level: 'warn', event: 'restore-incomplete', message: warning, fields: { bucket } });
+    }
   }
 }
 
@@ -151,7 +154,7 @@ const hasData = ({ buckets, isPartial }: StoredState): boolean =>
   );
 
 function checkCompatible(
-  { cluster, buckets, createdAt }: BackupHeader,
+  { cluster, catalog, buckets, createdAt }: BackupHeader,
   { config, clock }: RebuildContext,
 ): void {
   if (cluster !== config.cluster.name)
@@ -161,9 +164,8 @@ function checkCompatible(
       { hint: 'set the same cluster name, or copy the data into this cluster with the "restore" command' },
     );
   for (const { name, policy } of buckets) {
-    if (parseStoredName(name).id !== CONFIG_ID) continue;
     const configured = Object.hasOwn(config.buckets, name) ? config.buckets[name]?.policy : undefined;
-    if (configured === policy) continue;
+    if (configured === policy || (!configured && findDefinition({ catalog }, name))) continue;
     throw new RumeurError(
       configured ? 'CONFIG_INVALID' : 'BUCKET_UNKNOWN',
       `the backup has the bucket '${name}' with the policy "${policy}", but the config ${configured ? `gives it "${configured}"` : 'lacks it'}`,

@@ -1,4 +1,6 @@
+import type { OpenBackup } from '../../backup/format/read-backup.js';
 import type { Config } from '../../config/config.js';
+import type { BucketName } from '../../model/base/ids.js';
 import type { TableRegistry } from '../../model/base/table-size-metrics.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
@@ -6,7 +8,15 @@ import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { DiagnosticsService } from '../diagnostics/diagnostics-service.js';
 import type { StatusService } from '../status/status-service.js';
 
-/** The parts of a peer that a backup needs. */
+/** The buckets that holders supply to one backup. Their snapshots stay open at the holders until `close`. */
+export interface BackupParts {
+  readonly opened: readonly OpenBackup[];
+  /** Adds the parts with these buckets to `opened`. It omits a bucket that no holder supplies. */
+  open(buckets: readonly BucketName[]): Promise<void>;
+  close(): void;
+}
+
+/** The components of a peer that a backup needs. */
 export interface BackupDependencies {
   readonly engine: Engine;
   readonly config: Config;
@@ -14,6 +24,7 @@ export interface BackupDependencies {
   readonly consensus: ConsensusService;
   readonly status: StatusService;
   readonly diagnostics: DiagnosticsService;
+  createParts(): Promise<BackupParts>;
   /** @throws RumeurError `SECURITY_DISABLED` */
   getTrustStore(): TrustStore;
 }

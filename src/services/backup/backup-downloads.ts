@@ -5,6 +5,8 @@ import { RumeurError } from '../../model/base/errors.js';
 
 /** Each download keeps log files on disk, so its idle time is limited. */
 const MAX_IDLE_MS = 600_000;
+/** A part of another peer's backup is idle while that peer reads the parts before it. */
+const MAX_PART_IDLE_MS = 24 * 3_600_000;
 /** A read returns once it has this many bytes, or after `MAX_READ_MS`. */
 const PAGE_BYTES = 128 * 2 ** 10;
 const MAX_READ_MS = 1000;
@@ -41,7 +43,7 @@ export class BackupDownloads {
    * @param disconnected ends the download early
    * @throws RumeurError `OVERLOADED`
    */
-  start(bytes: Download['bytes'], disconnected: AbortSignal | undefined): string {
+  start(bytes: Download['bytes'], disconnected: AbortSignal | undefined, isPart = false): string {
     if (this.#open.size >= this.#limit)
       throw new RumeurError('OVERLOADED', `too many backups are running: the limit is ${this.#limit}`, {
         hint: 'wait until one of them has finished',
@@ -53,7 +55,7 @@ export class BackupDownloads {
       disconnected?.removeEventListener('abort', end);
       void bytes.return();
     };
-    const idleTimer = setTimeout(end, MAX_IDLE_MS).unref();
+    const idleTimer = setTimeout(end, isPart && disconnected ? MAX_PART_IDLE_MS : MAX_IDLE_MS).unref();
     disconnected?.addEventListener('abort', end);
     this.#open.set(id, { bytes, idleTimer, end });
     if (disconnected?.aborted) end();

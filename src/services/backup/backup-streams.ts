@@ -1,6 +1,6 @@
-import type { BackupOptions } from '../../contract/types/options.js';
 import type { BackupDependencies } from './backup-dependencies.js';
 import type { BackupDownloads } from './backup-downloads.js';
+import type { CreateOptions } from './create-backup.js';
 
 /** Each download keeps log files on disk, so their number is limited. */
 const MAX_DOWNLOADS = 4;
@@ -22,10 +22,14 @@ export class BackupStreams {
 
   /** Starts a backup that a remote caller reads page by page. @throws RumeurError `OVERLOADED` */
   async startDownload(
-    options: BackupOptions,
+    options: CreateOptions,
     disconnected: AbortSignal | undefined,
   ): Promise<{ id: string; cluster: string }> {
-    const id = (await this.loadDownloads()).start(this.create(options), disconnected);
+    const id = (await this.loadDownloads()).start(
+      this.create(options),
+      disconnected,
+      options.buckets !== undefined,
+    );
     return { id, cluster: this.#dependencies.config.cluster.name };
   }
 
@@ -34,7 +38,7 @@ export class BackupStreams {
    * The caller must finish or end the iteration, because the snapshot keeps log files on disk.
    * @throws RumeurError `CATCHING_UP`, `DISK_FAILED`, `OVERLOADED`, `SECURITY_DISABLED`, `CLOSED`
    */
-  async *create(options: BackupOptions = {}): AsyncGenerator<Uint8Array, void> {
+  async *create(options: CreateOptions = {}): AsyncGenerator<Uint8Array, void> {
     const { createBackup } = await import('./create-backup.js');
     yield* createBackup(this.#dependencies, options);
   }

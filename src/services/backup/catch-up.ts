@@ -14,8 +14,6 @@ import {
   parseStoredName,
   toQualifiedName,
 } from '../../model/placement/stored-names.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 import type { BackupDependencies } from './backup-dependencies.js';
@@ -26,23 +24,27 @@ export const POLL_MS = 10;
 /** A status query is repeated while a connected peer has not answered, up to this number of rounds. */
 const MAX_ROUNDS = 4;
 
-type Gaps = Pick<BackupHeader, 'unreachable' | 'unconfirmed'>;
+interface CatchUpResult extends Pick<BackupHeader, 'unreachable' | 'unconfirmed'> {
+  /** The selected buckets that this peer serves, and for which it has caught up. */
+  readonly served: ReadonlySet<BucketName>;
+}
+
+/** Whether a stored bucket belongs in the backup. */
+export type BucketFilter = (name: BucketName) => boolean;
 
 const createCatchingUpError = (reason: string): RumeurError =>
   new RumeurError('CATCHING_UP', `this peer cannot take a backup yet: ${reason}`, {
     hint: 'retry when "status" shows that the peer is in sync, or back up another peer',
   });
 
-/** Whether a local copy has all settled writes of its bucket, and a rebuild could find its definition. */
-export const isComplete = ({ placement }: Engine, { name, copy }: BucketState): boolean =>
-  copy !== 'joining' &&
-  (parseStoredName(name).id === CONFIG_ID || placement.catalog.findOwner(name) !== undefined);
-
 /**
  * Returns the peers and the stored buckets for which this peer could not confirm that it is up to date.
  * @throws RumeurError `CATCHING_UP`
  */
-export async function catchUp(dependencies: BackupDependencies): Promise<Gaps> {
+export async function catchUp(
+  dependencies: BackupDependencies,
+  isSelected: BucketFilter,
+): Promise<CatchUpResult> {
   const { engine, status, consensus } = dependencies;
   await status.whenReady(MAX_STALL_MS).catch((error: unknown) => {
     const { store, sync } = status.health();
@@ -51,22 +53,26 @@ export async function catchUp(dependencies: BackupDependencies): Promise<Gaps> {
   const barriers = new Map<string, Promise<string[]>>();
   const takeBarriers = (): void => {
     for (const bucket of consensus.buckets.values())
-      getOrCreate(barriers, bucket.name, () =>
-        bucket.readBarrier().then(
-          () => [],
-          () => [bucket.name],
-        ),
-      );
+      if (isSelected(bucket.name) && isServed(engine, bucket.name))
+        void getOrCreate(barriers, bucket.name, () =>
+          bucket.readBarrier().then(
+            () => [],
+            () => [bucket.name],
+          ),
+        );
   };
   takeBarriers();
-  const { unreachable, unconfirmed } = await fetchWrites(dependencies);
+  const { unconfirmed, ...rest } = await fetchWrites(dependencies, isSelected);
   // This peer may have learned of more leader buckets in the meantime.
   takeBarriers();
-  return { unreachable, unconfirmed: unconfirmed.concat(...(await Promise.all(barriers.values()))) };
+  return { ...rest, unconfirmed: unconfirmed.concat(...(await Promise.all(barriers.values()))) };
 }
 
 /** Waits for the current writes of all other peers. Returns the peers and buckets that are lacking. */
-async function fetchWrites({ engine, diagnostics }: BackupDependencies): Promise<Gaps> {
+async function fetchWrites(
+  { engine, diagnostics }: BackupDependencies,
+  isSelected: BucketFilter,
+): Promise<CatchUpResult> {
   const isConnected = (peer: { id: string }): boolean =>
     engine.inspector.peers().some(({ id, state }) => id === peer.id && state === 'connected');
   let round = await diagnostics.monitor.queryPeers();
@@ -77,43 +83,59 @@ async function fetchWrites({ engine, diagnostics }: BackupDependencies): Promise
   const ahead = await waitForWrites(
     engine,
     round.responses.filter((peer) => !failed.includes(peer)),
+    isSelected,
   );
   const stalled = ahead.find(isConnected);
   if (stalled) throw createCatchingUpError(`the writes of ${stalled.name} have stopped arriving`);
   const others = [...round.silent, ...failed, ...ahead].filter(({ id }) => id !== engine.peerId);
+  // Only a bucket with a definition can be fetched from its holders.
   const unconfirmed = round.responses.flatMap((peer) =>
-    listBuckets(engine, peer).filter((name) => !isReplicated(engine, peer, name)),
+    listBuckets(peer, isSelected).filter(
+      (name) => isPlain(engine, name) && !isReplicated(engine, peer, name),
+    ),
   );
-  return { unreachable: others.map(({ name, url, id }) => name ?? url ?? id).sort(), unconfirmed };
+  const served = engine
+    .buckets()
+    .flatMap(({ name }) => (isSelected(name) && isServed(engine, name) ? name : []));
+  const unreachable = others.map(({ name, url, id }) => name ?? url ?? id).sort();
+  return { unreachable, unconfirmed, served: new Set(served) };
 }
 
-/** Lists the stored buckets of another peer, apart from those that are deleted. */
-const listBuckets = ({ placement }: Engine, { vectors }: PeerResponse): BucketName[] =>
-  [...vectors.keys()]
-    .filter(isStoredName)
-    .filter((name) => !isSystemBucket(name) && !placement.catalog.isDeleted(parseStoredName(name)));
+const listBuckets = ({ vectors }: PeerResponse, isSelected: BucketFilter): BucketName[] =>
+  [...vectors.keys()].filter(isStoredName).filter((name) => !isSystemBucket(name) && isSelected(name));
 
-/** Whether this peer receives a bucket from another peer, or will once it has the definition. */
+/** Whether the catalog has neither a definition nor a delete of a stored bucket. */
+const isUndefined = ({ placement: { catalog } }: Engine, name: BucketName): boolean =>
+  !catalog.findOwner(name) && !catalog.isDeleted(parseStoredName(name));
+
+/** Whether only config files declare a stored bucket. */
+const isPlain = (engine: Engine, name: BucketName): boolean =>
+  parseStoredName(name).id === CONFIG_ID && isUndefined(engine, name);
+
+/** Whether this peer serves a bucket, and has its definition if a rebuild needs one. */
+const isServed = (engine: Engine, name: BucketName): boolean =>
+  engine.placement.getCopyState(name) === 'serving' && (isPlain(engine, name) || !isUndefined(engine, name));
+
+/** Whether this peer serves a bucket, and receives its writes from `peer`. */
 function isReplicated(engine: Engine, { status: { buckets } }: PeerResponse, name: BucketName): boolean {
-  const ref = parseStoredName(name);
-  if (ref.id !== CONFIG_ID) return true;
-  const remote = buckets[toQualifiedName(ref)] ?? buckets[name];
-  return (
-    engine.placement.getCopyState(name) !== undefined && engine.bucket(name).policy.name === remote?.policy
-  );
+  if (!isServed(engine, name)) return false;
+  const remote = buckets[toQualifiedName(parseStoredName(name))] ?? buckets[name];
+  return !isPlain(engine, name) || engine.bucket(name).policy.name === remote?.policy;
 }
 
-/** Waits as long as missing writes arrive. Returns the peers whose writes are still missing. */
-async function waitForWrites(engine: Engine, peers: readonly PeerResponse[]): Promise<PeerResponse[]> {
+/** Waits as long as missing writes and definitions arrive. Returns the peers that still have more of them. */
+async function waitForWrites(
+  engine: Engine,
+  peers: readonly PeerResponse[],
+  isSelected: BucketFilter,
+): Promise<PeerResponse[]> {
   const countMissing = (peer: PeerResponse): number =>
-    listBuckets(engine, peer)
-      .filter((name) => isReplicated(engine, peer, name))
-      .reduce((sum, name) => {
-        const remote = peer.vectors.get(name) as VersionVector;
-        if (engine.placement.getCopyState(name) === undefined) return sum + remote.count() + 1;
-        const { policy, vector } = engine.bucket(name);
-        return sum + (policy.usesConsensus ? 0 : remote.minus(vector).count());
-      }, 0);
+    listBuckets(peer, isSelected).reduce((sum, name) => {
+      if (!isReplicated(engine, peer, name))
+        return sum + Number(isUndefined(engine, name) && !isPlain(engine, name));
+      const { policy, vector } = engine.bucket(name);
+      return sum + (policy.usesConsensus ? 0 : (peer.vectors.get(name)?.minus(vector).count() ?? 0));
+    }, 0);
   // Count polls, not elapsed time, so that a pause of this process does not end the wait.
   for (let least = Infinity, stalledMs = 0; ; stalledMs += POLL_MS) {
     if (engine.state.error) throw engine.state.error;

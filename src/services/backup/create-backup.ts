@@ -1,63 +1,116 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { nanoid } from 'nanoid';
-import type { BackupHeader } from '../../backup/format/header.js';
+import { type BackupBucket, type BackupHeader, listMissing } from '../../backup/format/header.js';
 import { TRUST_SECTION } from '../../backup/format/key-sections.js';
+import type { OpenBackup } from '../../backup/format/read-backup.js';
 import { type EntryGroup, writeBackup } from '../../backup/format/write-backup.js';
 import type { BackupOptions } from '../../contract/types/options.js';
 import { assert, type RumeurError } from '../../model/base/errors.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
 import type { CatalogStatement } from '../../model/placement/statements.js';
-import { CONFIG_ID, listStoredNames, toStoredName, toUserName } from '../../model/placement/stored-names.js';
+import {
+  CONFIG_ID,
+  listStoredNames,
+  parseStoredName,
+  toStoredName,
+  toUserName,
+} from '../../model/placement/stored-names.js';
+import type { TrustStore } from '../../model/security/trust-store.js';
 import { estimateSize } from '../../protocol/atomic-batch-size.js';
 import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { StoreSnapshot } from '../../replica/state/store-interface.js';
 import type { ReadableState } from '../../runtime/replica-engine-interface.js';
 import { createRecoveringError } from '../kv/reads/reader-provider.js';
 import type { BackupDependencies } from './backup-dependencies.js';
-import { catchUp, isComplete, MAX_STALL_MS, POLL_MS } from './catch-up.js';
+import { catchUp, MAX_STALL_MS, POLL_MS } from './catch-up.js';
 
 /** How long the backup reads before it lets other work run, in milliseconds. */
 const SLICE_MS = 0.25;
 
+export interface CreateOptions extends BackupOptions {
+  /** Limits the backup to these stored buckets, and to the local copies. See `fetch-parts.ts`. */
+  readonly buckets?: readonly string[];
+}
+
 /** See `BackupStreams.create`. */
 export async function* createBackup(
   dependencies: BackupDependencies,
-  { withKeys = false }: BackupOptions,
+  { withKeys = false, buckets: selected }: CreateOptions,
 ): AsyncGenerator<Uint8Array, void> {
-  const { engine, config } = dependencies;
+  const { engine } = dependencies;
   const trustStore = withKeys ? dependencies.getTrustStore() : undefined;
-  const gaps = await catchUp(dependencies);
-  // A follower may have stored only a part of a transaction. The rest usually arrives within milliseconds.
-  for (let waitedMs = 0; ; waitedMs += POLL_MS) {
-    const error = findReadError(dependencies);
-    if (!error) break;
-    if (error.code !== 'CATCHING_UP' || waitedMs >= MAX_STALL_MS) throw error;
-    await sleep(POLL_MS);
+  const local = await catchUp(dependencies, (name) => selected?.includes(name) ?? true);
+  const defined = selected ? [] : engine.placement.catalog.list().flatMap(listStoredNames);
+  const parts = await dependencies.createParts();
+  let snapshot: StoreSnapshot | undefined;
+  let state: ReadableState | undefined;
+  try {
+    await parts.open(defined.filter((name) => !local.served.has(name)));
+    // A follower may have stored only a part of a transaction. The rest usually arrives within milliseconds.
+    for (let waitedMs = 0; ; waitedMs += POLL_MS) {
+      const error = findReadError(dependencies, local.served);
+      if (!error) break;
+      if (error.code !== 'CATCHING_UP' || waitedMs >= MAX_STALL_MS) throw error;
+      await sleep(POLL_MS);
+    }
+    // That check, the header and the snapshot must see the same commit, so there is no `await` between them.
+    state = engine.state;
+    const own = engine.buckets().filter(({ name, copy }) => local.served.has(name) && copy !== 'joining');
+    const sources = [
+      { ...local, buckets: own.map(describeBucket) },
+      ...parts.opened.map(({ header }) => header),
+    ];
+    const found = buildHeader(dependencies, sources, trustStore);
+    const unconfirmed = [...new Set([...found.unconfirmed, ...(selected ? [] : listMissing(found))])];
+    const header = { ...found, unconfirmed };
+    snapshot = state.view.openSnapshot?.();
+    assert(snapshot !== undefined, 'the store must support snapshots');
+    yield* writeBackup(header, appendParts(readGroups(own, snapshot, state), header, parts.opened));
+  } catch (error) {
+    throw state?.error ?? error;
+  } finally {
+    snapshot?.close();
+    parts.close();
   }
-  // That check, the header and the snapshot must see the same commit, so there is no `await` between them.
-  const { state, placement } = engine;
-  const buckets = engine.buckets().filter((bucket) => isComplete(engine, bucket));
-  const included = new Set(buckets.map(({ name }) => name));
-  const lacking = placement.catalog
-    .list()
-    .flatMap(listStoredNames)
-    .filter((name) => !included.has(name));
-  const header: BackupHeader = {
+}
+
+const describeBucket = ({
+  name,
+  policy,
+  vector,
+  gcWatermark,
+  droppedUpTo,
+  stateHash,
+}: BucketState): BackupBucket => ({
+  name,
+  policy: policy.name,
+  vector: vector.clone(),
+  gcWatermark: gcWatermark.clone(),
+  droppedUpTo,
+  hash: stateHash.toText(),
+});
+
+/** @param sources what this peer and each holder contribute, in the order of their entries */
+function buildHeader(
+  dependencies: BackupDependencies,
+  sources: readonly Pick<BackupHeader, 'unreachable' | 'unconfirmed' | 'buckets'>[],
+  trustStore: TrustStore | undefined,
+): BackupHeader {
+  const { engine, config } = dependencies;
+  // A bucket may have been deleted since its holder took the snapshot.
+  const buckets = sources
+    .flatMap((source) => source.buckets)
+    .filter(({ name }) => !engine.placement.catalog.isDeleted(parseStoredName(name)));
+  return {
     id: nanoid(),
     createdAt: Math.floor(engine.now()),
     cluster: config.cluster.name,
     peer: { id: engine.peerId, name: config.name },
-    unreachable: gaps.unreachable,
-    unconfirmed: [...new Set([...gaps.unconfirmed, ...lacking].map(toUserName))],
+    unreachable: [...new Set(sources.flatMap((source) => source.unreachable))],
+    unconfirmed: sources.flatMap((source) => source.unconfirmed).map(toUserName),
     catalog: listStatements(dependencies),
-    buckets: buckets.map(({ name, policy, vector, gcWatermark, droppedUpTo, stateHash }) => ({
-      name,
-      policy: policy.name,
-      vector: vector.clone(),
-      gcWatermark: gcWatermark.clone(),
-      droppedUpTo,
-      hash: stateHash.toText(),
-    })),
+    buckets,
     sections: trustStore
       ? {
           [TRUST_SECTION]: JSON.stringify({
@@ -67,15 +120,6 @@ export async function* createBackup(
         }
       : {},
   };
-  const snapshot = state.view.openSnapshot?.();
-  assert(snapshot !== undefined, 'the store must support snapshots');
-  try {
-    yield* writeBackup(header, readGroups(header, snapshot, state));
-  } catch (error) {
-    throw state.error ?? error;
-  } finally {
-    snapshot.close();
-  }
 }
 
 function listStatements({ engine: { placement }, config }: BackupDependencies): CatalogStatement[] {
@@ -92,13 +136,28 @@ function listStatements({ engine: { placement }, config }: BackupDependencies): 
   return [...definitions, ...deletes.filter((one) => catalog.isDeleted(one))];
 }
 
-function findReadError({ engine: { state }, consensus }: BackupDependencies): RumeurError | undefined {
+function findReadError(
+  { engine: { state }, consensus }: BackupDependencies,
+  served: ReadonlySet<string>,
+): RumeurError | undefined {
   if (!state.isComplete) return createRecoveringError();
-  return state.error ?? [...consensus.buckets.values()].find(({ readError }) => readError)?.readError;
+  const leaderBuckets = [...consensus.buckets.values()].filter(({ name }) => served.has(name));
+  return state.error ?? leaderBuckets.find(({ readError }) => readError)?.readError;
+}
+
+async function* appendParts(
+  groups: AsyncIterable<EntryGroup>,
+  { buckets }: BackupHeader,
+  parts: readonly OpenBackup[],
+): AsyncIterable<EntryGroup> {
+  yield* groups;
+  for (const { chunks } of parts)
+    for await (const { bucket, cells } of chunks)
+      if (buckets.includes(bucket)) yield { bucket: bucket.name, entries: cells.flat() };
 }
 
 async function* readGroups(
-  { buckets }: BackupHeader,
+  buckets: readonly BucketState[],
   snapshot: StoreSnapshot,
   state: ReadableState,
 ): AsyncIterable<EntryGroup> {

@@ -1,6 +1,12 @@
 /* The operations behind `rumeur backup create`. */
 import * as z from 'zod';
-import { defineArgument, flagOption } from '../../contract/parameter-builders.js';
+import { MAX_LIST } from '../../contract/limits.js';
+import {
+  boundedString,
+  defineArgument,
+  defineOption,
+  flagOption,
+} from '../../contract/parameter-builders.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 
 const BACKUP_ID = defineArgument({
@@ -16,6 +22,11 @@ export const BACKUP_OPERATIONS: readonly Operation[] = [
     summary: 'starts a backup of all buckets, and returns the id to pass to `readBackup`',
     options: {
       withKeys: flagOption('include the signed records of members and tokens, but never a private key'),
+      buckets: defineOption<readonly string[]>(
+        'only these local copies, by stored name. A peer uses it to complete its own backup',
+        () => z.array(boundedString(100)).max(MAX_LIST),
+        { commaSeparated: true },
+      ),
     },
     output: ({ reply }) => reply(z.strictObject({ id: z.string(), cluster: z.string() })),
     access: 'admin',
@@ -24,7 +35,7 @@ export const BACKUP_OPERATIONS: readonly Operation[] = [
     http: { method: 'POST', path: '/backups' },
     handler: async (caller, _args, options) => {
       // An HTTP caller has no lasting connection, so only the idle timeout ends its backup.
-      const disconnected = caller.watches && caller.disconnectSignal?.();
+      const disconnected = (caller.watches ?? options.buckets) && caller.disconnectSignal?.();
       return { value: await caller.service.backupStreams.startDownload(options, disconnected) };
     },
   }),

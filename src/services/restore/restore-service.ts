@@ -82,9 +82,13 @@ export class RestoreService {
   async check(name: string): Promise<RestoreCheck> {
     const { engine, config } = this.#peer;
     const { keyBytes, valueBytes, valueDepth, siblings } = config.limits;
-    const { policy } = engine.bucket(name);
+    const { policy, name: stored } = engine.bucket(name);
     const { timedOut = 0 } = await engine.request({ kind: 'compare' });
-    const peers = engine.inspector.peers();
+    const { placement } = engine;
+    const holders = placement.isPlaced(stored) ? placement.listCopies(stored) : undefined;
+    const peers = engine.inspector
+      .peers()
+      .filter(({ id }) => holders?.some(({ peer }) => peer === id) ?? true);
     return {
       cluster: config.cluster.name,
       policy: policy.name,

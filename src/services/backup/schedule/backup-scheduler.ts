@@ -6,6 +6,7 @@ import type { Config } from '../../../config/config.js';
 import type { BackupStatus } from '../../../contract/schemas/shared-reply-fields.js';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
 import { WRITERS_BUCKET } from '../../../model/base/ids.js';
+import { listStoredNames } from '../../../model/placement/stored-names.js';
 import type { PutOp } from '../../../model/write-op.js';
 import type { LogEvent } from '../../../replica/core/inputs-and-effects.js';
 import type { Engine } from '../../../runtime/replica-engine-interface.js';
@@ -140,7 +141,14 @@ export class BackupScheduler {
     const at = Math.floor(engine.now());
     const target = await openTarget(schedule.to);
     const series = new BackupSeries(target, config.cluster.name, seriesId);
-    const isEmpty = Object.values(status.status().buckets).every(({ keys }) => keys === 0);
+    const { placement } = engine;
+    // This peer does not know the key counts of the buckets that it does not serve.
+    const isEmpty =
+      placement.catalog
+        .list()
+        .flatMap(listStoredNames)
+        .every((name) => placement.getCopyState(name) === 'serving') &&
+      Object.values(status.status().buckets).every(({ keys }) => keys === 0);
     if (isEmpty && this.#read().success?.isEmpty !== true) await series.requireNoBackups();
     // Partial files go first, because they may fill the disk. A failure here must not prevent the backup.
     await series.removePartial(at, schedule.everyMs).catch((error: unknown) => {

@@ -16,6 +16,10 @@ const MAX_LINK_BACKLOG_BYTES = 32 * 2 ** 20;
 /** The operations that only peers call. */
 const PEER_OPERATIONS: readonly Operation[] = [];
 
+/** Whether a call fetches a part of the forwarding peer's backup. It never includes the trust records. */
+const isBackupCall = (name: string, options: object): boolean =>
+  name === 'readBackup' || (name === 'startBackup' && Object.keys(options).join() === 'buckets');
+
 /** The holder's end of a `Channel`. The forwarding peer has authorized the client, and charged its quotas. */
 export class HolderChannel {
   readonly #base: Caller;
@@ -33,7 +37,7 @@ export class HolderChannel {
     const { name, callerId, maxPageBytes = MAX_PAGE_BYTES } = call;
     const operation = PEER_OPERATIONS.find((one) => one.name === name) ?? findOperation(name);
     const options = validateOptions(operation, call.options);
-    this.#admit(operation, options.bucket);
+    if (!isBackupCall(name, options)) this.#admit(operation, options.bucket);
     const caller: Caller = {
       ...this.#base,
       auth: { ...ALLOW_ALL, callerId, isAllowed: (_access, bucket) => bucket === options.bucket },

@@ -1,0 +1,97 @@
+/*
+ * Completes a backup with the buckets that this peer does not serve. A holder takes a backup of only those
+ * buckets, which is called a part. This peer validates each part like any backup, and appends its entries.
+ */
+import { Buffer } from 'node:buffer';
+import { setMaxListeners } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type OpenBackup, readBackup } from '../../backup/format/read-backup.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import { RumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import type { Caller, Channel } from '../define-operation.js';
+import type { BackupParts } from './backup-dependencies.js';
+import type { BackupPage } from './backup-downloads.js';
+
+/** How long the buckets for one holder are collected, so that one part contains them all. */
+const COLLECT_MS = 100;
+
+interface PartRequest {
+  readonly buckets: BucketName[];
+  readonly part: Promise<OpenBackup | undefined>;
+}
+
+export class PartFetcher implements BackupParts {
+  readonly opened: OpenBackup[] = [];
+  readonly #closed = new AbortController();
+  readonly #caller: Caller;
+  /** The requests that are still collecting buckets. */
+  readonly #requests = new Map<Channel | 'local', PartRequest>();
+
+  constructor(caller: Caller) {
+    const { signal } = this.#closed;
+    setMaxListeners(0, signal);
+    this.#caller = { ...caller, disconnectSignal: () => signal };
+  }
+
+  async open(buckets: readonly BucketName[]): Promise<void> {
+    const submit = async (name: BucketName): Promise<unknown> =>
+      this.#caller.router.submit(this.#caller, name, {
+        isWrite: false,
+        isUnordered: true,
+        // The local copy has begun to serve in the meantime.
+        runLocal: () => this.#request('local', name),
+        runRemote: (channel) => this.#request(channel, name),
+      });
+    await Promise.allSettled(buckets.map(submit));
+  }
+
+  async #request(holder: Channel | 'local', name: BucketName): Promise<{ value: null }> {
+    const { buckets, part } = getOrCreate(this.#requests, holder, () => ({
+      buckets: [],
+      part: this.#openPart(holder).catch(() => undefined),
+    }));
+    buckets.push(name);
+    if ((await part)?.header.buckets.some((bucket) => bucket.name === name) === true) return { value: null };
+    // This error makes the router try another holder.
+    throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder has not supplied the bucket');
+  }
+
+  async #openPart(holder: Channel | 'local'): Promise<OpenBackup | undefined> {
+    await sleep(COLLECT_MS);
+    const { buckets } = this.#requests.get(holder) as PartRequest;
+    this.#requests.delete(holder);
+    const bytes = holder === 'local' ? this.#createLocally(buckets) : this.#download(holder, buckets);
+    const part = await readBackup(bytes);
+    const { catalog } = this.#caller.service.placement.engine.placement;
+    // A holder must not supply a bucket for which it was not asked.
+    const isValid = part.header.buckets.every(
+      ({ name, policy }) => buckets.includes(name) && catalog.findOwner(name)?.policy === policy,
+    );
+    if (!isValid) return undefined;
+    // Read an empty part to its end, which frees its download at the holder.
+    if (part.header.buckets.length === 0) await part.chunks[Symbol.asyncIterator]().next();
+    else this.opened.push(part);
+    return part;
+  }
+
+  #createLocally(buckets: readonly BucketName[]): AsyncIterable<Uint8Array> {
+    const bytes = this.#caller.service.backupStreams.create({ buckets });
+    this.#closed.signal.addEventListener('abort', () => void bytes.return());
+    return bytes;
+  }
+
+  async *#download(channel: Channel, buckets: readonly BucketName[]): AsyncIterable<Uint8Array> {
+    const options: object = { buckets };
+    const { id } = (await channel.call(this.#caller, 'startBackup', [], options)).value as { id: string };
+    for (let done = false; !done;) {
+      const page = (await channel.call(this.#caller, 'readBackup', [id], {})).value as BackupPage;
+      yield Buffer.from(page.data, 'base64');
+      done = page.done;
+    }
+  }
+
+  close(): void {
+    this.#closed.abort();
+  }
+}
