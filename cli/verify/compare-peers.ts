@@ -1,5 +1,5 @@
 import type { BucketComparison, DifferentWrite, PeerInfo } from '../../src/contract/schemas/status.js';
-import { RumeurError } from '../../src/model/base/errors.js';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
 import { pc } from '../format/colors.js';
 import { formatName } from '../output.js';
@@ -16,8 +16,8 @@ const REDRAW_MS = 1000;
 const MAX_LISTED_KEYS = 20;
 
 /**
- * Compares one bucket at a time, so that progress can be shown.
- * @throws RumeurError `PEER_UNREACHABLE` if no peer is connected, and the errors of `verify` for a named peer
+ * Compares the buckets that the peer holds, one at a time, so that progress can be shown.
+ * @throws RumeurError `PEER_UNREACHABLE` if no other holder is connected, and the errors of `verify` for a named peer
  */
 export async function comparePeers(
   session: CliSession,
@@ -33,15 +33,23 @@ export async function comparePeers(
   try {
     for (const bucket of buckets) {
       const options = peer === undefined ? { bucket } : { bucket, peer };
-      const { value } = await client.callWithin(timeoutMs, 'verify', options);
-      comparisons.push(...(value as BucketComparison[]));
+      try {
+        const { value } = await client.callWithin(timeoutMs, 'verify', options);
+        comparisons.push(...(value as BucketComparison[]));
+      } catch (error) {
+        // The list includes the buckets that only other peers hold.
+        if (buckets.length === 1 || toRumeurError(error).code !== 'BUCKET_UNAVAILABLE') throw error;
+      }
       progress.update(++done, done);
     }
   } finally {
     clearInterval(timer);
     progress.end();
   }
-  return comparisons;
+  if (comparisons.length > 0) return comparisons;
+  throw new RumeurError('PEER_UNREACHABLE', 'no other holder is connected: nothing to compare with', {
+    hint: '`bucket show` lists the holders of a bucket',
+  });
 }
 
 async function countLinked(client: Connection): Promise<number> {

@@ -142,18 +142,7 @@ export class Overlay implements Component {
         ),
       bucketClosed: (_turn, { bucket }) => core.addresses.pin(bucket.name, []),
       trustChanged: (turn) => core.links.forEach((link) => this.#recheckTrust(turn, link)),
-      banned: (turn, { peer }) => {
-        core.addresses.forgetPeer(peer);
-        for (const link of core.links.values())
-          if (link.hello?.peer === peer && !link.closing)
-            this.#refuse(
-              turn,
-              link,
-              'PEER_REFUSED',
-              'this peer was evicted; call addPeer to readmit it',
-              'debug',
-            );
-      },
+      banned: (turn, { peer }) => this.#onBanned(turn, peer),
     } satisfies EventListeners);
     core.tables.register('links', core.options.links, () => activeLinks(core).length);
   }
@@ -182,6 +171,19 @@ export class Overlay implements Component {
     else if (direction === 'in' && this.#core.links.size > 2 * this.#core.options.links) {
       this.#refuse(turn, link, 'OVERLOADED', 'this peer has reached its link limit');
     }
+  }
+
+  #onBanned(turn: Turn, peer: PeerId): void {
+    this.#core.addresses.forgetPeer(peer);
+    for (const link of this.#core.links.values())
+      if (link.hello?.peer === peer && !link.closing)
+        this.#refuse(
+          turn,
+          link,
+          'PEER_REFUSED',
+          'this peer was evicted; call addPeer to readmit it',
+          'debug',
+        );
   }
 
   #recheckTrust(turn: Turn, link: Link): void {

@@ -75,11 +75,10 @@ export class Verification {
       throw new RumeurError('OVERLOADED', `${MAX_REQUESTS} verify requests are already queued`, { hint });
     }
     const peers = this.#resolvePeers(target);
-    // A neighbour that does not hold a bucket is skipped, unless the caller has named both.
-    const isNamed = target !== undefined && bucket !== undefined;
+    // A neighbour that does not hold a bucket is skipped.
     const jobs = this.#resolveBuckets(bucket).flatMap((one) =>
       peers
-        .filter((peer) => isNamed || findLink(this.#core, peer)?.remoteBuckets.has(one.name))
+        .filter((peer) => findLink(this.#core, peer)?.remoteBuckets.has(one.name))
         .map((peer) => ({ peer, bucket: one })),
     );
     this.#waiting.push({ request, jobs, comparisons: [], examplesLeft: MAX_EXAMPLES });

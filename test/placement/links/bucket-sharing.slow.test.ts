@@ -83,6 +83,18 @@ test('a copy that is wiped during a flush is neither acknowledged nor announced'
   expect(new Map(b.replica.members.own?.vectors).has(ORDERS)).toBe(false);
 });
 
+test('a leaving copy acknowledges nothing', () => {
+  const [a, b] = createHolders();
+  a.write('k');
+  const dots = (a.orders as BucketState).vector.clone();
+  a.handle({ kind: 'confirm', request: 1, bucket: ORDERS, dots, wanted: 2, withinMs: 60_000 });
+  b.inTurn((turn) => setCopyState(turn, b.orders as BucketState, 'leaving'));
+  a.advance(1);
+  b.receiveFrom(a);
+  b.flush();
+  expect([b.orders?.keys, listTypes(b).includes('ackResponse')]).toEqual([1, false]);
+});
+
 test('a neighbour that announces too many buckets is disconnected', () => {
   const subject = new TestReplica();
   const link = subject.connect('A');
