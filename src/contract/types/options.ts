@@ -138,7 +138,7 @@ export interface CommitOptions {
   readonly idempotencyKey?: string | undefined;
   /**
    * How many peers, including this one, must have the write on disk before the call resolves. `majority` and
-   * `all` are computed over all cluster members, including those that are offline. If too few peers confirm,
+   * `all` are computed over the holders of the bucket, including those that are offline. If too few peers confirm,
    * the call fails with `QUORUM_NOT_REACHED`, but the write is not undone. This option adds durability, not
    * isolation: other clients can still write concurrently.
    *
