@@ -366,8 +366,8 @@ export interface Admin {
   showBucket(name: string, options?: AbortOption): Promise<BucketDetails>;
   /**
    * Changes the placement of a bucket. The data then moves in the background: see `showBucket`.
-   * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`, `ARGUMENT_INVALID`; `INVALID_STATE` for a bucket that only
-   *   config files declare, or for a change of the policy or of the number of shards
+   * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`, `ARGUMENT_INVALID`; `INVALID_STATE` for a change of the
+   *   policy or of the number of shards
    */
   updateBucket(name: string, options: AbortOption & UpdateBucketOptions): Promise<BucketDetails>;
   /**

@@ -33,9 +33,9 @@ export interface ResolvedBucket extends BucketRef {
 export class BucketNames {
   readonly #engine: Engine;
   readonly #configured: Config['buckets'];
-  /** The results of `resolve`, at most two for each bucket. They are valid for one version of one catalog. */
+  /** The results of `resolve`, at most two for each bucket. They are valid for one version of one view. */
   readonly #resolved = new Map<string, ResolvedBucket>();
-  #catalog: PlacementView['catalog'] | undefined;
+  #view: PlacementView | undefined;
   #version = 0;
 
   constructor(engine: Engine, config: Config) {
@@ -73,10 +73,10 @@ export class BucketNames {
 
   /** @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT` */
   resolve(given: string): ResolvedBucket {
-    const { catalog } = this.#engine.placement;
-    if (catalog !== this.#catalog || catalog.version !== this.#version) {
+    const { placement } = this.#engine;
+    if (placement !== this.#view || placement.version !== this.#version) {
       this.#resolved.clear();
-      [this.#catalog, this.#version] = [catalog, catalog.version];
+      [this.#view, this.#version] = [placement, placement.version];
     }
     const cached = this.#resolved.get(given);
     if (cached) return cached;

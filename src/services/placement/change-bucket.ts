@@ -4,13 +4,12 @@ import { invalidArgument } from '../../contract/parameter-builders.js';
 import type { BucketDetails, BucketIdentity } from '../../contract/schemas/buckets.js';
 import type { CreateBucketOptions, UpdateBucketOptions } from '../../contract/types/buckets.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { isBucketName, isSystemBucket } from '../../model/base/ids.js';
+import { DEFAULT_BUCKET, isBucketName, isSystemBucket } from '../../model/base/ids.js';
 import { toQualifiedName } from '../../model/placement/stored-names.js';
 import { getPolicy } from '../../model/policies/registry.js';
 import type { Caller, Operation } from '../define-operation.js';
 import { KV_OPERATIONS } from '../kv/operations.js';
-import type { ResolvedBucket } from './bucket-names.js';
-import { identifyBucket } from './describe-bucket.js';
+import { identifyBucket, isAvailable } from './describe-bucket.js';
 import type { PlacementService } from './placement-service.js';
 
 const DEFAULT_VOTERS = 3;
@@ -67,11 +66,16 @@ async function waitUntilUsable(caller: Caller, bucket: string, hasLeader: boolea
   const deadline = performance.now() + MAX_USABLE_WAIT_MS;
   const options = { bucket, limit: 1, ...(hasLeader && { consistency: 'linearizable' as const }) };
   for (;;) {
+    const isServed = caller.service.placement
+      .show(bucket)
+      .placement.every(({ holders }) => holders.some(isAvailable));
     try {
       await LIST_KEYS.run(caller, [], options);
       return;
     } catch (thrown) {
       const error = caller.service.placement.engine.closedError ?? toRumeurError(thrown);
+      // With discovery off, this peer may never have a link to a holder.
+      if (isServed && error.code === 'BUCKET_UNAVAILABLE') return;
       if (!error.retryable && error.code !== 'TIMEOUT') throw error;
       if (performance.now() > deadline)
         throw new RumeurError('TIMEOUT', `bucket '${bucket}' was created, but is not usable yet`, {
@@ -88,7 +92,7 @@ export async function updateBucket(
   given: string,
   options: UpdateBucketOptions & Pick<CreateBucketOptions, 'policy' | 'shards'>,
 ): Promise<BucketDetails> {
-  const { name, id, policy, definition } = resolveDefined(placement, given);
+  const { name, id, policy, definition } = placement.resolve(given);
   const { everywhere = false, on = everywhere ? [] : undefined, replicas, recover = false } = options;
   const changesPolicy = (options.policy ?? policy.name) !== policy.name;
   if (changesPolicy || (options.shards ?? definition?.shards) !== definition?.shards)
@@ -107,18 +111,12 @@ export async function updateBucket(
 }
 
 export async function deleteBucket(placement: PlacementService, given: string): Promise<BucketIdentity> {
-  const bucket = resolveDefined(placement, given);
+  const bucket = placement.resolve(given);
   const { name, id } = bucket;
+  if (name === DEFAULT_BUCKET)
+    throw new RumeurError('INVALID_STATE', 'the bucket `default` cannot be deleted');
   await placement.engine.request({ kind: 'changeBucket', change: { do: 'delete', name, id } });
   return identifyBucket(bucket);
-}
-
-function resolveDefined(placement: PlacementService, given: string): ResolvedBucket {
-  const bucket = placement.resolve(given);
-  if (bucket.definition) return bucket;
-  throw new RumeurError('INVALID_STATE', `bucket '${given}' is declared only in config files`, {
-    hint: 'edit the config of each peer, and restart it. The bucket `default` always exists',
-  });
 }
 
 const createExistsError = (name: string): RumeurError =>

@@ -5,6 +5,8 @@ import type { Channel, RoutedCall } from '../../define-operation.js';
 /** How long a call waits for a holder, in milliseconds. That is enough to dial one. */
 const MAX_HOLDER_WAIT_MS = 3_000;
 const RETRY_MS = 20;
+/** A call also gets this many attempts, so that a pause of this process does not use up its time. */
+const MIN_ATTEMPTS = 25;
 
 /** A channel to a holder, or this peer's own copy. */
 export type ForwardTarget = Channel | 'local';
@@ -25,6 +27,7 @@ interface QueuedCall {
   readonly reject: (error: RumeurError) => void;
   /** Set when the call first has to wait. */
   deadline?: number;
+  attempts: number;
 }
 
 /**
@@ -48,7 +51,7 @@ export class CallQueue {
   /** @param order increases with each call that the router receives */
   add(call: RoutedCall, order: number): Promise<Reply> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ call, order, resolve, reject });
+      this.#waiting.push({ call, order, resolve, reject, attempts: 0 });
       if (!this.#isBlocked) this.#resume();
     });
   }
@@ -90,9 +93,11 @@ export class CallQueue {
     const now = performance.now();
     let error: RumeurError | undefined;
     this.#waiting = [];
-    for (const queued of calls)
-      if (now < (queued.deadline ??= now + MAX_HOLDER_WAIT_MS)) this.#waiting.push(queued);
+    for (const queued of calls) {
+      queued.deadline ??= now + MAX_HOLDER_WAIT_MS;
+      if (++queued.attempts < MIN_ATTEMPTS || now < queued.deadline) this.#waiting.push(queued);
       else queued.reject((error ??= this.#source.createUnavailableError()));
+    }
     this.#isBlocked = true;
     if (this.#waiting.length === 0) this.#source.onIdle();
     else setTimeout(() => this.#resume(), RETRY_MS);

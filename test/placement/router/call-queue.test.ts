@@ -1,0 +1,44 @@
+import { expect, test } from '@jest/globals';
+import { RumeurError } from '../../../src/model/base/errors.js';
+import type { LinkId } from '../../../src/model/base/ids.js';
+import type { Engine } from '../../../src/runtime/replica-engine-interface.js';
+import type { Channel, RoutedCall } from '../../../src/services/define-operation.js';
+import { CallQueue, type Target } from '../../../src/services/placement/forwarding/call-queue.js';
+import { RelayStream } from '../../../src/services/placement/forwarding/relay-stream.js';
+
+const unavailable = new RumeurError('BUCKET_UNAVAILABLE', 'refused');
+
+test('refused calls run at the next target in their order, before a later call', async () => {
+  let target: Target = { isClosed: false } as Channel;
+  const queue = new CallQueue({
+    find: () => target,
+    onRefusal: () => undefined,
+    createUnavailableError: () => unavailable,
+    onIdle: () => undefined,
+  });
+  const [applied, refusals]: [number[], (() => void)[]] = [[], []];
+  const add = (order: number): Promise<unknown> => {
+    const call: RoutedCall = {
+      isWrite: true,
+      runLocal: () => ({ value: applied.push(order) }),
+      runRemote: () => new Promise((_, reject) => refusals.push(() => reject(unavailable))),
+    };
+    return queue.add(call, order);
+  };
+  const calls = [add(0), add(1)];
+  target = 'local';
+  calls.push(add(2));
+  for (const refuse of refusals.reverse()) refuse();
+  await Promise.all(calls);
+  expect(applied).toEqual([0, 1, 2]);
+});
+
+test.each([
+  ['is not JSON', ['{\n']],
+  ['has no known type', ['{"type":"other"}\n']],
+  ['never ends', Array<string>(200).fill('x')],
+  ['has too many elements', [`{"type":"close","channel":1,"more":[${'[],'.repeat(400_000)}0]}\n`]],
+])('a stream rejects a packet that %s', (_, payloads) => {
+  const stream = new RelayStream({} as Engine, 1 as LinkId);
+  expect(() => payloads.flatMap((text) => [...stream.receive(Buffer.from(text))])).toThrow();
+});
