@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import type { Engine } from '../../../src/runtime/replica-engine-interface.js';
@@ -28,7 +29,7 @@ test('refused calls run at the next target in their order, before a later call',
   const calls = [add(0), add(1)];
   target = 'local';
   calls.push(add(2));
-  for (const refuse of refusals.reverse()) refuse();
+  for (const refuse of refusals.reverse()) await nextTurn().then(refuse);
   await Promise.all(calls);
   expect(applied).toEqual([0, 1, 2]);
 });

@@ -73,7 +73,7 @@ function reviveFrame(described: unknown): Frame {
 }
 
 const VECTORS = new Set(['vector', 'gcWatermark', 'claims', 'context']);
-const HASHES = new Set(['vectorHash', 'stateHash', 'membersHash', 'sum', 'hash', 'base']);
+const HASHES = new Set(['vectorHash', 'stateHash', 'membersHash', 'sum', 'hash', 'base', 'payload']);
 const STAMPS = new Set(['stamp', 'number', 'seenUpTo', ...STATUS_FIELDS]);
 
 function revive(name: string, value: unknown): unknown {
