@@ -125,3 +125,23 @@ test('a peer switches to another holder when its holder stops', async () => {
   await (by === 'a' ? a : c).close();
   expect(await b.bucket('orders').get('k')).toBe(1);
 });
+
+test('in a partial view, a peer dials a holder to which it has no link', async () => {
+  const gossip = { fullMeshMaxPeers: 3, activeViewSize: 3 };
+  const a = await cluster.open('a', [], { labels: { site: 'a' }, gossip });
+  await a.createBucket('orders', ON_A);
+  await a.bucket('orders').set('k', 1);
+  const others: Peer[] = [];
+  for (let i = 0; i < 7; i++) others.push(await cluster.open(`p${i}`, [others.at(-1) ?? a], { gossip }));
+  for (const peer of others) {
+    await waitForHolders(peer, 'orders', ['a']);
+    await eventually(
+      `${peer.name} reads through a`,
+      async () =>
+        (await peer
+          .bucket('orders')
+          .get('k')
+          .catch(() => 0)) === 1,
+    );
+  }
+});

@@ -30,7 +30,7 @@ export class Forwarder {
   /** The link in use for each stored bucket. All callers keep to it, so that they read their own writes. */
   readonly #routes = new LruMap<BucketName, { readonly link: LinkId; isRefused: boolean }>(MAX_BUCKETS);
   readonly #share = new FairShare(MAX_PENDING_BYTES);
-  /** Stands for the connection of the embedded library, which never ends. */
+  /** Represents the connection of the embedded library, which never ends. */
   readonly #embedded = new AbortController().signal;
 
   constructor(engine: Engine, base: Caller) {
