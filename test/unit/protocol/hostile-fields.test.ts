@@ -161,7 +161,13 @@ describe('the decoder', () => {
     ],
     [
       'too many records',
-      [21, [O, O2], Array.from({ length: MAX_MEMBERS + 1 }, (_, i) => record({ 0: buildId(i) })).flat()],
+      [
+        21,
+        [O, O2],
+        Array.from({ length: MAX_MEMBERS + 1 }, (_, i) =>
+          record({ 0: buildId(i), 10: null, 11: null }),
+        ).flat(),
+      ],
       'too long',
     ],
 
