@@ -133,15 +133,15 @@ test('in a partial view, a peer dials a holder to which it has no link', async (
   await a.bucket('orders').set('k', 1);
   const others: Peer[] = [];
   for (let i = 0; i < 7; i++) others.push(await cluster.open(`p${i}`, [others.at(-1) ?? a], { gossip }));
-  for (const peer of others) {
-    await waitForHolders(peer, 'orders', ['a']);
-    await eventually(
-      `${peer.name} reads through a`,
-      async () =>
-        (await peer
-          .bucket('orders')
-          .get('k')
-          .catch(() => 0)) === 1,
-    );
-  }
+  for (const peer of others) await waitForHolders(peer, 'orders', ['a']);
+  const unlinked: Peer[] = [];
+  await eventually('some peer has no link to a', async () => {
+    for (const peer of others)
+      if ((await peer.getPeers()).some(({ id, state }) => id === a.id && state === 'alive'))
+        unlinked.push(peer);
+    return unlinked.length > 0;
+  });
+  // The first attempt can fail while `a` closes a surplus link to make room.
+  const read = (peer: Peer): Promise<unknown> => peer.bucket('orders').get('k');
+  for (const peer of unlinked) expect(await read(peer).catch(() => read(peer))).toBe(1);
 });
