@@ -35,6 +35,7 @@ import { LocalEngine } from '../runtime/local-engine.js';
 import { TableRegistry } from '../model/base/table-size-metrics.js';
 import { createServices } from './create-services.js';
 import { MAX_WRITE_BYTES } from '../runtime/loop-queues.js';
+import { connectRemoteKeys } from '../services/ephemeral/operations.js';
 
 /**
  * Extra connections allowed on top of the limits for peer and client connections. The extra connections serve
@@ -136,6 +137,7 @@ export class PeerNode {
       logger.error({ event, err: error }, `'${event}' failed: ${error.message}`);
     this.#router = new BucketRouter(engine, () => this.dispatcher.defaultCaller);
     this.dispatcher = new Dispatcher(this.services, config.limits, this.#router);
+    connectRemoteKeys(this.dispatcher.defaultCaller);
     http.registerTables?.(tables);
     security?.registerTables(tables);
     if (security) http.mount('/membership/').on('request', security.serveMembershipProof);

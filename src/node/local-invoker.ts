@@ -10,6 +10,7 @@ import { LOCAL_ROUTER } from '../services/define-operation.js';
 import type { Caller, Dispatcher } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
 import { Bookmark } from '../services/watch/cursor-cache.js';
+import { openFeed, RoutedWatch, type StreamScope } from '../services/watch/routed-streams.js';
 
 /**
  * The page size for embedded peers. Small pages keep the event loop responsive, and extra pages are cheap
@@ -42,12 +43,13 @@ export function createLocalInvoker(
       let source: StreamSource | undefined;
       const keep = (opened: StreamSource): string => ((source = opened), '');
       const watches: Caller['watches'] = {
-        start: (bucket, prefix) => keep(openWatch(service, bucket, prefix)),
-        follow: (bucket, prefix, since) => keep(openFeed(service, bucket, prefix, since)),
+        start: (bucket, prefix, _raw, since) =>
+          keep(openWatch(new RoutedWatch(caller, { bucket, prefix }, since))),
+        follow: (bucket, prefix, since) => keep(readFeed(caller, { bucket, prefix }, since)),
         subscribe: (pattern) => keep(openSubscription(service, pattern)),
         stop: () => false,
       };
-      // The `watch` and `subscribe` handlers are synchronous, so only a session can delay the start.
+      // Only a session or a remote holder can delay the start.
       const started = dispatcher.call(name, args, options, { ...caller, watches });
       const getSource = (): StreamSource => source as StreamSource;
       return started instanceof Promise ? deferSource(started.then(getSource)) : getSource();
@@ -68,15 +70,15 @@ function deferSource(opening: Promise<StreamSource>): StreamSource {
 
 const toItem = (change: RowChange): StreamItem => formatChange(change, (value) => ({ value }));
 
-function openWatch({ watch }: Services, bucket: string, prefix: string): StreamSource {
-  const bookmark = new Bookmark(() => watch.cursor(bucket, prefix));
+function openWatch(watch: RoutedWatch): StreamSource {
+  const bookmark = new Bookmark(watch.getCursor);
   const buffer = new StreamBuffer<StreamItem>(
     (push): (() => void) => {
       const onChange = (change: RowChange): void => {
         bookmark.countDelivery();
         push(toItem(change), change.key.length + (change.value?.length ?? 0));
       };
-      return watch.watch(bucket, prefix, onChange, (error) => buffer.fail(error));
+      return watch.start(onChange, (error) => buffer.fail(error));
     },
     { getCursor: () => bookmark.cursor },
   );
@@ -87,9 +89,9 @@ const openSubscription = ({ pubsub }: Services, pattern: string): StreamSource =
   new StreamBuffer((push) => pubsub.subscribe(pattern, (one) => push({ ...one }, one.message.length)));
 
 /** Opens a change feed. It needs no buffer, because the reader pulls changes from the store on demand. */
-function openFeed({ watch }: Services, bucket: string, prefix: string, since: string): StreamSource {
+function readFeed(caller: Caller, scope: StreamScope, since: string): StreamSource {
   const ending = new AbortController();
-  const items = flattenFeed(watch.changes(bucket, prefix, since, ending.signal));
+  const items = flattenFeed(openFeed(caller, scope, since, ending.signal));
   return {
     next: () => items.next(),
     // Abort before calling `return`. Otherwise a generator that is waiting for a change would not finish

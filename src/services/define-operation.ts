@@ -47,7 +47,8 @@ export interface AuthContext {
  * `stop`.
  */
 export interface Subscriptions {
-  start(bucket: string, prefix: string, raw: boolean): string;
+  /** @param since the cursor from a holder, if this peer does not serve the bucket */
+  start(bucket: string, prefix: string, raw: boolean, since?: string): string;
   follow(bucket: string, prefix: string, since: string, raw: boolean): string;
   subscribe(pattern: string, raw: boolean): string;
   /** Stops a watch or subscription, and returns whether its id existed. */
@@ -157,7 +158,7 @@ export interface RowsReply {
   readonly value: AsyncIterable<readonly unknown[]>;
 }
 
-interface Definition<A extends readonly Argument[], O extends OptionSet> extends Omit<
+export interface Definition<A extends readonly Argument[], O extends OptionSet> extends Omit<
   OperationSpec,
   'args' | 'options'
 > {

@@ -116,7 +116,7 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
         ),
     });
   for (const { url, items, operation } of STREAMS)
-    app.get(url, (request, reply) => STREAM_SENDERS[items](service, operation, request, reply));
+    app.get(url, (request, reply) => STREAM_SENDERS[items](defaultCaller, operation, request, reply));
   addProbes(app, service);
   addMetrics(app, service, { ...options, meter });
   addDocsRoutes(app, service, options.name);

@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import { formatChange, toListedValue, renderLine } from '../../contract/value-codec.js';
 import type { OperationSpec } from '../../contract/operation.js';
-import type { Services } from '../../services/dispatcher.js';
+import { type Caller, callHolder, FIND_CURSOR, openFeed } from '../../services/dispatcher.js';
 import type { RowChange, FeedBatch } from '../../contract/types/watch-and-topic-events.js';
 import { checkKeyPart, checkKey } from '../../contract/key-value-validation.js';
 import { type RequestParts, parseQuery } from './request.js';
@@ -29,7 +29,7 @@ export const sendStream = (reply: FastifyReply, isSse: boolean, texts: AsyncIter
 
 /** `GET /changes`: the feed, as NDJSON or as server-sent events. */
 export async function sendChanges(
-  service: Services,
+  base: Caller,
   operation: OperationSpec,
   request: FastifyRequest,
   reply: FastifyReply,
@@ -38,15 +38,19 @@ export async function sendChanges(
   const { query, headers } = request as RequestParts;
   const { bucket: name = DEFAULT_BUCKET, prefix = '', since = 'now' } = parseQuery(operation, query);
   checkKeyPart(prefix, 'the prefix');
-  const bucket = service.placement.resolveLocal(name);
+  const bucket = base.service.placement.resolveOne(name);
   const controller = new AbortController();
   reply.raw.once('close', () => controller.abort());
   const session = readSessionHeader(request);
-  const auth = request.server.getAuthContext(request);
-  if (session !== undefined)
-    await service.sessions.waitFor(session, bucket, { auth, signal: controller.signal });
+  const caller = {
+    ...base,
+    auth: request.server.getAuthContext(request),
+    disconnectSignal: () => controller.signal,
+  };
+  // This call waits for the writes of the session.
+  if (session !== undefined) await callHolder(FIND_CURSOR, caller, [], { bucket, session });
   const from = (start: string): AsyncIterable<FeedBatch> =>
-    service.watch.changes(bucket, prefix, start, controller.signal);
+    openFeed(caller, { bucket, prefix }, start, controller.signal);
   const last = headers['last-event-id'];
   const text = isSse
     ? toServerSentEvents(from, typeof last === 'string' && last !== '' ? last : since)
@@ -125,7 +129,7 @@ export const getTopicPattern = ({ params }: FastifyRequest): string =>
 
 /** `GET /topics/{pattern}`: streams new messages as server-sent events or NDJSON. */
 export function sendTopics(
-  service: Services,
+  { service }: Caller,
   operation: OperationSpec,
   request: FastifyRequest,
   reply: FastifyReply,

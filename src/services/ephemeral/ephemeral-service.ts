@@ -1,6 +1,6 @@
 import { waitAtMost } from '../../contract/abort.js';
 import { copyString } from '../../model/base/bytes.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { TableRegistry } from '../../model/base/table-size-metrics.js';
@@ -12,7 +12,7 @@ import { toRestoreVersion } from '../../model/ephemeral-keys.js';
 import { getVersion, type Version } from '../../model/renewals-and-invalidations.js';
 import { stampMillis } from '../../model/timestamp.js';
 import { getExpiry, hasValue, type ReadClock } from '../../model/ttl.js';
-import type { PutOp } from '../../model/write-op.js';
+import type { LocalOp, PutOp } from '../../model/write-op.js';
 import { FrameUpdate } from '../../replica/core/frame-update.js';
 import type { ChangeList, Delivery } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener, ReadableState } from '../../runtime/replica-engine-interface.js';
@@ -22,6 +22,11 @@ import { type EphemeralKey, EphemeralKeyIndex } from './key-index.js';
 import { LocalOwner, MAX_KEYS_PER_CLIENT, toKeyId } from './local-owner.js';
 import { ReleaseQueue } from './release-queue.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
+import type { Reply } from '../../contract/operation.js';
+import { parseStoredName } from '../../model/placement/stored-names.js';
+import { dotFromText } from '../../model/vector/dot.js';
+import { type KeyClaim, RemoteKeys } from './remote-keys.js';
+import { createRecoveringError } from '../kv/reads/reader-provider.js';
 
 /** The maximum number of ephemeral keys that one peer hosts. */
 const MAX_HOSTED_KEYS = 100_000;
@@ -29,6 +34,8 @@ const MAX_HOSTED_KEYS = 100_000;
 const MAX_SILENCE_MS = 3_600_000;
 /** How long a closing peer waits for its releases. */
 const CLOSE_TIMEOUT_MS = 5_000;
+/** After these errors of a forwarded write, the key may exist. */
+const MAY_HAVE_WRITTEN: readonly string[] = ['PEER_UNREACHABLE', 'CLOSED', 'QUORUM_NOT_REACHED'];
 
 /**
  * Tracks the ephemeral keys in the store (see `model/ephemeral-keys.ts`). It hides and shows them as their
@@ -51,6 +58,7 @@ export class EphemeralService implements EngineListener {
   readonly #owners = new Map<number, LocalOwner>();
   /** Counts the keys of the open owners, by caller id. */
   readonly #share = new FairShare(MAX_HOSTED_KEYS);
+  readonly remoteKeys = new RemoteKeys(this.#share);
   readonly #listeners: ((bucket: BucketName, key: string) => void)[] = [];
   #nextOwner = 0;
   #state: ReadableState;
@@ -62,7 +70,8 @@ export class EphemeralService implements EngineListener {
     this.#releases = new ReleaseQueue(engine);
     const maxSilenceMs = Math.max(HOST_TIMEOUT_MS, Math.min(MAX_SILENCE_MS, evictAfterMs));
     this.#hosts = new HostMonitor(engine, {
-      hasKeys: (host) => this.#index.byHost.has(host),
+      hasKeys: (host) =>
+        this.#index.byHost.has(host) || (host === this.#hosts.self && this.remoteKeys.size > 0),
       onChange: (host) => this.#emitVisibility(this.#index.byHost.get(host) ?? []),
       onSilence: (host, silentMs) => {
         this.#reloadIfReopened();
@@ -82,7 +91,7 @@ export class EphemeralService implements EngineListener {
   }
 
   get #hostedCount(): number {
-    return this.#index.byHost.get(this.#hosts.self)?.size ?? 0;
+    return (this.#index.byHost.get(this.#hosts.self)?.size ?? 0) + this.remoteKeys.size;
   }
 
   /** Adds a listener that is called for each key that was hidden or shown. */
@@ -112,7 +121,9 @@ export class EphemeralService implements EngineListener {
 
   closeOwner(owner: LocalOwner): void {
     if (this.#owners.delete(owner.id[1])) this.#share.charge(owner.callerId, -owner.keys.size);
+    owner.isClosed = true;
     this.#releases.add(owner.keys);
+    if (this.remoteKeys.count(owner) > 0) void this.remoteKeys.flush();
   }
 
   /**
@@ -128,7 +139,8 @@ export class EphemeralService implements EngineListener {
   ): Promise<T> {
     const current = this.#index.inBucket(bucket)?.get(key);
     const id = toKeyId({ bucket, key });
-    if (!(current && owner.keys.has(current)) && !owner.pending.has(id)) {
+    const isHeld = (current !== undefined && owner.keys.has(current)) || this.remoteKeys.has(owner, id);
+    if (!isHeld && !owner.pending.has(id)) {
       this.#checkRoom(owner);
       owner.pending.add(id);
     }
@@ -141,9 +153,48 @@ export class EphemeralService implements EngineListener {
     }
   }
 
+  /** Like `write`, for a write that a holder performs. */
+  writeRemote(
+    owner: LocalOwner,
+    bucket: BucketName,
+    key: string,
+    send: () => Promise<Reply>,
+  ): Promise<Reply> {
+    return this.write(owner, { bucket, key, restores: undefined }, async () => {
+      try {
+        const reply = await send();
+        this.remoteKeys.add(owner, bucket, key, (reply.value as { version?: string }).version);
+        return reply;
+      } catch (thrown) {
+        if (MAY_HAVE_WRITTEN.includes(toRumeurError(thrown).code)) this.remoteKeys.add(owner, bucket, key);
+        throw thrown;
+      }
+    });
+  }
+
+  /**
+   * Checks the keys of another host, and releases those that it asks to release.
+   * @returns for each key, whether this copy has received its write and no longer has its value
+   */
+  settle(bucket: string, claims: readonly KeyClaim[]): Promise<boolean[]> {
+    const { name, vector } = this.#engine.bucket(bucket);
+    const { view, error, isComplete } = this.#engine.state;
+    if (error ?? !isComplete) throw error ?? createRecoveringError();
+    const ops: LocalOp[] = [];
+    const areGone = claims.map(({ key, owner, version, release }) => {
+      const [entry] = view.get(name, key);
+      const isHeld = entry && hasValue(entry) && getOwner(entry)?.join() === owner.join();
+      if (isHeld && release) ops.push({ key, invalidates: getVersion(entry), owner });
+      if (isHeld && !release && getExpiry(entry) > this.#engine.now()) return false;
+      return version === undefined || vector.covers(dotFromText(version));
+    });
+    return ops.length === 0 ? Promise.resolve(areGone) : this.#engine.write(name, ops, () => areGone);
+  }
+
   /** Applies the limits of the connection, of its token and of this peer. */
-  #checkRoom({ keys, pending, isEmbedded, callerId }: LocalOwner): void {
-    const held = keys.size + pending.size;
+  #checkRoom(owner: LocalOwner): void {
+    const { keys, pending, isEmbedded, callerId } = owner;
+    const held = keys.size + pending.size + this.remoteKeys.count(owner);
     const hasRoom = this.#share.hasRoom(callerId, pending.size + 1) && this.#hostedCount < MAX_HOSTED_KEYS;
     if (hasRoom && (isEmbedded || held < MAX_KEYS_PER_CLIENT)) return;
     throw new RumeurError('OVERLOADED', `this writer has ${held} ephemeral keys, its current limit`, {
@@ -174,9 +225,15 @@ export class EphemeralService implements EngineListener {
   }
 
   onCopyChange({ bucket, after }: CopyChange): void {
-    if (after !== undefined) return;
-    for (const key of [...(this.#index.inBucket(bucket)?.values() ?? [])])
-      this.#remove(key, undefined, undefined);
+    if (after === 'serving') return;
+    const isDeleted = this.#engine.placement.catalog.isDeleted(parseStoredName(bucket));
+    for (const key of [...(this.#index.inBucket(bucket)?.values() ?? [])]) {
+      if (after === undefined) this.#remove(key, undefined, undefined);
+      if (isDeleted || key.owner[0] !== this.#hosts.self) continue;
+      const closed = (): LocalOwner =>
+        Object.assign(new LocalOwner(key.owner, undefined), { isClosed: true });
+      this.remoteKeys.add(this.#findLocalOwner(key.owner) ?? closed(), bucket, key.key);
+    }
   }
 
   onDelivery(delivery: Delivery): void {
@@ -264,11 +321,12 @@ export class EphemeralService implements EngineListener {
     for (const owner of this.#owners.values()) this.closeOwner(owner);
     if (this.#hosts.size === 0 || this.#engine.failure) return;
     const released = Promise.resolve(this.#engine.whenApplied()).then(() => this.#releases.draining);
-    await waitAtMost(released, CLOSE_TIMEOUT_MS);
+    await waitAtMost(Promise.all([released, this.remoteKeys.flush()]), CLOSE_TIMEOUT_MS);
   }
 
   onClose(): void {
     this.#hosts.stop();
+    this.remoteKeys.stop();
   }
 }
 

@@ -5,8 +5,9 @@ import { toUserName } from '../../model/placement/stored-names.js';
 /** The maximum number of ephemeral keys of one client connection. */
 export const MAX_KEYS_PER_CLIENT = 10_000;
 
-export const toKeyId = ({ bucket, key }: Pick<EphemeralKey, 'bucket' | 'key'>): string =>
-  `${toUserName(bucket)}/${key}`;
+type KeyName = Pick<EphemeralKey, 'bucket' | 'key'>;
+
+export const toKeyId = ({ bucket, key }: KeyName): string => `${toUserName(bucket)}/${key}`;
 
 /** An owner that this peer hosts: a client connection, or the embedded library. */
 export class LocalOwner {
@@ -16,6 +17,7 @@ export class LocalOwner {
   readonly keys = new Set<EphemeralKey>();
   /** The ids of new keys whose writes are not applied yet. */
   readonly pending = new Set<string>();
+  isClosed = false;
   /** The ids of the keys that were replaced or deleted. */
   readonly #lost = new Set<string>();
 
@@ -30,12 +32,16 @@ export class LocalOwner {
 
   add(added: EphemeralKey): void {
     this.keys.add(added);
-    this.pending.delete(toKeyId(added));
-    this.#lost.delete(toKeyId(added));
+    this.markHeld(added);
+  }
+
+  markHeld(held: KeyName): void {
+    this.pending.delete(toKeyId(held));
+    this.#lost.delete(toKeyId(held));
   }
 
   /** Records a key that the client must not restore. The embedded library never restores keys. */
-  markLost(lost: EphemeralKey): void {
+  markLost(lost: KeyName): void {
     if (!this.isEmbedded && this.#lost.size < MAX_KEYS_PER_CLIENT) this.#lost.add(toKeyId(lost));
   }
 

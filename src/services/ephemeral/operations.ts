@@ -7,6 +7,9 @@ import { stampFromText } from '../../model/timestamp.js';
 import { dotFromText, isDotText } from '../../model/vector/dot.js';
 import type { PutOp } from '../../model/write-op.js';
 import { type Caller, defineOperation, type Operation } from '../define-operation.js';
+import { getBucket, pickOptions } from '../../contract/shared-options.js';
+import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
+import { MAX_SETTLED_KEYS } from './remote-keys.js';
 
 /** The options that `set` has for ephemeral keys. */
 export const EPHEMERAL_OPTIONS = {
@@ -54,6 +57,41 @@ function parseOriginalWrite(text: string | undefined): Version | undefined {
   const [stamp, dot] = [stampFromText(text.slice(0, 16)), text.slice(17)];
   if (stamp !== undefined && isDotText(dot)) return { ...dotFromText(dot), stamp };
   throw invalidArgument('option "restores" must be the timestamp and version of a write, joined by a dot');
+}
+
+/** The owner in a message from another peer. */
+export const ownerSchema = z.tuple([z.string().regex(/^[\w-]{21}\.[\w-]{10}$/), z.int().nonnegative()]);
+
+const claim = z.object({
+  key: z.string(),
+  owner: ownerSchema,
+  version: z.string().refine(isDotText).optional(),
+  release: z.boolean(),
+});
+const claims = z.array(claim).max(MAX_SETTLED_KEYS);
+
+export const SETTLE_KEYS = definePeerOperation({
+  name: 'settleKeys',
+  args: [
+    {
+      name: 'claims',
+      description: 'the keys to check or release',
+      example: [],
+      schema: () => claims,
+      parse: (given) => claims.parse(given),
+    },
+  ],
+  options: pickOptions('bucket'),
+  access: 'write',
+  handler: async ({ service }, [given], options) => ({
+    value: await service.ephemeral.settle(getBucket(options), given),
+  }),
+});
+
+/** Lets the ephemeral service reach the holders of buckets. @param caller a caller without limits */
+export function connectRemoteKeys(caller: Caller): void {
+  caller.service.ephemeral.remoteKeys.settle = async (bucket, given) =>
+    (await callHolder(SETTLE_KEYS, caller, [given], { bucket })).value as boolean[];
 }
 
 export const EPHEMERAL_OPERATIONS: readonly Operation[] = [

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { EphemeralKey } from './key-index.js';
+import { findCopyError } from '../kv/reads/serving-copy.js';
 
 const MAX_KEYS_PER_COMMIT = 250;
 /** The commits of a round share one flush, so that releases keep up with clients that write in parallel. */
@@ -51,7 +52,9 @@ export class ReleaseQueue {
 
   async #writeBatch(batch: readonly EphemeralKey[]): Promise<void> {
     const ops = batch.map(({ key, version, owner }) => ({ key, invalidates: version, owner }));
-    await this.#engine.write((batch[0] as EphemeralKey).bucket, ops, () => undefined);
+    const { bucket } = batch[0] as EphemeralKey;
+    // A copy that does not serve accepts no writes. `RemoteKeys` or another holder releases its keys.
+    if (!findCopyError(this.#engine, bucket)) await this.#engine.write(bucket, ops, () => undefined);
     for (const key of batch) this.#queued.delete(key);
   }
 }

@@ -97,7 +97,17 @@ function createCall(
     isWrite: operation.access !== 'read',
     measure: () => measureText(format()) + (options.session?.length ?? 0),
     runLocal: () => operation.execute(caller, given, options),
-    runRemote: (channel) => channel.call(caller, operation.name, format(), options),
+    runRemote: (channel) => {
+      const send = (): Promise<Reply> => channel.call(caller, operation.name, format(), options);
+      const owner = 'ephemeral' in options && options.ephemeral === true && caller.getOwner?.();
+      if (!owner) return send();
+      return caller.service.ephemeral.writeRemote(
+        owner,
+        options.bucket as BucketName,
+        String(format()[0]),
+        send,
+      );
+    },
   };
 }
 

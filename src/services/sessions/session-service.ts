@@ -131,11 +131,6 @@ export class SessionService implements EngineListener {
     return this.#whenCaughtUp(session, name, options.session?.length ?? 0, caller, execute);
   }
 
-  /** Waits until this peer has the writes of a session in a bucket. Errors are the same as for `run`. */
-  waitFor(token: string, bucket: string, caller: SessionCaller): MaybePromise<void> {
-    return this.#whenCaughtUp(this.#parse(token), bucket, token.length, caller, () => undefined);
-  }
-
   /** Returns a token for every write that this peer has now. */
   getPeerToken(): string {
     const buckets = this.#engine.buckets();

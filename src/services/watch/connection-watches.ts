@@ -6,6 +6,7 @@ import type { RowChange, FeedBatch } from '../../contract/types/watch-and-topic-
 import { formatChange } from '../../contract/value-codec.js';
 import { createOverflowError } from '../../contract/stream-buffer.js';
 import type { Caller } from '../define-operation.js';
+import { openFeed, RoutedWatch } from './routed-streams.js';
 
 /** Milliseconds between checks of a slow client's backlog. */
 const BACKLOG_POLL_MS = 50;
@@ -18,7 +19,7 @@ export interface WatchLimits {
   readonly clientBufferBytes: number;
 }
 
-type WatchClient = Pick<Caller, 'service' | 'auth' | 'codec'> & {
+type WatchClient = Caller & {
   readonly limits: WatchLimits;
   /** Whether the client expects the markers that `CLUSTER_HANDSHAKE` describes. */
   readonly isClusterClient?: boolean;
@@ -56,13 +57,12 @@ export class ConnectionWatches {
   }
 
   /** @throws `BUCKET_UNKNOWN`, `OVERLOADED` */
-  start(bucket: string, prefix: string, raw: boolean): string {
-    const getCursor = (): string => this.#client.service.watch.cursor(bucket, prefix);
+  start(bucket: string, prefix: string, raw: boolean, since?: string): string {
+    const watch = new RoutedWatch(this.#client, { bucket, prefix }, since);
+    const { getCursor } = watch;
     const bookmark = new Bookmark(getCursor);
     const id = this.#add((id) =>
-      this.#client.service.watch.watch(
-        bucket,
-        prefix,
+      watch.start(
         (change) => this.#deliver(id, change, raw),
         (error) => this.#end(id, this.#client.auth.redactError(error).toBody()),
       ),
@@ -91,7 +91,7 @@ export class ConnectionWatches {
   follow(bucket: string, prefix: string, since: string, raw: boolean): string {
     return this.#add((id) => {
       const controller = new AbortController();
-      const feed = this.#client.service.watch.changes(bucket, prefix, since, controller.signal);
+      const feed = openFeed(this.#client, { bucket, prefix }, since, controller.signal);
       if (this.#client.isClusterClient) {
         const isCursor = since !== 'now' && since !== 'start';
         const cursor = isCursor ? since : this.#client.service.watch.cursor(bucket, prefix, since);

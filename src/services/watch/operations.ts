@@ -1,10 +1,13 @@
 import * as z from 'zod';
 import { RumeurError } from '../../model/base/errors.js';
-import { getBucket, pickOptions } from '../../contract/shared-options.js';
+import { getBucket, type Options, pickOptions } from '../../contract/shared-options.js';
 import { defineArgument } from '../../contract/parameter-builders.js';
 import { quote } from '../../contract/did-you-mean.js';
 import { checkKeyPart } from '../../contract/key-value-validation.js';
 import { type Caller, defineOperation, type Operation, type Subscriptions } from '../define-operation.js';
+import type { Reply } from '../../contract/operation.js';
+import { callHolder } from '../placement/peer-operation.js';
+import { FIND_CURSOR } from './routed-streams.js';
 
 const WATCH_ID = defineArgument({
   name: 'id',
@@ -34,6 +37,18 @@ export const defineStopOperation = (name: string, summary: string): Operation =>
       });
     },
   });
+
+/** Asks a holder where the stream starts. The holder first waits for the writes of the session. */
+async function watchAtHolder(caller: Caller, { raw = false, ...options }: Options): Promise<Reply> {
+  const { prefix = '', since } = options;
+  checkKeyPart(prefix, 'the prefix');
+  const [watches, bucket] = [getSubscriptions(caller), getBucket(options)];
+  const cursor = String((await callHolder(FIND_CURSOR, caller, [], options)).value);
+  if (caller.disconnectSignal?.().aborted === true)
+    throw new RumeurError('CLOSED', 'the client has disconnected');
+  if (since !== undefined) return { value: { id: watches.follow(bucket, prefix, cursor, raw) } };
+  return { value: { id: watches.start(bucket, prefix, raw, cursor), cursor } };
+}
 
 export const WATCH_OPERATIONS: readonly Operation[] = [
   defineOperation({
@@ -66,6 +81,13 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
       if (since !== undefined) return { value: { id: watches.follow(bucket, prefix, since, raw) } };
       const cursor = caller.service.watch.cursor(bucket, prefix);
       return { value: { id: watches.start(bucket, prefix, raw), cursor } };
+    },
+    route: (operation, caller, args, options, name) => {
+      const { placement } = caller.service;
+      const routed = { ...options, bucket: placement.resolveOne(name) };
+      return placement.engine.placement.getCopyState(routed.bucket) === 'serving'
+        ? operation.execute(caller, args, routed)
+        : watchAtHolder(caller, routed);
     },
   }),
   defineStopOperation('unwatch', 'ends a watch'),

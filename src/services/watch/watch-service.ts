@@ -18,6 +18,7 @@ import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
 import { findCopyError } from '../kv/reads/serving-copy.js';
 import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
 
 /**
  * Delivers key changes in two ways: live to watchers, and through a change feed that resumes from a cursor.
@@ -93,9 +94,14 @@ export class WatchService implements EngineListener {
     // Load the stored TTLs, so that watchers are also notified of the expiry of values that were written
     // before this peer started.
     this.#ttl.load();
-    const error = findCopyError(this.#engine, this.#engine.bucket(bucket).name);
+    return this.#watchers.add(this.#getServing(bucket).name, { prefix, listener, onEnd });
+  }
+
+  #getServing(name: string): BucketState {
+    const bucket = this.#engine.bucket(name);
+    const error = findCopyError(this.#engine, bucket.name);
     if (error) throw error;
-    return this.#watchers.add(bucket as BucketName, { prefix, listener, onEnd });
+    return bucket;
   }
 
   /** Returns a cursor that is positioned after every write that this peer currently has, or before the first. */
@@ -110,7 +116,7 @@ export class WatchService implements EngineListener {
    */
   changes(bucket: string, prefix: string, since: string, signal: AbortSignal): AsyncIterable<FeedBatch> {
     const reader = new FeedReader(
-      this.#engine.bucket(bucket),
+      this.#getServing(bucket),
       prefix,
       since,
       this.#writerTables,

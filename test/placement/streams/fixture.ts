@@ -67,3 +67,11 @@ export class Recorder {
     return eventually('the stream ends', () => this.error);
   }
 }
+
+/** Waits until a peer sees exactly these holders, and all of them serve. */
+export const waitForHolders = (db: Database, bucket: string, names: readonly string[]): Promise<boolean> =>
+  eventually(`the holders are ${names.join()}`, async () => {
+    const { placement } = await db.showBucket(bucket);
+    const found = placement.flatMap(({ holders }) => holders.map(({ name, state }) => `${name} ${state}`));
+    return found.sort().join() === names.map((name) => `${name} serving`).join();
+  });

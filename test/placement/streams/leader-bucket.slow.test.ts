@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import type { Database, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { waitForBucket, withPeers } from './fixture.js';
+import { waitForBucket, waitForHolders, withPeers } from './fixture.js';
 
 const LEADER = { policy: 'leader' } as const;
 const SEATS = { bucket: 'seats' };
@@ -57,6 +57,26 @@ describe('a leader bucket that is created at run time', () => {
       await eventually('the request waits', async () => (await peer.locks.query(SEATS)).pending.length === 1);
       await peer.deleteBucket('seats');
       expect(await waiting).toMatchObject({ code: 'BUCKET_UNKNOWN' });
+    }),
+    60_000,
+  );
+
+  test(
+    'moves its votes with its copies, and keeps a lock that a non-holder has acquired',
+    withPeers(async (fixture) => {
+      const one = await fixture.start('one', undefined, { labels: { site: 'old' } });
+      const two = await fixture.start('two', one, { labels: { site: 'new' } });
+      const other = await fixture.start('other', one);
+      await one.createBucket('seats', { ...LEADER, on: ['site=old'] });
+      await waitForHolders(other, 'seats', ['one']);
+      await holdLock(other, SEATS);
+
+      await one.updateBucket('seats', { on: ['site=new'] });
+      await waitForHolders(other, 'seats', ['two']);
+      expect((await two.voters(SEATS)).voters.map(({ name }) => name)).toEqual(['two']);
+      await one.close();
+      const { held } = await eventually('the new voter leads', () => other.locks.query(SEATS));
+      expect(held).toHaveLength(1);
     }),
     60_000,
   );

@@ -9,12 +9,15 @@ import type { Caller, Operation } from '../../define-operation.js';
 import { findOperation, validateOptions } from '../../dispatcher.js';
 import { MARKING_CODEC } from './marked-values.js';
 import type { PacketOf, RelayStream } from './relay-stream.js';
+import { LocalOwner } from '../../ephemeral/local-owner.js';
+import { SETTLE_KEYS } from '../../ephemeral/operations.js';
+import { FIND_CURSOR, PULL_FEED } from '../../watch/routed-streams.js';
 
 /** A link with more unread bytes gets no further replies to reads. */
 const MAX_LINK_BACKLOG_BYTES = 32 * 2 ** 20;
 
 /** The operations that only peers call. */
-const PEER_OPERATIONS: readonly Operation[] = [];
+const PEER_OPERATIONS: readonly Operation[] = [FIND_CURSOR, PULL_FEED, SETTLE_KEYS];
 
 /** Whether a call fetches a part of the forwarding peer's backup. It never includes the trust records. */
 const isBackupCall = (name: string, options: object): boolean =>
@@ -34,7 +37,7 @@ export class HolderChannel {
 
   /** Runs a call on this peer's copy. It is never forwarded again. */
   execute(call: PacketOf<'call'>): MaybePromise<Reply> {
-    const { name, callerId, maxPageBytes = MAX_PAGE_BYTES } = call;
+    const { name, callerId, owner, maxPageBytes = MAX_PAGE_BYTES } = call;
     const operation = PEER_OPERATIONS.find((one) => one.name === name) ?? findOperation(name);
     const options = validateOptions(operation, call.options);
     if (!isBackupCall(name, options)) this.#admit(operation, options.bucket);
@@ -44,6 +47,7 @@ export class HolderChannel {
       codec: MARKING_CODEC,
       maxPageBytes: Math.min(maxPageBytes, MAX_PAGE_BYTES),
       disconnectSignal: () => this.#closed.signal,
+      ...(owner && { getOwner: () => new LocalOwner(owner, undefined) }),
     };
     const reply = operation.execute(caller, call.args, options);
     return operation.access === 'read' ? andThen(reply, (read) => (this.#checkBacklog(), read)) : reply;

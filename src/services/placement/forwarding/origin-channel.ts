@@ -41,6 +41,7 @@ export class OriginChannel implements Channel {
       args: args.filter((argument) => argument !== undefined),
       options: { ...options, signal: undefined },
       callerId: caller.auth.callerId,
+      owner: 'ephemeral' in options ? caller.getOwner?.().id : undefined,
       maxPageBytes: caller.maxPageBytes,
     });
     const reply = await new Promise((resolve, reject) => this.#pending.set(id, { resolve, reject }));

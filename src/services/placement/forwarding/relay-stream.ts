@@ -8,6 +8,7 @@ import { ERROR_CODES, RumeurError } from '../../../model/base/errors.js';
 import type { LinkId } from '../../../model/base/ids.js';
 import { MAX_ELEMENTS } from '../../../protocol/limits.js';
 import type { Engine } from '../../../runtime/replica-engine-interface.js';
+import { ownerSchema } from '../../ephemeral/operations.js';
 
 /** It fits the largest batch or page, even if every character of its values needs an escape. */
 const MAX_PACKET_BYTES = 24 * 2 ** 20;
@@ -32,6 +33,8 @@ const packet = z.discriminatedUnion('type', [
     args: z.array(z.unknown()).max(2),
     options: fields,
     callerId: z.string().max(128).optional(),
+    /** The owner of an ephemeral write. Its host is the forwarding peer. */
+    owner: ownerSchema.readonly().optional(),
     maxPageBytes: z.int().positive().optional(),
   }),
   z.object({ type: z.literal('close'), channel: id }),

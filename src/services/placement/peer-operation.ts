@@ -1,0 +1,35 @@
+/** Operations that a peer runs at a holder for its own purposes. Clients cannot call them. */
+import * as z from 'zod';
+import type { MaybePromise } from '../../contract/maybe-promise.js';
+import type { Reply } from '../../contract/operation.js';
+import type { Argument, OptionSet } from '../../contract/parameter-builders.js';
+import type { Options } from '../../contract/shared-options.js';
+import type { BucketName } from '../../model/base/ids.js';
+import { type Caller, type Definition, defineOperation, type Operation } from '../define-operation.js';
+
+/** The operation must be idempotent. Add it to `PEER_OPERATIONS`. */
+export const definePeerOperation = <
+  const A extends readonly Argument[] = readonly [],
+  O extends OptionSet = Readonly<Record<string, never>>,
+>(
+  definition: Pick<Definition<A, O>, 'name' | 'args' | 'options' | 'access' | 'handler'>,
+): Operation =>
+  defineOperation<A, O>({
+    summary: definition.name,
+    output: ({ reply }) => reply(z.unknown()),
+    resource: 'range',
+    ...definition,
+  });
+
+/** Runs a peer operation at any serving copy. `options.bucket` is a stored name. */
+export const callHolder = (
+  operation: Operation,
+  caller: Caller,
+  args: readonly unknown[],
+  options: Options,
+): MaybePromise<Reply> =>
+  caller.router.submit(caller, options.bucket as BucketName, {
+    isWrite: false,
+    runLocal: () => operation.execute(caller, args, options),
+    runRemote: (channel) => channel.call(caller, operation.name, args, options),
+  });

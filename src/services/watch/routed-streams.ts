@@ -1,0 +1,188 @@
+/**
+ * Watches and feeds that do not depend on this peer's copy of the bucket. They read the local copy for as long
+ * as it serves. After that, they pull one batch at a time from any holder. Each pull carries the cursor, so the
+ * router can repeat it at another holder, and a slow reader causes no buffering.
+ */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { whenAborted } from '../../contract/abort.js';
+import type { Reply } from '../../contract/operation.js';
+import { getBucket, pickOptions } from '../../contract/shared-options.js';
+import type { FeedBatch, RowChange } from '../../contract/types/watch-and-topic-events.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import type { Caller } from '../define-operation.js';
+import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
+import type { BucketName } from '../../model/base/ids.js';
+
+/** The keys of a stored bucket that a stream reports. */
+export interface StreamScope {
+  readonly bucket: string;
+  readonly prefix: string;
+}
+
+interface OpenFeed {
+  readonly batches: AsyncIterator<FeedBatch, unknown>;
+  readonly close: () => void;
+  /** Where the next batch starts. It is `undefined` during a pull and after an error. */
+  position: string | undefined;
+}
+
+/** The feed of each connection that pulls. It keeps what a cursor cannot hold, such as expirations. */
+const openFeeds = new WeakMap<AbortSignal, OpenFeed>();
+
+const STREAM_OPTIONS = pickOptions('bucket', 'prefix', 'since');
+
+/** Returns the cursor at which a stream with the option `since` starts. */
+export const FIND_CURSOR = definePeerOperation({
+  name: 'findCursor',
+  options: STREAM_OPTIONS,
+  access: 'read',
+  handler: ({ service }, _args, options) => {
+    const { prefix = '', since = 'now' } = options;
+    return { value: isPosition(since) ? service.watch.cursor(getBucket(options), prefix, since) : since };
+  },
+});
+
+/** Returns the batch that follows the cursor `since`. It waits until there is one. */
+export const PULL_FEED = definePeerOperation({
+  name: 'pullFeed',
+  options: STREAM_OPTIONS,
+  access: 'read',
+  handler: async (caller, _args, options): Promise<Reply> => {
+    const { prefix = '', since = 'now' } = options;
+    const [bucket, connection] = [getBucket(options), caller.disconnectSignal?.() ?? AbortSignal.abort()];
+    let feed = openFeeds.get(connection);
+    if (feed?.position !== [bucket, prefix, since].join()) {
+      feed?.close();
+      const ending = new AbortController();
+      const batches = caller.service.watch.changes(bucket, prefix, since, ending.signal);
+      const cancel = whenAborted(connection, () => ending.abort());
+      feed = {
+        batches: batches[Symbol.asyncIterator](),
+        close: () => (cancel(), ending.abort()),
+        position: '',
+      };
+      openFeeds.set(connection, feed);
+    }
+    feed.position = undefined;
+    const next = await feed.batches.next();
+    if (next.done === true) throw new RumeurError('CLOSED', 'the feed has ended');
+    feed.position = [bucket, prefix, next.value.cursor].join();
+    return { value: next.value };
+  },
+});
+
+const isPosition = (since: string): since is 'now' | 'start' => since === 'now' || since === 'start';
+
+const isUnavailable = (thrown: unknown): boolean => toRumeurError(thrown).code === 'BUCKET_UNAVAILABLE';
+
+/**
+ * Like `WatchService.changes`, at any peer. If no holder
+ * is reachable, the iterator throws `BUCKET_UNAVAILABLE`, with the position in `details.cursor`.
+ */
+export function openFeed(
+  caller: Caller,
+  scope: StreamScope,
+  since: string,
+  signal: AbortSignal,
+): AsyncIterable<FeedBatch> {
+  const { watch } = caller.service;
+  try {
+    const local = watch.changes(scope.bucket, scope.prefix, since, signal);
+    return continueAtHolders(local, since === 'now' ? watch.cursor(scope.bucket, scope.prefix) : since);
+  } catch (thrown) {
+    if (!isUnavailable(thrown)) throw thrown;
+    return pullFeed(caller, scope, since, signal);
+  }
+
+  async function* continueAtHolders(
+    local: AsyncIterable<FeedBatch>,
+    cursor: string,
+  ): AsyncIterable<FeedBatch> {
+    try {
+      for await (const batch of local) {
+        ({ cursor } = batch);
+        yield batch;
+      }
+    } catch (thrown) {
+      if (!isUnavailable(thrown)) throw thrown;
+      yield* pullFeed(caller, scope, cursor, signal);
+    }
+  }
+}
+
+async function* pullFeed(
+  caller: Caller,
+  scope: StreamScope,
+  since: string,
+  signal: AbortSignal,
+): AsyncGenerator<FeedBatch> {
+  // The feed is a connection of its own, so that a waiting pull delays none of the client's calls.
+  const ending = new AbortController();
+  const cancel = whenAborted(signal, () => ending.abort());
+  const puller = { ...caller, disconnectSignal: () => ending.signal };
+  try {
+    // The reply that names the stream must precede its first change.
+    await nextTurn();
+    while (!ending.signal.aborted) {
+      const batch = (await callHolder(PULL_FEED, puller, [], { ...scope, since })).value as FeedBatch;
+      since = batch.cursor;
+      yield batch;
+    }
+  } catch (thrown) {
+    if (ending.signal.aborted) return;
+    if (!isUnavailable(thrown)) throw thrown;
+    const { code, message, details } = toRumeurError(thrown);
+    const hint = 'when a holder is reachable, watch again with the "since" option set to details.cursor';
+    throw new RumeurError(code, message, { hint, details: { ...details, cursor: since } });
+  } finally {
+    cancel();
+    ending.abort();
+  }
+}
+
+/** Like `WatchService.watch`, at any peer. Without a serving copy, it reports the rows of a feed. */
+export class RoutedWatch {
+  readonly #caller: Caller;
+  readonly #scope: StreamScope;
+  /** Set once the watch follows a feed. */
+  #cursor: string | undefined;
+
+  /** @param since the cursor from a holder, if the local copy does not serve */
+  constructor(caller: Caller, scope: StreamScope, since?: string) {
+    this.#caller = caller;
+    this.#scope = scope;
+    this.#cursor = since;
+  }
+
+  /** Returns a cursor that follows every change that the listener has received. */
+  readonly getCursor = (): string =>
+    this.#cursor ?? this.#caller.service.watch.cursor(this.#scope.bucket, this.#scope.prefix);
+
+  /** Returns a function that stops the watch. */
+  start(listener: (change: RowChange) => void, onEnd: (error: RumeurError) => void): () => void {
+    let stop: () => void;
+    const follow = (since: string): void => {
+      const ending = new AbortController();
+      this.#cursor = since;
+      stop = () => ending.abort();
+      this.#follow(since, ending.signal, listener).catch((thrown: unknown) => onEnd(toRumeurError(thrown)));
+    };
+    const { bucket, prefix } = this.#scope;
+    if (this.#cursor !== undefined) follow(this.#cursor);
+    else
+      stop = this.#caller.service.watch.watch(bucket, prefix, listener, (error) => {
+        // A leaving copy still has its version vector, which covers exactly the reported changes.
+        const state = this.#caller.service.placement.engine.placement.getCopyState(bucket as BucketName);
+        if (isUnavailable(error) && state === 'leaving') follow(this.getCursor());
+        else onEnd(error);
+      });
+    return () => stop();
+  }
+
+  async #follow(since: string, signal: AbortSignal, listener: (change: RowChange) => void): Promise<void> {
+    for await (const { rows, cursor } of pullFeed(this.#caller, this.#scope, since, signal)) {
+      for (const row of rows) listener(row);
+      this.#cursor = cursor;
+    }
+  }
+}
