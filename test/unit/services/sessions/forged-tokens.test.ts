@@ -6,6 +6,7 @@ import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.js
 import { addRows, formatSession, hashText, parseSession } from '../../../../src/model/base/session-token.js';
 import { TableRegistry } from '../../../../src/model/base/table-size-metrics.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+import { findOperation } from '../../../../src/services/dispatcher.js';
 import {
   type SessionDependencies,
   SessionService,
@@ -26,13 +27,21 @@ test('a commit does not compare the whole token of each waiting call again', asy
   const vector = new VersionVector();
   for (const writerId of writers.slice(0, -1)) vector.add(writerId, 1, 1);
   const engine = {
-    bucket: () => ({ vector }),
+    bucket: () => ({ name: 'b', vector }),
+    placement: { getCopyState: () => 'serving' },
     inspector: {},
     closedError: new RumeurError('CLOSED', 'closed'),
   };
   const dependencies = { engine, tables: new TableRegistry(), clusterName: 'c' };
   const service = new SessionService(dependencies as unknown as SessionDependencies);
-  const waiting = service.waitFor(forge(writers), 'b', { auth: { isAllowed: () => true } });
+  const options = { bucket: 'b', session: forge(writers) };
+  const waiting = service.run(
+    findOperation('watch'),
+    { auth: { isAllowed: () => true } },
+    [],
+    options,
+    () => ({ value: null }),
+  );
   const get = jest.spyOn(vector, 'get');
   service.onChanges(LOCAL_COMMIT);
   await Promise.resolve();
