@@ -1,5 +1,6 @@
 import type { LinkId } from '../src/model/base/ids.js';
 import type { Random } from '../src/model/base/random.js';
+import type { ReceivedMessage } from '../src/replica/core/inputs-and-effects.js';
 
 /** One connection between two processes. */
 export interface SimLink<Peer> {
@@ -26,6 +27,8 @@ export interface LinkEnd<Peer> {
   hasLostMessage: boolean;
   /** Deliveries that a `hold` partition is delaying. */
   held: (() => void)[];
+  /** The last messages in flight to this end, if the network delivers simultaneous messages together. */
+  packet: { readonly sentAt: number; readonly messages: ReceivedMessage[] } | undefined;
   /**
    * The versions of the writes that push messages have carried to this end. Used to detect a write that is
    * pushed twice.

@@ -49,6 +49,8 @@ export interface NetworkOptions {
   readonly duplicates: number;
   /** Probability (0 to 1), by message type, that a message is lost while its link stays open. */
   readonly lost: Readonly<Partial<Record<PeerMessage['type'], number>>>;
+  /** Delivers the messages that a peer sends on a link at the same time in one input. */
+  readonly coalesces: boolean;
 }
 
 /**
@@ -93,7 +95,7 @@ export class SimNetwork<Peer extends NetworkPeer> {
   constructor(world: NetworkHost<Peer>, options: Partial<NetworkOptions>) {
     this.#world = world;
     this.#random = world.stream('network');
-    this.#options = { delayMs: [1, 40], duplicates: 0, lost: {}, ...options };
+    this.#options = { delayMs: [1, 40], duplicates: 0, lost: {}, coalesces: false, ...options };
   }
 
   get size(): number {
@@ -155,6 +157,7 @@ export class SimNetwork<Peer extends NetworkPeer> {
       lag: { ms: 0, until: 0 },
       hasLostMessage: false,
       held: [],
+      packet: undefined,
       pushed: new Set(),
       graftCounts: new Map(),
     };
@@ -175,7 +178,7 @@ export class SimNetwork<Peer extends NetworkPeer> {
     if (kind === 'push') this.#watchPush(from, to, sent);
     const copies = this.#drawCopyCount(kind, to);
     const bytes = this.tamper ? this.tamper(from, to.peer, sent) : sent;
-    if (bytes) for (let i = 0; i < copies; i++) this.#transmit(from, to, kind, bytes);
+    if (bytes) for (let i = 0; i < copies; i++) this.#transmit(from, to, bytes);
   }
 
   /** Decides at random whether a message is lost (0), delivered once (1) or duplicated (2). */
@@ -220,21 +223,29 @@ export class SimNetwork<Peer extends NetworkPeer> {
           }
   }
 
-  #transmit(from: Peer, to: LinkEnd<Peer>, kind: string, bytes: Uint8Array): void {
+  #transmit(from: Peer, to: LinkEnd<Peer>, bytes: Uint8Array): void {
     const mode = this.#getPartitionMode(from, to.peer);
     if (mode === 'hold') {
-      to.held.push(() => this.#transmit(from, to, kind, bytes));
+      to.held.push(() => this.#transmit(from, to, bytes));
       return;
     }
     if (mode !== undefined || to.hasLostMessage) {
       to.hasLostMessage = true;
       return;
     }
+    const [{ now }, message] = [this.#world, { link: to.link, bytes }];
+    if (to.packet?.sentAt === now) return void to.packet.messages.push(message);
+    const messages = [message];
+    if (this.#options.coalesces) to.packet = { sentAt: now, messages };
     this.#arrive(to, 0, () => {
+      if (to.packet?.messages === messages) to.packet = undefined;
       if (!to.open || to.peer.incarnation !== to.incarnation) return;
-      if (kind === 'graft') this.#watchGraft(to, bytes);
-      this.#world.observer.delivered?.(from, to.peer, kind, bytes);
-      to.peer.take({ kind: 'received', messages: [{ link: to.link, bytes }] });
+      for (const { bytes: arrived } of messages) {
+        const kind = getMessageType(arrived);
+        if (kind === 'graft') this.#watchGraft(to, arrived);
+        this.#world.observer.delivered?.(from, to.peer, kind, arrived);
+      }
+      to.peer.take({ kind: 'received', messages });
     });
   }
 

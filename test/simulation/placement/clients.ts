@@ -1,6 +1,7 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { Random } from '../../../src/model/base/random.js';
-import { getCopyState, type PlacementCluster } from './cluster.js';
+import { Violation } from '../violation.js';
+import { getCopyState, isLeaderBucket, type PlacementCluster } from './cluster.js';
 import type { BucketHistory } from './history.js';
 import type { ClusterModel } from './model.js';
 
@@ -9,11 +10,13 @@ const SHARED_KEYS = 3;
 
 /** Sets and deletes keys. */
 export class Clients {
+  readonly #cluster: PlacementCluster;
   readonly #model: ClusterModel;
   readonly #random: Random;
   #writes = 0;
 
   constructor(cluster: PlacementCluster, model: ClusterModel) {
+    this.#cluster = cluster;
     this.#model = model;
     this.#random = cluster.world.stream('clients');
   }
@@ -25,17 +28,39 @@ export class Clients {
   act(peer: SimPeer): void {
     const random = this.#random;
     const history = random.pick(this.#model.listHeld(peer));
+    if (this.#model.getPeer(peer).stage === 'retiring') return;
     if (!history || (getCopyState(peer, history.name) !== 'serving' && random.float() < 0.5)) return;
     for (let i = random.pick([1, 1, 2, 3]) ?? 1; i > 0; i--) {
       const draw = random.float();
       const key = `${history.marker}k${random.integer(1, SHARED_KEYS)}`;
-      if (draw < 0.3) peer.write(history.name, { key, value: null });
+      if (draw < 0.3) this.#write(peer, history, { key, value: null });
       else this.set(peer, history, draw < 0.7 ? key : undefined);
     }
   }
 
   /** @param key by default, a key that is written only once, so that no later write hides its loss */
-  set(peer: SimPeer, { name, marker }: BucketHistory, key = `${marker}u${this.#writes}`): void {
-    peer.write(name, { key, value: `"${marker}${this.#writes++}"` });
+  set(peer: SimPeer, history: BucketHistory, key = `${history.marker}u${this.#writes}`): void {
+    this.#write(peer, history, { key, value: `"${history.marker}${this.#writes++}"` });
+  }
+
+  #write(peer: SimPeer, history: BucketHistory, op: { key: string; value: string | null }): void {
+    const bucket = history.name;
+    if (!getCopyState(peer, bucket)) return;
+    if (!isLeaderBucket(peer, bucket)) return peer.write(bucket, op);
+    const command = { do: 'write', ops: [op], leaderOnlyAck: false, forward: true } as const;
+    this.#cluster.request(
+      peer,
+      (request) => ({ kind: 'commands', commands: [{ request, bucket, command, withinMs: 800 }] }),
+      (outcome) => {
+        const version = outcome.kind === 'commandResult' ? outcome.result.rows?.[0]?.version : undefined;
+        if (version === undefined) return;
+        // The leader may commit the write and a later write of the same key in one turn.
+        const write = history.get(version);
+        if (write) write.isAcknowledged = true;
+        else if (op.key.startsWith(`${history.marker}u`))
+          throw new Violation('lost', `${op.key} was acknowledged as ${version}, but no peer has stored it`);
+        this.#cluster.count('acknowledged leader writes');
+      },
+    );
   }
 }

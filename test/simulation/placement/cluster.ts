@@ -17,11 +17,15 @@ const SETTINGS: Partial<ReplicaSettings> = {
   dialBackoffMs: [60, 400],
   pingMs: 2_000,
   pingTimeoutMs: 3_000,
-  deltaChunkBytes: 100,
+  deltaChunkBytes: 200,
+  leader: { heartbeatMs: 150, electionTimeoutMs: 400 },
 };
 
 export const getCopyState = (peer: SimPeer, stored: BucketName): CopyState | undefined =>
   peer.replica.core.buckets.get(stored)?.copy;
+
+export const isLeaderBucket = (peer: SimPeer, stored: BucketName): boolean =>
+  peer.getBucket(stored).policy.name === 'leader';
 
 export const formatPeer = ({ index }: SimPeer): string => `peer-${index + 1}`;
 
@@ -36,14 +40,14 @@ export class PlacementCluster {
   #lastRequest = 1_000_000;
 
   constructor(seed: number, trace?: (line: string) => void) {
-    const network = { delayMs: [1, 12], lost: seed % 4 === 0 ? { push: 0.2 } : {} } as const;
+    const lost = seed % 4 === 0 ? { push: 0.2 } : {};
+    const network = { delayMs: [1, 12], lost, coalesces: seed % 10 !== 0 } as const;
     this.world = new World(seed, { policies: { [CATALOG_BUCKET]: 'fww' }, network });
     this.#trace = trace;
   }
 
   add(options: Partial<SimPeerOptions>): SimPeer {
-    const settings = { ...SETTINGS, ...options.settings };
-    return this.world.addPeer({ flushMs: [1, 10], ...options, settings });
+    return this.world.addPeer({ ...options, settings: { ...SETTINGS, ...options.settings } });
   }
 
   count(event: string, times = 1): void {

@@ -1,25 +1,31 @@
-import { PARTITION_MODES } from '../../../simulator/network.js';
+import { getMessageType, PARTITION_MODES } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { Random } from '../../../src/model/base/random.js';
 import { formatPeer, type PlacementCluster } from './cluster.js';
+import type { Members } from './members.js';
+
+const GOSSIP: ReadonlySet<string> = new Set(['push', 'have', 'digest', 'members', 'roster']);
 
 /** Injects process and network faults. Each run uses a random subset of the kinds (swarm testing). */
 export class Faults {
   readonly #cluster: PlacementCluster;
+  readonly #members: Members;
   readonly #random: Random;
   readonly #kinds: readonly ((victim: SimPeer) => void)[];
   #isOver = false;
 
-  constructor(cluster: PlacementCluster) {
+  constructor(cluster: PlacementCluster, members: Members) {
     const { world } = cluster;
     const random = (this.#random = world.stream('faults'));
     this.#cluster = cluster;
+    this.#members = members;
     const kinds: ((victim: SimPeer) => void)[] = [
       (victim) => this.#crash(victim),
       (victim) => this.#crash(victim),
       (victim) => this.#partition(victim),
       (victim) => this.#partition(victim),
       (victim) => this.#pause(victim),
+      () => this.loseGossip(random.integer(200, 1_000)),
       () => world.network.breakLink(random.integer(0, 100)),
       () => world.network.lag(random.integer(0, 100), random.integer(20, 400), 500),
     ];
@@ -34,7 +40,20 @@ export class Faults {
   end(): void {
     this.#isOver = true;
     this.#cluster.trace(undefined, 'faults end');
-    this.#cluster.world.heal();
+    this.#cluster.world.network.heal();
+    for (const peer of this.#cluster.world.peers) {
+      this.#members.start(peer);
+      if (peer.running) peer.resume();
+    }
+  }
+
+  /** Loses the messages that spread writes and member records, so that linked peers disagree. */
+  loseGossip(forMs: number): void {
+    const { world } = this.#cluster;
+    const until = world.now + forMs;
+    this.#cluster.note('gossip losses', undefined, `${forMs} ms`);
+    world.network.tamper = (_from, _to, bytes) =>
+      world.now < until && !this.#isOver && GOSSIP.has(getMessageType(bytes)) ? undefined : bytes;
   }
 
   #pause(peer: SimPeer): void {
@@ -49,11 +68,9 @@ export class Faults {
     this.#cluster.note(isClean ? 'stops' : 'crashes', peer);
     if (isClean) peer.leave();
     else peer.crash({ kept: random.pick([0, 0, 0.5, 1]) ?? 0, silent: random.float() < 0.1 });
-    this.#cluster.world.after(random.integer(1, random.float() < 0.5 ? 50 : 1_200), () => {
-      if (peer.running) return;
-      this.#cluster.trace(peer, 'starts');
-      peer.start();
-    });
+    this.#cluster.world.after(random.integer(1, random.float() < 0.5 ? 50 : 1_200), () =>
+      this.#members.start(peer),
+    );
   }
 
   /** Ends the current partition, and separates the victim and possibly others from the rest. */

@@ -3,12 +3,24 @@ import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { type BucketName, CATALOG_BUCKET } from '../../../src/model/base/ids.js';
 import { Violation } from '../violation.js';
 import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
-import type { ClusterModel, ExpectedBucket } from './model.js';
+import type { BucketHistory } from './history.js';
+import type { ClusterModel } from './model.js';
 import { checkWiped } from './safety-checks.js';
 
-/** Lists the peers that must hold a bucket at the end. */
-function listExpectedHolders(peers: readonly SimPeer[], bucket: ExpectedBucket): readonly SimPeer[] {
-  return peers[0]?.replica.core.placement.catalog.get(bucket) ? peers : [];
+/** Lists the running peers that must hold a stored bucket at the end. */
+export function listExpectedHolders(
+  { world }: PlacementCluster,
+  model: ClusterModel,
+  history: BucketHistory,
+): SimPeer[] {
+  const peers = world.running;
+  const definition = peers[0]?.replica.core.placement.catalog.get(model.getOwner(history));
+  if (!definition) return [];
+  const matching = peers.filter((peer) => model.isMatch(peer, definition));
+  if (matching.some((peer) => model.getPeer(peer).stage === 'member')) return matching;
+  // If no member matches, the copies stay where they are. The bucket must have at least one.
+  const holders = peers.filter((peer) => getCopyState(peer, history.name) || matching.includes(peer));
+  return holders.length > 0 ? holders : peers;
 }
 
 function findDifference(name: BucketName, [first, ...others]: readonly SimPeer[]): string | undefined {
@@ -23,18 +35,33 @@ function findDifference(name: BucketName, [first, ...others]: readonly SimPeer[]
 }
 
 /** Describes what keeps the cluster from being converged, or returns `undefined`. */
-export function findDivergence({ world }: PlacementCluster, model: ClusterModel): string | undefined {
-  const peers = world.running;
+export function findDivergence(cluster: PlacementCluster, model: ClusterModel): string | undefined {
+  const peers = cluster.world.running;
   const catalogs = findDifference(CATALOG_BUCKET, peers);
   if (catalogs !== undefined) return catalogs;
+  const members = peers.filter((peer) => model.getPeer(peer).stage === 'member');
+  for (const peer of peers) {
+    const known = peer.replica.members
+      .listActive()
+      .map(({ url }) => url)
+      .sort()
+      .join();
+    if (known !== members.map(({ url }) => url).join()) return `${formatPeer(peer)} has the members ${known}`;
+  }
   for (const history of model.histories.values()) {
     const { name } = history;
-    const holders = listExpectedHolders(peers, model.getOwner(history));
+    const holders = listExpectedHolders(cluster, model, history);
     for (const peer of peers) {
       const [state, expected] = [getCopyState(peer, name), holders.includes(peer) ? 'serving' : undefined];
       if (state !== expected)
         return `${name} is ${state ?? 'absent'} at ${formatPeer(peer)}, but should be ${expected ?? 'absent'}`;
     }
+    const stale = holders.find(({ replica }) =>
+      [...replica.core.links.values()].some(
+        ({ hello, shared }) => shared.has(name) && !holders.some((one) => one.replica.peerId === hello?.peer),
+      ),
+    );
+    if (stale) return `${formatPeer(stale)} shares ${name} with a peer that does not hold it`;
     const difference = findDifference(name, holders);
     if (difference !== undefined) return difference;
     const uncollected = holders.find((peer) => peer.getBucket(name).tombstones > 0);
@@ -66,6 +93,33 @@ export function checkOutcome(cluster: PlacementCluster, model: ClusterModel): vo
       }
     }
   checkCoverage(cluster, model);
+}
+
+/** Checks that a quorum of `all` counts exactly the members that hold a bucket. */
+export function checkQuorums(cluster: PlacementCluster, model: ClusterModel): void {
+  const { world } = cluster;
+  for (const history of model.histories.values()) {
+    const bucket = history.name;
+    const holders = listExpectedHolders(cluster, model, history).filter(
+      (peer) => model.getPeer(peer).stage === 'member',
+    );
+    const peer = world.random.pick(holders);
+    if (!peer) continue;
+    const dots = peer.getBucket(bucket).vector.clone();
+    let result: string | undefined;
+    cluster.request(
+      peer,
+      (request) => ({ kind: 'confirm', request, bucket, dots, wanted: 'all', withinMs: 10_000 }),
+      (outcome) => (result = 'isReached' in outcome ? `${outcome.holders.length} of ${outcome.members}` : ''),
+    );
+    world.run(world.now + 11_000, () => result !== undefined);
+    if (result !== `${holders.length} of ${holders.length}`)
+      throw new Violation(
+        'quorum',
+        `${formatPeer(peer)} counts ${result} for ${bucket}, which has ${holders.length} holders`,
+      );
+    cluster.count('quorums checked');
+  }
 }
 
 /** Some copy must cover each acknowledged write, even if a later write has replaced its value. */

@@ -14,6 +14,8 @@ export interface RecordedWrite extends Dot {
   readonly value: string | null;
   /** Deletes only: the earlier writes of the key that the deleting peer had received. */
   readonly removes: readonly RecordedWrite[];
+  /** The ids of the peers that have had the write at some time. */
+  readonly heldBy: Set<string>;
   isAcknowledged: boolean;
   /** When every existing copy had the write. From then on, every serving copy must reflect the write. */
   settledAt: number | undefined;
@@ -43,11 +45,25 @@ export class BucketHistory {
     if (this.#byDot.has(dot)) throw new Violation('reused version', `${this.name} has two writes ${dot}`);
     const earlier = this.#byKey.get(key) ?? [];
     const removes = value === null ? earlier.filter((one) => seen.covers(one) && one.stamp < stamp) : [];
-    const write = { key, writerId, seq, stamp, value, removes, isAcknowledged: false, settledAt: undefined };
+    const write = {
+      key,
+      writerId,
+      seq,
+      stamp,
+      value,
+      removes,
+      heldBy: new Set<string>(),
+      isAcknowledged: false,
+      settledAt: undefined,
+    };
     this.writes.push(write);
     this.#byKey.set(key, [...earlier, write]);
     this.#byDot.set(dot, write);
     return write;
+  }
+
+  get(version: string): RecordedWrite | undefined {
+    return this.#byDot.get(version);
   }
 
   /** @throws Violation if no client has written this entry to this bucket */

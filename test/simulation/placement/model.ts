@@ -1,5 +1,6 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { BucketName } from '../../../src/model/base/ids.js';
+import type { Labels } from '../../../src/model/placement/placement-view.js';
 import type { BucketDefinition } from '../../../src/model/placement/statements.js';
 import { listStoredNames, toQualifiedName } from '../../../src/model/placement/stored-names.js';
 import { BucketHistory } from './history.js';
@@ -13,7 +14,25 @@ export interface ExpectedBucket {
   /** The highest revision whose change was acknowledged, or 0. */
   acknowledgedRevision: number;
   deletion: 'requested' | 'acknowledged' | undefined;
+  /** The selectors and the initial holders of all revisions that any peer has issued. */
+  readonly selectorLists: Set<string>;
+  readonly initialHolders: Set<string>;
 }
+
+/** What the operator has done to one peer. */
+export interface ExpectedPeer {
+  /** Every set of labels that the peer has had. The last one is current. */
+  readonly labels: Labels[];
+  /** `removed` is final: the peer never starts again. */
+  stage: 'member' | 'temporary' | 'retiring' | 'removed';
+}
+
+/** The simulation's own implementation of selectors. */
+const matches = (on: readonly string[], labels: Labels = {}): boolean =>
+  on.length === 0 ||
+  on.some((selector) =>
+    selector.split(',').every((term) => Object.entries(labels).some((label) => label.join('=') === term)),
+  );
 
 /** The true state of the cluster, which no single peer knows. */
 export class ClusterModel {
@@ -21,15 +40,30 @@ export class ClusterModel {
   readonly buckets = new Map<string, ExpectedBucket>();
   /** By stored name. */
   readonly histories = new Map<BucketName, BucketHistory>();
+  /** By the peer's index. */
+  readonly peers: ExpectedPeer[] = [];
   readonly #owners = new Map<BucketHistory, ExpectedBucket>();
 
   /** Records a definition that some peer has issued, whether or not the change is acknowledged later. */
   addDefinition(definition: BucketDefinition): ExpectedBucket {
-    const known = this.buckets.get(toQualifiedName(definition));
-    if (known) return known;
+    const bucket = this.buckets.get(toQualifiedName(definition)) ?? this.#addBucket(definition);
+    bucket.selectorLists.add(JSON.stringify(definition.on));
+    bucket.initialHolders.add(definition.initialHolder);
+    return bucket;
+  }
+
+  #addBucket(definition: BucketDefinition): ExpectedBucket {
     const { name, id } = definition;
     const histories = listStoredNames(definition).map((stored) => new BucketHistory(stored));
-    const bucket = { name, id, histories, acknowledgedRevision: 0, deletion: undefined };
+    const bucket = {
+      name,
+      id,
+      histories,
+      acknowledgedRevision: 0,
+      deletion: undefined,
+      selectorLists: new Set<string>(),
+      initialHolders: new Set<string>(),
+    };
     this.buckets.set(toQualifiedName(definition), bucket);
     for (const history of histories) {
       this.histories.set(history.name, history);
@@ -40,6 +74,25 @@ export class ClusterModel {
 
   getOwner(history: BucketHistory): ExpectedBucket {
     return this.#owners.get(history) as ExpectedBucket;
+  }
+
+  getPeer({ index }: SimPeer): ExpectedPeer {
+    return this.peers[index] as ExpectedPeer;
+  }
+
+  /** Whether a peer's current labels match a definition. */
+  isMatch(peer: SimPeer, { on }: BucketDefinition): boolean {
+    return matches(on, this.getPeer(peer).labels.at(-1));
+  }
+
+  /** Whether a peer was ever placed to hold a bucket. Other peers may act on an outdated placement. */
+  wasEverPlaced(peer: SimPeer, history: BucketHistory): boolean {
+    const { selectorLists, initialHolders } = this.getOwner(history);
+    const { labels } = this.getPeer(peer);
+    return (
+      initialHolders.has(peer.replica.peerId) ||
+      [...selectorLists].some((on) => labels.some((one) => matches(JSON.parse(on) as string[], one)))
+    );
   }
 
   /** Lists the histories of which a peer has a copy, in any state. */

@@ -22,29 +22,30 @@ const mutant = (
   patches,
 });
 
-const [LIFECYCLE, QUERIES, COPIES] = [
+const [LIFECYCLE, QUERIES, COPIES, HANDOVER] = [
   'replica/placement/copy-lifecycle',
   'replica/placement/copy-queries',
   'replica/placement/local-copies',
+  'replica/placement/handover',
 ];
 
 export const MUTANTS: readonly PlacementMutant[] = [
-  mutant('unique ids: two definitions of a name get the same id', /mixed/, 2, [
+  mutant('unique ids: two definitions of a name get the same id', /mixed/, 8, [
     'replica/placement/bucket-changes',
     'random.integer(0, 35)',
     '(0)',
   ]),
-  mutant('durable catalog: a change is acknowledged before the flush', /lost|deleted bucket/, 92, [
+  mutant('durable catalog: a change is acknowledged before the flush', /lost|deleted bucket/, 7, [
     'replica/placement/placement',
     'this.#flushing.push({ mark: turn.requestFlush(this.#core), request, definition });',
     "turn.reply(request, { kind: 'bucketChanged', definition });",
   ]),
-  mutant('permanent delete: a later definition restores the bucket', /deleted bucket/, 50, [
+  mutant('permanent delete: a later definition restores the bucket', /deleted bucket/, 2, [
     'model/placement/catalog',
     'if (this.#deleted.has(key)) return false;',
     'this.#deleted.delete(key);',
   ]),
-  mutant('wipe: a deleted bucket stays in the store', /not wiped/, 1, [
+  mutant('wipe: a deleted bucket stays in the store', /not wiped/, 2, [
     COPIES,
     "turn.putCopy({ bucket: name, state: 'deleted' });",
     '',
@@ -52,11 +53,11 @@ export const MUTANTS: readonly PlacementMutant[] = [
   mutant(
     'one initial holder: every peer starts an empty copy that serves',
     /not found/,
-    1,
+    4,
     [LIFECYCLE, 'definition.initialHolder === self.peer', 'true'],
     [LIFECYCLE, 'isRecovered && !this.#isCompleteAnywhere(name)', 'isRecovered'],
   ),
-  mutant('catch-up: a copy serves before it has the reported writes', /not found/, 1, [
+  mutant('catch-up: a copy serves before it has the reported writes', /not found/, 3, [
     LIFECYCLE,
     '.within(bucket.vector)',
     ' !== undefined',
@@ -64,13 +65,85 @@ export const MUTANTS: readonly PlacementMutant[] = [
   mutant(
     'complete source: a copy catches up with a joining copy',
     /not found/,
-    15,
+    10,
     [QUERIES, "(shared.get(bucket.name) ?? 'joining') !== 'joining'", 'shared.has(bucket.name)'],
     [QUERIES, "bucket.copy === 'joining' || ", ''],
   ),
-  mutant('stored state: a joining copy serves after a restart', /not found/, 6, [
+  mutant('stored state: a joining copy serves after a restart', /not found/, 10, [
     COPIES,
     "copy.state === 'joining' ? 'joining' : 'serving'",
     "'serving'",
+  ]),
+  mutant(
+    'one start per epoch: the initial holder starts an empty copy again',
+    /not found|not converged/,
+    37,
+    [LIFECYCLE, ' && lastEpoch < definition.epoch', ''],
+  ),
+  mutant('selectors: every peer opens a copy', /leak/, 1, [LIFECYCLE, '(isFirst || isWanted) && ', '']),
+  mutant('shared buckets: a write is pushed to every neighbour', /leak/, 2, [
+    'replica/broadcast/eager-push',
+    ' || !link.shared.has(bucket.name)) continue;',
+    ') continue;',
+  ]),
+  mutant('last holder: a copy leaves although no peer is assigned', /not converged/, 19, [
+    HANDOVER,
+    'assigned.length > 0 && ',
+    '',
+  ]),
+  mutant('leaving: a copy that does not serve accepts writes', /admission/, 1, [
+    'replica/writes/local-writer',
+    "if (bucket?.copy !== 'serving')",
+    'if (!bucket)',
+  ]),
+  mutant('all holders: a copy is dropped when one holder has its writes', /early drop/, 4, [
+    HANDOVER,
+    ' && this.#isAnnounced(bucket.name, dots)',
+    '',
+  ]),
+  mutant('all writes: a copy is dropped whatever the holders lack', /early drop|lost/, 4, [
+    HANDOVER,
+    'this.#listWrites(bucket);',
+    'bucket.vector.minus(bucket.vector);',
+  ]),
+  mutant('fresh confirmation: a copy is dropped because of announcements alone', /lost|not converged/, 1, [
+    HANDOVER,
+    'isConfirmed && ',
+    '',
+  ]),
+  mutant('serving confirmation: a leaving copy confirms a handover', /lost|not converged/, 25, [
+    HANDOVER,
+    'latest?.isServing && ',
+    'latest && ',
+  ]),
+  mutant('wipe: a dropped copy stays in the store', /not wiped/, 6, [
+    COPIES,
+    'this.putMarker(turn, bucket.name, bucket.policy.name, this.getEpoch(bucket.name));',
+    '',
+  ]),
+  mutant('new writer id: a peer keeps its writer id after a drop', /reused version|lost|logged/, 13, [
+    COPIES,
+    "if (bucket.ownSeq > 0) turn.emit({ kind: 'ownWritesWiped' });",
+    '',
+  ]),
+  mutant('voters stay: a voter drops its copy', /unavailable|not converged|lost|reused version/, 84, [
+    HANDOVER,
+    'bucket.isVoter || ',
+    '',
+  ]),
+  mutant('holders only: tombstone collection waits for every member', /not converged/, 6, [
+    'replica/membership/member-table',
+    'if (row) yield [record, row[1]];',
+    'yield [record, row?.[1] ?? record.vectors[0][1].minus(record.vectors[0][1])];',
+  ]),
+  mutant('holders only: a quorum counts every member', /quorum/, 12, [
+    'replica/ephemeral/write-ack-collector',
+    'findQuorumPeers(placement, bucket)',
+    'new Set(members.listActive().map(({ peer }) => peer))',
+  ]),
+  mutant('holder links: the holders in a partial view do not dial each other', /not converged/, 1, [
+    'replica/overlay/holder-links',
+    '[...pinned.values()]',
+    '[]',
   ]),
 ];

@@ -1,49 +1,76 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
+import type { BucketName } from '../../../src/model/base/ids.js';
 import type { Random } from '../../../src/model/base/random.js';
 import type { BucketChange } from '../../../src/model/placement/placement-view.js';
 import { Violation } from '../violation.js';
-import type { PlacementCluster } from './cluster.js';
+import { getCopyState, type PlacementCluster } from './cluster.js';
+import type { BucketHistory } from './history.js';
 import type { ClusterModel } from './model.js';
+import type { Shape } from './shape.js';
 
 /** Few names, so that two sides of a partition often define the same name. */
 const NAMES = ['a', 'a', 'b'];
-const MAX_PEERS = 5;
 
-/** Changes the buckets and the membership. Each action uses only what the chosen peer knows. */
+/** Changes the buckets. Each action uses only what the chosen peer knows. */
 export class Operator {
   readonly #cluster: PlacementCluster;
   readonly #model: ClusterModel;
+  readonly #shape: Shape;
   readonly #random: Random;
   readonly #createdIds = new Set<string>();
 
-  constructor(cluster: PlacementCluster, model: ClusterModel) {
+  constructor(cluster: PlacementCluster, model: ClusterModel, shape: Shape) {
+    this.#shape = shape;
     this.#cluster = cluster;
     this.#model = model;
     this.#random = cluster.world.stream('operator');
   }
 
-  addPeer(): void {
-    const { peers } = this.#cluster.world;
-    if (peers.length >= MAX_PEERS) return;
-    const seed = this.#random.pick(peers);
-    const flushMs = [1, this.#random.pick([5, 5, 80]) ?? 5] as const;
-    this.#cluster.note('joins', this.#cluster.add({ peers: seed ? [seed.url] : [], flushMs }));
-  }
-
   createBucket(peer: SimPeer, name = this.#random.pick(NAMES) ?? 'a'): void {
-    this.#change(peer, { do: 'create', name, policy: this.#random.float() < 0.8 ? 'lww' : 'siblings' });
+    const policy = this.#random.pick(this.#shape.policies) ?? 'lww';
+    this.change(peer, { do: 'create', name, policy, on: this.#shape.drawSelectors() });
   }
 
   updateBucket(peer: SimPeer): void {
     const definition = this.#random.pick(peer.replica.core.placement.catalog.list());
-    if (definition) this.#change(peer, { do: 'update', name: definition.name, id: definition.id, on: [] });
+    if (definition)
+      this.change(peer, {
+        do: 'update',
+        name: definition.name,
+        id: definition.id,
+        on: this.#shape.drawSelectors(),
+      });
+  }
+
+  /** Returns to earlier selectors, so that the old and the new holders may rely on each other. */
+  revertBucket(peer: SimPeer, stored: BucketName): void {
+    const definition = peer.replica.core.placement.catalog.findOwner(stored);
+    if (!definition) return;
+    const { name, id, on } = definition;
+    const { selectorLists } = this.#model.addDefinition(definition);
+    const earlier = this.#random.pick([...selectorLists].filter((list) => list !== JSON.stringify(on)));
+    if (earlier) this.change(peer, { do: 'update', name, id, on: JSON.parse(earlier) as string[] });
+  }
+
+  /** Restarts the buckets whose initial holder was removed before it started them. Nothing else needs it. */
+  recoverUnstarted(peer: SimPeer): void {
+    const { running } = this.#cluster.world;
+    for (const definition of peer.replica.core.placement.catalog.list()) {
+      const { name, id, initialHolder } = definition;
+      const isUnstarted = ({ name: stored, writes }: BucketHistory): boolean =>
+        !writes.some(({ isAcknowledged }) => isAcknowledged) &&
+        running.every((other) => (getCopyState(other, stored) ?? 'joining') === 'joining');
+      if (running.some(({ replica }) => replica.peerId === initialHolder)) continue;
+      if (this.#model.addDefinition(definition).histories.some(isUnstarted))
+        this.change(peer, { do: 'update', name, id, recover: true });
+    }
   }
 
   deleteBucket(peer: SimPeer): void {
     const definition = this.#random.pick(peer.replica.core.placement.catalog.list());
     if (!definition) return;
     this.#model.addDefinition(definition).deletion ??= 'requested';
-    this.#change(peer, { do: 'delete', name: definition.name, id: definition.id });
+    this.change(peer, { do: 'delete', name: definition.name, id: definition.id });
   }
 
   #checkUniqueId(id: string): void {
@@ -51,7 +78,7 @@ export class Operator {
     this.#createdIds.add(id);
   }
 
-  #change(peer: SimPeer, change: BucketChange): void {
+  change(peer: SimPeer, change: BucketChange): void {
     this.#cluster.trace(peer, JSON.stringify(change));
     this.#cluster.request(
       peer,

@@ -1,15 +1,23 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
+import type { CopyChange } from '../../../src/model/placement/placement-view.js';
 import { getErrorMessage, getViolationKind, Violation } from '../violation.js';
 import { Clients } from './clients.js';
-import { getCopyState, PlacementCluster } from './cluster.js';
+import { PlacementCluster } from './cluster.js';
 import { Faults } from './faults.js';
-import { checkOutcome, findDivergence } from './final-checks.js';
+import { checkOutcome, checkQuorums, findDivergence, listExpectedHolders } from './final-checks.js';
+import { Members } from './members.js';
 import { ClusterModel } from './model.js';
 import { Operator } from './operator.js';
 import { SafetyChecks } from './safety-checks.js';
+import { type Actors, SCENARIOS } from './scenarios.js';
+import { Shape } from './shape.js';
+import { TrafficCheck } from './traffic-check.js';
 
 /** The duration of the fault phase, and the time limit for converging after it, in milliseconds. */
 const [FAULTS_MS, CONVERGENCE_MS] = [1_800, 90_000];
+
+/** One in this many seeds runs a scenario instead of random faults. */
+const SCENARIO_EVERY = 12;
 
 export type PlacementRunResult =
   | { readonly tally: ReadonlyMap<string, number> }
@@ -36,40 +44,59 @@ export function runPlacementSeed(seed: number, trace?: (line: string) => void): 
 class PlacementRun {
   readonly #cluster: PlacementCluster;
   readonly #model = new ClusterModel();
+  readonly #scenario: ((actors: Actors) => void) | undefined;
+  readonly #members: Members;
+  readonly #traffic: TrafficCheck;
   readonly #operator: Operator;
   readonly #clients: Clients;
   readonly #faults: Faults;
 
   constructor(cluster: PlacementCluster) {
     this.#cluster = cluster;
-    this.#operator = new Operator(cluster, this.#model);
+    const { seed } = cluster.world;
+    this.#scenario =
+      seed % SCENARIO_EVERY === 1 ? SCENARIOS[((seed - 1) / SCENARIO_EVERY) % SCENARIOS.length] : undefined;
+    const shape = new Shape(cluster.world.stream('shape'), this.#scenario !== undefined);
+    cluster.note(`${shape.topology} clusters`);
+    this.#members = new Members(cluster, this.#model, shape);
+    this.#operator = new Operator(cluster, this.#model, shape);
     this.#clients = new Clients(cluster, this.#model);
-    this.#faults = new Faults(cluster);
+    this.#faults = new Faults(cluster, this.#members);
+    this.#traffic = new TrafficCheck(cluster, this.#model);
     const checks = new SafetyChecks(cluster, this.#model);
     cluster.world.observer = {
       started: (peer) => checks.started(peer),
+      delivered: (from, to, kind, bytes) => this.#traffic.check(from, to, kind, bytes),
       acknowledged: (peer, writes) => checks.acknowledged(peer, writes),
       handled: (peer, input, effects) => {
         checks.handled(peer, input, effects);
-        if (effects.copyChanges?.length) this.#targetCopyChange(peer);
+        for (const change of effects.copyChanges ?? []) this.#targetCopyChange(peer, change);
       },
     };
   }
 
   run(): void {
+    const [cluster, model, members, operator] = [this.#cluster, this.#model, this.#members, this.#operator];
+    if (this.#scenario)
+      this.#scenario({ cluster, model, members, operator, clients: this.#clients, faults: this.#faults });
+    else this.#runRandomFaults();
+    this.#faults.end();
+    this.#members.cancelDecommissions();
+    this.#converge();
+    this.#writeEverywhere();
+    if (cluster.world.random.float() < 0.15) this.#restartAll();
+    checkOutcome(this.#cluster, this.#model);
+  }
+
+  #runRandomFaults(): void {
     const { world } = this.#cluster;
     const { random } = world;
-    for (let i = random.integer(2, 4); i > 0; i--) this.#operator.addPeer();
+    for (let i = random.pick([2, 3, 3, 3, 4]) ?? 3; i > 0; i--) this.#members.add();
     this.#repeat(random.integer(0, 150), Infinity, (peer) => this.#operator.createBucket(peer));
-    this.#repeat(random.integer(200, 500), 500, (peer) => this.#operate(peer));
+    this.#repeat(random.integer(200, 500), 400, (peer) => this.#operate(peer));
     this.#repeat(random.integer(0, 600), 700, (peer) => this.#faults.inject(peer));
     this.#repeat(100, 160, (peer) => this.#clients.act(peer));
     world.run(FAULTS_MS);
-    this.#faults.end();
-    this.#converge();
-    this.#writeEverywhere();
-    if (random.float() < 0.15) this.#restartAll();
-    checkOutcome(this.#cluster, this.#model);
   }
 
   /** Runs an action at a random running peer, at random intervals of up to `maxGapMs`. */
@@ -84,25 +111,35 @@ class PlacementRun {
 
   #operate(peer: SimPeer): void {
     const draw = this.#cluster.world.random.float();
-    if (draw < 0.2) this.#operator.addPeer();
-    else if (draw < 0.65) this.#operator.createBucket(peer);
-    else if (draw < 0.85) this.#operator.updateBucket(peer);
+    if (draw < 0.1) this.#members.add();
+    else if (draw < 0.3) this.#members.relabel(peer);
+    else if (draw < 0.38) this.#members.decommission(peer);
+    else if (draw < 0.43) this.#members.evictOther(peer);
+    else if (draw < 0.6) this.#operator.createBucket(peer);
+    else if (draw < 0.94) this.#operator.updateBucket(peer);
     else this.#operator.deleteBucket(peer);
   }
 
   /** Writes and injects faults just after a copy has changed its state, which random timing rarely does. */
-  #targetCopyChange(peer: SimPeer): void {
+  #targetCopyChange(peer: SimPeer, { bucket, before }: CopyChange): void {
     const { world } = this.#cluster;
-    if (world.now > FAULTS_MS - 50) return;
-    if (world.random.float() < 0.3) world.after(0, () => this.#clients.act(peer));
-    if (world.random.float() < 0.08)
-      world.after(world.random.integer(0, 30), () => this.#faults.inject(peer));
+    if (this.#scenario || world.now > FAULTS_MS - 50) return;
+    const maybe = (probability: number, withinMs: number, act: () => void): void => {
+      if (world.random.float() < probability)
+        world.after(world.random.integer(0, withinMs), () => peer.running && act());
+    };
+    maybe(0.3, 0, () => this.#clients.act(peer));
+    maybe(0.1, 30, () => this.#faults.inject(peer));
+    maybe(0.08, 30, () => this.#operate(peer));
+    if (before === 'joining') maybe(0.3, 50, () => this.#operator.revertBucket(peer, bucket));
   }
 
   #converge(): void {
     const { world } = this.#cluster;
     const deadline = world.now + CONVERGENCE_MS;
-    for (;;) {
+    for (let round = 1; ; round++) {
+      if (round % 5 === 1) this.#members.repair();
+      if (round % 10 === 0) this.#operator.recoverUnstarted(world.running[0] as SimPeer);
       world.run(world.now + 100);
       const divergence = findDivergence(this.#cluster, this.#model);
       if (divergence === undefined) return;
@@ -110,18 +147,25 @@ class PlacementRun {
     }
   }
 
-  /** Checks that every bucket of the converged cluster accepts and replicates a write. */
+  /** Checks that every bucket accepts a write, which must reach all of its holders and no other peer. */
   #writeEverywhere(): void {
     const { world } = this.#cluster;
     for (const history of this.#model.histories.values()) {
-      const holder = world.random.pick(world.running.filter((peer) => getCopyState(peer, history.name)));
+      const holders = listExpectedHolders(this.#cluster, this.#model, history);
+      const holder = world.random.pick(holders);
       if (!holder) continue;
-      const before = history.writes.length;
-      this.#clients.set(holder, history);
-      if (!world.run(world.now + 1_000, () => history.writes[before]?.isAcknowledged === true))
-        throw new Violation('idle', `${history.name} does not accept a write`);
+      const key = `${history.marker}last`;
+      const isAcknowledged = (): boolean =>
+        history.writes.some((one) => one.key === key && one.isAcknowledged);
+      this.#traffic.restrict(key, holders);
+      for (let attempt = 1; !isAcknowledged(); attempt++) {
+        if (attempt > 20) throw new Violation('unavailable', `${history.name} does not accept a write`);
+        this.#clients.set(holder, history, key);
+        world.run(world.now + 1_000, isAcknowledged);
+      }
     }
     this.#converge();
+    if (world.random.float() < 0.3) checkQuorums(this.#cluster, this.#model);
   }
 
   /** Checks that the outcome is on disk, and not only in memory. */

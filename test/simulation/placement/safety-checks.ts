@@ -4,15 +4,24 @@ import type { SimObserver } from '../../../simulator/world.js';
 import type { BucketName } from '../../../src/model/base/ids.js';
 import type { CopyState } from '../../../src/model/placement/copy-state.js';
 import type { Effects, ReplicaInput } from '../../../src/replica/core/inputs-and-effects.js';
+import { dotToText } from '../../../src/model/vector/dot.js';
 import { Violation } from '../violation.js';
-import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
-import type { BucketHistory } from './history.js';
+import { formatPeer, getCopyState, isLeaderBucket, type PlacementCluster } from './cluster.js';
+import type { BucketHistory, RecordedWrite } from './history.js';
 import type { ClusterModel, ExpectedBucket } from './model.js';
+
+interface CopyRecord {
+  /** The state after the last turn. */
+  state: CopyState;
+  /** When the copy was opened. */
+  readonly since: number;
+  /** The acknowledged writes that the copy had while it was serving, in the current process. */
+  served: readonly RecordedWrite[];
+}
 
 /** What the checks remember about one peer. */
 interface PeerRecord {
-  /** The state of each copy after the last turn, and when the copy was opened. */
-  readonly copies: Map<BucketHistory, { state: CopyState; readonly since: number }>;
+  readonly copies: Map<BucketHistory, CopyRecord>;
   /** The buckets whose deletion the running process has seen. */
   readonly deleted: Set<ExpectedBucket>;
   catalogVersion: number;
@@ -26,6 +35,7 @@ export class SafetyChecks implements SimObserver {
   readonly #cluster: PlacementCluster;
   readonly #model: ClusterModel;
   readonly #records = new Map<SimPeer, PeerRecord>();
+  #hasLateWrites = false;
 
   constructor(cluster: PlacementCluster, model: ClusterModel) {
     this.#cluster = cluster;
@@ -33,8 +43,9 @@ export class SafetyChecks implements SimObserver {
   }
 
   started(peer: SimPeer): void {
-    const { copies = new Map<BucketHistory, never>() } = this.#records.get(peer) ?? {};
+    const { copies = new Map<BucketHistory, CopyRecord>() } = this.#records.get(peer) ?? {};
     this.#records.set(peer, { copies, deleted: new Set(), catalogVersion: -1 });
+    for (const copy of copies.values()) copy.served = [];
     // A crash loses unflushed writes. A write is no longer settled if it was counted at such a copy.
     for (const history of this.#model.listHeld(peer)) {
       const { vector, copy } = peer.getBucket(history.name);
@@ -49,14 +60,23 @@ export class SafetyChecks implements SimObserver {
   handled(peer: SimPeer, input: ReplicaInput, effects: Effects): void {
     const record = this.#records.get(peer) as PeerRecord;
     this.#watchCatalog(peer, record);
+    this.#hasLateWrites ||= peer.replica.core.counters.lateWrites > 0;
     if (input.kind === 'writes') this.#recordWrites(peer, input, effects);
+    this.#recordCommits(peer, effects);
     this.#cluster.dispatchReplies(peer, effects.replies);
     for (const { level, event, message } of effects.logEvents) {
       this.#cluster.trace(peer, `  log: ${message}`);
-      if (level === 'error') throw new Violation(`logged ${event}`, `${formatPeer(peer)}: ${message}`);
+      // A write that arrives after the tombstone that supersedes it was collected is kept, and then repaired.
+      const isExplained = event === 'divergence' && this.#hasLateWrites;
+      if (level === 'error' && !isExplained)
+        throw new Violation(`logged ${event}`, `${formatPeer(peer)}: ${message}`);
+      // No disk is rolled back here, so a peer has no reason to find its own versions at another peer.
+      if (event === 'writer-id-changed' && level === 'warn')
+        throw new Violation('reused version', `${formatPeer(peer)}: ${message}`);
       if (event === 'tombstones-dropped') this.#cluster.count('tombstone collections');
     }
-    const changed = new Set(effects.persist?.puts.map(({ bucket }) => bucket));
+    const { puts = [], vectors = [] } = effects.persist ?? {};
+    const changed = new Set([...puts, ...vectors].map(({ bucket }) => bucket));
     for (const history of this.#model.histories.values()) {
       const hasChanged = this.#watchCopy(peer, record, history);
       if (hasChanged || changed.has(history.name)) this.#checkCopy(peer, record, history);
@@ -89,6 +109,11 @@ export class SafetyChecks implements SimObserver {
   #recordWrites(peer: SimPeer, { writes }: ReplicaInput & { kind: 'writes' }, effects: Effects): void {
     writes.forEach(({ bucket }, index) => {
       const outcome = effects.writeOutcomes?.[index] ?? [];
+      const before = this.#records.get(peer)?.copies.get(this.#getHistory(bucket))?.state;
+      if (outcome instanceof Error !== (before !== 'serving')) {
+        const result = outcome instanceof Error ? `refuses a write: ${outcome.message}` : 'accepts a write';
+        throw new Violation('admission', `${bucket} is ${before} at ${formatPeer(peer)}, which ${result}`);
+      }
       if (outcome instanceof Error) return this.#cluster.note('refused writes', peer, outcome.message);
       for (const { entry } of outcome) {
         if (!entry) continue;
@@ -101,35 +126,66 @@ export class SafetyChecks implements SimObserver {
     });
   }
 
+  /** The store of a leader bucket contains only committed writes. The first peer to store one records it. */
+  #recordCommits(peer: SimPeer, { persist }: Effects): void {
+    for (const { bucket, key, after } of persist?.puts ?? []) {
+      const history = this.#model.histories.get(bucket);
+      if (!history || !key.startsWith(history.marker) || !isLeaderBucket(peer, bucket)) continue;
+      for (const entry of after)
+        if (!history.get(dotToText(entry))) {
+          history.add(entry, peer.getBucket(bucket).vector);
+          this.#cluster.note('leader commits', peer, `${key} ${entry.value} ${dotToText(entry)}`);
+        }
+    }
+  }
+
   /** Returns whether the state of the peer's copy has changed. */
   #watchCopy(peer: SimPeer, { copies }: PeerRecord, history: BucketHistory): boolean {
     const [before, state] = [copies.get(history), getCopyState(peer, history.name)];
     if (before?.state === state) return false;
     this.#cluster.note(`${before?.state ?? 'none'} to ${state ?? 'none'}`, peer, history.name);
-    if (state) copies.set(history, { state, since: before?.since ?? this.#cluster.world.now });
+    if (state) copies.set(history, { since: this.#cluster.world.now, served: [], ...before, state });
     else copies.delete(history);
+    if (!state && !this.#model.getOwner(history).deletion)
+      this.#checkDrop(peer, history, before?.served ?? []);
     return true;
   }
 
-  #checkCopy(peer: SimPeer, { deleted }: PeerRecord, history: BucketHistory): void {
+  /** Each peer that the dropping peer considers assigned must have received the writes that it has served. */
+  #checkDrop(peer: SimPeer, { name }: BucketHistory, served: readonly RecordedWrite[]): void {
+    const assigned = peer.replica.core.placement.listAssigned(name);
+    const write = served.find(({ heldBy }) => !assigned.every((id) => heldBy.has(id)));
+    if (write)
+      throw new Violation('early drop', `${formatPeer(peer)} drops ${name}, but a holder lacks ${write.key}`);
+    this.#cluster.count('writes handed over', served.length);
+  }
+
+  #checkCopy(peer: SimPeer, { copies, deleted }: PeerRecord, history: BucketHistory): void {
     const state = getCopyState(peer, history.name);
     if (!state) return checkWiped(peer, history);
     const owner = this.#model.getOwner(history);
     if (deleted.has(owner))
       throw new Violation('deleted bucket', `${formatPeer(peer)} uses ${history.name} after its deletion`);
+    if (!this.#model.wasEverPlaced(peer, history))
+      throw new Violation('leak', `${formatPeer(peer)} opens ${history.name}, which was never placed on it`);
     if (!owner.deletion) this.#settle(history);
+    const { vector } = peer.getBucket(history.name);
+    const held = history.writes.filter((write) => vector.covers(write));
+    for (const { heldBy } of held) heldBy.add(peer.replica.peerId);
     if (state !== 'serving') return;
+    (copies.get(history) as CopyRecord).served = held.filter(({ isAcknowledged }) => isAcknowledged);
     const required = history.checkReads(peer, ({ settledAt }) => settledAt !== undefined, 'not found');
     this.#cluster.count('settled writes read', required);
   }
 
   /** Marks the writes that every copy has, including the copies of stopped peers. */
   #settle({ name, writes }: BucketHistory): void {
-    const { peers, now } = this.#cluster.world;
+    const { now } = this.#cluster.world;
+    const peers = this.#cluster.world.peers.filter((peer) => this.#model.getPeer(peer).stage !== 'removed');
     const copies = peers.flatMap(({ replica }) => replica.core.buckets.get(name) ?? []);
     const hasCompleteCopy = copies.some(({ copy }) => copy !== 'joining');
     for (const write of writes) {
-      // An initial holder that crashes before its first flush has acknowledged nothing, and may start again empty.
+      // An initial holder that crashes before its first flush may start again empty.
       if (!hasCompleteCopy) write.settledAt = undefined;
       else if (copies.every(({ vector }) => vector.covers(write))) write.settledAt ??= now;
     }

@@ -2,12 +2,20 @@ import type { PlacementRunResult } from './run-seed.js';
 
 /** The minimum average count of each event per seed. Below it, a passing run proves too little. */
 const MIN_PER_SEED: Readonly<Record<string, number>> = {
-  'acknowledged writes': 10,
+  'acknowledged writes': 8,
   'settled writes read': 50,
   'final reads': 20,
   'tombstone collections': 0.5,
-  'joining to serving': 2,
-  'bucket deletes': 0.2,
+  'data messages checked': 10,
+  'joining to serving': 1.5,
+  'leaving to none': 0.3,
+  'leaving to serving': 0.1,
+  'writes handed over': 2,
+  'label changes': 0.5,
+  decommissions: 0.05,
+  'quorums checked': 0.1,
+  'acknowledged leader writes': 0.2,
+  'bucket deletes': 0.15,
   'conflicts checked': 0.05,
   crashes: 0.4,
   partitions: 0.4,

@@ -1,0 +1,138 @@
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import type { Random } from '../../../src/model/base/random.js';
+import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
+import type { ClusterModel } from './model.js';
+import type { Shape } from './shape.js';
+
+const MAX_PEERS = 5;
+
+/** Adds, relabels, decommissions and evicts peers. Under faults, peers then disagree about the members. */
+export class Members {
+  readonly #cluster: PlacementCluster;
+  readonly #model: ClusterModel;
+  readonly #shape: Shape;
+  readonly #random: Random;
+
+  constructor(cluster: PlacementCluster, model: ClusterModel, shape: Shape) {
+    this.#cluster = cluster;
+    this.#model = model;
+    this.#shape = shape;
+    this.#random = cluster.world.stream('members');
+  }
+
+  add(labels = this.#shape.drawLabels(this.#cluster.world.peers.length)): void {
+    const index = this.#cluster.world.peers.length;
+    if (index >= MAX_PEERS) return;
+    const { settings, ...links } = this.#shape.drawLinkOptions(index);
+    const temporary = index > 1 && this.#random.float() < 0.08;
+    const flushMs = [1, this.#random.pick([5, 5, 80]) ?? 5] as const;
+    this.#model.peers.push({ labels: [labels], stage: temporary ? 'temporary' : 'member' });
+    const peer = this.#cluster.add({ ...links, flushMs, settings: { ...settings, labels, temporary } });
+    this.#cluster.note(temporary ? 'temporary joins' : 'joins', peer, JSON.stringify(labels));
+  }
+
+  /** Starts a stopped peer, unless it was removed. */
+  start(peer: SimPeer): void {
+    const { stage } = this.#model.getPeer(peer);
+    if (peer.running || stage === 'removed') return;
+    this.#cluster.trace(peer, 'starts');
+    peer.start();
+    if (stage === 'retiring') peer.take({ kind: 'retire' });
+  }
+
+  /** Restarts a peer with other labels. */
+  relabel(peer: SimPeer): void {
+    const labels = this.#shape.drawLabels(peer.index);
+    this.#cluster.note('label changes', peer, JSON.stringify(labels));
+    peer.leave();
+    this.#model.getPeer(peer).labels.push(labels);
+    Object.assign(peer.options.settings, { labels });
+    this.start(peer);
+  }
+
+  /** The seed peers stay, because later peers join through them. Leader buckets would need voter changes. */
+  #isRemovable(peer: SimPeer): boolean {
+    const { hubs, policies } = this.#shape;
+    const isSeed = peer.index < Math.max(1, hubs);
+    return !isSeed && !policies.includes('leader') && this.#model.getPeer(peer).stage === 'member';
+  }
+
+  /** Follows the steps of src/services/decommission. */
+  decommission(peer: SimPeer): void {
+    if (!this.#isRemovable(peer) || !this.#hasOtherHolders(peer)) return;
+    this.#cluster.note('decommissions started', peer);
+    this.#model.getPeer(peer).stage = 'retiring';
+    peer.take({ kind: 'retire' });
+    this.#handOver(peer);
+  }
+
+  #hasOtherHolders({ replica: { core } }: SimPeer): boolean {
+    const links = [...core.links.values()].filter(({ hello }) => hello && !hello.temporary);
+    return [...core.buckets.keys()].every((name) =>
+      links.some(({ shared }) => shared.get(name) === 'serving'),
+    );
+  }
+
+  /** Removes the peer once another member has confirmed each of its buckets. Repeats until that succeeds. */
+  #handOver(peer: SimPeer): void {
+    const { world } = this.#cluster;
+    const record = this.#model.getPeer(peer);
+    if (record.stage !== 'retiring') return;
+    world.after(250, () => this.#handOver(peer));
+    if (!peer.isAwake || !this.#hasOtherHolders(peer)) return;
+    const { incarnation } = peer;
+    const pending = new Set(peer.replica.core.buckets.keys());
+    const finish = (): void => {
+      if (record.stage !== 'retiring' || peer.incarnation !== incarnation) return;
+      this.#cluster.note('decommissions', peer);
+      record.stage = 'removed';
+      peer.take({ kind: 'evictSelf', request: 0 });
+      peer.leave();
+    };
+    for (const bucket of [...pending]) {
+      if (!getCopyState(peer, bucket)) return;
+      const dots = peer.getBucket(bucket).vector.clone();
+      this.#cluster.request(
+        peer,
+        (request) => ({ kind: 'confirm', request, bucket, dots, wanted: 1, withinMs: 240 }),
+        (outcome) => {
+          if (!('isReached' in outcome) || !outcome.isReached) return;
+          if (pending.delete(bucket) && pending.size === 0) world.after(0, finish);
+        },
+      );
+    }
+  }
+
+  /** Returns the peers whose decommission has not completed to service. */
+  cancelDecommissions(): void {
+    for (const peer of this.#cluster.world.running) {
+      const record = this.#model.getPeer(peer);
+      if (record.stage !== 'retiring') continue;
+      record.stage = 'member';
+      peer.leave();
+      this.start(peer);
+    }
+  }
+
+  /** Evicts a member by mistake. `repair` readmits it, so its writes must survive. */
+  evictOther(peer: SimPeer): void {
+    const victim = this.#random.pick(this.#cluster.world.peers.filter((other) => this.#isRemovable(other)));
+    if (!victim || victim === peer || !peer.replica.members.get(victim.replica.peerId)) return;
+    this.#cluster.note('evictions', peer, formatPeer(victim));
+    peer.request({ kind: 'evict', target: victim.replica.peerId });
+  }
+
+  /** Evicts the removed peers that still count as members, and readmits the peers that run. */
+  repair(): void {
+    const { peers, running } = this.#cluster.world;
+    for (const peer of running)
+      for (const other of peers) {
+        const [{ members }, { peerId }] = [peer.replica, other.replica];
+        if (other === peer || !members.get(peerId) || members.isBanned(peerId) !== other.running) continue;
+        // Without discovery, a new link between two leaves would change the topology.
+        if (this.#shape.hubs > 0 && peer.index >= this.#shape.hubs && other.running) continue;
+        this.#cluster.trace(peer, `${other.running ? 'readmits' : 'evicts'} ${formatPeer(other)}`);
+        peer.request(other.running ? { kind: 'addPeer', url: other.url } : { kind: 'evict', target: peerId });
+      }
+  }
+}

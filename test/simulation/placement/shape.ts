@@ -1,0 +1,53 @@
+import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
+import { buildPeerUrl } from '../../../simulator/world.js';
+import type { Random } from '../../../src/model/base/random.js';
+import type { Labels } from '../../../src/model/placement/placement-view.js';
+import type { PolicyName } from '../../../src/model/policies/policy.js';
+
+/**
+ * - `mesh`: every peer links to every other.
+ * - `partial view`: a peer has few random links, so the holders must find each other.
+ * - `star`: discovery is off, and every peer links to one hub.
+ * - `cascade`: like `star`, with two linked hubs.
+ */
+const TOPOLOGIES = ['mesh', 'mesh', 'mesh', 'mesh', 'partial view', 'star', 'cascade'] as const;
+const SHOPS = ['x', 'y', 'z'];
+
+/** The topology and the kinds of bucket of one run. */
+export class Shape {
+  readonly topology: (typeof TOPOLOGIES)[number];
+  readonly policies: readonly PolicyName[];
+  /** The first peers are the hubs. Every bucket is placed on them, so that its holders are connected. */
+  readonly hubs: number;
+  readonly #random: Random;
+
+  /** @param isScripted scenarios need a mesh without leader buckets */
+  constructor(random: Random, isScripted: boolean) {
+    this.#random = random;
+    this.topology = isScripted ? 'mesh' : (random.pick(TOPOLOGIES) ?? 'mesh');
+    this.hubs = ['star', 'cascade'].indexOf(this.topology) + 1;
+    const hasLeaders = !isScripted && this.hubs === 0 && random.float() < 0.15;
+    this.policies = hasLeaders ? ['leader', 'leader', 'lww'] : ['lww', 'lww', 'lww', 'siblings'];
+  }
+
+  drawLabels(index: number): Labels {
+    return index < this.hubs ? { role: 'hub' } : { shop: this.#random.pick(SHOPS) ?? 'x' };
+  }
+
+  /** A selector may match no peer. */
+  drawSelectors(): string[] {
+    const random = this.#random;
+    if (random.float() < 0.15) return [];
+    const shops = new Set(Array.from({ length: random.pick([1, 1, 2]) ?? 1 }, () => random.pick(SHOPS)));
+    return [...[...shops].map((shop) => `shop=${shop}`), ...(this.hubs > 0 ? ['role=hub'] : [])];
+  }
+
+  drawLinkOptions(index: number): Pick<SimPeerOptions, 'peers' | 'discovery' | 'settings'> {
+    const candidates = Math.min(index, this.hubs || 1);
+    return {
+      peers: index === 0 ? [] : [buildPeerUrl(this.#random.integer(0, candidates - 1))],
+      discovery: this.hubs === 0,
+      settings: this.topology === 'partial view' ? { fullMeshMaxPeers: 2, activeViewSize: 2 } : {},
+    };
+  }
+}

@@ -1,0 +1,36 @@
+import { Buffer } from 'node:buffer';
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { Violation } from '../violation.js';
+import { formatPeer, type PlacementCluster } from './cluster.js';
+import type { ClusterModel } from './model.js';
+
+/** Searches the raw bytes of every message for keys and values that its receiver must not see. */
+export class TrafficCheck {
+  readonly #cluster: PlacementCluster;
+  readonly #model: ClusterModel;
+  readonly #restricted = new Map<string, readonly SimPeer[]>();
+
+  constructor(cluster: PlacementCluster, model: ClusterModel) {
+    this.#cluster = cluster;
+    this.#model = model;
+  }
+
+  /** Allows a key at exactly these peers. Other keys may also reach former holders. */
+  restrict(key: string, peers: readonly SimPeer[]): void {
+    this.#restricted.set(key, peers);
+  }
+
+  check(from: SimPeer, to: SimPeer, kind: string, bytes: Uint8Array): void {
+    const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    if (!buffer.includes('<<')) return;
+    const fail = (what: string): never => {
+      throw new Violation('leak', `${formatPeer(to)} receives ${what} from ${formatPeer(from)} in '${kind}'`);
+    };
+    for (const history of this.#model.histories.values()) {
+      if (!buffer.includes(history.marker)) continue;
+      this.#cluster.count('data messages checked');
+      if (!this.#model.wasEverPlaced(to, history)) fail(`data of ${history.name}`);
+    }
+    for (const [key, peers] of this.#restricted) if (!peers.includes(to) && buffer.includes(key)) fail(key);
+  }
+}
