@@ -78,9 +78,15 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     info.hash,
     { styled: info.inSync ? pc.green('in sync') : pc.yellow('catching up') },
   ]);
-  for (const [bucket, { policy }] of Object.entries(status.placement ?? {}))
+  for (const [bucket, { policy, access }] of Object.entries(status.placement ?? {}))
     if (!Object.hasOwn(status.buckets, bucket))
-      buckets.push([bucket, policy, '-', '-', 'held by other peers']);
+      buckets.push([
+        bucket,
+        policy,
+        '-',
+        '-',
+        `held by other peers${access === 'none' ? ', not usable here' : ''}`,
+      ]);
   const parts = [
     lines.join('\n'),
     formatTable(['bucket', 'policy', 'keys', 'hash', 'state'], buckets).trimEnd(),

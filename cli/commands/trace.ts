@@ -1,3 +1,4 @@
+import { isKnownTarget } from '../../console/network/bucket-checks.js';
 import { getNamesById } from '../../console/network/peer-conditions.js';
 import type { Explanation } from '../../src/contract/types/explain-key-result.js';
 import type { ClusterStatus, Trace } from '../../src/contract/schemas/diagnostics.js';
@@ -34,7 +35,7 @@ export const command: CommandModule = {
   },
 };
 
-function formatTrace({ arrivals }: Trace, clusterStatus: ClusterStatus): string {
+function formatTrace({ bucket, arrivals }: Trace, clusterStatus: ClusterStatus): string {
   const names = getNamesById(clusterStatus);
   const getPeerName = (id: string | null): string => (id === null ? '-' : (names.get(id) ?? id));
   const rows = arrivals.map(({ peer, ms, via, from, hops }) => [
@@ -45,7 +46,9 @@ function formatTrace({ arrivals }: Trace, clusterStatus: ClusterStatus): string 
     String(hops ?? '-'),
   ]);
   const others = clusterStatus.peers
-    .filter(({ id }) => !arrivals.some(({ peer }) => peer === id))
+    .filter(
+      (one) => !arrivals.some(({ peer }) => peer === one.id) && isKnownTarget(clusterStatus, one, bucket),
+    )
     .map(({ name, status }) => [name, '-', status ? 'not yet' : 'no response', '-', '-']);
   return formatTable(['peer', 'after', 'via', 'from', 'hops'], [...rows, ...others]);
 }

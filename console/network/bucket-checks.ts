@@ -22,7 +22,8 @@ export function listBucketWarnings(clusterStatus: ClusterStatus): ReportedWarnin
  */
 export function listOwnBuckets({ peers, self, placement = {} }: ClusterStatus): Map<string, BucketSummary> {
   const buckets = new Map(Object.entries(peers.find(({ id }) => id === self)?.status?.buckets ?? {}));
-  for (const [name, { policy, keys }] of Object.entries(placement)) {
+  for (const [name, { policy, keys, access }] of Object.entries(placement)) {
+    if (access === 'none') continue;
     const atHolder = peers.find(({ status }) => status?.buckets[name])?.status?.buckets[name];
     buckets.set(name, { policy, hash: null, ...(buckets.get(name) ?? atHolder), keys });
   }
@@ -30,8 +31,14 @@ export function listOwnBuckets({ peers, self, placement = {} }: ClusterStatus): 
 }
 
 /** Whether a peer may hold a bucket. That is unknown, and assumed, if the peer did not respond. */
-export const mayHold = ({ status }: ClusterPeer, bucket: string): boolean =>
+const mayHold = ({ status }: ClusterPeer, bucket: string): boolean =>
   !status || Object.hasOwn(status.buckets, bucket);
+
+/**
+ * Whether every write to a bucket should reach a peer. A write to a sharded bucket reaches only some holders.
+ */
+export const isKnownTarget = ({ placement }: ClusterStatus, peer: ClusterPeer, bucket: string): boolean =>
+  typeof placement?.[bucket]?.shards !== 'number' && mayHold(peer, bucket);
 
 /** Returns how many peers a write to a bucket should reach. */
 export const countHolders = ({ peers, placement }: ClusterStatus, bucket: string): number =>

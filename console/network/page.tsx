@@ -12,7 +12,7 @@ import type { MapLink } from '../visualization/types.js';
 import { usePlayhead } from '../visualization/playhead.js';
 import { Timeline } from '../visualization/timeline.js';
 import { getPeerCondition, findPartitions, getNamesById, listLeaderBuckets } from './peer-conditions.js';
-import { mayHold } from './bucket-checks.js';
+import { isKnownTarget } from './bucket-checks.js';
 import { DemoChecklist } from './demo-checklist.js';
 import { type HealthFinding, runHealthChecks, type Remedy } from './health-checks.js';
 import { LeaderStatus } from './leader-status.js';
@@ -34,10 +34,8 @@ export function NetworkPage(props: PageProps): VNode {
   );
   const open = peers.find(({ name }) => name === route.query['peer']);
   const writer = getNamesById(clusterStatus).get(trace?.by ?? '');
-  // The trace does not name the shard, so the holders that a write has not reached yet are unknown.
-  const isSharded = typeof clusterStatus.placement?.[trace?.bucket ?? '']?.shards === 'number';
   const isExpected = (peer: ClusterPeer): boolean =>
-    arrivals.some((one) => one.peer === peer.id) || (!isSharded && mayHold(peer, trace?.bucket ?? ''));
+    arrivals.some((one) => one.peer === peer.id) || isKnownTarget(clusterStatus, peer, trace?.bucket ?? '');
   const injectFault = (fault: Fault): void =>
     action.run(() => pickFaultClient(fault, props).call('fault', fault));
   const toggleLinks = (touched: readonly MapLink[], by: 'click' | 'line'): void => {

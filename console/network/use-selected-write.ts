@@ -11,7 +11,8 @@ const DWELL_MS = 4_000;
 /** Formats a write id for the URL. */
 export const formatWriteId = ({ bucket, version }: WriteId): string => `${bucket}.${version}`;
 
-const isEverywhere = ({ bucket, arrivals }: Trace, { peers }: ClusterStatus): boolean =>
+const isEverywhere = ({ bucket, arrivals }: Trace, { peers, placement }: ClusterStatus): boolean =>
+  arrivals.length >= (placement?.[bucket]?.replicas ?? Infinity) ||
   peers.every(({ id, status }) => !status?.buckets[bucket] || arrivals.some(({ peer }) => peer === id));
 
 /**

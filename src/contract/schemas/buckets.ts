@@ -71,6 +71,11 @@ export const placementSummary = bucketDetails
   .pick({ policy: true, on: true, shards: true, replicas: true })
   .extend({
     /**
+     * How this peer serves the bucket: from a copy of at least one shard, only by forwarding, or not at all.
+     * With discovery off, a peer serves no bucket whose holders are not among its peers.
+     */
+    access: z.enum(['local', 'forwarded', 'none']),
+    /**
      * The copies in the cluster, over all shards: how many should exist, how many of those are complete, and
      * how many others exist. Data is moving while `complete` is less than `assigned`.
      */

@@ -1,5 +1,4 @@
 /** Validates the requests to create, update and delete buckets, and converts them to catalog statements. */
-import * as z from 'zod';
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { ConfigBucket } from '../../model/placement/config-buckets.js';
@@ -126,8 +125,8 @@ function getDefinition({ placement }: ReplicaCore, bucket: BucketRef): BucketDef
 }
 
 /**
- * Prefers a running member that matches the selectors. Among equals, it prefers this peer, and then a neighbour.
- * A peer without a durable store is the last choice.
+ * Prefers a running member that matches the selectors. Among equals, it prefers this peer, and then a
+ * neighbour. A peer without a durable store is the last choice.
  */
 function pickInitialHolder(core: ReplicaCore, on: readonly string[]): PeerId {
   const { self, members, options, placement } = core;
@@ -153,7 +152,8 @@ function validate(definition: BucketDefinition): void {
   const fail = (message: string, hint: string): never => {
     throw new RumeurError('ARGUMENT_INVALID', message, { hint });
   };
-  if (error) fail(`invalid bucket definition: ${z.prettifyError(error)}`, 'see `bucket create --help`');
+  for (const { path, message } of error?.issues ?? [])
+    fail(`invalid bucket definition: "${String(path[0])}": ${message}`, 'see `bucket --help`');
   if (shards !== undefined && getPolicy(policy).usesConsensus)
     fail('a leader bucket cannot be sharded', 'omit `shards`, or create several leader buckets');
   if (shards === undefined && replicas !== undefined)

@@ -40,7 +40,7 @@ interface RoundResult {
   readonly demo?: DemoTopology;
 }
 
-/** The outcome of one status query. Buckets have their stored names. */
+/** The outcome of one status query. `responses` has stored names, and `status` has the users' names. */
 export interface QueryResult extends Pick<RoundResult, 'responses'> {
   readonly status: ClusterStatus;
   /** The peers that were expected to answer, but did not. */
@@ -83,9 +83,7 @@ export class ClusterQuery {
   /** @param checkup whether each peer adds a `Checkup` to its summary */
   async clusterStatus(checkup = false): Promise<ClusterStatus> {
     this.#wantsCheckup ||= checkup;
-    const { status } = await this.queryPeers();
-    const local = this.#context.readState();
-    return nameClusterStatus(local.engine.placement, status, local.describePlacement().placement);
+    return (await this.queryPeers()).status;
   }
 
   queryPeers(): Promise<QueryResult> {
@@ -147,7 +145,9 @@ export class ClusterQuery {
       writesPerSecond: recorder.writesPerSecond,
       ...(demo && { demo }),
     };
-    return { status, responses, silent: findMissing(responses, expected) };
+    const local = this.#context.readState();
+    const named = nameClusterStatus(local.engine.placement, status, local.describePlacement().placement);
+    return { status: named, responses, silent: findMissing(responses, expected) };
   }
 
   async #gather(traced: readonly TracedWrite[], checkupFor: PeerId | undefined): Promise<RoundResult> {

@@ -1,28 +1,48 @@
-import type { BucketDetails, PlacementSummary } from '../../contract/schemas/buckets.js';
+import type { Config } from '../../config/config.js';
+import type { BucketDetails, BucketHolder, PlacementSummary } from '../../contract/schemas/buckets.js';
 import type { Status } from '../../contract/schemas/status.js';
+import type { Engine } from '../../runtime/replica-engine-interface.js';
 
 export type PlacementReport = Pick<Status, 'placement' | 'bucketWarnings'>;
 
-/** Condenses the details of buckets into the fields of a status. */
+/**
+ * Condenses the details of buckets into the fields of a status. It omits the warnings of a bucket that this
+ * peer is not meant to serve, because they would be permanent, and the holders report any real problem.
+ */
 export function reportPlacement(
+  engine: Engine,
+  config: Config,
   buckets: readonly (readonly [name: string, BucketDetails])[],
 ): PlacementReport {
-  const bucketWarnings = buckets.flatMap(([bucket, { warnings }]) =>
-    warnings.map((one) => ({ bucket, ...one })),
+  const placed = new Map<string, PlacementSummary>();
+  const bucketWarnings = buckets.flatMap(
+    ([bucket, { policy, on, shards, replicas, placement, warnings }]) => {
+      const holders = placement.flatMap((shard) => shard.holders);
+      const access = findAccess(engine, config, holders);
+      if (on.length > 0 || shards !== null)
+        placed.set(bucket, { policy, on, shards, replicas, access, copies: countCopies(holders) });
+      return access === 'none' ? [] : warnings.map((warning) => ({ bucket, ...warning }));
+    },
   );
-  const placed = buckets
-    .filter(([, { on, shards }]) => on.length > 0 || shards !== null)
-    .map(([name, details]) => [name, summarizePlacement(details)] as const);
   return {
-    ...(placed.length > 0 && { placement: Object.fromEntries(placed) }),
+    ...(placed.size > 0 && { placement: Object.fromEntries(placed) }),
     ...(bucketWarnings.length > 0 && { bucketWarnings }),
   };
 }
 
-function summarizePlacement({ policy, on, shards, replicas, placement }: BucketDetails): PlacementSummary {
-  const copies = placement.flatMap(({ holders }) => holders);
-  const assigned = copies.filter((copy) => copy.assigned);
+function findAccess(
+  engine: Engine,
+  config: Config,
+  holders: readonly BucketHolder[],
+): PlacementSummary['access'] {
+  const ids = new Set<string | null>(holders.map(({ id }) => id));
+  if (ids.has(engine.peerId)) return 'local';
+  if (config.gossip.discovery || ids.size === 0) return 'forwarded';
+  return engine.inspector.peers().some(({ id }) => ids.has(id)) ? 'forwarded' : 'none';
+}
+
+function countCopies(holders: readonly BucketHolder[]): PlacementSummary['copies'] {
+  const assigned = holders.filter((holder) => holder.assigned);
   const complete = assigned.filter(({ state }) => state === 'serving').length;
-  const surplus = copies.length - assigned.length;
-  return { policy, on, shards, replicas, copies: { assigned: assigned.length, complete, surplus } };
+  return { assigned: assigned.length, complete, surplus: holders.length - assigned.length };
 }

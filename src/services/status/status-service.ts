@@ -114,9 +114,13 @@ export class StatusService {
 
   /** Describes the buckets that are not plain, including those that this peer does not hold. */
   describePlacement(): PlacementReport {
-    const { engine, placement } = this.#dependencies;
+    const { engine, config, placement } = this.#dependencies;
     const buckets = placement.list().filter(({ name }) => !engine.placement.isPlain(name));
-    return reportPlacement(buckets.map(({ label }) => [label, placement.show(label)]));
+    return reportPlacement(
+      engine,
+      config,
+      buckets.map(({ label }) => [label, placement.show(label)]),
+    );
   }
 
   /**

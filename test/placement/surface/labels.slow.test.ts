@@ -66,6 +66,12 @@ test('holders that only a non-holder connects are not in sync, and say why', asy
   await waitForWarnings(hq, 'orders isolated', 'orders no-matching-peer');
   expect((await hq.status()).buckets['orders']?.inSync).toBe(false);
 
+  await hq.createBucket('payroll', { on: ['role=hq'] });
+  await waitFor('only the neighbour of hq forwards', async () => {
+    expect((await south.status()).placement?.['payroll']?.access).toBe('forwarded');
+    expect((await lyon.status()).placement?.['payroll']?.access).toBe('none');
+  });
+
   await hq.updateBucket('orders', { on: ['shop=lyon', 'role=hq', 'office=south'] });
   await waitForWarnings(hq);
   await waitFor('lyon is in sync', async () =>

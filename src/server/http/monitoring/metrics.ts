@@ -265,10 +265,9 @@ const byBucket = ({ buckets }: Scrape, read: (bucket: Status['buckets'][string])
 /** Covers the buckets for which this peer forwards writes too. */
 function sampleWritable({ buckets, placement, bucketWarnings = [] }: Scrape): Sample[] {
   const blocked = new Set(bucketWarnings.filter(toWriteError).map(({ bucket }) => bucket));
-  return Object.keys({ ...buckets, ...placement }).map((name) => [
-    Number(!buckets[name]?.writeError && !blocked.has(name)),
-    name,
-  ]);
+  return Object.keys({ ...buckets, ...placement })
+    .filter((name) => placement?.[name]?.access !== 'none')
+    .map((name) => [Number(!buckets[name]?.writeError && !blocked.has(name)), name]);
 }
 
 const byConsensusBucket = (
