@@ -78,7 +78,7 @@ export const SETTLE_KEYS = definePeerOperation({
       description: 'the keys to check or release',
       example: [],
       schema: () => claims,
-      parse: (given) => claims.parse(given),
+      parse: (given: unknown) => claims.parse(given),
     },
   ],
   options: pickOptions('bucket'),
