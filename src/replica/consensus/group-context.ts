@@ -56,8 +56,11 @@ export interface GroupContext {
 
 /** Tracks the neighbours that replicate a leader bucket, and the latest `voterHello` message from each. */
 export class GroupPeers {
-  /** The most recent peers that this process has seen as voters, including the current voters. */
-  readonly pastVoters = new LruMap<PeerId, true>(4 * MAX_VOTERS);
+  /**
+   * The most recent peers that this process has seen as voters, including the current voters. The value is
+   * `false` for a peer that left only because it was not assigned, and may therefore return.
+   */
+  readonly pastVoters = new LruMap<PeerId, boolean>(4 * MAX_VOTERS);
   readonly #core: ReplicaCore;
   readonly #log: RaftLog;
   readonly #hellos = new Map<Link, VoterHello>();

@@ -18,7 +18,7 @@ import type { LeaderRecord } from './system-keys.js';
 import { QuorumRecovery } from './quorum-recovery.js';
 import { buildLeadership, createNotLeaderError } from './status.js';
 import { isStillLeader } from './voter-health.js';
-import { awaitsVote } from './voter-maintenance.js';
+import { awaitsVote, listAssigned } from './voter-maintenance.js';
 import { PinnedLinks } from './pinned-links.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 
@@ -316,12 +316,16 @@ export class RaftGroup {
     const { log } = this.context;
     if (log.covered === this.#lastCovered) return;
     this.#lastCovered = log.covered;
-    const before = log.voters.length;
+    const before = log.voters;
     if (!log.refresh(turn)) return;
     const { voters, bucket } = log;
+    const assigned = listAssigned(this.context);
+    for (const { peer } of before)
+      this.context.peers.pastVoters.set(peer, assigned?.includes(peer) !== false);
     for (const { peer } of voters) this.context.peers.pastVoters.set(peer, true);
     const isGrowing = voters.length < (this.context.options.voterCount ?? 0);
-    const warning = voters.length === before || isGrowing ? undefined : describeEvenVoters(voters.length);
+    const warning =
+      voters.length === before.length || isGrowing ? undefined : describeEvenVoters(voters.length);
     if (warning !== undefined) turn.log('warn', 'even-voters', `bucket '${bucket.name}': ${warning}`);
   }
 }

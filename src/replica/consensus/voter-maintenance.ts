@@ -23,13 +23,19 @@ export function isUpToDate({ log, peers }: GroupContext, voter: Voter): boolean 
   return log.commitIndex - count(link.vectors.get(log.bucket.name)?.get(log.writerId) ?? []) <= MAX_VOTER_LAG;
 }
 
+/** Lists the peers that may be voters of a placed bucket. Returns `undefined` for any other bucket. */
+export const listAssigned = ({
+  core: { placement },
+  log: { bucket },
+}: GroupContext): readonly PeerId[] | undefined =>
+  placement.isPlaced(bucket.name) ? placement.listAssigned(bucket.name) : undefined;
+
 /** Starts at most one voter change, which replaces a lost or misplaced voter or adds a missing voter. */
 export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn): void {
   const { core, log, peers, options } = context;
   const [current = [], next] = leader.voterSets;
   const hasVacancy = current.length < (options.voterCount ?? 0);
-  const { name } = log.bucket;
-  const assigned = core.placement.isPlaced(name) ? core.placement.listAssigned(name) : undefined;
+  const assigned = listAssigned(context);
   const misplaced = current.find(({ peer }) => assigned?.includes(peer) === false);
   if (next || (!hasVacancy && !misplaced && current.every(peers.isConnected))) return;
   if (!isMajority([current], (voter) => peers.isConnected(voter) && !context.isSuspect(voter.peer))) return;

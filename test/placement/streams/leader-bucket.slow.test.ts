@@ -74,9 +74,11 @@ describe('a leader bucket that is created at run time', () => {
       await one.updateBucket('seats', { on: ['site=new'] });
       await waitForHolders(other, 'seats', ['two']);
       expect((await two.voters(SEATS)).voters.map(({ name }) => name)).toEqual(['two']);
-      await one.close();
       const { held } = await eventually('the new voter leads', () => other.locks.query(SEATS));
       expect(held).toHaveLength(1);
+
+      await two.updateBucket('seats', { on: ['site=new', 'site=old'] });
+      await waitForVoters(two, 2);
     }),
     60_000,
   );
