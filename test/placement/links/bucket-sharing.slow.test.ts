@@ -7,11 +7,11 @@ import { MAX_BUCKETS } from '../../../src/protocol/limits.js';
 import { setCopyState } from '../../../src/replica/core/bucket-lifecycle.js';
 import type { BucketState } from '../../../src/replica/core/bucket-state.js';
 import { takeGoodbyeCodes, TestReplica } from '../../unit/replica/builders.js';
-import { createPair, type LinkEnd, ORDERS, settle } from './pair.js';
+import { createPair, type PairedPeer, ORDERS, settle } from './pair.js';
 
-const listTypes = ({ outbox }: LinkEnd): string[] => outbox.map((bytes) => decodeMessage(bytes).type);
+const listTypes = ({ outbox }: PairedPeer): string[] => outbox.map((bytes) => decodeMessage(bytes).type);
 
-function createHolders(): [LinkEnd, LinkEnd] {
+function createHolders(): [PairedPeer, PairedPeer] {
   const [a, b] = createPair(1, (end) => end.open());
   settle(a, b);
   return [a, b];
@@ -114,7 +114,7 @@ test('messages that cross a close and a reopening cause no violation, and corrup
   for (let seed = 1; seed <= 150; seed++) {
     const random = new Random([seed, 2, 3, 4]);
     const past = seed % 3 === 0 ? PAST : new VersionVector();
-    const open = (end: LinkEnd): void => {
+    const open = (end: PairedPeer): void => {
       end.open();
       end.inTurn((turn) => turn.coverAll(end.orders as BucketState, past));
     };

@@ -16,7 +16,7 @@ export const ORDERS = 'orders@k3x9ab12.7' as BucketName;
 const LINK = 1 as LinkId;
 
 /** One end of a link. The test decides when its messages arrive and when its flushes complete. */
-export class LinkEnd {
+export class PairedPeer {
   readonly replica: Replica;
   readonly store: TestStore;
   readonly outbox: Uint8Array[] = [];
@@ -90,7 +90,7 @@ export class LinkEnd {
     for (const mark of this.flushes.splice(0)) this.handle({ kind: 'flushed', mark });
   }
 
-  receiveFrom(other: LinkEnd, count = Infinity): void {
+  receiveFrom(other: PairedPeer, count = Infinity): void {
     for (const bytes of other.outbox.splice(0, count))
       this.handle({ kind: 'received', messages: [{ link: LINK, bytes }] });
   }
@@ -102,15 +102,15 @@ export class LinkEnd {
 }
 
 /** Creates two peers whose `hello` messages are still in flight. */
-export function createPair(seed = 1, prepare?: (end: LinkEnd) => void): [LinkEnd, LinkEnd] {
-  const [a, b] = [new LinkEnd('A', seed), new LinkEnd('B', seed)];
+export function createPair(seed = 1, prepare?: (end: PairedPeer) => void): [PairedPeer, PairedPeer] {
+  const [a, b] = [new PairedPeer('A', seed), new PairedPeer('B', seed)];
   for (const end of [a, b]) prepare?.(end);
   a.connect('out');
   b.connect('in');
   return [a, b];
 }
 
-export function settle(a: LinkEnd, b: LinkEnd, rounds = 20, stepMs = 10): void {
+export function settle(a: PairedPeer, b: PairedPeer, rounds = 20, stepMs = 10): void {
   for (let i = 0; i < rounds; i++)
     for (const [end, other] of [
       [a, b],
