@@ -40,7 +40,9 @@ export const command: CommandModule = {
     const trustStore = await withKeyring(config, (keyring) => keyring.trustStore);
     const certificate = readOwnCertificate(config);
     const pin = getFingerprint(certificate);
-    const pins = [pin, ...(isForCluster ? trustStore.state.members.keys() : [])];
+    const { state } = trustStore;
+    const admins = [...state.members.keys()].filter((key) => state.getRole(key) === 'admin');
+    const pins = [pin, ...(isForCluster ? admins : [])];
     const forms = {
       fingerprint: isForCluster ? formatClusterFingerprint(trustStore) : trustStore.self,
       pem: certificate.toString().trimEnd(),

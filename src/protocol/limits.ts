@@ -18,6 +18,8 @@ export const MAX_TEXT_BYTES = 1024;
 export const MAX_BUCKETS = 1024;
 /** The maximum number of labels in a member record. */
 export const MAX_LABELS = 16;
+/** The maximum number of records in a `trust` message. */
+export const MAX_SENT_TRUST_RECORDS = 500;
 export const MAX_ADDRESSES = 1024;
 /** The maximum number of addresses in a `shuffle` or `shuffled` message. */
 export const MAX_SHUFFLE_ADDRESSES = 16;

@@ -60,10 +60,14 @@ export function verifyMembershipProof(
   if (!proof || !verifier.verify(proof.key, buildSignedText(binding), proof.signature)) return undefined;
   const [admissions, chain] = [new TrustStore(verifier), [anchor]];
   for (const record of proof.path) {
-    const isNext = admissions.add(record, (by, { kind }) => kind === 'admit' && by === chain.at(-1));
+    // A peer with the role `member` must not receive tokens, because it could use them at an admin.
+    const isNext = admissions.add(
+      record,
+      (by, one) => one.kind === 'admit' && !one.role && by === chain.at(-1),
+    );
     // `add` also returns true for a repeated record, but does not store it again.
     const subject = admissions.records[chain.length - 1]?.statement.subject;
-    if (!isNext || subject === undefined) return undefined;
+    if (!isNext || typeof subject !== 'string') return undefined;
     chain.push(subject);
   }
   return chain.at(-1) === computeFingerprint(proof.key) ? { chain, evictions: proof.evictions } : undefined;

@@ -9,6 +9,7 @@ import {
   MAX_BUCKETS,
   MAX_GRAFT_DOTS,
   MAX_LABELS,
+  MAX_SENT_TRUST_RECORDS,
   MAX_LISTED_ENTRIES,
   MAX_MEMBER_WRITER_IDS,
   MAX_MEMBERS,
@@ -341,6 +342,7 @@ export const MESSAGE_TABLE = {
   copyQuery: [47, record({ bucket, round: uint })],
   copyReport: [48, record({ bucket, round: uint, isServing: flag, vector })],
   relay: [49, record({ payload: bytes })],
+  trust: [50, record({ records: listOf(content, MAX_SENT_TRUST_RECORDS) })],
 } satisfies Record<string, [number, unknown]>;
 
 type Table = typeof MESSAGE_TABLE;

@@ -2,7 +2,17 @@ import * as z from 'zod';
 import { type ErrorCode, RumeurError } from '../model/base/errors.js';
 import { computeFingerprint } from '../model/security/key-fingerprint.js';
 import type { TrustStore } from '../model/security/trust-store.js';
-import { label, failFastList, parseAs } from '../model/security/trust-statement-schemas.js';
+import { buildAppeal, hearAppeal, MAX_APPEAL_RECORDS } from '../model/security/record-intake.js';
+import type { PeerAccess } from '../model/security/role.js';
+import { findOldestRoot } from '../model/security/seniority.js';
+import {
+  type ClusterRoot,
+  clusterRoot,
+  label,
+  failFastList,
+  parseAs,
+  type StatementOf,
+} from '../model/security/trust-statement-schemas.js';
 
 /** The maximum number of cluster secrets that a peer has at once. */
 export const MAX_SECRETS = 4;
@@ -11,8 +21,18 @@ export const MAX_SECRETS = 4;
  * hundred admission records.
  */
 export const MAX_HANDSHAKE_BYTES = 2 ** 18;
+/** For this long after its first admission, a cluster can still adopt an older root. */
+const MAX_FORMATION_MS = 600_000;
 
-const proof = z.object({ key: z.string().max(200), signature: z.string().max(200), clock: z.int() });
+const proof = z.object({
+  key: z.string().max(200),
+  signature: z.string().max(200),
+  clock: z.int(),
+  /** Evictions that the receiver may lack. See `hearAppeal`. */
+  appeal: failFastList(z.string())
+    .refine(({ length }) => length <= MAX_APPEAL_RECORDS)
+    .optional(),
+});
 const claim = z.object({
   path: failFastList(z.string()),
   macs: failFastList(z.string()).refine(({ length }) => length <= MAX_SECRETS),
@@ -26,8 +46,15 @@ const profile = z.object({
   port: z.int().min(1).max(65_535).optional(),
   /** Set by a temporary peer. */
   temporary: z.literal(true).optional(),
-  /** Sent to an invited peer: the names of the other members, and the buckets in config format. */
-  welcome: z.object({ members: failFastList(label), buckets: z.record(z.string(), z.unknown()) }).optional(),
+  root: clusterRoot.optional(),
+  /** For an invited peer: the names of the other members, the buckets in config format, and its admission. */
+  welcome: z
+    .object({
+      members: failFastList(label),
+      buckets: z.record(z.string(), z.unknown()),
+      admission: z.string().optional(),
+    })
+    .optional(),
 });
 export type PeerProfile = z.output<typeof profile>;
 
@@ -71,6 +98,16 @@ const REJECTIONS = {
     'PEER_REFUSED',
     'the invitation has already been used',
     'run invite again; if none of your peers used it, find the intruder with getPeers and evict it',
+  ],
+  demotion: [
+    'PEER_REFUSED',
+    'the peer is an admin, and an invitation cannot make it a member',
+    'evict the peer, delete its data directory, and invite it again',
+  ],
+  restricted: [
+    'PEER_REFUSED',
+    'a peer with the role "member" issued the invitation',
+    'run invite on an admin',
   ],
   cluster: [
     'CLUSTER_MISMATCH',
@@ -131,6 +168,8 @@ export interface InvitationRedeemer {
    * is rejected.
    */
   redeem(secret: string, key: string): 'uninvited' | 'expired' | 'used' | undefined;
+  /** Returns the role and the labels of an invitation that `redeem` has accepted. */
+  getAccess(secret: string): PeerAccess;
   readonly buckets: Readonly<Record<string, unknown>>;
 }
 
@@ -147,15 +186,23 @@ export type HandshakeSteps<T = HandshakeResult> = Generator<string | undefined, 
  * messages.
  */
 export function* dial(context: HandshakeContext, invited?: HeldInvitation): HandshakeSteps {
+  const { trustStore } = context;
   const { key, clock } = yield* prove(context, 'dialer', 'listener');
   if (invited && key !== invited.key) return yield* refuse('impostor');
+  if (invited && trustStore.state.getRole(key) === 'member') return yield* refuse('restricted');
   if (invited && Math.abs(context.clock - clock) > invited.maxClockDriftMs)
     throw createClockDriftError(context.clock - clock);
   yield JSON.stringify({ ...buildClaim(context, 'dialer', key), invitation: invited?.secret });
   const claimed = yield* receive(claim);
-  const by = invited ? 'invitation' : yield* authorize(context, 'listener', key, claimed);
-  yield JSON.stringify(context.profile);
-  return yield* admit(context, { key, by, profile: yield* receive(profile) }, invited?.url);
+  const credential = findCredential(context, 'listener', key, claimed);
+  const by = invited ? 'invitation' : yield* authorize(context, key, claimed, credential);
+  yield JSON.stringify({ ...context.profile, root: proposeRoot(context) } satisfies PeerProfile);
+  const result = toResult(key, by, yield* receive(profile));
+  const { welcome, root } = result.profile;
+  if (invited && welcome?.admission !== undefined)
+    trustStore.add(welcome.admission, (signer, { subject }) => signer === key && subject === trustStore.self);
+  yield* admit(context, result, invited ? { url: invited.url, root } : credential && {});
+  return result;
 }
 
 /**
@@ -168,12 +215,17 @@ export function* listen(context: HandshakeContext, redeemer: InvitationRedeemer)
   const { invitation } = claimed;
   const rejection = invitation === undefined ? undefined : redeemer.redeem(invitation, key);
   if (rejection) return yield* refuse(rejection);
-  const by = invitation === undefined ? yield* authorize(context, 'dialer', key, claimed) : 'invitation';
+  const access = invitation === undefined ? undefined : redeemer.getAccess(invitation);
+  const role = access?.role === 'member' ? access.role : undefined;
+  if (role && context.trustStore.state.getRole(key) === 'admin') return yield* refuse('demotion');
+  const credential = findCredential(context, 'dialer', key, claimed);
+  const by = access ? 'invitation' : yield* authorize(context, key, claimed, credential);
   yield JSON.stringify(buildClaim(context, 'listener', key));
-  const result = yield* admit(context, { key, by, profile: yield* receive(profile) });
-  const welcome =
-    by === 'invitation' ? { members: listOtherMembers(context, key), buckets: redeemer.buckets } : undefined;
-  yield JSON.stringify({ ...context.profile, welcome } satisfies PeerProfile);
+  const result = toResult(key, by, yield* receive(profile));
+  const fields = access ? { role, labels: access.labels, root: proposeRoot(context) } : credential && {};
+  const admission = yield* admit(context, result, fields);
+  const welcome = access && { members: listOtherMembers(context, key), buckets: redeemer.buckets, admission };
+  yield JSON.stringify({ ...context.profile, root: proposeRoot(context), welcome } satisfies PeerProfile);
   return result;
 }
 
@@ -187,15 +239,18 @@ function* prove(
   theirs: HandshakeRole,
 ): HandshakeSteps<{ key: string; clock: number }> {
   const { signer } = context.trustStore;
+  const appeal = buildAppeal(context.trustStore);
   yield JSON.stringify({
     key: signer.publicKey,
     signature: signer.sign(buildSignedText(context, ours)),
     clock: context.clock,
+    ...(appeal.length > 0 && { appeal }),
   });
   const received = yield* receive(proof);
   if (!signer.verify(received.key, buildSignedText(context, theirs), received.signature))
     return yield* refuse('unproven');
   const key = computeFingerprint(received.key);
+  hearAppeal(context.trustStore, key, received.appeal ?? []);
   return context.trustStore.state.isEvicted(key) ? yield* refuse('evicted') : { key, clock: received.clock };
 }
 
@@ -209,38 +264,80 @@ function buildClaim(context: HandshakeContext, role: HandshakeRole, to: string):
   return { path: path.map(({ json }) => json), macs: [...context.macs(buildSignedText(context, role))] };
 }
 
-function* authorize(
+/** A credential admits an admin, so a peer with the role `member` accepts none. */
+function findCredential(
   context: HandshakeContext,
   role: HandshakeRole,
   key: string,
-  { path, macs }: z.output<typeof claim>,
-): HandshakeSteps<HandshakeResult['by']> {
-  const { trustStore } = context;
-  if (!trustStore.state.isMember(key)) trustStore.addAdmissionPath(path);
-  if (trustStore.state.isMember(key)) return 'record';
+  { macs }: z.output<typeof claim>,
+): 'config' | 'secret' | undefined {
+  if (context.trustStore.state.isRestricted) return undefined;
   if (context.trusts(key)) return 'config';
   // No constant-time comparison is needed. The MACs differ on every connection, and an attacker gets only one
   // attempt per connection.
-  if (context.macs(buildSignedText(context, role)).some((mac) => macs.includes(mac))) return 'secret';
-  return yield* refuse('stranger');
+  return context.macs(buildSignedText(context, role)).some((mac) => macs.includes(mac))
+    ? 'secret'
+    : undefined;
 }
 
-function* admit(
-  { trustStore, profile: { cluster } }: HandshakeContext,
-  result: HandshakeResult,
-  url?: string,
-): HandshakeSteps {
-  const { key, by, profile: theirs } = result;
-  if (cluster !== null && (theirs.cluster ?? cluster) !== cluster) return yield* refuse('cluster');
-  if (theirs.temporary && (by === 'secret' || by === 'config'))
-    return trustStore.state.isEvicted(key) ? yield* refuse('evicted') : { ...result, isGuest: true };
-  // A dialer with an invitation gets a new admission record even if its public key already belongs to a
-  // member. This lets an invitation reconnect two groups of members that an eviction has separated.
-  if (by === 'invitation' || (by !== 'record' && !trustStore.state.isMember(key)))
-    trustStore.declare({ kind: 'admit', subject: key, name: theirs.name, url });
-  // An eviction may have arrived during the handshake.
-  return trustStore.state.isMember(key) ? result : yield* refuse('evicted');
+function* authorize(
+  { trustStore }: HandshakeContext,
+  key: string,
+  { path }: z.output<typeof claim>,
+  credential: 'config' | 'secret' | undefined,
+): HandshakeSteps<HandshakeResult['by']> {
+  if (!trustStore.state.isMember(key)) trustStore.addAdmissionPath(path);
+  return trustStore.state.isMember(key) ? 'record' : (credential ?? (yield* refuse('stranger')));
 }
+
+/** Returns the root that this peer proposes. Before its first admission, that is its own key. */
+const proposeRoot = ({ trustStore: { state, self }, clock }: HandshakeContext): ClusterRoot =>
+  state.root ?? { key: self, at: clock };
+
+/** Peers that start at the same time agree on the oldest root. An established cluster keeps its root. */
+function chooseRoot(context: HandshakeContext, theirs: PeerProfile): ClusterRoot | undefined {
+  const own = proposeRoot(context);
+  if (context.profile.temporary) return theirs.root;
+  return context.clock - own.at < MAX_FORMATION_MS && !theirs.temporary
+    ? findOldestRoot([own, theirs.root])
+    : own;
+}
+
+/**
+ * Signs the admission of the remote peer, if it needs one.
+ * @param fields further fields of the admission; undefined if the peer has no invitation or credential
+ * @returns the new record, if any
+ */
+function* admit(
+  context: HandshakeContext,
+  { key, by, profile: theirs, isGuest }: HandshakeResult,
+  fields: Partial<StatementOf<'admit'>> | undefined,
+): HandshakeSteps<string | undefined> {
+  const { trustStore, clock } = context;
+  const { cluster } = context.profile;
+  if (cluster !== null && (theirs.cluster ?? cluster) !== cluster) return yield* refuse('cluster');
+  const { state } = trustStore;
+  if (isGuest) return state.isEvicted(key) ? yield* refuse('evicted') : undefined;
+  const root = fields?.root ?? chooseRoot(context, theirs);
+  const adoptsRoot = state.getRole(key) === 'admin' && root !== undefined && root.key !== state.root?.key;
+  // A dialer with an invitation gets a new admission record even if its public key already belongs to a
+  // member. This changes its labels, or reconnects two groups of members that an eviction has separated.
+  const isNeeded =
+    by === 'invitation' || (fields && (adoptsRoot || (by !== 'record' && !state.isMember(key))));
+  const at = Math.max(clock, state.getInvitationTime(key) + 1);
+  const record = isNeeded
+    ? trustStore.declare({ kind: 'admit', subject: key, name: theirs.name, at, ...fields, root })
+    : undefined;
+  // An eviction may have arrived during the handshake.
+  return trustStore.state.isMember(key) ? record : yield* refuse('evicted');
+}
+
+const toResult = (key: string, by: HandshakeResult['by'], theirs: PeerProfile): HandshakeResult => ({
+  key,
+  by,
+  profile: theirs,
+  ...(theirs.temporary && (by === 'secret' || by === 'config') && { isGuest: true }),
+});
 
 const listOtherMembers = ({ trustStore }: HandshakeContext, key: string): string[] =>
   [...trustStore.state.members].flatMap(([other, name]) => (other === key ? [] : name));

@@ -53,6 +53,7 @@ import { Consensus } from './consensus/consensus.js';
 import { MAX_TRUST_RECORDS } from '../model/security/trust-store.js';
 import { Placement } from './placement/placement.js';
 import { PlacementState } from './placement/placement-state.js';
+import { MemberExchange } from './trust/member-exchange.js';
 import { TrustReplication } from './trust/trust-replication.js';
 
 export type BucketSettings = ConfigBucket;
@@ -225,9 +226,11 @@ function registerCoreTables({ tables, buckets, addresses }: ReplicaCore, setting
   if (trustStore) tables.register('trust_records', MAX_TRUST_RECORDS, () => trustStore.records.length);
 }
 
-function createTrustReplication(core: ReplicaCore): TrustReplication[] {
+function createTrustReplication(core: ReplicaCore): (TrustReplication | MemberExchange)[] {
   const [{ trustStore }, bucket] = [core.options, core.buckets.get(TRUST_BUCKET)];
-  return trustStore && bucket ? [new TrustReplication(core, trustStore, bucket)] : [];
+  return trustStore && bucket
+    ? [new TrustReplication(core, trustStore, bucket), new MemberExchange(core, trustStore)]
+    : [];
 }
 
 function buildConsensusOptions(

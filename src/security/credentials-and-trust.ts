@@ -74,13 +74,20 @@ export class Keyring {
    * @throws RumeurError `OVERLOADED`; `DISK_FULL` or `DISK_FAILED` if the statement may not survive a restart
    */
   async declare(statement: TrustStatement): Promise<void> {
-    this.checkPermanent();
+    if (statement.kind === 'evict' && statement.subject === this.trustStore.self) this.#checkPermanent();
+    else this.checkAdmin();
     this.trustStore.declare(statement);
     await this.save();
   }
 
-  /** @throws RumeurError `INVALID_STATE` at a temporary peer, whose records do not replicate */
-  checkPermanent(): void {
+  /** @throws RumeurError `FORBIDDEN` at a peer with the role `member`; `INVALID_STATE` at a temporary peer */
+  checkAdmin(): void {
+    this.trustStore.checkAdmin();
+    this.#checkPermanent();
+  }
+
+  /** The records of a temporary peer do not replicate. */
+  #checkPermanent(): void {
     if (this.config.temporary)
       throw new RumeurError('INVALID_STATE', 'a temporary peer cannot change the members or the tokens', {
         hint: 'run the command at a permanent peer',

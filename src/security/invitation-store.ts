@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { LruMap } from '../model/base/lru-map.js';
 import { computeDigest } from '../model/security/key-fingerprint.js';
+import type { PeerAccess } from '../model/security/role.js';
 import type { InvitationRedeemer } from '../protocol/peer-authentication.js';
 import { SECRET_BYTES } from '../protocol/invitation.js';
 
@@ -10,6 +11,7 @@ interface IssuedInvitation {
    * stops while the machine sleeps, and the wall clock can be set back.
    */
   readonly until: { readonly mono: number; readonly wall: number };
+  readonly access: PeerAccess;
   usedBy?: string;
 }
 
@@ -25,10 +27,10 @@ export class Invitations {
     this.#clock = clock;
   }
 
-  issue(ttlMs: number): { secret: string; expiresAt: number } {
+  issue(ttlMs: number, access: PeerAccess): { secret: string; expiresAt: number } {
     const secret = randomBytes(SECRET_BYTES).toString('base64url');
     const until = { mono: performance.now() + ttlMs, wall: Math.floor(this.#clock()) + ttlMs };
-    this.#issued.set(computeDigest(secret), { until });
+    this.#issued.set(computeDigest(secret), { until, access });
     return { secret, expiresAt: until.wall };
   }
 
@@ -44,4 +46,7 @@ export class Invitations {
     issued.usedBy = key;
     return undefined;
   };
+
+  readonly getAccess: InvitationRedeemer['getAccess'] = (secret) =>
+    this.#issued.get(computeDigest(secret))?.access ?? { role: 'member', labels: {} };
 }

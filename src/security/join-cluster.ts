@@ -33,11 +33,14 @@ export async function join(
     });
     socket.destroySoon();
     const { members = [], buckets = {} } = profile.welcome ?? {};
+    const { state, self } = keyring.trustStore;
     return {
       cluster: profile.cluster ?? keyring.config.cluster.name,
       members: [profile.name, ...members],
       url,
       buckets,
+      role: state.isRestricted ? 'member' : 'admin',
+      labels: state.getLabels(self),
     };
   } catch (cause) {
     const { code, message, hint = UNREACHABLE_HINT, details } = toRumeurError(cause);

@@ -101,7 +101,11 @@ export class PeerAuthenticator implements SecureChannelProvider {
     socket.once('close', () => clearTimeout(deadline));
     try {
       await waitForEvent(socket, 'secure');
-      const reception = { redeem: invitations.redeem, buckets: config.buckets };
+      const reception = {
+        redeem: invitations.redeem,
+        getAccess: invitations.getAccess,
+        buckets: config.buckets,
+      };
       const result = await runAuthHandshake(this.#keyring, socket, this.#profile, (context) =>
         listen(context, reception),
       );

@@ -78,6 +78,7 @@ const TYPES: Readonly<Record<PeerMessage['type'], number | undefined>> = {
   copyQuery: 47,
   copyReport: 48,
   relay: 49,
+  trust: 50,
 };
 
 const page = readPage('docs/internals/protocol.md');

@@ -1,3 +1,6 @@
+import type { PeerRole } from '../../model/security/role.js';
+
+export type { PeerRole };
 export type { JoinResult } from '../../model/security/join-result.js';
 
 /** The options of `invite`. */
@@ -12,4 +15,14 @@ export interface InviteOptions {
    * `host` setting, then to the first address of this machine.
    */
   readonly url?: string | undefined;
+  /**
+   * `admin` (default) may do everything. A `member` holds and uses only the buckets that are placed on it, and
+   * cannot invite, evict, create tokens or change buckets. An invitation cannot demote an admin.
+   */
+  readonly role?: PeerRole | undefined;
+  /**
+   * Up to 16 labels, such as `{ shop: 'lyon' }`. The inviting peer signs them, so a `member` cannot change
+   * them. To change them, invite the peer again.
+   */
+  readonly labels?: Readonly<Record<string, string>> | undefined;
 }

@@ -1,3 +1,5 @@
+import type { PeerRole } from './role.js';
+
 /** The cluster that a peer has joined. */
 export interface JoinResult {
   cluster: string;
@@ -7,4 +9,7 @@ export interface JoinResult {
   url: string;
   /** The buckets in the inviting peer's config. */
   buckets: Record<string, unknown>;
+  /** The role and the labels that the invitation gave this peer. */
+  role: PeerRole;
+  labels: Record<string, string>;
 }

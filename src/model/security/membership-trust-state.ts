@@ -1,5 +1,8 @@
 import { getOrCreate } from '../base/collections.js';
-import type { TrustStatement, StatementOf } from './trust-statement-schemas.js';
+import type { CatalogStatement } from '../placement/statements.js';
+import type { PeerAccess, PeerRole } from './role.js';
+import { findOldestRoot, rankAdmins } from './seniority.js';
+import type { ClusterRoot, TrustStatement, StatementOf } from './trust-statement-schemas.js';
 
 /** A statement with a valid signature. Its signer is not necessarily trusted. */
 export interface SignedRecord<S extends TrustStatement = TrustStatement> {
@@ -15,61 +18,73 @@ export interface SignedRecord<S extends TrustStatement = TrustStatement> {
 export type AdmissionRecord = SignedRecord<StatementOf<'admit'>>;
 export type TokenStatement = StatementOf<'token'>;
 
+type EvictionRecord = SignedRecord<StatementOf<'evict'>>;
+/** Maps each key to the admission that leads to it. The key at which a walk starts has none. */
+type Reached = ReadonlyMap<string, AdmissionRecord | undefined>;
+
+const NO_LABELS: PeerAccess['labels'] = {};
+
 /**
- * The cluster members and client tokens, computed from a set of signed records. The result does not depend on
- * the order of the records or on the time, so peers with the same records always agree.
+ * The members, roles, client tokens and bucket definitions, computed from a set of signed records. The result
+ * does not depend on the order of the records or on the time, so peers with the same records agree.
  *
- * A public key is a member if a chain of admissions leads to it from the local peer's key, unless the key has
- * been evicted from the cluster. Admissions are mutual, so all peers compute the same members, and there is
- * no root key.
+ * A key is an admin if a chain of admin admissions leads to it from the local key. These admissions are
+ * mutual, so all peers find the same admins. A key has the role `member` if an admin has admitted it as one.
+ * The statements of such a key count only for itself: its peer ids and its own eviction.
  *
- * An admission or token signed by an evicted key stays valid only if every eviction statement for that key
- * lists the admission or token. This stops an evicted peer from keeping access through a key or token that it
- * created during a partition.
+ * A record of an evicted key stays valid only if every eviction of that key lists it. Evictions apply in the
+ * order of their signers' seniority. See docs/internals/security.md.
  */
 export class TrustState {
-  /** The name of each other member, by fingerprint. */
+  /** The name of each other peer of the cluster, in either role, by fingerprint. */
   readonly members = new Map<string, string>();
   /** The unrevoked tokens by digest, including expired tokens. */
   readonly tokens = new Map<string, TokenStatement>();
+  /** The valid statements about buckets. An eviction can remove statements from this list. */
+  readonly catalog: readonly CatalogStatement[];
   /** The valid evictions, as clients must apply them. See `#dropUnknownKeys`. */
   readonly evictions: readonly StatementOf<'evict'>[];
-  /**
-   * Maps each peer id to the public key that declared it, or to `undefined` if several keys declared the same
-   * id.
-   */
+  /** The key from which this peer counts seniority. It is undefined until the first admission. */
+  readonly root: ClusterRoot | undefined;
+  readonly #self: string;
+  /** Maps each peer id to the key that declared it, or to `undefined` if the claim is disputed. */
   readonly #keys = new Map<string, string | undefined>();
   readonly #records: readonly SignedRecord[];
   readonly #admissionsBy = new Map<string, AdmissionRecord[]>();
-  /**
-   * For each public key that was evicted from the cluster, the admissions and client tokens that it signed
-   * and that stay valid.
-   */
+  /** For each evicted key, the ids of its records and the subjects of its admissions that stay valid. */
   readonly #kept = new Map<string, ReadonlySet<string>>();
-  readonly #reached: ReadonlyMap<string, AdmissionRecord | undefined>;
+  readonly #everAdmitted: Reached;
+  /** The keys that were ever admins, including the evicted ones. */
+  readonly #everAdmins: ReadonlySet<string>;
+  /** The admins, including the evicted ones whose admission is valid. */
+  readonly #admins: ReadonlySet<string>;
+  readonly #reached: Reached;
+  /** The latest valid invitation of each key. */
+  readonly #invitations = new Map<string, StatementOf<'admit'>>();
+  readonly #reinstated = new Set<string>();
 
   constructor(self: string, records: readonly SignedRecord[]) {
+    this.#self = self;
     this.#records = records;
     for (const record of this.all('admit')) getOrCreate(this.#admissionsBy, record.by, () => []).push(record);
-    // First find all public keys that were ever admitted, including keys that were later evicted from the
-    // cluster. An eviction or revocation is valid if any of these keys signed it. If only current members
-    // counted, evicting a member would undo the evictions that this member had signed.
-    const everAdmitted = this.#walk(self);
-    const evictions = this.all('evict').filter(({ by }) => everAdmitted.has(by));
-    for (const { statement } of evictions) this.#evict(statement);
+    this.root = findOldestRoot(this.#admissionsBy.get(self)?.map(({ statement }) => statement.root) ?? []);
+    this.#everAdmitted = this.#walk(self);
+    this.#everAdmins = this.#listAdmins(this.#everAdmitted);
+    const evictions = this.#applyEvictions();
     this.#reached = this.#walk(self);
+    this.#admins = this.#listAdmins(this.#reached);
     this.evictions = evictions.map(({ statement }) => this.#dropUnknownKeys(statement));
     for (const [key, admission] of this.#reached)
       if (admission && !this.isEvicted(key)) this.members.set(key, admission.statement.name);
-    for (const { by, statement } of this.all('token'))
-      if (this.#isValidGrant(by, statement.subject)) this.tokens.set(statement.subject, statement);
+    for (const { statement } of this.#listValid('admit'))
+      if (statement.labels && (statement.at ?? 0) >= this.getInvitationTime(statement.subject))
+        this.#invitations.set(statement.subject, statement);
+    this.catalog = this.#listValid('catalog').map(({ statement }) => statement.subject);
+    for (const { statement } of this.#listValid('token')) this.tokens.set(statement.subject, statement);
+    // A revocation counts even if its signer was evicted, so that an eviction revives no token.
     for (const { by, statement } of this.all('revoke'))
-      if (everAdmitted.has(by)) this.tokens.delete(statement.subject);
-    for (const {
-      by,
-      statement: { subject },
-    } of this.all('peer'))
-      if (everAdmitted.has(by)) this.#keys.set(subject, this.#keys.has(subject) ? undefined : by);
+      if (this.#everAdmins.has(by)) this.tokens.delete(statement.subject);
+    this.#resolvePeerIds();
   }
 
   all<K extends TrustStatement['kind']>(kind: K): SignedRecord<StatementOf<K>>[] {
@@ -94,9 +109,39 @@ export class TrustState {
     return this.#reached.has(key) && !this.isEvicted(key);
   }
 
-  /** Whether the public key `by` can validly sign an admission or a client token for `subject`. */
-  #isValidGrant(by: string, subject: string): boolean {
-    return this.#reached.has(by) && this.#keeps(by, subject);
+  /** Returns `undefined` for a key that is unknown or evicted. */
+  getRole(key: string): PeerRole | undefined {
+    return this.isMember(key) ? (this.#admins.has(key) ? 'admin' : 'member') : undefined;
+  }
+
+  /** Returns the labels of the key's latest invitation. */
+  getLabels(key: string): PeerAccess['labels'] {
+    return this.#invitations.get(key)?.labels ?? NO_LABELS;
+  }
+
+  getInvitationTime(key: string): number {
+    return this.#invitations.get(key)?.at ?? 0;
+  }
+
+  /** Whether the local peer has the role `member`. An eviction does not change the result. */
+  get isRestricted(): boolean {
+    return !this.#admins.has(this.#self);
+  }
+
+  /** Lists the records of all keys that were ever admitted. The admission of a signer precedes its records. */
+  listInOrder(): SignedRecord[] {
+    const bySigner = new Map([...this.#everAdmitted.keys()].map((key) => [key, [] as SignedRecord[]]));
+    for (const record of this.#records) bySigner.get(record.by)?.push(record);
+    return [...bySigner.values()].flat();
+  }
+
+  wasAdmin(key: string): boolean {
+    return this.#everAdmins.has(key);
+  }
+
+  /** Whether the key is in the cluster although an admin has signed an eviction of it. */
+  isReinstated(key: string): boolean {
+    return this.#reinstated.has(key) && this.isMember(key);
   }
 
   /**
@@ -110,21 +155,18 @@ export class TrustState {
     return path;
   }
 
-  /**
-   * Builds a statement that evicts the public key `subject` from the cluster. The known admissions and client
-   * tokens signed by that key stay valid.
-   */
+  /** Builds a statement that evicts the key `subject`. The valid records that it has signed stay valid. */
   buildEviction(subject: string): StatementOf<'evict'> {
-    const granted = [...this.all('admit'), ...this.all('token')].filter(({ by, statement }) =>
-      this.#isValidGrant(by, statement.subject),
-    );
-    // Also keep the public keys that admitted `subject`. Admissions are mutual, so `subject` has signed an
-    // admission for each of those keys too. Those admissions must stay valid, even if they have not reached
-    // the local peer yet.
-    const kept = granted.flatMap(({ by, statement }) =>
-      by === subject ? statement.subject : statement.subject === subject ? by : [],
-    );
-    return { kind: 'evict', subject, kept: [...new Set(kept)].sort() };
+    // Also keep the admins that admitted `subject`. Admissions are mutual, so `subject` has signed an
+    // admission for each of them. Those must stay valid, even if they have not reached the local peer yet.
+    const kept = this.all('admit').flatMap((record) => {
+      const { by, statement } = record;
+      if (!this.#admins.has(by) || !this.#isFollowed(record)) return [];
+      if (by === subject) return statement.role === 'member' ? [] : statement.subject;
+      return statement.subject === subject ? by : [];
+    });
+    const records = this.#records.filter((record) => record.by === subject && this.#isValid(record));
+    return { kind: 'evict', subject, kept: [...new Set(kept)].sort(), records: records.map(({ id }) => id) };
   }
 
   /**
@@ -134,28 +176,94 @@ export class TrustState {
    */
   #dropUnknownKeys(eviction: StatementOf<'evict'>): StatementOf<'evict'> {
     const admitted = new Set(this.#admissionsBy.get(eviction.subject)?.map((one) => one.statement.subject));
-    return { ...eviction, kept: eviction.kept.filter((key) => admitted.has(key) || this.#reached.has(key)) };
+    const kept = eviction.kept.filter((key) => admitted.has(key) || this.#admins.has(key));
+    return { kind: 'evict', subject: eviction.subject, kept };
   }
 
-  #evict({ subject, kept }: StatementOf<'evict'>): void {
-    this.#kept.set(subject, new Set(kept.filter((other) => this.#keeps(subject, other))));
-  }
-
-  #keeps(by: string, subject: string): boolean {
-    return this.#kept.get(by)?.has(subject) ?? true;
-  }
-
-  /**
-   * Follows admissions breadth-first, starting at the public key `from`. Returns each reachable public key
-   * with the admission that leads to it.
-   */
-  #walk(from: string): Map<string, AdmissionRecord | undefined> {
-    const reached = new Map<string, AdmissionRecord | undefined>([[from, undefined]]);
-    for (const key of reached.keys())
-      for (const admission of this.#admissionsBy.get(key) ?? []) {
-        const { subject } = admission.statement;
-        if (!reached.has(subject) && this.#keeps(key, subject)) reached.set(subject, admission);
+  /** Applies the evictions, beginning with the most senior signer, and returns the valid ones. */
+  #applyEvictions(): EvictionRecord[] {
+    const byRank = new Map<number, EvictionRecord[]>();
+    const all = this.all('evict').filter((record) =>
+      isRetirement(record) ? this.#everAdmitted.has(record.by) : this.#everAdmins.has(record.by),
+    );
+    const ranks = rankAdmins(all.length > 0 ? this.root?.key : undefined, this.#admissionsBy);
+    for (const record of all)
+      getOrCreate(byRank, ranks.get(record.by) ?? Number.MAX_VALUE, () => []).push(record);
+    const valid: EvictionRecord[] = [];
+    for (const [, group] of [...byRank].sort(([a], [b]) => a - b)) {
+      // A key that has evicted itself cannot evict another key later, however senior it is.
+      for (const batch of [group.filter(isRetirement), group.filter((record) => !isRetirement(record))]) {
+        if (batch.length === 0) continue;
+        const admins = this.#listAdmins(this.#walk(this.#self));
+        const accepted = batch.filter(
+          (record) => (isRetirement(record) || admins.has(record.by)) && this.#keeps(record.by, record.id),
+        );
+        for (const { statement } of accepted) this.#evict(statement);
+        valid.push(...accepted);
       }
-    return reached;
+    }
+    for (const { statement } of all) this.#reinstated.add(statement.subject);
+    return valid;
+  }
+
+  #evict({ subject, kept, records = [] }: StatementOf<'evict'>): void {
+    this.#kept.set(subject, new Set([...kept, ...records].filter((other) => this.#keeps(subject, other))));
+  }
+
+  #keeps(by: string, subjectOrId: string): boolean {
+    return this.#kept.get(by)?.has(subjectOrId) ?? true;
+  }
+
+  #isValid({ by, id }: SignedRecord): boolean {
+    return this.#admins.has(by) && this.#keeps(by, id);
+  }
+
+  #listValid<K extends TrustStatement['kind']>(kind: K): SignedRecord<StatementOf<K>>[] {
+    return this.all(kind).filter((record) => this.#isValid(record));
+  }
+
+  #isFollowed({ by, id, statement }: AdmissionRecord): boolean {
+    return this.#keeps(by, statement.role === 'member' ? id : statement.subject);
+  }
+
+  /** Gives a disputed peer id to an admin, then to a member, then to an evicted key. */
+  #resolvePeerIds(): void {
+    const weights = new Map<string, number>();
+    for (const { by, statement } of this.all('peer')) {
+      const weight = this.isMember(by) ? 1 + Number(this.#admins.has(by)) : 0;
+      const best = weights.get(statement.subject) ?? -1;
+      if (!this.#everAdmitted.has(by) || weight < best) continue;
+      weights.set(statement.subject, weight);
+      this.#keys.set(statement.subject, weight === best ? undefined : by);
+    }
+  }
+
+  /** The local key is an admin, unless the other admins have admitted it only as a member. */
+  #listAdmins(reached: Reached): Set<string> {
+    const admins = new Set<string>();
+    for (const [key, admission] of reached) if (admission && !admission.statement.role) admins.add(key);
+    const own = [...this.#admissionsBy.values()]
+      .flat()
+      .filter(({ statement }) => statement.subject === this.#self);
+    const isAdmin =
+      own.some((record) => !record.statement.role && admins.has(record.by) && this.#isFollowed(record)) ||
+      !own.some(({ by, statement }) => statement.role && admins.has(by));
+    return isAdmin ? admins.add(this.#self) : admins;
+  }
+
+  /** Follows the admissions of `from` and of admins breadth-first. An admission as admin takes precedence. */
+  #walk(from: string): Reached {
+    const admins = new Map<string, AdmissionRecord | undefined>([[from, undefined]]);
+    const members = new Map<string, AdmissionRecord>();
+    for (const key of admins.keys())
+      for (const admission of this.#admissionsBy.get(key) ?? []) {
+        const { subject, role } = admission.statement;
+        if (!admins.has(subject) && this.#isFollowed(admission))
+          (role ? members : admins).set(subject, admission);
+      }
+    for (const [key, admission] of members) if (!admins.has(key)) admins.set(key, admission);
+    return admins;
   }
 }
+
+const isRetirement = ({ by, statement }: EvictionRecord): boolean => by === statement.subject;

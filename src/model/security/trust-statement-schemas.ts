@@ -1,12 +1,19 @@
 import * as z from 'zod';
 import { isId } from '../base/ids.js';
 import { isCanonicalUrl } from '../base/address-checks.js';
+import { LABEL_WORD } from '../placement/selectors.js';
+import { catalogStatement } from '../placement/statements.js';
 import { DIGEST } from './key-fingerprint.js';
 
 const digest = z.string().regex(DIGEST);
 /** A display name. It appears in logs and terminals, so control characters are not allowed. */
 export const label = z.string().regex(/^[^\p{Cc}]{1,64}$/u);
 const epochMs = z.int().nonnegative();
+const labelWord = z.string().regex(LABEL_WORD);
+export const signedLabels = z.record(labelWord, labelWord).refine((all) => Object.keys(all).length <= 16);
+/** The most senior key of a cluster, and the time of its first admission. */
+export const clusterRoot = z.object({ key: digest, at: epochMs });
+export type ClusterRoot = z.output<typeof clusterRoot>;
 
 /**
  * A list schema that stops at the first invalid item. `z.array` would build an error for every invalid item,
@@ -25,12 +32,25 @@ const statement = z.discriminatedUnion('kind', [
     subject: digest,
     name: label,
     url: z.string().refine(isCanonicalUrl).optional(),
+    /** Absent for an admin. */
+    role: z.literal('member').optional(),
+    /** Present if `subject` was invited. The labels of its latest invitation count. */
+    labels: signedLabels.optional(),
+    /** The signer's clock. It orders the seniority of the keys that the signer has admitted. */
+    at: epochMs.optional(),
+    /** The key from which the signer counts seniority. */
+    root: clusterRoot.optional(),
   }),
   /**
-   * Permanently evicts the public key `subject` from the cluster. The admissions and client tokens signed by
-   * that key become invalid, except those listed in `kept`.
+   * Permanently evicts the public key `subject` from the cluster. What that key has signed becomes invalid,
+   * except the records whose ids are in `records`, and its admissions of the admins in `kept`.
    */
-  z.object({ kind: z.literal('evict'), subject: digest, kept: failFastList(digest) }),
+  z.object({
+    kind: z.literal('evict'),
+    subject: digest,
+    kept: failFastList(digest),
+    records: failFastList(digest).optional(),
+  }),
   /** Declares that the signer has the peer id `subject`. */
   z.object({ kind: z.literal('peer'), subject: z.string().refine(isId) }),
   /** `subject` is the digest of a token. Times are milliseconds since 1970. */
@@ -43,6 +63,7 @@ const statement = z.discriminatedUnion('kind', [
     expiresAt: epochMs.nullable(),
   }),
   z.object({ kind: z.literal('revoke'), subject: digest }),
+  z.object({ kind: z.literal('catalog'), subject: catalogStatement }),
 ]);
 
 /**

@@ -23,6 +23,7 @@ export class TrustStore {
   declarations = 0;
   readonly #records: SignedRecord[] = [];
   readonly #ids = new Set<string>();
+  readonly #countsBySigner = new Map<string, number>();
   readonly #onAdded: () => void;
   #state: TrustState | undefined;
 
@@ -45,11 +46,16 @@ export class TrustStore {
 
   /** The cluster members and client tokens. The result is cached until a record is added. */
   get state(): TrustState {
+    return (this.#state ??= this.evaluateWith([]));
+  }
+
+  /** Returns the state that the store would have with further records. */
+  evaluateWith(more: readonly SignedRecord[]): TrustState {
     // Sort by id, so that every peer resolves conflicting records in the same way.
-    return (this.#state ??= new TrustState(
+    return new TrustState(
       this.self,
-      this.#records.toSorted((a, b) => (a.id < b.id ? -1 : 1)),
-    ));
+      [...this.#records, ...more].sort((a, b) => (a.id < b.id ? -1 : 1)),
+    );
   }
 
   /**
@@ -65,16 +71,27 @@ export class TrustStore {
       );
   }
 
+  /** @throws RumeurError `FORBIDDEN` if the local peer has the role `member` */
+  checkAdmin(): void {
+    if (this.state.isRestricted)
+      throw new RumeurError('FORBIDDEN', 'this peer has the role "member", so it cannot change the cluster', {
+        hint: 'run the command at a peer with the role "admin"; getPeers shows the roles',
+      });
+  }
+
   /**
-   * Signs a statement and adds it.
+   * Signs a statement and adds it. Returns the record.
    * @throws RumeurError `OVERLOADED`, `ARGUMENT_INVALID`
    */
-  declare(statement: TrustStatement): void {
+  declare(statement: TrustStatement): string {
     const { kind } = statement;
-    if ((kind === 'admit' || kind === 'token') && this.#records.length >= MAX_TRUST_RECORDS)
+    if (
+      (kind === 'admit' || kind === 'token' || (kind === 'catalog' && statement.subject.kind !== 'delete')) &&
+      this.#records.length >= MAX_TRUST_RECORDS
+    )
       throw new RumeurError(
         'OVERLOADED',
-        `this cluster has reached the limit of ${MAX_TRUST_RECORDS} member and token records`,
+        `this cluster has reached the limit of ${MAX_TRUST_RECORDS} member, token and bucket records`,
         {
           hint: 'records are never deleted: move the data to a new cluster, and create one token per program instead of one per session',
         },
@@ -87,6 +104,7 @@ export class TrustStore {
         `the ${kind} record is invalid, so other members would reject it`,
       );
     this.declarations++;
+    return JSON.stringify(record);
   }
 
   /**
@@ -103,10 +121,15 @@ export class TrustStore {
     if (this.#ids.has(id)) return true;
     if (!isWanted(by, statement) || !this.signer.verify(key, signable(says), signature)) return false;
     this.#ids.add(id);
+    this.#countsBySigner.set(by, this.countSignedBy(by) + 1);
     this.#records.push({ id, by, statement, json: JSON.stringify({ says, key, signature }) });
     this.#state = undefined;
     this.#onAdded();
     return true;
+  }
+
+  countSignedBy(key: string): number {
+    return this.#countsBySigner.get(key) ?? 0;
   }
 
   /**
@@ -118,6 +141,8 @@ export class TrustStore {
     // Reject admissions signed by a public key that was evicted from the cluster, even if the eviction lists
     // them in `kept`. An attacker who stole the private key could have signed both the admission and the
     // eviction, and then withheld the admission until now.
-    path.every((json) => this.add(json, (by, { kind }) => kind === 'admit' && this.state.isMember(by)));
+    path.every((json) =>
+      this.add(json, (by, { kind }) => kind === 'admit' && this.state.getRole(by) === 'admin'),
+    );
   }
 }

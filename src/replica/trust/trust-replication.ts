@@ -1,9 +1,9 @@
 import type { Cell } from '../../model/cell.js';
-import { TRUST_BUCKET } from '../../model/base/ids.js';
+import { type PeerId, TRUST_BUCKET } from '../../model/base/ids.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { ReplicaCore } from '../core/shared-state.js';
-import type { Component } from '../core/component.js';
+import type { Component, EventListeners } from '../core/component.js';
 import { listChanges } from '../core/frame-update.js';
 import type { Turn } from '../core/turn-context.js';
 
@@ -32,6 +32,8 @@ export class TrustReplication implements Component {
   #appliedCount = 0;
   #writeAt = 0;
 
+  readonly on: EventListeners = { banned: (turn, { peer }) => this.#liftInvalidBan(turn, peer) };
+
   constructor(core: ReplicaCore, trustStore: TrustStore, bucket: BucketState) {
     this.#core = core;
     this.#trustStore = trustStore;
@@ -54,6 +56,14 @@ export class TrustReplication implements Component {
     if (this.#appliedCount === this.#trustStore.records.length) return;
     this.#appliedCount = this.#trustStore.records.length;
     turn.emit({ kind: 'trustChanged' });
+    for (const { statement } of this.#trustStore.state.all('peer'))
+      this.#liftInvalidBan(turn, statement.subject as PeerId);
+  }
+
+  /** An eviction comes with an unsigned ban of the peer id. If the eviction is invalid, so is the ban. */
+  #liftInvalidBan(turn: Turn, peer: PeerId): void {
+    const { state } = this.#trustStore;
+    if (state.isReinstated(state.findKey(peer) ?? '')) turn.emit({ kind: 'readmitted', peer });
   }
 
   #loadCell(cell: Cell): void {
@@ -75,7 +85,8 @@ export class TrustReplication implements Component {
 
   nextWakeAt(): number {
     // A temporary peer only reads the records. Its own admissions of other peers stay local.
-    if (this.#core.options.temporary) return Infinity;
+    // `MemberExchange` sends the records of a peer with the role `member`.
+    if (this.#core.options.temporary || this.#trustStore.state.isRestricted) return Infinity;
     return this.#storedCount < this.#trustStore.records.length ? this.#writeAt : Infinity;
   }
 }

@@ -27,8 +27,13 @@ export class Admissions {
     this.#peerAuthenticator = peerAuthenticator;
   }
 
-  invite({ ttlMs = DEFAULT_INVITATION_TTL_MS, url: given }: InviteOptions): InviteResult {
-    this.#keyring.checkPermanent();
+  invite({
+    ttlMs = DEFAULT_INVITATION_TTL_MS,
+    url: given,
+    role = 'admin',
+    labels = {},
+  }: InviteOptions): InviteResult {
+    this.#keyring.checkAdmin();
     if (!Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > MAX_INVITATION_TTL_MS)
       throw new RumeurError('ARGUMENT_INVALID', 'the TTL of an invitation must be between 1 ms and one day', {
         hint: 'to let peers join unattended at any time, use cluster.secretFile',
@@ -36,7 +41,7 @@ export class Admissions {
     const url = parsePeerUrl(
       given ?? this.#ownAddress.advertisedUrl ?? this.#ownAddress.buildUrl(listOwnAddresses()[0]),
     );
-    const { secret, expiresAt } = this.#keyring.invitations.issue(ttlMs);
+    const { secret, expiresAt } = this.#keyring.invitations.issue(ttlMs, { role, labels });
     return { invitation: formatInvitation({ url, key: this.#keyring.trustStore.self, secret }), expiresAt };
   }
 
@@ -90,6 +95,7 @@ export class Admissions {
    */
   async evict(peer: string, row: PeerInfo | undefined): Promise<void> {
     const { trustStore, config } = this.#keyring;
+    trustStore.checkAdmin();
     const key = row?.fingerprint ?? peer;
     if (key === trustStore.self)
       throw new RumeurError('ARGUMENT_INVALID', `${quote(peer)} has the same public key as this peer`, {

@@ -1,8 +1,10 @@
 import * as z from 'zod';
 import { PEER } from '../../contract/shared-arguments.js';
 import { pickOptions } from '../../contract/shared-options.js';
-import { defineArgument, flagOption, textOption } from '../../contract/parameter-builders.js';
+import { defineArgument, defineOption, flagOption, textOption } from '../../contract/parameter-builders.js';
 import { defineOperation, type Operation } from '../define-operation.js';
+import { PEER_ROLES } from '../../model/security/role.js';
+import { signedLabels } from '../../model/security/trust-statement-schemas.js';
 
 const ADDRESS = defineArgument({
   name: 'url',
@@ -108,6 +110,11 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
       url: textOption(
         'the url at which the invited peer reaches this peer; default: the advertised url, else an address of this machine',
       ),
+      role: defineOption('the role of the invited peer; default: `admin`', () => z.enum(PEER_ROLES)),
+      labels: defineOption<Readonly<Record<string, string>>>(
+        'up to 16 labels of the invited peer, such as `{"shop":"lyon"}`',
+        () => signedLabels,
+      ),
     },
     output: ({ reply, inviteResult }) => reply(inviteResult),
     access: 'admin',
@@ -126,6 +133,8 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
           members: z.array(z.string()),
           url: z.string(),
           buckets: z.record(z.string(), z.unknown()),
+          role: z.enum(PEER_ROLES),
+          labels: z.record(z.string(), z.string()),
         }),
       ),
     access: 'admin',

@@ -31,6 +31,7 @@ export const buildHandshakeContext = (
 
 export const REDEEMER: InvitationRedeemer = {
   redeem: (secret) => (secret === 'invited' ? undefined : 'uninvited'),
+  getAccess: () => ({ role: 'admin', labels: {} }),
   buckets: {},
 };
 

@@ -276,6 +276,7 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
   }),
   copyQuery: of('copyQuery', { bucket, round: count }),
   copyReport: of('copyReport', { bucket, round: count, isServing: fc.boolean(), vector }),
+  trust: of('trust', { records: fc.array(fc.json(), { maxLength: 3 }) }),
   relay: of('relay', { payload: fc.uint8Array() }),
   hostAlive: of('hostAlive', { ...ephemeralHeader, host: text }),
   bucketHeld: of('bucketHeld', { bucket, policy: text, copy: fc.constantFrom(...COPY_STATES) }),

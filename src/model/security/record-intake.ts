@@ -1,0 +1,76 @@
+/** Decides which records a peer accepts from a source that it does not trust fully. */
+import type { TrustState } from './membership-trust-state.js';
+import type { TrustStatement } from './trust-statement-schemas.js';
+import { MAX_TRUST_RECORDS, TrustStore } from './trust-store.js';
+
+/** How many records of one key with the role `member` a peer accepts, and the length of each. */
+export const MAX_MEMBER_RECORDS = 32;
+const MAX_MEMBER_RECORD_LENGTH = 2048;
+/** How many evictions a handshake carries, and their total length. */
+export const MAX_APPEAL_RECORDS = 8;
+const MAX_APPEAL_LENGTH = 2 ** 16;
+
+/**
+ * Adds the records that a peer with the role `member` has sent, and skips those that it may not send.
+ * @returns false if a record has an invalid signature
+ */
+export function addRecordsFromMember(store: TrustStore, records: readonly string[]): boolean {
+  // Computing the state after each record would take quadratic time.
+  let { state } = store;
+  return records.every((json) => {
+    const result = { isWanted: false };
+    const isStored = store.add(json, (by, statement) => {
+      const check = (): boolean =>
+        isSignedByAdmin(store, state, by) ||
+        (json.length <= MAX_MEMBER_RECORD_LENGTH && isOwnStatement(store, state, by, statement));
+      return (result.isWanted = check() || (state !== (state = store.state) && check()));
+    });
+    return isStored || !result.isWanted;
+  });
+}
+
+/** A peer with the role `member` also needs the records of evicted admins, and may reach no admin. */
+const isSignedByAdmin = ({ records }: TrustStore, state: TrustState, by: string): boolean =>
+  state.getRole(by) === 'admin' ||
+  (state.isRestricted && state.wasAdmin(by) && records.length < 2 * MAX_TRUST_RECORDS);
+
+function isOwnStatement(
+  store: TrustStore,
+  state: TrustState,
+  by: string,
+  { kind, subject }: TrustStatement,
+): boolean {
+  if (state.getRole(by) !== 'member') return false;
+  if (kind === 'evict') return subject === by && store.countSignedBy(by) < 2 * MAX_MEMBER_RECORDS;
+  if (store.countSignedBy(by) >= MAX_MEMBER_RECORDS) return false;
+  if (kind === 'admit') return state.wasAdmin(subject);
+  return kind === 'peer' && !state.isMember(state.findKey(subject) ?? '');
+}
+
+/** Lists the latest evictions of admins that other admins have signed, for `hearAppeal` at another peer. */
+export function buildAppeal({ records, state, self }: TrustStore): string[] {
+  let length = 0;
+  return records
+    .filter(
+      ({ by, statement: { kind, subject } }) =>
+        kind === 'evict' && by !== self && state.getRole(by) === 'admin' && state.wasAdmin(subject),
+    )
+    .slice(-MAX_APPEAL_RECORDS)
+    .reverse()
+    .flatMap(({ json }) => ((length += json.length) > MAX_APPEAL_LENGTH ? [] : json));
+}
+
+/**
+ * Adds evictions from an admin that this peer considers evicted, if they show that its eviction is invalid.
+ * Another admin must have signed them. A stolen key therefore cannot undo its eviction, however senior it is.
+ */
+export function hearAppeal(store: TrustStore, key: string, evictions: readonly string[]): void {
+  const { state } = store;
+  if (state.isMember(key) || !state.wasAdmin(key)) return;
+  const offered = new TrustStore(store.signer);
+  for (const json of evictions)
+    offered.add(json, (by, { kind }) => kind === 'evict' && by !== key && state.wasAdmin(by));
+  if (offered.records.length === 0) return;
+  const result = store.evaluateWith(offered.records);
+  if (result.isMember(key)) for (const { json } of offered.records) store.add(json);
+}
