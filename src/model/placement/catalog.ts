@@ -1,8 +1,14 @@
+import { getOrCreate } from '../base/collections.js';
 import type { BucketName } from '../base/ids.js';
 import { type BucketDefinition, type CatalogStatement, toCanonicalText } from './statements.js';
 import { type BucketRef, parseStoredName, toQualifiedName } from './stored-names.js';
 
 const NO_DEFINITIONS: readonly BucketDefinition[] = [];
+
+/** The winning statement of each kind about one bucket. */
+type LatestStatements = { [S in Exclude<CatalogStatement, { kind: 'delete' }> as S['kind']]?: S };
+
+export type ReadonlyCatalog = Omit<Catalog, 'add' | 'clear'>;
 
 /**
  * The bucket definitions of a cluster, computed from a set of statements. The result does not depend on the
@@ -11,6 +17,7 @@ const NO_DEFINITIONS: readonly BucketDefinition[] = [];
 export class Catalog {
   /** The definitions that are not deleted, by qualified name. */
   readonly #definitions = new Map<string, BucketDefinition>();
+  readonly #latest = new Map<string, LatestStatements>();
   readonly #deleted = new Set<string>();
   readonly #byName = new Map<string, readonly BucketDefinition[]>();
   #version = 0;
@@ -24,13 +31,20 @@ export class Catalog {
   add(statement: CatalogStatement): boolean {
     const key = toQualifiedName(statement);
     if (this.#deleted.has(key)) return false;
+    const latest = getOrCreate(this.#latest, key, (): LatestStatements => ({}));
     if (statement.kind === 'delete') {
       this.#deleted.add(key);
-      this.#definitions.delete(key);
-    } else if (supersedes(statement, this.#definitions.get(key))) this.#definitions.set(key, statement);
+      this.#latest.delete(key);
+    } else if (supersedes(statement, latest[statement.kind]))
+      Object.assign(latest, { [statement.kind]: statement });
     else return false;
-    const others = this.find(statement.name).filter(({ id }) => id !== statement.id);
-    const named = statement.kind === 'define' ? [...others, statement] : others;
+    const definition = this.#deleted.has(key) ? undefined : toDefinition(latest);
+    const named = [
+      ...this.find(statement.name).filter(({ id }) => id !== statement.id),
+      ...(definition ? [definition] : []),
+    ];
+    if (definition) this.#definitions.set(key, definition);
+    else this.#definitions.delete(key);
     if (named.length === 0) this.#byName.delete(statement.name);
     else
       this.#byName.set(
@@ -39,6 +53,12 @@ export class Catalog {
       );
     this.#version++;
     return true;
+  }
+
+  /** Forgets all statements. The eviction of a key can invalidate statements that it has signed. */
+  clear(): void {
+    for (const table of [this.#latest, this.#definitions, this.#deleted, this.#byName]) table.clear();
+    this.#version++;
   }
 
   /** Lists the definitions that are not deleted. */
@@ -65,8 +85,18 @@ export class Catalog {
   }
 }
 
+function toDefinition({ define, settle }: LatestStatements): BucketDefinition | undefined {
+  if (!define?.formerOn || !settle || settle.revision < define.revision) return define;
+  const settled = { ...define };
+  delete settled.formerOn;
+  return settled;
+}
+
 /** The higher revision wins. The content breaks a tie, so that all peers choose the same statement. */
-function supersedes<S extends { readonly revision: number }>(next: S, current: S | undefined): boolean {
+function supersedes(
+  next: { readonly revision: number },
+  current: { readonly revision: number } | undefined,
+): boolean {
   if (!current) return true;
   if (next.revision !== current.revision) return next.revision > current.revision;
   return toCanonicalText(next) > toCanonicalText(current);

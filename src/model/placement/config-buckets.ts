@@ -1,6 +1,6 @@
 /** Relates the buckets of a config file to the catalog. See "Config files" in docs/internals/placement.md. */
 import type { PolicyName } from '../policies/policy.js';
-import type { Catalog } from './catalog.js';
+import type { ReadonlyCatalog } from './catalog.js';
 import { createBucketId, DEFAULT_REPLICAS } from './statements.js';
 import { type BucketRef, CONFIG_ID } from './stored-names.js';
 
@@ -29,7 +29,7 @@ export const toConfigRef = (name: string, { policy, shards }: ConfigBucket): Buc
 
 /** Explains why the catalog overrides a config bucket. Returns `undefined` if they agree. */
 export function describeConfigDifference(
-  catalog: Omit<Catalog, 'add'>,
+  catalog: ReadonlyCatalog,
   name: string,
   configured: ConfigBucket,
 ): string | undefined {

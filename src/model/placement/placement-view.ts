@@ -1,5 +1,6 @@
 import type { BucketName, PeerId } from '../base/ids.js';
-import type { Catalog } from './catalog.js';
+import type { PeerRole } from '../security/role.js';
+import type { ReadonlyCatalog } from './catalog.js';
 import type { CopyState } from './copy-state.js';
 import type { Labels } from './selectors.js';
 import type { BucketDefinition } from './statements.js';
@@ -22,8 +23,8 @@ export interface AnnouncedCopy {
  * See docs/internals/placement.md.
  */
 export interface PlacementView {
-  readonly catalog: Omit<Catalog, 'add'>;
-  /** Increases whenever the catalog, a local copy or a member record changes. Use it to invalidate caches. */
+  readonly catalog: ReadonlyCatalog;
+  /** Increases whenever the catalog, a local copy, a member record or a role changes. */
   readonly version: number;
   /**
    * Lists the buckets that have a user's name: its definitions, and the plain bucket of the local config.
@@ -51,6 +52,17 @@ export interface PlacementView {
    * being assigned.
    */
   wantsCopy(stored: BucketName): boolean;
+  /**
+   * Whether a peer may replicate and use a stored bucket. A peer with the role `member` may only if the bucket
+   * has a definition whose `on` or `formerOn` matches its signed labels.
+   * @param identity the authenticated identity of a link. It is absent if security is off or permissive.
+   */
+  mayHold(
+    identity: { readonly key: string; readonly isGuest?: true | undefined } | undefined,
+    stored: BucketName,
+  ): boolean;
+  /** Returns the role of the key that has declared a peer id, or `undefined` if no trusted key has. */
+  getRole(peer: PeerId): PeerRole | undefined;
   /** Returns the labels that count for the placement of a peer. An unknown peer has none. */
   getLabels(peer: PeerId): Labels;
 }

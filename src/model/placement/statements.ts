@@ -14,6 +14,7 @@ const ref = {
   id: z.string().regex(BUCKET_ID),
 };
 const revision = z.int().positive();
+const selectors = z.array(z.string().regex(SELECTOR, `expected ${SELECTOR_FORMAT}`)).max(MAX_SELECTORS);
 const peer = z.custom<PeerId>(isId);
 
 /**
@@ -38,7 +39,12 @@ const define = z
     /** Set in a backup: the number of peers that bootstrap a leader bucket together after a rebuild. */
     initialVoters: z.int().min(1).max(MAX_REPLICAS).optional(),
     /** Selectors such as `shop=lyon`. A peer must match one of them. An empty list selects every peer. */
-    on: z.array(z.string().regex(SELECTOR, `expected ${SELECTOR_FORMAT}`)).max(MAX_SELECTORS),
+    on: selectors,
+    /**
+     * Secure clusters only: the earlier selectors. They let the former holders keep replicating until they have
+     * handed over their copies.
+     */
+    formerOn: selectors.optional(),
     /** Sharded buckets only. */
     shards: z.int().min(1).max(MAX_SHARDS).optional(),
     replicas: z.int().min(1).max(MAX_REPLICAS).optional(),
@@ -55,6 +61,8 @@ export const catalogStatement = z.discriminatedUnion('kind', [
   define,
   /** Deletes a definition permanently. */
   z.object({ kind: z.literal('delete'), ...ref }),
+  /** Ends the `formerOn` of a definition, up to this revision. */
+  z.object({ kind: z.literal('settle'), ...ref, revision }),
 ]);
 
 export type CatalogStatement = z.output<typeof catalogStatement>;

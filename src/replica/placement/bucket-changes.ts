@@ -3,7 +3,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { ConfigBucket } from '../../model/placement/config-buckets.js';
 import type { BucketChange } from '../../model/placement/placement-view.js';
-import { matchesSelectors } from '../../model/placement/selectors.js';
+import { matchesSelectors, MAX_SELECTORS } from '../../model/placement/selectors.js';
 import {
   type BucketDefinition,
   type CatalogStatement,
@@ -31,8 +31,14 @@ export interface PlannedChange {
   readonly definition: BucketDefinition;
 }
 
-/** @throws RumeurError `BUCKET_EXISTS`, `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`, `INVALID_STATE` */
+/** @throws RumeurError `FORBIDDEN`, `BUCKET_EXISTS`, `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`, `INVALID_STATE` */
 export function planChange(core: ReplicaCore, wall: number, change: BucketChange): PlannedChange {
+  const { trustStore, temporary } = core.options;
+  trustStore?.checkAdmin();
+  if (trustStore && temporary)
+    throw new RumeurError('FORBIDDEN', 'a temporary peer cannot sign a change of the buckets', {
+      hint: 'repeat the call at a permanent peer with the role "admin"',
+    });
   if (change.do === 'delete') {
     const { name, id } = change;
     return { statement: { kind: 'delete', name, id }, definition: getDefinition(core, change) };
@@ -87,7 +93,10 @@ export function createDefinition(
 function planUpdate(core: ReplicaCore, wall: number, change: Change<'update'>): BucketDefinition {
   const current = defineConfigBucket(core, wall, change) ?? getDefinition(core, change);
   const { on = current.on, replicas = current.replicas } = change;
-  const next = { ...current, revision: current.revision + 1, on, replicas };
+  // No peer with the role `member` holds a plain config bucket, so it has no former holders.
+  const formerOn =
+    core.options.trustStore && core.placement.catalog.get(change) ? listFormer(current, on) : undefined;
+  const next = { ...current, revision: current.revision + 1, on, replicas, ...(formerOn && { formerOn }) };
   if (!change.recover) return next;
   const isLost = listStoredNames(current).some((stored) =>
     core.placement.listCopies(stored).every(({ state }) => state === 'joining'),
@@ -98,6 +107,16 @@ function planUpdate(core: ReplicaCore, wall: number, change: Change<'update'>): 
     });
   // The revision exceeds every epoch that an earlier statement can have used.
   return { ...next, initialHolder: pickInitialHolder(core, on), epoch: next.revision };
+}
+
+/** Returns the selectors of all peers that may still have a copy. An empty list selects every peer. */
+function listFormer(current: BucketDefinition, on: readonly string[]): string[] | undefined {
+  if (on.length === 0) return undefined;
+  if (current.on.length === 0 || current.formerOn?.length === 0) return [];
+  const former = [...new Set([...current.on, ...(current.formerOn ?? [])])].filter(
+    (one) => !on.includes(one),
+  );
+  return former.length > 0 ? former.slice(0, MAX_SELECTORS) : undefined;
 }
 
 /** An update of a plain config bucket defines it under its stored name, so that it keeps its data. */
@@ -138,7 +157,9 @@ function pickInitialHolder(core: ReplicaCore, on: readonly string[]): PeerId {
     ...others.filter((peer) => findLink(core, peer)),
     ...others,
   ];
-  const member = up.find((peer) => matchesSelectors(on, placement.getLabels(peer))) ?? up[0];
+  const member =
+    up.find((peer) => matchesSelectors(on, placement.getLabels(peer))) ??
+    up.find((peer) => placement.getRole(peer) !== 'member');
   if (member) return member;
   if (!options.temporary && !core.isRetiring) return self.peer;
   throw new RumeurError('INVALID_STATE', 'no running member can hold the first copy of the bucket', {

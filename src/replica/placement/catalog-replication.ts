@@ -2,6 +2,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import { CATALOG_BUCKET } from '../../model/base/ids.js';
 import type { Cell } from '../../model/cell.js';
 import { type CatalogStatement, parseStatement, toCatalogEntry } from '../../model/placement/statements.js';
+import { MAX_TRUST_RECORDS } from '../../model/security/trust-store.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { findClockError } from '../core/clock-offset.js';
 import { listChanges } from '../core/frame-update.js';
@@ -12,13 +13,23 @@ import type { PlacementState } from './placement-state.js';
 /** Statements are never removed. At this number, a peer adds only `delete` statements. */
 export const MAX_STATEMENTS = 20_000;
 
-/** Keeps the catalog equal to the statements in the catalog bucket, which replicates like any other bucket. */
+/**
+ * Keeps the catalog equal to the replicated statements.
+ *
+ * Without security, these are in the catalog bucket. A secure cluster uses the signed statements of the trust
+ * store instead, and authenticated links do not replicate the catalog bucket. An admin signs what it finds in
+ * its own catalog bucket, which dates from a rebuild or from a time without security.
+ */
 export class CatalogReplication {
   readonly #core: ReplicaCore;
   readonly #state: PlacementState;
   readonly #bucket: BucketState;
-  /** The number of keys in the bucket when it was last read. */
+  /** The number of keys in the bucket, and of trust records, when they were last read. */
   #loadedKeys: number;
+  #loadedRecords = -1;
+  /** Secure peers only: the statements in the catalog bucket, and those of them that no admin has signed. */
+  readonly #stored: CatalogStatement[] = [];
+  #unsigned: CatalogStatement[] = [];
 
   constructor(core: ReplicaCore, state: PlacementState, bucket: BucketState) {
     this.#core = core;
@@ -26,35 +37,73 @@ export class CatalogReplication {
     this.#bucket = bucket;
     this.#loadedKeys = bucket.keys;
     if (bucket.keys > 0) for (const cell of core.view.cells(CATALOG_BUCKET, {})) this.#load(cell);
+    this.#loadSigned();
     core.tables.register('catalog_statements', MAX_STATEMENTS, () => bucket.keys);
   }
 
-  /** Loads the statements that have arrived in this turn. */
+  /** Whether the trust store has records that `loadChanges` has not read. */
+  get isOutdated(): boolean {
+    const { trustStore } = this.#core.options;
+    return trustStore !== undefined && trustStore.records.length !== this.#loadedRecords;
+  }
+
+  /** Loads the statements that have arrived since the last call. */
   loadChanges(turn: Turn): void {
-    if (this.#bucket.keys === this.#loadedKeys) return;
-    this.#loadedKeys = this.#bucket.keys;
-    const updates = turn.changes.filter(({ bucket }) => bucket === CATALOG_BUCKET);
-    for (const { cell } of listChanges(updates)) this.#load(cell);
+    if (this.#bucket.keys !== this.#loadedKeys) {
+      this.#loadedKeys = this.#bucket.keys;
+      const updates = turn.changes.filter(({ bucket }) => bucket === CATALOG_BUCKET);
+      for (const { cell } of listChanges(updates)) this.#load(cell);
+    }
+    this.#loadSigned();
+    if (this.#unsigned.length > 0) this.#signStored();
   }
 
   #load(cell: Cell): void {
     for (const { value } of cell) {
       const statement = value === null ? undefined : parseStatement(value);
-      if (statement) this.#state.catalog.add(statement);
+      if (!statement) continue;
+      if (!this.#core.options.trustStore) this.#state.catalog.add(statement);
+      else {
+        this.#stored.push(statement);
+        this.#loadedRecords = -1;
+      }
     }
   }
 
-  /** Adds a statement to the catalog of the cluster. @returns `OVERLOADED` or `CLOCK_DRIFT` if it cannot */
+  #loadSigned(): void {
+    const { trustStore } = this.#core.options;
+    if (!trustStore || !this.isOutdated) return;
+    const { catalog } = this.#state;
+    this.#loadedRecords = trustStore.records.length;
+    catalog.clear();
+    for (const statement of trustStore.state.catalog) catalog.add(statement);
+    this.#unsigned = trustStore.state.isRestricted ? [] : this.#stored.filter((one) => catalog.add(one));
+  }
+
+  #signStored(): void {
+    const { trustStore, temporary } = this.#core.options;
+    for (const subject of this.#unsigned.splice(0))
+      if (trustStore && !temporary && this.#hasRoomFor(subject))
+        trustStore.declare({ kind: 'catalog', subject });
+  }
+
+  #hasRoomFor({ kind }: CatalogStatement): boolean {
+    const signed = this.#core.options.trustStore?.records.length ?? 0;
+    return kind === 'delete' || (this.#bucket.keys < MAX_STATEMENTS && signed < MAX_TRUST_RECORDS);
+  }
+
+  /**
+   * Adds a statement to the catalog of the cluster. In a secure cluster, `loadChanges` then signs it.
+   * @returns `OVERLOADED` or `CLOCK_DRIFT` if it cannot
+   */
   add(turn: Turn, statement: CatalogStatement): RumeurError | undefined {
-    if (statement.kind !== 'delete' && this.#bucket.keys >= MAX_STATEMENTS)
+    if (!this.#hasRoomFor(statement))
       return new RumeurError('OVERLOADED', `the bucket catalog has reached ${MAX_STATEMENTS} statements`, {
-        hint: 'rebuild the cluster from a backup, which keeps only the current definitions',
+        hint: 'rebuild the cluster from a backup, which keeps only the current definitions. In a secure cluster, the records of members and tokens count too',
       });
     const entry = toCatalogEntry(statement);
     turn.emit({ kind: 'internalWrite', write: { bucket: CATALOG_BUCKET, ops: [entry] } });
-    if (turn.get(this.#bucket, entry.key).length === 0)
-      return findClockError(this.#core, turn) ?? new RumeurError('INTERNAL', 'cannot store the statement');
-    this.#state.catalog.add(statement);
-    return undefined;
+    if (turn.get(this.#bucket, entry.key).length > 0) return undefined;
+    return findClockError(this.#core, turn) ?? new RumeurError('INTERNAL', 'cannot store the statement');
   }
 }

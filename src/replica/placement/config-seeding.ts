@@ -1,4 +1,4 @@
-import { CATALOG_BUCKET } from '../../model/base/ids.js';
+import { TRUST_BUCKET } from '../../model/base/ids.js';
 import { needsDefinition, toConfigRef } from '../../model/placement/config-buckets.js';
 import { matchesSelectors } from '../../model/placement/selectors.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
@@ -10,6 +10,7 @@ import { createDefinition } from './bucket-changes.js';
 import type { PlacementState } from './placement-state.js';
 
 const CHECK_MS = 100;
+const IDLE_CHECK_MS = 1_000;
 /** How long a peer that has just started waits for a neighbour, and for the member records of that neighbour. */
 const CONNECT_WAIT_MS = 5_000;
 
@@ -20,14 +21,15 @@ const CONNECT_WAIT_MS = 5_000;
 export class ConfigSeeding {
   readonly #core: ReplicaCore;
   readonly #state: PlacementState;
-  readonly #catalog: BucketState;
+  /** The system bucket that carries the statements. */
+  readonly #source: BucketState;
   #startedAt: number | undefined;
   nextWakeAt = 0;
 
   constructor(core: ReplicaCore, state: PlacementState, catalog: BucketState) {
     this.#core = core;
     this.#state = state;
-    this.#catalog = catalog;
+    this.#source = core.buckets.get(TRUST_BUCKET) ?? catalog;
   }
 
   /** Returns the definitions to add now. If the caller fails to add one, it is returned again. */
@@ -38,14 +40,20 @@ export class ConfigSeeding {
     const missing = [...configured].filter(
       ([name, bucket]) =>
         needsDefinition(bucket) &&
-        matchesSelectors(bucket.on ?? [], this.#state.getLabels(core.self.peer)) &&
         catalog.find(name).length === 0 &&
         !catalog.isDeleted(toConfigRef(name, bucket)),
     );
-    this.nextWakeAt =
-      missing.length === 0 || core.options.temporary || core.isRetiring ? Infinity : turn.now + CHECK_MS;
-    if (this.nextWakeAt === Infinity || !this.#knowsCluster(turn)) return [];
-    return missing.map(([name, { voters, ...bucket }]) =>
+    const { temporary, trustStore } = core.options;
+    const due = missing.filter(([, { on = [] }]) => this.#maySeed(on));
+    // In a secure cluster, a member that matches may join later.
+    const isDone =
+      (trustStore ? missing : due).length === 0 ||
+      temporary ||
+      trustStore?.state.isRestricted ||
+      core.isRetiring;
+    this.nextWakeAt = isDone ? Infinity : turn.now + (due.length > 0 ? CHECK_MS : IDLE_CHECK_MS);
+    if (isDone || !this.#knowsCluster(turn)) return [];
+    return due.map(([name, { voters, ...bucket }]) =>
       createDefinition(core, turn.wall, {
         ...bucket,
         ...toConfigRef(name, bucket),
@@ -54,15 +62,25 @@ export class ConfigSeeding {
     );
   }
 
+  /** A peer with the role `member` cannot define a bucket, so an admin does so for it. */
+  #maySeed(on: readonly string[]): boolean {
+    const state = this.#state;
+    return (
+      matchesSelectors(on, state.getLabels(this.#core.self.peer)) ||
+      state.listMatching(on).some((peer) => state.getRole(peer) === 'member')
+    );
+  }
+
   /** Whether this peer has the catalog and the members of a neighbour, or has no neighbour to wait for. */
   #knowsCluster({ now }: Turn): boolean {
     const { isRecovered, members, addresses } = this.#core;
     const hasWaited = now - (this.#startedAt ??= now) >= CONNECT_WAIT_MS;
-    const links = activeLinks(this.#core);
+    const { name } = this.#source;
+    const links = activeLinks(this.#core).filter(({ shared }) => shared.has(name));
     if (!isRecovered) return false;
     if (links.length === 0) return hasWaited || (!members.hasOthers && [...addresses.active()].length === 0);
     const isSynced = links.some(
-      (link) => link.completeVectors.has(CATALOG_BUCKET) && findMissingDots(link, this.#catalog).size === 0,
+      (link) => link.completeVectors.has(name) && findMissingDots(link, this.#source).size === 0,
     );
     return isSynced && (members.hasOthers || hasWaited);
   }

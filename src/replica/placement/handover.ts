@@ -5,24 +5,32 @@ import type { ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
 import type { CopyQueries } from './copy-queries.js';
 import type { LocalCopies } from './local-copies.js';
+import type { PlacementState } from './placement-state.js';
 
 /** Hands over and drops the complete copies that this peer is no longer assigned. */
 export class Handover {
   readonly #core: ReplicaCore;
+  readonly #state: PlacementState;
   readonly #copies: LocalCopies;
   readonly #queries: CopyQueries;
   /** The writes that each `leaving` copy had when it stopped serving and acknowledging. */
   readonly #vectors = new WeakMap<BucketState, VersionVector>();
 
-  constructor(core: ReplicaCore, copies: LocalCopies, queries: CopyQueries) {
+  constructor(core: ReplicaCore, state: PlacementState, copies: LocalCopies, queries: CopyQueries) {
     this.#core = core;
+    this.#state = state;
     this.#copies = copies;
     this.#queries = queries;
   }
 
   /** Performs the next step for an unassigned copy. Call it periodically. */
   advance(turn: Turn, bucket: BucketState): void {
-    if (bucket.isVoter || !this.#isReplaced(bucket.name)) return this.#copies.update(turn, bucket, 'serving');
+    // No link replicates a copy that this peer may not hold. It must not serve, and its writes must stay.
+    const isForbidden = !this.#state.mayPeerHold(this.#core.self.peer, bucket.name);
+    if (isForbidden && bucket.vector.size === 0 && !bucket.isVoter && this.#core.isRecovered)
+      return this.#copies.drop(turn, bucket);
+    if (!isForbidden && (bucket.isVoter || !this.#isReplaced(bucket.name)))
+      return this.#copies.update(turn, bucket, 'serving');
     if (bucket.copy === 'serving') {
       this.#vectors.set(bucket, bucket.vector.clone());
       this.#copies.update(turn, bucket, 'leaving');
@@ -33,7 +41,7 @@ export class Handover {
     const isConfirmed = this.#queries
       .poll(turn, bucket)
       .some(({ latest }) => latest?.isServing && dots.within(latest.vector));
-    if (isConfirmed && this.#isAnnounced(bucket.name, dots)) this.#copies.drop(turn, bucket);
+    if (isConfirmed && !isForbidden && this.#isAnnounced(bucket.name, dots)) this.#copies.drop(turn, bucket);
   }
 
   /** Whether the bucket has assigned peers, and all of them serve it. */

@@ -1,11 +1,13 @@
 import { getOrCreate } from '../../model/base/collections.js';
-import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.js';
+import { type BucketName, CATALOG_BUCKET, isSystemBucket, type PeerId } from '../../model/base/ids.js';
 import { Catalog } from '../../model/placement/catalog.js';
 import { type ConfigBucket, toConfigRef } from '../../model/placement/config-buckets.js';
 import type { CopyState } from '../../model/placement/copy-state.js';
 import type { AnnouncedCopy, PlacementView } from '../../model/placement/placement-view.js';
 import { type Labels, matchesSelectors, parseLabels } from '../../model/placement/selectors.js';
 import { type BucketRef, CONFIG_ID } from '../../model/placement/stored-names.js';
+import type { PeerRole } from '../../model/security/role.js';
+import { getAccess, type PeerIdentity } from '../../protocol/authenticated-peer-identity.js';
 import { isDown, type MemberRecord } from '../../protocol/member-records.js';
 import { actsAsMember, type ReplicaCore } from '../core/shared-state.js';
 
@@ -27,7 +29,10 @@ export class PlacementState implements PlacementView {
   }
 
   get version(): number {
-    return this.catalog.version + this.copyChanges + this.#getCore().members.version;
+    const { members, options } = this.#getCore();
+    return (
+      this.catalog.version + this.copyChanges + members.version + (options.trustStore?.records.length ?? 0)
+    );
   }
 
   findBuckets(name: string): readonly BucketRef[] {
@@ -88,22 +93,61 @@ export class PlacementState implements PlacementView {
   /** Returns the copies that the other members announce, by stored name. */
   #indexAnnounced(): ReadonlyMap<BucketName, readonly AnnouncedCopy[]> {
     const { members, self } = this.#getCore();
-    if (this.#announced.version === members.version) return this.#announced.index;
+    const version = this.version - this.copyChanges;
+    if (this.#announced.version === version) return this.#announced.index;
     const index = new Map<BucketName, AnnouncedCopy[]>();
     for (const record of [...members.listActive()].sort(compareByPeer)) {
       const { peer, name, url } = record;
       if (peer === self.peer) continue;
       const states = new Map(record.copies);
       for (const [stored] of record.vectors) {
+        if (!this.mayPeerHold(peer, stored)) continue;
         const state = states.get(stored) ?? 'serving';
         getOrCreate(index, stored, () => []).push({ peer, name, url, state, isDown: isDown(record) });
       }
     }
-    this.#announced = { version: members.version, index };
+    this.#announced = { version, index };
     return index;
   }
 
+  mayHold(identity: Pick<PeerIdentity, 'key' | 'isGuest'> | undefined, stored: BucketName): boolean {
+    const trust = this.#getCore().options.trustStore?.state;
+    if (!trust || !identity) return true;
+    const access = getAccess(trust, { ...identity, url: null });
+    // Authenticated peers exchange only signed statements.
+    if (!access || stored === CATALOG_BUCKET) return false;
+    if (access.role === 'admin') return true;
+    const { on, formerOn } = this.catalog.findOwner(stored) ?? {};
+    return [on, formerOn].some((selectors) => selectors && matchesSelectors(selectors, access.labels));
+  }
+
+  /** Like `mayHold`, for a peer id. It is `true` if the key is unknown, because the link is checked later. */
+  mayPeerHold(peer: PeerId, stored: BucketName): boolean {
+    const key = this.#findKey(peer);
+    return key === undefined || this.getRole(peer) !== 'member' || this.mayHold({ key }, stored);
+  }
+
+  getRole(peer: PeerId): PeerRole | undefined {
+    const key = this.#findKey(peer);
+    return key === undefined ? undefined : this.#getCore().options.trustStore?.state.getRole(key);
+  }
+
+  #findKey(peer: PeerId): string | undefined {
+    const { self, options } = this.#getCore();
+    return peer === self.peer ? options.trustStore?.self : options.trustStore?.state.findKey(peer);
+  }
+
+  /** In a secure cluster, only an admin can add labels to those of its invitation. */
   getLabels(peer: PeerId): Labels {
+    const trust = this.#getCore().options.trustStore?.state;
+    if (!trust) return this.#getConfiguredLabels(peer);
+    const key = this.#findKey(peer);
+    const role = this.getRole(peer);
+    if (key === undefined || !role) return {};
+    return { ...(role === 'admin' && this.#getConfiguredLabels(peer)), ...trust.getLabels(key) };
+  }
+
+  #getConfiguredLabels(peer: PeerId): Labels {
     const { self, options, members } = this.#getCore();
     if (peer === self.peer) return options.labels ?? {};
     const record = members.get(peer);

@@ -10,6 +10,7 @@ import type { Turn } from '../core/turn-context.js';
 import type { StoredState } from '../state/store-interface.js';
 import { planChange } from './bucket-changes.js';
 import { CatalogReplication } from './catalog-replication.js';
+import { CatalogUpkeep } from './catalog-upkeep.js';
 import { ConfigSeeding } from './config-seeding.js';
 import { CopyLifecycle } from './copy-lifecycle.js';
 import { CopyQueries } from './copy-queries.js';
@@ -30,6 +31,7 @@ export class Placement implements Component {
   readonly #core: ReplicaCore;
   readonly #catalog: CatalogReplication;
   readonly #seeding: ConfigSeeding;
+  readonly #upkeep: CatalogUpkeep;
   readonly #lifecycle: CopyLifecycle;
   /** The requests whose statements are not on disk yet. */
   #flushing: { readonly mark: number; readonly request: number; readonly definition: BucketDefinition }[] =
@@ -48,8 +50,9 @@ export class Placement implements Component {
     this.#core = core;
     this.#state = state;
     this.#catalog = new CatalogReplication(core, state, bucket);
+    this.#upkeep = new CatalogUpkeep(core, state);
     this.#seeding = new ConfigSeeding(core, state, bucket);
-    this.#lifecycle = new CopyLifecycle(core, copies, queries, new Handover(core, copies, queries));
+    this.#lifecycle = new CopyLifecycle(core, copies, queries, new Handover(core, state, copies, queries));
     this.handlers = {
       copyQuery: (turn, link, message) => queries.onQuery(turn, link, message),
       copyReport: (turn, link, message) => queries.onReport(turn, link, message),
@@ -84,13 +87,15 @@ export class Placement implements Component {
   }
 
   wake(turn: Turn): void {
-    for (const definition of this.#seeding.takeDue(turn)) this.#catalog.add(turn, definition);
+    for (const statement of [...this.#seeding.takeDue(turn), ...this.#upkeep.takeDue(turn)])
+      this.#catalog.add(turn, statement);
   }
 
   end(turn: Turn): void {
     this.#catalog.loadChanges(turn);
     if (this.#catalogVersion !== this.#state.catalog.version) this.#logWarnings(turn);
     this.#lifecycle.end(turn);
+    this.#upkeep.end(turn);
   }
 
   #logWarnings(turn: Turn): void {
@@ -115,6 +120,7 @@ export class Placement implements Component {
   }
 
   nextWakeAt(now: number): number {
-    return Math.min(this.#lifecycle.nextWakeAt(now), this.#seeding.nextWakeAt);
+    if (this.#catalog.isOutdated) return now;
+    return Math.min(this.#lifecycle.nextWakeAt(now), this.#seeding.nextWakeAt, this.#upkeep.nextWakeAt);
   }
 }
