@@ -2,6 +2,8 @@ import * as z from 'zod';
 import { createInvalidError } from '../../backup/format/blocks.js';
 import type { BackupHeader } from '../../backup/format/header.js';
 import { PRIVATE_KEY_SECTION, TRUST_SECTION } from '../../backup/format/key-sections.js';
+import { RumeurError } from '../../model/base/errors.js';
+import { TrustState } from '../../model/security/membership-trust-state.js';
 import { failFastList, parseAs } from '../../model/security/trust-statement-schemas.js';
 import { TrustStore } from '../../model/security/trust-store.js';
 import type { Keyring } from '../../security/credentials-and-trust.js';
@@ -23,9 +25,22 @@ export async function restoreTrust(keyring: Keyring, { sections, peer }: BackupH
   if (!trust) throw createInvalidError('corrupt', 'its trust records are invalid');
   for (const record of trust.records) own.add(record);
   if (trust.self !== own.self) {
-    own.declare({ kind: 'admit', subject: trust.self, name: peer.name });
+    const { root, isRestricted } = new TrustState(trust.self, own.records);
+    // An admission would make the old key an admin, and would validate everything that it has signed.
+    if (isRestricted)
+      throw new RumeurError(
+        'BACKUP_INVALID',
+        'the keys in this backup are from a peer with the role "member"',
+        { hint: 'rebuild from a backup of an admin, or from one without keys' },
+      );
+    own.declare({ kind: 'admit', subject: trust.self, name: peer.name, root });
     const former = pem === undefined ? undefined : new TrustStore(new KeyPair(pem));
-    former?.declare({ kind: 'admit', subject: own.self, name: keyring.config.name });
+    former?.declare({
+      kind: 'admit',
+      subject: own.self,
+      name: keyring.config.name,
+      at: Math.floor(keyring.hooks.clock()),
+    });
     for (const { json } of former?.records ?? []) own.add(json);
   }
   await keyring.save();

@@ -187,6 +187,10 @@ function parseQueryValue(option: Option, text: string | readonly string[]): unkn
     return text === '' || text === 'true' || (text === 'false' ? false : text);
   if (allowsType(schema, 'array'))
     return [text].flat().flatMap((item) => (option.commaSeparated ? item.split(',') : item));
+  if (allowsType(schema, 'object') && !allowsType(schema, 'string'))
+    return Object.fromEntries(
+      [text].flat().map((pair) => [pair.split('=', 1)[0] ?? '', pair.replace(/^[^=]*=?/, '')]),
+    );
   return allowsType(schema, 'integer') && /^\d{1,15}$/.test(String(text)) ? Number(text) : text;
 }
 

@@ -112,7 +112,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
       ),
       role: defineOption('the role of the invited peer; default: `admin`', () => z.enum(PEER_ROLES)),
       labels: defineOption<Readonly<Record<string, string>>>(
-        'up to 16 labels of the invited peer, such as `{"shop":"lyon"}`',
+        'up to 16 labels of the invited peer, such as `{"shop":"lyon"}`. Over HTTP, repeat the parameter with `name=value`',
         () => signedLabels,
       ),
     },

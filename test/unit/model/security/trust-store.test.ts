@@ -14,7 +14,8 @@ function introduce(store: TrustStore, other: TrustStore): void {
   other.declare({ kind: 'admit', subject: store.self, name: 'peer' });
 }
 
-const evict = (by: TrustStore, target: TrustStore): void => by.declare(by.state.buildEviction(target.self));
+const evict = (by: TrustStore, target: TrustStore): unknown =>
+  by.declare(by.state.buildEviction(target.self));
 const getMembership = ({ state }: TrustStore): boolean[] =>
   [a, b, c, d].map(({ self }) => state.isMember(self));
 const token = (name: string) =>
@@ -46,7 +47,7 @@ test('an attacker cannot keep an added key or token by evicting the stolen key t
   expect([...c.state.tokens.keys()]).toEqual([computeDigest('known')]);
 });
 
-test('two members that evict each other are both evicted', () => {
+test('two admins of equal seniority that evict each other are both evicted', () => {
   evict(a, b);
   evict(b, a);
   receiveRecords(c, a, b);
