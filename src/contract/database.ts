@@ -498,7 +498,7 @@ export interface Database extends KeyValueStore, Admin {
   /**
    * Returns a token for everything that this session has written or read. The token is opaque, safe in a
    * cookie or a header, and shorter than 2 KB. A `Peer` is not a session: its token names every write that
-   * the peer has now.
+   * the peer has now, which excludes the writes that it has forwarded to other holders.
    */
   sessionToken(): string;
   /**

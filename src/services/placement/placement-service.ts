@@ -3,8 +3,9 @@ import type { BucketDetails } from '../../contract/schemas/buckets.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import { BucketNames } from './bucket-names.js';
-import { createUnavailableError, describeBucket, listHolders } from './describe-bucket.js';
+import { describeBucket, listHolders } from './describe-bucket.js';
 import { findPlacementWarnings } from './placement-warnings.js';
+import { RumeurError } from '../../model/base/errors.js';
 
 /**
  * Maps the user's bucket names to stored names and their holders. The other services know only stored names.
@@ -36,6 +37,13 @@ export class PlacementService extends BucketNames {
   resolveLocal(given: string): BucketName {
     const stored = this.resolveOne(given);
     if (this.engine.placement.getCopyState(stored) === 'serving') return stored;
-    throw createUnavailableError(given, null, listHolders(this.engine, stored));
+    const holders = listHolders(this.engine, stored).map(({ name, state }) => `${name} (${state})`);
+    throw new RumeurError(
+      'BUCKET_UNAVAILABLE',
+      `this call needs a local copy of bucket '${given}', which this peer does not serve`,
+      {
+        hint: `snapshots and health checks are not forwarded. Use a holder: ${holders.join(', ') || 'none is known'}`,
+      },
+    );
   }
 }

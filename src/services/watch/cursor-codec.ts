@@ -86,7 +86,8 @@ export function cursorToText(scope: FeedScope, cursor: FeedCursor, tables?: Tabl
     ...scans.flatMap(({ vector, last }) => [encode(vector), stampToText(last.stamp), dotToText(last)]),
   ];
   const body = parts.join('~');
-  return `${scope.bucket}~${computeChecksum(scope, body)}~${body}`;
+  // A cursor needs no escaping in a URL, and `@` would need it.
+  return `${scope.bucket.replace('@', '!')}~${computeChecksum(scope, body)}~${body}`;
 }
 
 /**
@@ -104,7 +105,8 @@ export function cursorFromText(
   tables?: TablesByVector,
 ): FeedCursor | undefined {
   if (text.length > MAX_CURSOR_CHARACTERS) throw createInvalidCursorError('it is too long');
-  const [bucket = '', checksum, ...parts] = text.split('~');
+  const [scopeText = '', checksum, ...parts] = text.split('~');
+  const bucket = scopeText.replace('!', '@');
   if (checksum === undefined) throw createInvalidCursorError('it is malformed');
   const name = toUserName(bucket);
   if (name !== toUserName(scope.bucket))

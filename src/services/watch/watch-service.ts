@@ -51,6 +51,10 @@ export class WatchService implements EngineListener {
     this.#writerTables = new WriterTables({
       view: () => (engine.state.error ? undefined : engine.state.view),
       write: (ops) => engine.write(WRITERS_BUCKET, ops, () => undefined),
+      hasHolderWithoutTables: (bucket) =>
+        [{ peer: engine.peerId }, ...engine.placement.listCopies(bucket as BucketName)].some(
+          ({ peer }) => engine.placement.getRole(peer) === 'member',
+        ),
       now: () => performance.now(),
     });
     ttl.addListener((bucket, entry, expiresAt) =>

@@ -24,6 +24,8 @@ describe('a bucket that is created and deleted at run time', () => {
       });
       for (const { items } of streams) expect(items.find(({ key }) => key)?.bucket).toBe('orders');
 
+      expect(encodeURIComponent(streams[1]?.cursor ?? '@')).toBe(streams[1]?.cursor);
+
       await one.deleteBucket('orders');
       for (const stream of streams) expect(await stream.waitForError()).toMatchObject(UNKNOWN);
 
