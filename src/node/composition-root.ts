@@ -130,7 +130,7 @@ export class PeerNode {
     security?.secureChannels.innerServer.on('request', ({ socket }, response) => {
       response.setHeader('connection', 'close');
       if (security.secureChannels.isMemberConnection(socket))
-        response.end(this.services.diagnostics.monitor.nodeSummary());
+        response.end(this.services.diagnostics.monitor.nodeSummary({ isRedacted: true }));
       else response.writeHead(403).end();
     });
     const report = (error: RumeurError, event: string): void =>

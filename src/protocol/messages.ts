@@ -331,7 +331,7 @@ export const MESSAGE_TABLE = {
     41,
     withOptional(
       record({ sender: session, round: uint, hops: uint, traced: listOf(traced, MAX_TRACED_WRITES) }),
-      { checkupFor: peer },
+      { checkupFor: peer, isRedacted: flag },
     ),
   ],
   statusResponse: [42, record({ to: session, round: uint, text: statusText })],

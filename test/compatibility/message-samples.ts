@@ -71,7 +71,7 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
   prune: [{ bucket: 'orders@k3x9ab12' }],
   deltaRequest: [{ patches }],
   members: [{ patches }, { records: [placedMember] }],
-  statusRequest: [{ checkupFor: PEER }],
+  statusRequest: [{ checkupFor: PEER }, { isRedacted: true }],
   forward: Object.values(COMMANDS).map((command) => ({ command })),
   forwardResult: [
     { response: { error: { code: 'NOT_LEADER', message: 'm', hint: 'h', details: { term: 2 } } } },

@@ -25,7 +25,7 @@ const channel: IpcChannel<PeerCalls, ControllerCalls> = new IpcChannel<PeerCalls
       });
     },
     setDelays: (delays) => faults.set(delays),
-    report: (traced) => node?.services.diagnostics.monitor.nodeSummary(traced),
+    report: (traced) => node?.services.diagnostics.monitor.nodeSummary({ traced }),
   },
 );
 

@@ -199,10 +199,9 @@ export class EphemeralBroadcast implements Component {
     }
   }
 
-  /** Routes a response back to a sender, along the path by which that sender's messages arrive. */
-  sendBack(turn: Turn, to: SessionId, response: PeerMessage): void {
-    const route = this.#senders.get(to)?.parent;
-    if (route && !route.closing && trySpend(route.quotas.relayed, turn.now, 1)) turn.send(route, response);
+  /** Returns the link on which a sender's messages arrive. A response takes that link back. */
+  getParent(sender: SessionId): Link | undefined {
+    return this.#senders.get(sender)?.parent;
   }
 
   /**

@@ -11,6 +11,7 @@ import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
 import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
 import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn-context.js';
+import { isRestricted } from '../trust/member-links.js';
 
 /**
  * Limits new status requests per link. The rate is sufficient even if every peer of a cluster is monitored.
@@ -63,7 +64,9 @@ export class ScatterGather implements Component {
     this.#core = core;
   }
 
-  #onQuery(turn: Turn, link: Link, request: StatusRequest): void {
+  #onQuery(turn: Turn, link: Link, received: StatusRequest): void {
+    // The responses return on the path of the request, so a member on that path would see their keys.
+    const request = isRestricted(this.#core, link) ? { ...received, isRedacted: true } : received;
     const { sender, round, hops } = request;
     if (sender === this.#core.self.session || round <= (this.#requesters.get(sender)?.round ?? 0)) return;
     const budget = getOrCreate(this.#budgets, link, () => new TokenBucket(turn.now, REQUEST_RATE));

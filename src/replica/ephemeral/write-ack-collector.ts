@@ -5,11 +5,14 @@ import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, WriterId, PeerId } from '../../model/base/ids.js';
 import { type Intervals, NO_INTERVALS, subtract, union } from '../../model/base/intervals.js';
 import { MAX_BUCKETS } from '../../protocol/limits.js';
+import type { Link } from '../../protocol/link-state.js';
 import type { AckRequest, AckResponse } from '../../protocol/messages.js';
-import { actsAsMember, type ReplicaCore } from '../core/shared-state.js';
+import { trySpend } from '../core/rate-limits.js';
+import { activeLinks, actsAsMember, type ReplicaCore } from '../core/shared-state.js';
 import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn-context.js';
+import { isRestricted } from '../trust/member-links.js';
 import type { EphemeralBroadcast } from './ephemeral-broadcast.js';
 import { AckResponder } from './durable-ack-responder.js';
 import { isEvicted } from '../../protocol/member-records.js';
@@ -100,7 +103,9 @@ export class AckCollector implements Component {
         this.#responder.onRequest(turn, message);
         ephemeral.forward(turn, message, link);
       },
-      ackResponse: (turn, _link, message) => this.#onAck(turn, message),
+      ackResponse: (turn, link, message) => {
+        if (mayCarry(core, link, message)) this.#onAck(turn, message);
+      },
     };
     this.inputs = {
       confirm: (turn, request) => this.#addWaiter(turn, request),
@@ -148,7 +153,7 @@ export class AckCollector implements Component {
   /** Records an ack, or relays it if it is addressed to another peer. */
   #onAck(turn: Turn, message: AckResponse): void {
     const { to, peer, buckets } = message;
-    if (to !== this.#core.self.session) return this.#ephemeral.sendBack(turn, to, message);
+    if (to !== this.#core.self.session) return this.#relay(turn, message);
     // Ignore acks from non-members, because their peer ids could be forged.
     if (!isMember(this.#core, peer)) return;
     for (const [bucket, vector] of buckets) {
@@ -163,6 +168,23 @@ export class AckCollector implements Component {
       for (const { ackedBy } of confirmed) ackedBy.add(peer);
       this.#completeIfQuorumReached(turn, bucket, confirmed);
     }
+  }
+
+  #relay(turn: Turn, message: AckResponse): void {
+    const route = this.#findRoute(message);
+    if (route && !route.closing && trySpend(route.quotas.relayed, turn.now, 1)) turn.send(route, message);
+  }
+
+  /** An ack must avoid the peers that may not hold its bucket, because the next peer would discard it. */
+  #findRoute(message: AckResponse): Link | undefined {
+    const core = this.#core;
+    const parent = this.#ephemeral.getParent(message.to);
+    if (!parent || mayCarry(core, parent, message)) return parent;
+    const links = activeLinks(core).filter((link) => mayCarry(core, link, message));
+    const direct = links.find(({ hello }) => hello?.session === message.to);
+    // Only the first hop may guess, which rules out a cycle.
+    const isFirstHop = message.peer === core.self.peer;
+    return direct ?? (isFirstHop ? links.find((link) => !isRestricted(core, link)) : undefined);
   }
 
   #completeIfQuorumReached(turn: Turn, bucket: BucketName, waiters: readonly Waiter[]): void {
@@ -253,6 +275,10 @@ export class AckCollector implements Component {
     return Math.min(this.#requestAt, this.#nextDeadline, this.#responder.nextAt);
   }
 }
+
+/** Acks are not signed, so a peer that may not hold a bucket could forge them. */
+const mayCarry = ({ placement }: ReplicaCore, { identity }: Link, { buckets }: AckResponse): boolean =>
+  buckets.every(([name]) => placement.mayHold(identity, name));
 
 const createBucketClosedError = (bucket: BucketName): RumeurError =>
   new RumeurError(

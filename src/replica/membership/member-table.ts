@@ -168,9 +168,12 @@ export class MemberTable {
     return [...this.#records.values()].filter((record) => !isEvicted(record));
   }
 
-  /** Yields the announced vector of each active member that has the bucket. */
+  /** Yields the announced vector of each active member that has the bucket, and may hold it. */
   *listAnnouncedVectors(bucket: BucketName): Iterable<readonly [MemberRecord, VersionVector]> {
+    const { options, placement, self } = this.#core;
+    const holders = options.trustStore && new Set(placement.listCopies(bucket).map(({ peer }) => peer));
     for (const record of this.listActive()) {
+      if (record.peer !== self.peer && holders?.has(record.peer) === false) continue;
       const row = record.vectors.find(([name]) => name === bucket);
       if (row) yield [record, row[1]];
     }

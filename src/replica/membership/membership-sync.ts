@@ -12,6 +12,7 @@ import type { MembersMessage, RosterMessage } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
 import { MAX_RECORD_INTERVALS, sumIntervals, countIntervals, type MemberTable } from './member-table.js';
 import type { Turn } from '../core/turn-context.js';
+import { acceptsAnnouncement, limitStamps } from '../trust/member-links.js';
 
 /**
  * The minimum interval between requests to the same neighbour. Without it, two peers that reject each other's
@@ -152,7 +153,7 @@ export class MembershipSync {
     if (full) remoteVersions.clear();
     for (const version of members) {
       recordRemoteVersion(state, version);
-      this.#members.mergeVersion(turn, link, version);
+      this.#members.mergeVersion(turn, link, limitStamps(this.#core, link, version));
     }
     // A request costs the requester far less than the response costs this peer. To prevent abuse, do not
     // respond to a peer that has stopped reading from the link or has exceeded its rate limit.
@@ -178,7 +179,9 @@ export class MembershipSync {
     state.hasResponded = true;
     for (const record of message.records) {
       recordRemoteVersion(state, record);
-      this.#members.mergeRecord(turn, link, record);
+      const limited = limitStamps(this.#core, link, record);
+      if (acceptsAnnouncement(this.#core, link, record)) this.#members.mergeRecord(turn, link, limited);
+      else this.#members.mergeVersion(turn, link, limited);
     }
     const isLast = sumIntervals(message.records) <= MESSAGE_INTERVALS;
     if (isLast) this.#finishRequest(turn, link.id);

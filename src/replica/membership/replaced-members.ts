@@ -4,6 +4,7 @@ import { isSuccessor } from '../../protocol/member-records.js';
 import type { Hello } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
+import { isRestricted } from '../trust/member-links.js';
 import { isReachableFrom } from '../core/remote-host.js';
 import type { MemberTable } from './member-table.js';
 import type { MembershipSync } from './membership-sync.js';
@@ -39,9 +40,12 @@ export class ReplacedMembers {
   wake(turn: Turn): void {
     if (turn.now < this.dueAt) return;
     const members = this.#members;
-    // Peers on different machines may have the same default name and loopback address.
+    // Peers on different machines may have the same default name and loopback address. A peer with the role
+    // `member` could claim any name and address.
     const hellos = activeLinks(this.#core).flatMap((link) =>
-      link.hello?.url && isReachableFrom(link, link.hello.url) ? link.hello : [],
+      link.hello?.url && isReachableFrom(link, link.hello.url) && !isRestricted(this.#core, link)
+        ? link.hello
+        : [],
     );
     const replaced = members.listActive().filter((one) => hellos.some((hello) => isSuccessor(one, hello)));
     const reported = this.#reported;

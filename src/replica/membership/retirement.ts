@@ -37,13 +37,20 @@ export class Retirement {
     if (!evictsKey) this.#ban(turn, { ...options, peer: self.peer });
   }
 
-  /** Bans each neighbour that has evicted its own key. */
+  /**
+   * Bans each neighbour that has evicted its own key. Also evicts the peers of all evicted keys, because an
+   * unsigned ban does not pass through a peer with the role `member`.
+   */
   onTrustChanged(turn: Turn): void {
     const evictions = this.#core.options.trustStore?.state.all('evict') ?? [];
     const retired = new Set(evictions.flatMap(({ by, statement }) => (by === statement.subject ? by : [])));
     for (const { hello, identity } of this.#core.links.values())
       if (hello && identity && retired.has(identity.key) && !this.#members.isBanned(hello.peer))
         this.#ban(turn, hello);
+    const state = this.#core.options.trustStore?.state;
+    for (const record of this.#members.listActive())
+      if (record.peer !== this.#core.self.peer && state?.isEvicted(state.findKey(record.peer) ?? ''))
+        this.#members.evict(turn, record);
   }
 
   #ban(turn: Turn, peer: Pick<MemberRecord, 'peer' | 'name' | 'url'>): void {

@@ -6,6 +6,7 @@ import type { Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
 import type { ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
+import { isRestricted } from '../trust/member-links.js';
 
 /* Refuses links between different generations. See "Generations" in docs/internals/replication.md. */
 
@@ -49,7 +50,14 @@ export function checkGeneration(core: ReplicaCore, turn: Turn, link: Link, hello
   core.refusedPeers = core.refusedPeers.filter(
     (other) => other.id !== peer && (other.url === null || (other.url !== dialled && other.url !== url)),
   );
-  if (generation && isUnjoined(core) && (!hasData(core) || (core.emptyAt ?? 0) > generation.createdAt))
+  // A member could otherwise separate a new admin from its cluster.
+  const isCredible = !isRestricted(core, link) || core.options.trustStore?.state.isRestricted === true;
+  if (
+    generation &&
+    isCredible &&
+    isUnjoined(core) &&
+    (!hasData(core) || (core.emptyAt ?? 0) > generation.createdAt)
+  )
     adopt(core, turn, link, generation);
   if (generation?.id === core.generation?.id) return undefined;
   const mayAdopt = !reportsData(hello) || (hello.emptyAt ?? 0) > (core.generation?.createdAt ?? 0);

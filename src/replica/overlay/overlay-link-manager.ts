@@ -27,6 +27,7 @@ import { Heartbeat } from './heartbeat.js';
 import { FailureDetector } from './failure-detector.js';
 import { PartialView } from './partial-view.js';
 import type { Turn } from '../core/turn-context.js';
+import { isRestricted } from '../trust/member-links.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { isPresumedInSync, countUnconfirmed } from '../sync/remote-vectors.js';
@@ -282,7 +283,7 @@ export class Overlay implements Component {
     // `REPLACED` means that another process has connected with this peer's id. After a normal restart, the
     // old process is gone and cannot receive this code. Receiving it therefore shows that two running
     // processes have the same id.
-    if (code === 'REPLACED' && link.hello) throw createDuplicateIdError();
+    if (code === 'REPLACED' && link.hello && !isRestricted(this.#core, link)) throw createDuplicateIdError();
     link.goodbye = code;
     const isUsual = USUAL_GOODBYES.has(code) || (this.#core.isPartialView && PARTIAL_VIEW_GOODBYES.has(code));
     const level = isUsual ? 'debug' : this.#logThrottle.level(describeRemote(link), code, turn.now);

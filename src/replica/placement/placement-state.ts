@@ -101,7 +101,9 @@ export class PlacementState implements PlacementView {
       if (peer === self.peer) continue;
       const states = new Map(record.copies);
       for (const [stored] of record.vectors) {
-        if (!this.mayPeerHold(peer, stored)) continue;
+        // At a member, a bucket without a definition is local.
+        const isLocal = !this.mayPeerHold(self.peer, stored) && !this.catalog.findOwner(stored);
+        if (isLocal || !this.mayPeerHold(peer, stored)) continue;
         const state = states.get(stored) ?? 'serving';
         getOrCreate(index, stored, () => []).push({ peer, name, url, state, isDown: isDown(record) });
       }

@@ -1,5 +1,6 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { type BucketName, CATALOG_BUCKET, type PeerId, WRITERS_BUCKET } from '../../model/base/ids.js';
+import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { VerifyResult, RepairReport } from '../core/repair-result.js';
 import {
@@ -77,9 +78,7 @@ export class Verification {
     const peers = this.#resolvePeers(target);
     // A neighbour that does not hold a bucket is skipped.
     const jobs = this.#resolveBuckets(bucket).flatMap((one) =>
-      peers
-        .filter((peer) => findLink(this.#core, peer)?.remoteBuckets.has(one.name))
-        .map((peer) => ({ peer, bucket: one })),
+      peers.filter((peer) => holds(findLink(this.#core, peer), one)).map((peer) => ({ peer, bucket: one })),
     );
     this.#waiting.push({ request, jobs, comparisons: [], examplesLeft: MAX_EXAMPLES });
     this.wake(turn);
@@ -143,6 +142,9 @@ export class Verification {
     return this.#waiting.length > 0 ? this.#dueAt : Infinity;
   }
 }
+
+const holds = (link: Link | undefined, { name }: BucketState): boolean =>
+  link !== undefined && (link.shared.has(name) || link.refused.has(name));
 
 /** Removes the first job and records its result. */
 function finishJob(verify: VerifyRequest, outcome: VerifyResult['outcome'], report?: RepairReport): void {

@@ -11,8 +11,8 @@ import type { Turn } from '../core/turn-context.js';
 import { clearRemoteVector } from './remote-vectors.js';
 
 /** Whether this peer may announce a bucket on a link, and replicate it there. */
-export const mayShare = (link: Link, { name }: BucketState): boolean =>
-  name !== TRUST_BUCKET || link.identity !== undefined;
+export const mayShare = ({ placement }: ReplicaCore, { identity }: Link, { name }: BucketState): boolean =>
+  (name !== TRUST_BUCKET || identity !== undefined) && placement.mayHold(identity, name);
 
 /**
  * Maintains `Link.shared`: a link replicates a bucket while both ends have announced it with the same policy.
@@ -27,6 +27,8 @@ export class BucketSharing implements Component {
   readonly name = 'bucket-sharing';
   readonly #core: ReplicaCore;
   readonly #logThrottle = new LogThrottle();
+  /** The versions of the trust store and the catalog when the links were last checked. */
+  #checked = { records: 0, catalog: 0 };
 
   readonly handlers: MessageHandlers = {
     bucketHeld: (turn, link, message) => this.#onHeld(turn, link, message),
@@ -45,6 +47,31 @@ export class BucketSharing implements Component {
     this.#core = core;
   }
 
+  /** In a secure cluster, a new statement can grant or withdraw a neighbour's access to a bucket. */
+  begin(turn: Turn): void {
+    if (!this.#isStale) return;
+    const core = this.#core;
+    this.#checked = {
+      records: core.options.trustStore?.records.length ?? 0,
+      catalog: core.placement.catalog.version,
+    };
+    for (const link of core.links.values())
+      for (const bucket of core.buckets.values())
+        if (mayShare(core, link, bucket)) this.#offer(turn, link, bucket);
+        else withdraw(turn, link, bucket);
+  }
+
+  get #isStale(): boolean {
+    const { options, placement } = this.#core;
+    if (!options.trustStore) return false;
+    const { records, catalog } = this.#checked;
+    return records !== options.trustStore.records.length || catalog !== placement.catalog.version;
+  }
+
+  nextWakeAt(now: number): number {
+    return this.#isStale ? now : Infinity;
+  }
+
   #onLinked(turn: Turn, link: Link, hello: Hello): void {
     const copies = new Map(hello.copies);
     for (const { bucket, policy } of hello.buckets)
@@ -57,7 +84,8 @@ export class BucketSharing implements Component {
   /** Announces a bucket or its new state, and shares the bucket if the remote peer holds it too. */
   #offer(turn: Turn, link: Link, bucket: BucketState): void {
     const { name, policy, copy } = bucket;
-    if (!link.hello || link.closing || link.withdrawn.has(name) || !mayShare(link, bucket)) return;
+    if (!link.hello || link.closing || link.withdrawn.has(name) || !mayShare(this.#core, link, bucket))
+      return;
     if (link.announced.get(name) !== copy) {
       link.announced.set(name, copy);
       turn.send(link, { type: 'bucketHeld', bucket: name, policy: policy.name, copy });

@@ -3,7 +3,7 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Graft } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
+import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
 
 /**
@@ -66,9 +66,9 @@ export class RollbackDetector {
    * Stops tracking the writes that this peer made offline, once a neighbour has requested this peer's writes.
    * From then on, other peers may legitimately have the offline writes.
    */
-  onGraft({ buckets }: Graft): void {
+  onGraft(link: Link, { buckets }: Graft): void {
     for (const [name, wanted] of buckets) {
-      const bucket = this.#core.buckets.get(name);
+      const bucket = getSharedBucket(this.#core, link, name);
       if (bucket && wanted.get(this.#core.writerId).length > 0) this.clearOfflineWrites(bucket);
     }
   }

@@ -41,7 +41,7 @@ export class WritePath implements Component {
       chunk: check,
       differ: check,
       answer: check,
-      graft: (_turn, _link, message) => rollbackDetector.onGraft(message),
+      graft: (_turn, link, message) => rollbackDetector.onGraft(link, message),
       deltaRequest: (turn, link, { bucket: name, vector }) => {
         const bucket = getSharedBucket(core, link, name);
         // Check the requester's version vector for signs that the local store was rolled back. The check must

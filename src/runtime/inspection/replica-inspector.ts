@@ -363,7 +363,9 @@ export class ReplicaInspector {
     // A temporary peer that started empty and only read has received every write from a permanent peer.
     if (core.options.temporary && core.emptyAt && core.counters.writes === 0) return [];
     return [...core.buckets.values()].flatMap(({ name, policy, vector }) => {
-      if (policy.usesConsensus) return [];
+      // A peer with the role `member` shares no system bucket.
+      if (policy.usesConsensus || (isSystemBucket(name) && core.options.trustStore?.state.isRestricted))
+        return [];
       let dots = vector.clone();
       for (const [{ peer, writerIds, copies }, announced] of members.listAnnouncedVectors(name)) {
         if (peer === core.self.peer || (among === 'linked' && !findLink(core, peer))) continue;

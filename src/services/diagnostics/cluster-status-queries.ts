@@ -1,6 +1,6 @@
 import { RumeurError } from '../../model/base/errors.js';
-import type { TracedWrite, StatusResponse, StatusRequest } from '../../protocol/messages.js';
-import { readLocalMetrics, buildNodeSummary } from './node-summary.js';
+import type { StatusResponse, StatusRequest } from '../../protocol/messages.js';
+import { readLocalMetrics, buildNodeSummary, type SummaryRequest } from './node-summary.js';
 import { SAMPLE_INTERVAL_MS } from './metrics-history-recorder.js';
 import type { Fault } from '../../contract/demo-fault.js';
 import type {
@@ -52,15 +52,15 @@ export class ClusterMonitor {
     });
   }
 
-  nodeSummary(traced: readonly TracedWrite[] = [], checkup?: Checkup): string {
-    return JSON.stringify(buildNodeSummary(this.#context.readState(), traced, checkup));
+  nodeSummary(request: SummaryRequest = {}, checkup?: Checkup): string {
+    return JSON.stringify(buildNodeSummary(this.#context.readState(), request, checkup));
   }
 
   handleMessage(message: StatusRequest | StatusResponse): void {
     if (message.type === 'statusResponse') return this.#query?.addResponse(message.round, message.text);
-    const { sender: to, round, traced, checkupFor } = message;
+    const { sender: to, round, checkupFor } = message;
     const respond = (checkup?: Checkup): void =>
-      this.#context.enqueue({ kind: 'statusResponse', to, round, text: this.nodeSummary(traced, checkup) });
+      this.#context.enqueue({ kind: 'statusResponse', to, round, text: this.nodeSummary(message, checkup) });
     if (checkupFor === undefined) return respond();
     this.#loadQuery()
       .then(({ checkups }) => checkups.run(checkupFor))

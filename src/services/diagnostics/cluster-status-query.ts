@@ -152,7 +152,7 @@ export class ClusterQuery {
 
   async #gather(traced: readonly TracedWrite[], checkupFor: PeerId | undefined): Promise<RoundResult> {
     const context = this.#context;
-    const own = buildNodeSummary(context.readState(), traced);
+    const own = buildNodeSummary(context.readState(), { traced });
     const collector = new ResponseCollector(own, () => context.clock());
     if (context.faultInjector) {
       const { demo, reports } = await context.faultInjector.gather(traced);

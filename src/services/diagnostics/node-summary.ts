@@ -34,17 +34,26 @@ export interface LocalState
   buckets(): Record<string, Omit<BucketSummary, 'hash'>>;
 }
 
+export interface SummaryRequest {
+  readonly traced?: readonly TracedWrite[];
+  /** Omits keys, and the hashes from which a small bucket could be guessed. */
+  readonly isRedacted?: boolean;
+}
+
 /** Builds the summary from state that the peer keeps anyway, so it adds no cost to writes. */
 export function buildNodeSummary(
   local: LocalState,
-  traced: readonly TracedWrite[],
+  { traced = [], isRedacted = false }: SummaryRequest,
   checkup?: Checkup,
 ): NodeSummary {
   const { engine, name, url, cluster, clock, version, uptimeMs, failure, provenance } = local;
   const { inspector } = engine;
   const [infos, all, { bucketWarnings }] = [local.buckets(), engine.buckets(), local.describePlacement()];
   const buckets = all.map((state) => {
-    const [bucket, hash] = [state.name, hasUncoveredDeletes(state) ? null : state.stateHash.toText()];
+    const [bucket, hash] = [
+      state.name,
+      isRedacted || hasUncoveredDeletes(state) ? null : state.stateHash.toText(),
+    ];
     return [bucket, { ...infos[bucket], hash } as BucketSummary] as const;
   });
   return {
@@ -65,14 +74,15 @@ export function buildNodeSummary(
       ...(bucketWarnings && { bucketWarnings }),
       ...inspector.replacedMembers(),
       links: inspector.responsiveLinks(),
-      writes: listRecentWrites(local),
+      writes: isRedacted ? [] : listRecentWrites(local),
       ...(checkup && { checkup }),
     },
     unreachable: listUnreachable(local),
     vectors: Object.fromEntries(all.map((bucket) => [bucket.name, [...bucket.vector.entries()]])),
     arrivals: traced.map((write) => {
       const arrival = provenance.findArrival(write.bucket, write);
-      return arrival && !arrival.from ? { at: arrival.at, key: findKey(local, write) } : (arrival ?? null);
+      if (!arrival || arrival.from) return arrival ?? null;
+      return { at: arrival.at, key: isRedacted ? undefined : findKey(local, write) };
     }),
   };
 }

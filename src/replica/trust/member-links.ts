@@ -1,0 +1,55 @@
+/**
+ * What this peer accepts from a neighbour with the role `member`, which may run modified code. The handshake
+ * authenticates only the neighbour's key. Peer ids, member records and acks are not signed. See "Members" in
+ * docs/internals/placement.md.
+ */
+import { STAMP_ZERO } from '../../model/timestamp.js';
+import { getAccess } from '../../protocol/authenticated-peer-identity.js';
+import type { Link } from '../../protocol/link-state.js';
+import { isEvicted, type MemberRecord, type MemberVersion } from '../../protocol/member-records.js';
+import type { Hello } from '../../protocol/messages.js';
+import type { ReplicaCore } from '../core/shared-state.js';
+
+/** Whether the link is authenticated, and the remote peer is not an admin. */
+export function isRestricted({ options: { trustStore } }: ReplicaCore, { identity }: Link): boolean {
+  return (
+    trustStore !== undefined &&
+    identity !== undefined &&
+    getAccess(trustStore.state, identity)?.role !== 'admin'
+  );
+}
+
+/** Whether a member claims the peer id of another key. */
+export function usesForeignId(core: ReplicaCore, link: Link, { peer }: Hello): boolean {
+  const { trustStore } = core.options;
+  if (!trustStore || !isRestricted(core, link)) return false;
+  // A peer that has renewed its key keeps its id.
+  const isOther = (key: string | undefined): boolean =>
+    key !== undefined && key !== link.identity?.key && !trustStore.state.isEvicted(key);
+  const owner = peer === core.self.peer ? trustStore.self : trustStore.state.findKey(peer);
+  if (owner !== undefined) return isOther(owner);
+  // The id is not declared yet, or is disputed. The first link keeps it.
+  return [...core.links.values()].some(
+    (other) => other !== link && !other.closing && other.hello?.peer === peer && isOther(other.identity?.key),
+  );
+}
+
+/** A member may report that another peer is down, which that peer can refute. It may evict only itself. */
+export function limitStamps<V extends MemberVersion>(core: ReplicaCore, link: Link, version: V): V {
+  if (!isRestricted(core, link) || isOwnRecord(core, link, version)) return version;
+  return { ...version, evictedUpTo: STAMP_ZERO, bannedAt: STAMP_ZERO, readmittedAt: STAMP_ZERO };
+}
+
+/**
+ * A member may relay the announcements of known peers, as a cascade requires. An admin does not accept those
+ * of other admins, because their labels decide the placement.
+ */
+export function acceptsAnnouncement(core: ReplicaCore, link: Link, record: MemberRecord): boolean {
+  const state = core.options.trustStore?.state;
+  if (!state || !isRestricted(core, link) || isOwnRecord(core, link, record)) return true;
+  const role = state.getRole(state.findKey(record.peer) ?? '');
+  return !isEvicted(record) && (role === 'member' || (role === 'admin' && state.isRestricted));
+}
+
+const isOwnRecord = ({ options }: ReplicaCore, { identity }: Link, { peer }: MemberVersion): boolean =>
+  options.trustStore?.state.findKey(peer) === identity?.key;
