@@ -7,6 +7,7 @@ import {
   type WriterId,
   type PeerId,
   TRUST_BUCKET,
+  isSystemBucket,
 } from '../../model/base/ids.js';
 import type { TableUsage } from '../../model/base/table-size-metrics.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
