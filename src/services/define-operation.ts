@@ -75,6 +75,8 @@ export interface RoutedCall {
   readonly isWrite: boolean;
   /** Set for a call that may wait for long, such as a long poll. Later calls neither follow it nor wait for it. */
   readonly isUnordered?: true;
+  /** Shortens the wait for a holder. */
+  readonly timeoutMs?: number | undefined;
   /** Returns the size of the call in bytes. */
   measure?(): number;
   runLocal(): MaybePromise<Reply>;

@@ -20,10 +20,12 @@ export class RelayLinks {
 
   isServing(id: LinkId, stored: BucketName): boolean {
     const link = this.#replica.core.links.get(id);
-    if (!link?.hello || link.closing || link.hello.temporary) return false;
-    return (
-      link.remoteBuckets.get(stored)?.copy === 'serving' && !this.#replica.liveness.isSuspect(link.hello.peer)
-    );
+    return link?.remoteBuckets.get(stored)?.copy === 'serving' && !link.hello?.temporary && this.isResponsive(id);
+  }
+
+  isResponsive(id: LinkId): boolean {
+    const link = this.#replica.core.links.get(id);
+    return link?.hello !== undefined && !link.closing && !this.#replica.liveness.isSuspect(link.hello.peer);
   }
 
   /**

@@ -95,6 +95,7 @@ function createCall(
     }));
   return {
     isWrite: operation.access !== 'read',
+    timeoutMs: options.timeoutMs,
     measure: () => measureText(format()) + (options.session?.length ?? 0),
     runLocal: () => operation.execute(caller, given, options),
     runRemote: (channel) => {

@@ -4,13 +4,13 @@ import { RumeurError } from '../../../src/model/base/errors.js';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import type { Engine } from '../../../src/runtime/replica-engine-interface.js';
 import type { Channel, RoutedCall } from '../../../src/services/define-operation.js';
-import { CallQueue, type Target } from '../../../src/services/placement/forwarding/call-queue.js';
+import { CallQueue, type ForwardTarget } from '../../../src/services/placement/forwarding/call-queue.js';
 import { RelayStream } from '../../../src/services/placement/forwarding/relay-stream.js';
 
 const unavailable = new RumeurError('BUCKET_UNAVAILABLE', 'refused');
 
 test('refused calls run at the next target in their order, before a later call', async () => {
-  let target: Target = { isClosed: false } as Channel;
+  let target: ForwardTarget = { isClosed: false } as Channel;
   const queue = new CallQueue({
     find: () => target,
     onRefusal: () => undefined,

@@ -24,7 +24,7 @@ test('a peer without a copy forwards reads and writes for the library, a client 
   await b.createBucket('orders', ON_A);
   await using client = await connect(b.url);
   const bytes = new Uint8Array(700_000).fill(7);
-  for (const orders of [b.bucket('orders'), client.bucket('orders')]) {
+  for (const orders of [b.bucket<unknown>('orders'), client.bucket<unknown>('orders')]) {
     await orders.setMany([
       ['a', { $value: 'é"\n' }],
       ['b', bytes],
@@ -144,4 +144,24 @@ test('in a partial view, a peer dials a holder to which it has no link', async (
   // The first attempt can fail while `a` closes a surplus link to make room.
   const read = (peer: Peer): Promise<unknown> => peer.bucket('orders').get('k');
   for (const peer of unlinked) expect(await read(peer).catch(() => read(peer))).toBe(1);
+});
+
+test('calls to a frozen holder fail while its link is still open', async () => {
+  const [port = 0] = await findFreePorts(1);
+  const proxy = await Proxy.to(port);
+  const advertise = `http://127.0.0.1:${proxy.port}`;
+  const gossip = { discovery: false, pingIntervalMs: 100, pingTimeoutMs: 600_000 };
+  const a = await cluster.open('a', [], { port, advertise, labels: { site: 'a' }, gossip });
+  const b = await cluster.open('b', [a], { gossip });
+  await waitForHolders(b, 'default', ['a', 'b']);
+  await b.createBucket('orders', ON_A);
+  proxy.hold('both');
+  try {
+    await expect(b.bucket('orders').set('k', 1, { timeoutMs: 100 })).rejects.toMatchObject({
+      code: expect.stringMatching(/^(OUTCOME_UNKNOWN|BUCKET_UNAVAILABLE)$/),
+    });
+    expect(await b.getPeers()).toMatchObject([{ direction: 'out' }]);
+  } finally {
+    await proxy.close();
+  }
 });

@@ -94,7 +94,7 @@ export class CallQueue {
     let error: RumeurError | undefined;
     this.#waiting = [];
     for (const queued of calls) {
-      queued.deadline ??= now + MAX_HOLDER_WAIT_MS;
+      queued.deadline ??= now + Math.min(queued.call.timeoutMs ?? Infinity, MAX_HOLDER_WAIT_MS);
       if (++queued.attempts < MIN_ATTEMPTS || now < queued.deadline) this.#waiting.push(queued);
       else queued.reject((error ??= this.#source.createUnavailableError()));
     }
@@ -107,7 +107,7 @@ export class CallQueue {
 const createUnknownOutcomeError = (cause: RumeurError): RumeurError =>
   new RumeurError(
     'OUTCOME_UNKNOWN',
-    'the link to the holder closed before it replied to the forwarded write',
+    'this peer lost contact with the holder before it replied to the forwarded write',
     {
       hint: 'the write may have been applied. Read the key, or retry with the same idempotency key',
       cause,

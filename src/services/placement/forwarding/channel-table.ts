@@ -1,4 +1,5 @@
 import { waitAtMost, whenAborted } from '../../../contract/abort.js';
+import type { Reply } from '../../../contract/operation.js';
 import { getOrCreate } from '../../../model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
 import type { LinkId } from '../../../model/base/ids.js';
@@ -14,6 +15,7 @@ const MAX_CHANNELS = 16_384;
 const MAX_PENDING_CALLS = 16_384;
 /** How long a stopping holder waits for the calls that it has started, in milliseconds. */
 const MAX_DRAIN_MS = 500;
+const SUSPECT_CHECK_MS = 100;
 
 /** The channels of one link, in both directions. */
 interface LinkChannels {
@@ -21,6 +23,7 @@ interface LinkChannels {
   readonly opened: Map<number, OriginChannel>;
   readonly accepted: Map<number, HolderChannel>;
   readonly pending: Set<Promise<void>>;
+  readonly timer: NodeJS.Timeout;
 }
 
 /** Opens and accepts the channels of all links, and passes each packet to its channel. */
@@ -55,7 +58,15 @@ export class ChannelTable {
       opened: new Map<number, OriginChannel>(),
       accepted: new Map<number, HolderChannel>(),
       pending: new Set<Promise<void>>(),
+      timer: setInterval(() => this.#closeOverdue(link), SUSPECT_CHECK_MS).unref(),
     }));
+  }
+
+  /** A responsive holder applies the timeout of a call itself. A frozen one keeps its link for much longer. */
+  #closeOverdue(link: LinkId): void {
+    if (this.#engine.inspector.relayLinks.isResponsive(link)) return;
+    for (const channel of [...this.#getLink(link).opened.values()])
+      if (channel.isOverdue) channel.close(new RumeurError('PEER_UNREACHABLE', 'the holder does not respond'));
   }
 
   receive({ link, payload }: RelayedBytes): void {
@@ -83,7 +94,7 @@ export class ChannelTable {
 
   #serve({ stream, accepted, pending }: LinkChannels, call: PacketOf<'call'>): void {
     const { channel, id } = call;
-    const succeed = (reply: object): void => stream.send({ type: 'reply', channel, id, reply: { ...reply } });
+    const succeed = (reply: Reply): void => stream.send({ type: 'reply', channel, id, reply });
     const fail = (thrown: unknown): void => {
       const { code, message, hint, details } = toRumeurError(thrown).toBody();
       stream.send({
@@ -115,6 +126,7 @@ export class ChannelTable {
     const channels = this.#links.get(link);
     if (!channels) return;
     this.#links.delete(link);
+    clearInterval(channels.timer);
     channels.stream.close();
     const error =
       this.#engine.closedError ?? new RumeurError('PEER_UNREACHABLE', 'the link to the holder has closed');

@@ -5,7 +5,12 @@ import type { Caller, Channel } from '../../define-operation.js';
 import { decodeMarked } from './marked-values.js';
 import type { PacketOf, RelayStream } from './relay-stream.js';
 
+/** How long a call without `timeoutMs` waits for a holder that is suspected, in milliseconds. */
+const MAX_SUSPECT_WAIT_MS = 3_000;
+
 interface PendingCall {
+  /** After this time, the call stops waiting for a suspected holder. */
+  readonly deadline: number;
   readonly resolve: (reply: unknown) => void;
   readonly reject: (error: RumeurError) => void;
 }
@@ -29,6 +34,11 @@ export class OriginChannel implements Channel {
     return this.#closedError !== undefined;
   }
 
+  get isOverdue(): boolean {
+    const now = performance.now();
+    return [...this.#pending.values()].some(({ deadline }) => deadline <= now);
+  }
+
   async call(caller: Caller, name: string, args: readonly unknown[], options: Options): Promise<Reply> {
     if (this.#closedError) throw this.#closedError;
     const id = this.#nextCall++;
@@ -44,7 +54,8 @@ export class OriginChannel implements Channel {
       owner: 'ephemeral' in options ? caller.getOwner?.().id : undefined,
       maxPageBytes: caller.maxPageBytes,
     });
-    const reply = await new Promise((resolve, reject) => this.#pending.set(id, { resolve, reject }));
+    const deadline = performance.now() + Math.min(options.timeoutMs ?? Infinity, MAX_SUSPECT_WAIT_MS);
+    const reply = await new Promise((resolve, reject) => this.#pending.set(id, { resolve, reject, deadline }));
     return decodeMarked(reply, caller.codec, options) as Reply;
   }
 

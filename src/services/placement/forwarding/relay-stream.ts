@@ -24,6 +24,15 @@ const errorBody = z.object({
   details: fields.exactOptional(),
 });
 
+const reply = z.object({
+  value: z.unknown(),
+  found: z.boolean().exactOptional(),
+  more: z.literal(true).exactOptional(),
+  after: z.string().exactOptional(),
+  context: z.string().nullable().exactOptional(),
+  session: z.string().exactOptional(),
+});
+
 const packet = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('call'),
@@ -39,7 +48,7 @@ const packet = z.discriminatedUnion('type', [
   }),
   z.object({ type: z.literal('close'), channel: id }),
   // The holder sends these.
-  z.object({ type: z.literal('reply'), channel: id, id, reply: fields }),
+  z.object({ type: z.literal('reply'), channel: id, id, reply }),
   z.object({ type: z.literal('error'), channel: id, id, error: errorBody }),
 ]);
 
