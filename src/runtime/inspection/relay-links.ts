@@ -1,4 +1,5 @@
 import type { BucketName, LinkId } from '../../model/base/ids.js';
+import { getAccess } from '../../protocol/authenticated-peer-identity.js';
 import { activeLinks } from '../../replica/core/shared-state.js';
 import type { Replica } from '../../replica/replica.js';
 
@@ -18,9 +19,38 @@ export class RelayLinks {
       .map(({ id }) => id);
   }
 
+  /** A neighbour's claim counts only if it may hold the bucket. Otherwise it could attract the values of writes. */
   isServing(id: LinkId, stored: BucketName): boolean {
     const link = this.#replica.core.links.get(id);
-    return link?.remoteBuckets.get(stored)?.copy === 'serving' && !link.hello?.temporary && this.isResponsive(id);
+    if (link?.remoteBuckets.get(stored)?.copy !== 'serving' || link.hello?.temporary) return false;
+    return this.isResponsive(id) && this.mayUse(id, stored);
+  }
+
+  /** Whether the neighbour on an open link may read and write a stored bucket. */
+  mayUse(id: LinkId, stored: BucketName): boolean {
+    const { links, placement } = this.#replica.core;
+    const link = links.get(id);
+    return link !== undefined && placement.mayHold(link.identity, stored);
+  }
+
+  /** Whether this peer may read and write a stored bucket. Only a peer with the role `member` may not. */
+  maySelfUse(stored: BucketName): boolean {
+    const {
+      options: { trustStore },
+      placement,
+    } = this.#replica.core;
+    return !trustStore?.state.isRestricted || placement.mayHold({ key: trustStore.self }, stored);
+  }
+
+  /** Whether the neighbour on an open link is not restricted by a role. */
+  isAdmin(id: LinkId): boolean {
+    const {
+      links,
+      options: { trustStore },
+    } = this.#replica.core;
+    const link = links.get(id);
+    if (!link?.identity || !trustStore) return link !== undefined;
+    return getAccess(trustStore.state, link.identity)?.role === 'admin';
   }
 
   isResponsive(id: LinkId): boolean {

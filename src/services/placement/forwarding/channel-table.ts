@@ -66,7 +66,8 @@ export class ChannelTable {
   #closeOverdue(link: LinkId): void {
     if (this.#engine.inspector.relayLinks.isResponsive(link)) return;
     for (const channel of [...this.#getLink(link).opened.values()])
-      if (channel.isOverdue) channel.close(new RumeurError('PEER_UNREACHABLE', 'the holder does not respond'));
+      if (channel.isOverdue)
+        channel.close(new RumeurError('PEER_UNREACHABLE', 'the holder does not respond'));
   }
 
   receive({ link, payload }: RelayedBytes): void {

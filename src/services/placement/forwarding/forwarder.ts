@@ -14,6 +14,7 @@ import type { Caller, RoutedCall } from '../../define-operation.js';
 import { createUnavailableError, listHolders } from '../describe-bucket.js';
 import { CallQueue, type ForwardTarget } from './call-queue.js';
 import { ChannelTable, createDisconnectedError } from './channel-table.js';
+import { createNotPlacedError } from './holder-channel.js';
 
 /** The total size of the calls that wait for a holder or for its reply. One token may use half of it. */
 const MAX_PENDING_BYTES = 32 * 2 ** 20;
@@ -98,6 +99,9 @@ export class Forwarder {
     if (placement.getCopyState(stored) === 'serving') return 'local';
     if (placement.catalog.isDeleted(parseStoredName(stored)))
       throw createNotServingError(placement.catalog, stored);
+    // The holder enforces this. The check here only gives the caller a clear error at once.
+    if (placement.catalog.findOwner(stored) && !inspector.relayLinks.maySelfUse(stored))
+      throw createNotPlacedError(stored);
     if (this.#engine.failure) return undefined;
     const route = this.#routes.get(stored);
     if (route && !route.isRefused && inspector.relayLinks.isServing(route.link, stored))

@@ -2,8 +2,9 @@ import { MAX_PAGE_BYTES } from '../../../contract/limits.js';
 import { andThen, type MaybePromise } from '../../../contract/maybe-promise.js';
 import type { Reply } from '../../../contract/operation.js';
 import { RumeurError } from '../../../model/base/errors.js';
-import { isSystemBucket } from '../../../model/base/ids.js';
-import { isStoredName } from '../../../model/placement/stored-names.js';
+import { type BucketName, isSystemBucket } from '../../../model/base/ids.js';
+import { isStoredName, toUserName } from '../../../model/placement/stored-names.js';
+import type { Engine } from '../../../runtime/replica-engine-interface.js';
 import { ALLOW_ALL } from '../../auth/allow-all.js';
 import type { Caller, Operation } from '../../define-operation.js';
 import { findOperation, validateOptions } from '../../dispatcher.js';
@@ -37,9 +38,18 @@ export class HolderChannel {
 
   /** Runs a call on this peer's copy. It is never forwarded again. */
   execute(call: PacketOf<'call'>): MaybePromise<Reply> {
-    const { name, callerId, owner, maxPageBytes = MAX_PAGE_BYTES } = call;
+    const { name, owner, maxPageBytes = MAX_PAGE_BYTES } = call;
+    const { link } = this.#stream;
+    const isAdmin = this.#links.isAdmin(link);
+    // A member must neither use another token's share of this peer's resources, nor claim to have no limits.
+    const callerId = isAdmin ? call.callerId : `link-${link}`;
     const operation = PEER_OPERATIONS.find((one) => one.name === name) ?? findOperation(name);
     const options = validateOptions(operation, call.options);
+    // Members may release locks by force, because they can write the same bucket.
+    if (!isAdmin && operation.access === 'admin' && operation.resource !== 'lock')
+      throw new RumeurError('FORBIDDEN', `a peer with the role "member" cannot forward "${name}"`, {
+        hint: 'run the command at a peer with the role "admin"',
+      });
     if (!isBackupCall(name, options)) this.#admit(operation, options.bucket);
     const caller: Caller = {
       ...this.#base,
@@ -50,7 +60,13 @@ export class HolderChannel {
       ...(owner && { getOwner: () => new LocalOwner(owner, undefined) }),
     };
     const reply = operation.execute(caller, call.args, options);
-    return operation.access === 'read' ? andThen(reply, (read) => (this.#checkBacklog(), read)) : reply;
+    if (operation.access !== 'read') return reply;
+    // A read may have waited for long, as the pull of a feed does.
+    return andThen(reply, (read) => (this.#checkLink(options.bucket as BucketName), read));
+  }
+
+  get #links(): Engine['inspector']['relayLinks'] {
+    return this.#base.service.placement.engine.inspector.relayLinks;
   }
 
   #admit({ name, isRouted }: Operation, bucket: string | undefined): void {
@@ -58,10 +74,11 @@ export class HolderChannel {
       throw new RumeurError('FORBIDDEN', `a peer cannot forward this call of "${name}"`);
     if (this.#base.service.placement.engine.placement.getCopyState(bucket) !== 'serving')
       throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder does not serve the bucket');
-    this.#checkBacklog();
+    this.#checkLink(bucket);
   }
 
-  #checkBacklog(): void {
+  #checkLink(bucket: BucketName): void {
+    if (!this.#links.mayUse(this.#stream.link, bucket)) throw createNotPlacedError(bucket);
     if (this.#stream.backlog > MAX_LINK_BACKLOG_BYTES)
       throw new RumeurError('OVERLOADED', 'the link from the holder of the bucket is congested', {
         hint: 'send fewer calls at once, or send them to a holder',
@@ -72,3 +89,10 @@ export class HolderChannel {
     this.#closed.abort();
   }
 }
+
+export const createNotPlacedError = (stored: BucketName): RumeurError =>
+  new RumeurError(
+    'FORBIDDEN',
+    `bucket '${toUserName(stored)}' is not placed on this peer, which has the role "member"`,
+    { hint: 'use a holder or an admin peer; `bucket show` lists the selectors that a member must match' },
+  );

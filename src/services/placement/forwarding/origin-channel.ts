@@ -55,7 +55,9 @@ export class OriginChannel implements Channel {
       maxPageBytes: caller.maxPageBytes,
     });
     const deadline = performance.now() + Math.min(options.timeoutMs ?? Infinity, MAX_SUSPECT_WAIT_MS);
-    const reply = await new Promise((resolve, reject) => this.#pending.set(id, { resolve, reject, deadline }));
+    const reply = await new Promise((resolve, reject) =>
+      this.#pending.set(id, { resolve, reject, deadline }),
+    );
     return decodeMarked(reply, caller.codec, options) as Reply;
   }
 
