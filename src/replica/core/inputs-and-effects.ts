@@ -101,6 +101,8 @@ export type ReplicaInput =
   | { readonly kind: 'relay'; readonly link: LinkId; readonly payload: Uint8Array }
   /** The bytes that a neighbour has relayed are malformed. */
   | { readonly kind: 'relayFailed'; readonly link: LinkId; readonly reason: string }
+  /** A forwarded call is overdue. Pings the link now, so that a frozen neighbour is suspected sooner. */
+  | { readonly kind: 'checkLink'; readonly link: LinkId }
   /** Dials these members, because calls wait for them. It has no effect if discovery is off. */
   | { readonly kind: 'reach'; readonly peers: readonly PeerId[] }
   /** Broadcasts a heartbeat of this peer as a host of ephemeral keys. */

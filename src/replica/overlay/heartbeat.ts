@@ -1,3 +1,4 @@
+import type { LinkId } from '../../model/base/ids.js';
 import type { Link, PendingPing } from '../../protocol/link-state.js';
 import type { Ping, Pong } from '../../protocol/messages.js';
 import { getClockOffset, CLOCK_JUMP_MS } from '../core/clock-offset.js';
@@ -10,6 +11,7 @@ import { countWritesFromOthers } from '../sync/remote-vectors.js';
  * keep its round-trip time and clock offset up to date.
  */
 const MAX_PING_INTERVALS = 4;
+const MIN_CHECK_INTERVAL_MS = 1_000;
 /** The minimum interval between warnings about the local clock. */
 const CLOCK_WARNING_MS = 60_000;
 
@@ -42,6 +44,13 @@ export class Heartbeat {
     this.#gap = gap;
     if (hasJumped) for (const link of activeLinks(this.#core)) this.ping(turn, link);
     return hasJumped;
+  }
+
+  /** Pings a link ahead of its schedule, unless a ping is pending or recent. */
+  check(turn: Turn, id: LinkId): void {
+    const link = this.#core.links.get(id);
+    if (link?.hello && !link.closing && !link.ping && turn.now - link.pingSentAt >= MIN_CHECK_INTERVAL_MS)
+      this.ping(turn, link);
   }
 
   /** Sends the pings that are due and handles timeouts. Returns the next wake time. */

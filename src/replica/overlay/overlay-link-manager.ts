@@ -114,6 +114,7 @@ export class Overlay implements Component {
     };
     this.inputs = this.#withReschedule({
       linkOpened: (turn, input) => this.#onOpened(turn, input),
+      checkLink: (turn, { link }) => this.#heartbeat.check(turn, link),
       linkClosed: (turn, { link, reason }) => this.#onClosed(turn, link, reason),
       dialFailed: (turn, { url, reason }) => this.#onDialFailed(turn, url, reason),
       resolved: (_, { urls }) => core.addresses.setResolved(urls, (id) => findLink(core, id)),

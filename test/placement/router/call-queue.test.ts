@@ -1,7 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RumeurError } from '../../../src/model/base/errors.js';
-import type { LinkId } from '../../../src/model/base/ids.js';
+import type { BucketName, LinkId } from '../../../src/model/base/ids.js';
+import type { Replica } from '../../../src/replica/replica.js';
+import { RelayLinks } from '../../../src/runtime/inspection/relay-links.js';
 import type { Engine } from '../../../src/runtime/replica-engine-interface.js';
 import type { Channel, RoutedCall } from '../../../src/services/define-operation.js';
 import { CallQueue, type ForwardTarget } from '../../../src/services/placement/forwarding/call-queue.js';
@@ -42,4 +44,15 @@ test.each([
 ])('a stream rejects a packet that %s', (_, payloads) => {
   const stream = new RelayStream({} as Engine, 1 as LinkId);
   expect(() => payloads.flatMap((text) => [...stream.receive(Buffer.from(text))])).toThrow();
+});
+
+test('a neighbour that may not hold a bucket gets no call, although it claims to serve it', () => {
+  const stored = 'orders@x' as BucketName;
+  const remoteBuckets = new Map([[stored, { copy: 'serving' }]]);
+  const links = new Map(
+    ['hq', 'shop'].map((key, id) => [id, { hello: {}, identity: { key }, remoteBuckets }]),
+  );
+  const placement = { mayHold: ({ key }: { key: string }) => key === 'hq' };
+  const replica = { core: { links, placement }, liveness: { isSuspect: () => false } } as unknown as Replica;
+  expect([0, 1].map((id) => new RelayLinks(replica).isServing(id as LinkId, stored))).toEqual([true, false]);
 });

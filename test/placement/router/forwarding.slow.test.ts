@@ -150,7 +150,7 @@ test('calls to a frozen holder fail while its link is still open', async () => {
   const [port = 0] = await findFreePorts(1);
   const proxy = await Proxy.to(port);
   const advertise = `http://127.0.0.1:${proxy.port}`;
-  const gossip = { discovery: false, pingTimeoutMs: 600_000 };
+  const gossip = { discovery: false, pingMs: 60_000, pingTimeoutMs: 600_000 };
   const a = await cluster.open('a', [], { port, advertise, labels: { site: 'a' }, gossip });
   const b = await cluster.open('b', [a], { gossip });
   await waitForHolders(b, 'default', ['a', 'b']);

@@ -15,7 +15,7 @@ const MAX_CHANNELS = 16_384;
 const MAX_PENDING_CALLS = 16_384;
 /** How long a stopping holder waits for the calls that it has started, in milliseconds. */
 const MAX_DRAIN_MS = 500;
-const SUSPECT_CHECK_MS = 100;
+const SUSPECT_CHECK_MS = 250;
 
 /** The channels of one link, in both directions. */
 interface LinkChannels {
@@ -64,10 +64,12 @@ export class ChannelTable {
 
   /** A responsive holder applies the timeout of a call itself. A frozen one keeps its link for much longer. */
   #closeOverdue(link: LinkId): void {
-    if (this.#engine.inspector.relayLinks.isResponsive(link)) return;
-    for (const channel of [...this.#getLink(link).opened.values()])
-      if (channel.isOverdue)
-        channel.close(new RumeurError('PEER_UNREACHABLE', 'the holder does not respond'));
+    const overdue = [...this.#getLink(link).opened.values()].filter(({ isOverdue }) => isOverdue);
+    if (overdue.length === 0) return;
+    if (this.#engine.inspector.relayLinks.isResponsive(link))
+      return this.#engine.enqueue({ kind: 'checkLink', link });
+    for (const channel of overdue)
+      channel.close(new RumeurError('PEER_UNREACHABLE', 'the holder does not respond'));
   }
 
   receive({ link, payload }: RelayedBytes): void {

@@ -5,8 +5,8 @@ import type { Caller, Channel } from '../../define-operation.js';
 import { decodeMarked } from './marked-values.js';
 import type { PacketOf, RelayStream } from './relay-stream.js';
 
-/** How long a call without `timeoutMs` waits for a holder that is suspected, in milliseconds. */
-const MAX_SUSPECT_WAIT_MS = 3_000;
+/** A call is overdue after this many milliseconds, or after its `timeoutMs` if that is shorter. */
+const OVERDUE_MS = 1_000;
 
 interface PendingCall {
   /** After this time, the call stops waiting for a suspected holder. */
@@ -54,7 +54,7 @@ export class OriginChannel implements Channel {
       owner: 'ephemeral' in options ? caller.getOwner?.().id : undefined,
       maxPageBytes: caller.maxPageBytes,
     });
-    const deadline = performance.now() + Math.min(options.timeoutMs ?? Infinity, MAX_SUSPECT_WAIT_MS);
+    const deadline = performance.now() + Math.min(options.timeoutMs ?? Infinity, OVERDUE_MS);
     const reply = await new Promise((resolve, reject) =>
       this.#pending.set(id, { resolve, reject, deadline }),
     );
