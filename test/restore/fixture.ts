@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from '@jest/globals';
-import type { Peer } from '../../src/index.js';
+import type { BackupOptions, Peer } from '../../src/index.js';
 import type { RestoreReport } from '../../src/services/restore/restore-types.js';
 import { takeBackup } from '../tools/backup.js';
 import { cli, type CliResult } from '../tools/peer-process.js';
@@ -16,9 +16,9 @@ export interface Summary extends Record<'created' | 'replaced' | 'deleted' | 'un
 export const PATIENT = ['--timeout', '30000'];
 
 /** Writes a backup of `peer` to a new file in `folder`, and returns its path. */
-export async function saveBackup(peer: Peer, folder: string): Promise<string> {
+export async function saveBackup(peer: Peer, folder: string, options?: BackupOptions): Promise<string> {
   const path = join(folder, `${randomUUID()}.backup`);
-  writeFileSync(path, await takeBackup(peer));
+  writeFileSync(path, await takeBackup(peer, options));
   return path;
 }
 

@@ -95,6 +95,10 @@ class Rebuild {
       onLog({ level: 'warn', event: 'restore-skipped', message });
       return (store) => store.commit({ ...EMPTY_BATCH, generation });
     }
+    if (security?.keyring.trustStore.state.isRestricted === true)
+      throw new RumeurError('FORBIDDEN', 'a peer with the role "member" cannot rebuild a cluster', {
+        hint: 'rebuild an admin first, and start this peer without --restore-from',
+      });
     checkCompatible(await readHeader(this.#read('reading')), this.#context);
     const { header } = await verifyBackup(this.#read('verifying'));
     return (store) => this.#load(store, header.id);

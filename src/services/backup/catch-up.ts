@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { BackupHeader } from '../../backup/format/header.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { type BucketName, isSystemBucket } from '../../model/base/ids.js';
+import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.js';
 import {
   CONFIG_ID,
   isStoredName,
@@ -85,12 +85,13 @@ async function fetchWrites(
     round.responses.filter((peer) => !failed.includes(peer)),
     isSelected,
   );
-  const stalled = ahead.find(isConnected);
+  // A member must not be able to prevent backups by announcing writes that it never sends.
+  const stalled = ahead.find((peer) => isConnected(peer) && !isMember(engine, peer.id));
   if (stalled) throw createCatchingUpError(`the writes of ${stalled.name} have stopped arriving`);
   const others = [...round.silent, ...failed, ...ahead].filter(({ id }) => id !== engine.peerId);
   // Only a bucket with a definition can be fetched from its holders.
   const unconfirmed = round.responses.flatMap((peer) =>
-    listBuckets(peer, isSelected).filter(
+    listBuckets(engine, peer, isSelected).filter(
       (name) => isPlain(engine, name) && !isReplicated(engine, peer, name),
     ),
   );
@@ -101,8 +102,20 @@ async function fetchWrites(
   return { unreachable, unconfirmed, served: new Set(served) };
 }
 
-const listBuckets = ({ vectors }: PeerResponse, isSelected: BucketFilter): BucketName[] =>
-  [...vectors.keys()].filter(isStoredName).filter((name) => !isSystemBucket(name) && isSelected(name));
+const isMember = ({ placement }: Engine, peer: string): boolean =>
+  placement.getRole(peer as PeerId) === 'member';
+
+/** Lists the selected buckets of another peer. A member shares only the defined buckets that it may hold. */
+function listBuckets(engine: Engine, { id, vectors }: PeerResponse, isSelected: BucketFilter): BucketName[] {
+  const names = [...vectors.keys()]
+    .filter(isStoredName)
+    .filter((name) => !isSystemBucket(name) && isSelected(name));
+  if (!isMember(engine, id) && !isMember(engine, engine.peerId)) return names;
+  const { placement } = engine;
+  return names.filter(
+    (name) => placement.catalog.findOwner(name) && placement.listCopies(name).some(({ peer }) => peer === id),
+  );
+}
 
 /** Whether the catalog has neither a definition nor a delete of a stored bucket. */
 const isUndefined = ({ placement: { catalog } }: Engine, name: BucketName): boolean =>
@@ -130,7 +143,7 @@ async function waitForWrites(
   isSelected: BucketFilter,
 ): Promise<PeerResponse[]> {
   const countMissing = (peer: PeerResponse): number =>
-    listBuckets(peer, isSelected).reduce((sum, name) => {
+    listBuckets(engine, peer, isSelected).reduce((sum, name) => {
       if (!isReplicated(engine, peer, name))
         return sum + Number(isUndefined(engine, name) && !isPlain(engine, name));
       const { policy, vector } = engine.bucket(name);

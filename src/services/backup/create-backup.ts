@@ -5,7 +5,7 @@ import { TRUST_SECTION } from '../../backup/format/key-sections.js';
 import type { OpenBackup } from '../../backup/format/read-backup.js';
 import { type EntryGroup, writeBackup } from '../../backup/format/write-backup.js';
 import type { BackupOptions } from '../../contract/types/options.js';
-import { assert, type RumeurError } from '../../model/base/errors.js';
+import { assert, RumeurError } from '../../model/base/errors.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
 import type { CatalogStatement } from '../../model/placement/statements.js';
 import {
@@ -40,8 +40,14 @@ export async function* createBackup(
 ): AsyncGenerator<Uint8Array, void> {
   const { engine } = dependencies;
   const trustStore = withKeys ? dependencies.getTrustStore() : undefined;
+  const isMember = engine.placement.getRole(engine.peerId) === 'member';
+  if (withKeys && isMember)
+    throw new RumeurError('FORBIDDEN', 'the keys of a peer with the role "member" cannot rebuild a cluster', {
+      hint: 'omit --with-keys, or take the backup at a peer with the role "admin"',
+    });
   const local = await catchUp(dependencies, (name) => selected?.includes(name) ?? true);
-  const defined = selected ? [] : engine.placement.catalog.list().flatMap(listStoredNames);
+  // Holders supply parts only to admins.
+  const defined = selected || isMember ? [] : engine.placement.catalog.list().flatMap(listStoredNames);
   const parts = await dependencies.createParts();
   let snapshot: StoreSnapshot | undefined;
   let state: ReadableState | undefined;
@@ -124,7 +130,11 @@ function buildHeader(
 
 function listStatements({ engine: { placement }, config }: BackupDependencies): CatalogStatement[] {
   const { catalog } = placement;
-  const definitions = catalog.list().map((definition) => {
+  const definitions = catalog.list().map((current) => {
+    // The higher revision replaces the signed definition, which a backup with keys contains too. No former
+    // holder has a copy to hand over after a rebuild.
+    const definition = { ...current, revision: current.revision + 1 };
+    delete definition.formerOn;
     if (definition.voters === undefined) return definition;
     const holders = placement.listAssigned(toStoredName(definition)).length;
     return { ...definition, initialVoters: Math.max(1, Math.min(definition.voters, holders)) };

@@ -15,6 +15,8 @@ import type { BackupPage } from './backup-downloads.js';
 
 /** How long the buckets for one holder are collected, so that one part contains them all. */
 const COLLECT_MS = 100;
+/** How long a holder may send only empty pages. It does so while it catches up, which has shorter limits. */
+const MAX_SILENCE_MS = 120_000;
 
 interface PartRequest {
   readonly buckets: BucketName[];
@@ -84,8 +86,12 @@ export class PartFetcher implements BackupParts {
   async *#download(channel: Channel, buckets: readonly BucketName[]): AsyncIterable<Uint8Array> {
     const options: object = { buckets };
     const { id } = (await channel.call(this.#caller, 'startBackup', [], options)).value as { id: string };
-    for (let done = false; !done;) {
+    for (let done = false, silenceMs = 0; !done;) {
+      const askedAt = performance.now();
       const page = (await channel.call(this.#caller, 'readBackup', [id], {})).value as BackupPage;
+      silenceMs = page.data === '' ? silenceMs + performance.now() - askedAt : 0;
+      if (silenceMs > MAX_SILENCE_MS)
+        throw new RumeurError('TIMEOUT', 'a holder has stopped sending its buckets');
       yield Buffer.from(page.data, 'base64');
       done = page.done;
     }

@@ -7,6 +7,7 @@ import { verifyStore } from '../../../src/storage/offline-maintenance.js';
 import { createKeys, restore, runRestore } from '../../restore/fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli } from '../../tools/peer-process.js';
+import { callForValue, connect } from '../../tools/socket-client.js';
 import { waitForHolders } from '../router/cluster.js';
 import { BackupCluster } from './cluster.js';
 
@@ -14,6 +15,8 @@ let cluster: BackupCluster;
 beforeEach(() => void (cluster = new BackupCluster()));
 afterEach(() => cluster.close());
 
+/** The number of backups that a peer serves at once. */
+const MAX_DOWNLOADS = 4;
 const KEYS = createKeys('k', 300);
 
 /** Opens an office that holds no placed bucket, and two shops that each hold the bucket with their name. */
@@ -70,3 +73,18 @@ test('a rebuilt peer hands over the buckets that are not placed on it', async ()
     [KEYS.length, 'complete'],
   ]);
 }, 60_000);
+
+test('a backup falls back to another holder if the first one refuses', async () => {
+  const [office, lyon] = await openShops();
+  const second = await cluster.open('second', { peers: [office.url], labels: { shop: 'lyon' } });
+  await waitForHolders(office, 'lyon', 2);
+  // The router keeps to one holder until that holder refuses, so one of these rounds must fall back.
+  for (const busy of [lyon, second]) {
+    const client = await connect(busy.url);
+    for (let i = 0; i < MAX_DOWNLOADS; i++)
+      await eventually('a download starts', () => callForValue(client, 'startBackup'));
+    const { buckets } = await verifyBackup(createReadStream(await cluster.backUp(office)));
+    client.close();
+    expect(buckets['lyon']?.keys).toBe(KEYS.length);
+  }
+}, 90_000);
