@@ -54,6 +54,8 @@ const OPTIONS_WITH_VALUE: ReadonlySet<string> = new Set([
   '--from-bucket',
   '--policy',
   '--on',
+  '--role',
+  '--label',
   '--shards',
   '--replicas',
   '--voters',

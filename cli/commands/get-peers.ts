@@ -11,7 +11,8 @@ export const command: CommandModule = {
     details: `Prints each peer's address, id, name, state, round-trip time and labels. The state is
       connected, connecting, suspect (not responding, or link lost), down (suspect for a long time, and no other peer has
       heard from it) or alive (not linked in a partial view, and not reported down). In a secure cluster, the
-      table also shows each member's fingerprint, or that the link is not encrypted.`,
+      table also shows each member's fingerprint, or that the link is not encrypted. It shows the roles if
+      any peer is not an admin.`,
     examples: ['config1 getPeers', 'config1 members --json'],
   },
 
@@ -25,6 +26,7 @@ export const command: CommandModule = {
     const peers = value as readonly PeerInfo[];
     const hasKeys = client.url.startsWith('https:') || peers.some(({ fingerprint }) => fingerprint);
     const hasLabels = peers.some(({ labels }) => labels);
+    const hasRoles = peers.some(({ peerRole }) => peerRole);
     const rows = peers.map((peer) => [
       peer.url ?? (peer.temporary ? '(temporary)' : '-'),
       peer.id ?? '-',
@@ -32,9 +34,14 @@ export const command: CommandModule = {
       formatPeerState(peer.state),
       peer.rttMs === null ? '-' : `${peer.rttMs.toFixed(1)} ms`,
       ...(hasKeys ? [peer.fingerprint ?? (isUnencrypted(peer) ? 'not encrypted' : '-')] : []),
+      ...(hasRoles ? [peer.peerRole ?? (peer.id === null ? '-' : 'admin')] : []),
       ...(hasLabels ? [formatLabels(peer.labels).join(' ') || '-'] : []),
     ]);
-    const optional = [...(hasKeys ? ['fingerprint'] : []), ...(hasLabels ? ['labels'] : [])];
+    const optional = [
+      ...(hasKeys ? ['fingerprint'] : []),
+      ...(hasRoles ? ['role'] : []),
+      ...(hasLabels ? ['labels'] : []),
+    ];
     await print(formatTable(['url', 'id', 'name', 'state', 'round trip', ...optional], rows));
     for (const { url, name, lastError } of peers)
       if (lastError !== undefined) await print(`${formatName(`${url ?? name}: ${lastError}`)}\n`);

@@ -1,5 +1,6 @@
 import type { InviteResult } from '../../src/contract/schemas/lock-and-admin-replies.js';
-import { type CommandModule, getTextOption, parseTtlOption } from '../command.js';
+import { type Labels, parseLabels } from '../../src/model/placement/selectors.js';
+import { type CommandModule, getTextOption, parseTtlOption, usageError } from '../command.js';
 import { formatDuration } from '../format/units.js';
 import { printDiagnostic, print } from '../output.js';
 import { isOnLoopback } from '../target-peer.js';
@@ -8,6 +9,11 @@ export const command: CommandModule = {
   usage: {
     arguments: [],
     options: [
+      [
+        '--role <role>',
+        'admin, or member for a peer that may use only the buckets placed on it (default: admin)',
+      ],
+      ['--label <name=value>', 'a signed label of the new peer; may be repeated', 'repeated'],
       ['--expires <time>', 'how long the invitation is valid: 30s, 2h, at most 1d (default: 10m)'],
       [
         '--address <url>',
@@ -15,10 +21,11 @@ export const command: CommandModule = {
       ],
     ],
     details: `Prints a single-use invitation for the join command. It contains this peer's address and
-      fingerprint, and a secret. The first peer to use it can read and write all data, so treat it like a
-      password. Restarting this peer cancels the invitation.`,
+      fingerprint, and a secret. The first peer to use it gets the role and the labels, so treat it like a
+      password. An admin can read and write all data. Restarting this peer cancels the invitation.`,
     examples: [
       'config1 invite',
+      'config1 invite --role member --label shop=lyon',
       'config1 invite --expires 1h --address db.example:3001',
       'config1 invite | ssh host2 rumeur join',
     ],
@@ -27,8 +34,10 @@ export const command: CommandModule = {
   async run(context) {
     const { session } = context;
     const { ttlMs } = parseTtlOption(context, 'expires');
+    const [url, role] = [getTextOption(context, 'address'), getTextOption(context, 'role')];
+    const labels = parseLabelOptions(context.options['label'] as string[] | undefined);
     const client = await session.connect();
-    const { value } = await client.call('invite', { ttlMs, url: getTextOption(context, 'address') });
+    const { value } = await client.call('invite', { ttlMs, url, role, labels });
     const { invitation } = value as InviteResult;
     await print(`${session.json ? JSON.stringify(value) : invitation}\n`);
     printDiagnostic(`(single use, valid for ${ttlMs === undefined ? '10 minutes' : formatDuration(ttlMs)})`);
@@ -39,3 +48,13 @@ export const command: CommandModule = {
     return undefined;
   },
 };
+
+/** @throws RumeurError `ARGUMENT_INVALID` */
+function parseLabelOptions(given: readonly string[] | undefined): Labels | undefined {
+  const labels = given && parseLabels(given);
+  if (Object.keys(labels ?? {}).length === (given?.length ?? 0)) return labels;
+  throw usageError(
+    'invite',
+    'each --label must have the form name=value, such as shop=lyon, and a different name',
+  );
+}

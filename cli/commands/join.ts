@@ -1,5 +1,6 @@
 import { createInterface } from 'node:readline';
 import { isTruncated, isInvitation } from '../../src/protocol/invitation.js';
+import { formatLabels } from '../../src/model/placement/selectors.js';
 import { type CommandModule, getRestArguments } from '../command.js';
 import { printDiagnostic, print, formatName } from '../output.js';
 import { command as addPeer } from './add-peer.js';
@@ -34,6 +35,9 @@ export const command: CommandModule = {
     );
     const text = `member of ${JSON.stringify(joined.cluster)} with ${joined.members.map(formatName).join(', ')}`;
     await print(`${context.session.json ? JSON.stringify(joined) : text}\n`);
+    const labels = formatLabels(joined.labels).join(' ');
+    if (joined.role !== 'admin' || labels !== '')
+      printDiagnostic(formatName(`role ${joined.role}, labels ${labels || 'none'}`));
     for (const remark of remarks) printDiagnostic(remark);
     return undefined;
   },

@@ -1,6 +1,6 @@
 import { pc } from '../format/colors.js';
 import { formatLabels } from '../../src/model/placement/selectors.js';
-import type { PeerInfo, Status } from '../../src/contract/schemas/status.js';
+import type { BucketStatus, PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/heap-pressure-levels.js';
 import {
   describeReplacedMember,
@@ -76,7 +76,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     info.policy,
     formatKeyCount(info),
     info.hash,
-    { styled: info.inSync ? pc.green('in sync') : pc.yellow('catching up') },
+    { styled: formatBucketState(info) },
   ]);
   for (const [bucket, { policy, access }] of Object.entries(status.placement ?? {}))
     if (!Object.hasOwn(status.buckets, bucket))
@@ -128,6 +128,11 @@ function formatProblems(status: Status): string[] {
     ...refusedPeers.map(({ code, reason }) => pc.red(formatName(`${code}: ${reason}`))),
     ...replacedMembers.map((member) => pc.yellow(formatName(describeReplacedMember(member)))),
   ];
+}
+
+function formatBucketState({ inSync, localOnly }: BucketStatus): string {
+  if (localOnly) return pc.yellow('not replicated: a member shares no config bucket');
+  return inSync ? pc.green('in sync') : pc.yellow('catching up');
 }
 
 /** Returns one line for each DNS entry of `peers`. */

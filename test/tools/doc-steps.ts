@@ -42,7 +42,7 @@ export class Clipboard {
   readonly #copied = new Map<string, string>();
 
   copy(command: string, printed: string): void {
-    if (command.endsWith(' invite')) this.#copied.set('<invitation>', printed.trim());
+    if (/ invite( --role .*)?$/.test(command)) this.#copied.set('<invitation>', printed.trim());
     if (/ fingerprint( --cluster)?$/.test(command)) this.#copied.set('<fingerprint>', printed.trim());
   }
 

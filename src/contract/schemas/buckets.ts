@@ -72,7 +72,8 @@ export const placementSummary = bucketDetails
   .extend({
     /**
      * How this peer serves the bucket: from a copy of at least one shard, only by forwarding, or not at all.
-     * With discovery off, a peer serves no bucket whose holders are not among its peers.
+     * With discovery off, a peer serves no bucket whose holders are not among its peers. A `member` serves
+     * only the buckets that are placed on it.
      */
     access: z.enum(['local', 'forwarded', 'none']),
     /**

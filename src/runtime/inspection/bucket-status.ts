@@ -38,6 +38,10 @@ export function buildBucketStatuses(
   const isDisconnected = hasStopped || (knowsOthers && links.every(({ hello }) => hello?.temporary));
   return Object.fromEntries(
     listUserBuckets(core).map((bucket) => {
+      // A peer with the role `member` replicates only the buckets that have a definition.
+      const isLocalOnly =
+        core.options.trustStore?.state.isRestricted === true &&
+        !core.placement.catalog.findOwner(bucket.name);
       const inSync =
         !isDisconnected &&
         bucket.copy !== 'joining' &&
@@ -51,7 +55,8 @@ export function buildBucketStatuses(
           hash: bucket.stateHash.toText(),
           ...describeVectors(bucket),
           gcBlockedBy: view ? findGcBlockers(view, members, bucket) : [],
-          inSync,
+          inSync: inSync || isLocalOnly,
+          ...(isLocalOnly && { localOnly: true }),
         },
       ];
     }),

@@ -177,10 +177,17 @@ export function listReplacedMembers(
   return replacedMembers.length > 0 ? { replacedMembers } : {};
 }
 
-/** Returns the `labels` field of a report about a peer. */
-export function describeLabels({ placement }: ReplicaCore, peer: PeerId | null): Pick<PeerInfo, 'labels'> {
-  const labels = peer === null ? {} : placement.getLabels(peer);
-  return Object.keys(labels).length > 0 ? { labels } : {};
+/** Returns the `labels` and `peerRole` fields of a report about a peer. */
+export function describeLabels(
+  { placement }: ReplicaCore,
+  peer: PeerId | null,
+): Pick<PeerInfo, 'labels' | 'peerRole'> {
+  if (peer === null) return {};
+  const labels = placement.getLabels(peer);
+  return {
+    ...(Object.keys(labels).length > 0 && { labels }),
+    ...(placement.getRole(peer) === 'member' && { peerRole: 'member' }),
+  };
 }
 
 /** Adds the peers of other generations, with the reason for their refusal. */

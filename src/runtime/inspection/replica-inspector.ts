@@ -245,8 +245,8 @@ export class ReplicaInspector {
     return rows.map((row) => ({ ...row, ...describeLabels(core, row.id) }));
   }
 
-  /** Returns the labels of this peer, as a field of its status. */
-  labels(): Pick<Status, 'labels'> {
+  /** Returns the labels and the role of this peer, as fields of its status. */
+  labels(): Pick<Status, 'labels' | 'peerRole'> {
     return describeLabels(this.#replica.core, this.#replica.core.self.peer);
   }
 

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RumeurError } from '../../model/base/errors.js';
 import type { TracedWrite } from '../../protocol/messages.js';
 import { nameClusterStatus, nameWrite } from '../status/bucket-names.js';
-import { ResponseCollector, type PeerResponse } from './response-collector.js';
+import { omitLocalBuckets, ResponseCollector, type PeerResponse } from './response-collector.js';
 import type { MetricsRecorder } from './metrics-history-recorder.js';
 import { type ExpectedPeer, findMissing, LagTable } from './lag-table.js';
 import { toWriteKey, TraceSampler, TraceBuilder } from './write-tracing.js';
@@ -122,13 +122,15 @@ export class ClusterQuery {
     const checkupFor = this.#wantsCheckup ? this.#context.readState().engine.peerId : undefined;
     this.#wantsCheckup = false;
     const startedAt = performance.now();
-    const [{ responses, expected, demo }, checkup] = await Promise.all([
+    const [{ responses: received, expected, demo }, checkup] = await Promise.all([
       this.#gather(
         builders.map(({ traced }) => traced),
         checkupFor,
       ),
       checkupFor && this.checkups.run(checkupFor),
     ]);
+    const local = this.#context.readState();
+    const responses = received.map((response) => omitLocalBuckets(local.engine.placement, response));
     this.#readyAt = startedAt + Math.max(MIN_INTERVAL_MS, INTERVAL_PER_PEER_MS * responses.length);
     for (const [index, builder] of builders.entries()) builder.update(responses, index);
     const peers = this.#lagTable.update(responses, expected, startedAt);
@@ -145,7 +147,6 @@ export class ClusterQuery {
       writesPerSecond: recorder.writesPerSecond,
       ...(demo && { demo }),
     };
-    const local = this.#context.readState();
     const named = nameClusterStatus(local.engine.placement, status, local.describePlacement().placement);
     return { status: named, responses, silent: findMissing(responses, expected) };
   }

@@ -4,16 +4,11 @@ import type { BucketDetails } from '../../../src/index.js';
 import { configurePair, runDoctor, startAll } from '../../doctor/helpers.js';
 import { eventually } from '../../tools/eventually.js';
 import { Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { run } from './run-cli.js';
 
 let cluster: Cluster;
 beforeEach(() => void (cluster = new Cluster()));
 afterEach(() => cluster.stop());
-
-async function run(peer: TestPeer, ...args: string[]): Promise<string> {
-  const { code, stdout, stderr } = await peer.cli(...args);
-  if (code !== 0) throw new Error(`${args.join(' ')} exited with ${code}: ${stderr}`);
-  return stdout;
-}
 
 /** Creates the bucket `orders` with one key, and returns its qualified name. */
 async function createOrders(peer: TestPeer, key: string): Promise<string> {

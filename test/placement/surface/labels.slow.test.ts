@@ -7,7 +7,7 @@ import { countHolders, listOwnBuckets } from '../../../console/network/bucket-ch
 import { runHealthChecks } from '../../../console/network/health-checks.js';
 import { type ConfigInput, Peer } from '../../../src/index.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { eventually } from '../../tools/eventually.js';
+import { waitFor } from './run-cli.js';
 
 const peers: Peer[] = [];
 const folders: string[] = [];
@@ -25,9 +25,6 @@ async function open(name: string, config: Partial<ConfigInput>): Promise<Peer> {
   peers.push(peer);
   return peer;
 }
-
-const waitFor = (what: string, check: () => Promise<void>): Promise<unknown> =>
-  eventually(what, () => check().then(() => true), { withinMs: 30_000 });
 
 const waitForWarnings = (peer: Peer, ...expected: string[]): Promise<unknown> =>
   waitFor(`the warnings [${expected.join()}]`, async () => {
