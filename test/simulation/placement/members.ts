@@ -1,5 +1,6 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { Random } from '../../../src/model/base/random.js';
+import type { ReplicaSettings } from '../../../src/replica/replica.js';
 import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
 import type { ClusterModel } from './model.js';
 import type { Shape } from './shape.js';
@@ -20,14 +21,15 @@ export class Members {
     this.#random = cluster.world.stream('members');
   }
 
-  add(labels = this.#shape.drawLabels(this.#cluster.world.peers.length)): void {
+  /** @param options a scenario's settings. They lift the limit on the number of peers. */
+  add(labels = this.#shape.drawLabels(this.#cluster.world.peers.length), options?: Partial<ReplicaSettings>): void {
     const index = this.#cluster.world.peers.length;
-    if (index >= MAX_PEERS) return;
+    if (index >= MAX_PEERS && !options) return;
     const { settings, ...links } = this.#shape.drawLinkOptions(index);
-    const temporary = index > 1 && this.#random.float() < 0.08;
+    const temporary = index > 1 && !options && this.#random.float() < 0.08;
     const flushMs = [1, this.#random.pick([5, 5, 80]) ?? 5] as const;
     this.#model.peers.push({ labels: [labels], stage: temporary ? 'temporary' : 'member' });
-    const peer = this.#cluster.add({ ...links, flushMs, settings: { ...settings, labels, temporary } });
+    const peer = this.#cluster.add({ ...links, flushMs, settings: { ...settings, ...options, labels, temporary } });
     this.#cluster.note(temporary ? 'temporary joins' : 'joins', peer, JSON.stringify(labels));
   }
 

@@ -141,7 +141,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'findQuorumPeers(placement, bucket)',
     'new Set(members.listActive().map(({ peer }) => peer))',
   ]),
-  mutant('holder links: the holders in a partial view do not dial each other', /not converged/, 1, [
+  mutant('holder links: the holders in a partial view do not dial each other', /holders not linked/, 49, [
     'replica/overlay/holder-links',
     '[...pinned.values()]',
     '[]',

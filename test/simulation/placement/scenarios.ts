@@ -1,7 +1,9 @@
 /** Scripted starts that reach states which random faults rarely reach. The seed varies their timing. */
 import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { findLink } from '../../../src/replica/core/shared-state.js';
+import { Violation } from '../violation.js';
 import type { Clients } from './clients.js';
-import { getCopyState, type PlacementCluster } from './cluster.js';
+import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
 import type { Faults } from './faults.js';
 import type { BucketHistory } from './history.js';
 import type { Members } from './members.js';
@@ -64,4 +66,24 @@ function returnToInitialHolder(actors: Actors): void {
   actors.clients.act(x);
 }
 
-export const SCENARIOS = [relyOnEachOther, returnToInitialHolder];
+/** Two holders in a partial view have no link to each other. Random links would take minutes to join them. */
+function findEachOther({ cluster, model, members, operator }: Actors): void {
+  const { world } = cluster;
+  const partialView = { fullMeshMaxPeers: 2, activeViewSize: 2 };
+  for (let i = 0; i < 6; i++) members.add({ shop: `s${i}` }, partialView);
+  world.run(600);
+  const x = world.random.pick(world.peers) as SimPeer;
+  const y = world.peers.find((peer) => peer !== x && !findLink(x.replica.core, peer.replica.peerId));
+  if (!y) return;
+  operator.change(x, { do: 'create', name: 'a', policy: 'lww', on: [x, y].map(({ index }) => `shop=s${index}`) });
+  const [{ name }] = [...model.histories.values()] as [BucketHistory];
+  // An undelivered definition or announcement waits for anti-entropy, over several hops.
+  const isKnown = (): boolean => y.replica.core.placement.listCopies(name).length === 2;
+  world.run(world.now + 60_000, isKnown);
+  if (!world.run(world.now + 5_000, () => getCopyState(y, name) === 'serving'))
+    throw new Violation('holders not linked', `${formatPeer(y)} does not reach ${formatPeer(x)}`);
+  cluster.count('unlinked holders joined');
+}
+
+/** `findEachOther` takes longer than the others, so it runs less often. */
+export const SCENARIOS = [relyOnEachOther, returnToInitialHolder, relyOnEachOther, returnToInitialHolder, findEachOther];
