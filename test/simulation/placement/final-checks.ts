@@ -1,6 +1,7 @@
 /** The checks that apply once all faults have ended. */
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { type BucketName, CATALOG_BUCKET } from '../../../src/model/base/ids.js';
+import { toCanonicalText } from '../../../src/model/placement/statements.js';
 import { Violation } from '../violation.js';
 import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
 import type { BucketHistory } from './history.js';
@@ -9,11 +10,11 @@ import { checkWiped } from './safety-checks.js';
 
 /** Lists the running peers that must hold a stored bucket at the end. */
 export function listExpectedHolders(
-  { world }: PlacementCluster,
+  cluster: PlacementCluster,
   model: ClusterModel,
   history: BucketHistory,
 ): SimPeer[] {
-  const peers = world.running;
+  const peers = cluster.running;
   const definition = peers[0]?.replica.core.placement.catalog.get(model.getOwner(history));
   if (!definition) return [];
   const matching = peers.filter((peer) => model.isMatch(peer, definition));
@@ -21,6 +22,13 @@ export function listExpectedHolders(
   // If no member matches, the copies stay where they are. The bucket must have at least one.
   const holders = peers.filter((peer) => getCopyState(peer, history.name) || matching.includes(peer));
   return holders.length > 0 ? holders : peers;
+}
+
+/** Without security, the vector also shows whether a peer lacks statements that have no effect. */
+function formatCatalog({ replica: { core } }: SimPeer): string {
+  const { trustStore } = core.options;
+  const version = trustStore ? '' : core.buckets.get(CATALOG_BUCKET)?.vector.toText();
+  return `${version} ${core.placement.catalog.list().map(toCanonicalText).sort().join()}`;
 }
 
 function findDifference(name: BucketName, [first, ...others]: readonly SimPeer[]): string | undefined {
@@ -36,14 +44,14 @@ function findDifference(name: BucketName, [first, ...others]: readonly SimPeer[]
 
 /** Describes what keeps the cluster from being converged, or returns `undefined`. */
 export function findDivergence(cluster: PlacementCluster, model: ClusterModel): string | undefined {
-  const peers = cluster.world.running;
-  const catalogs = findDifference(CATALOG_BUCKET, peers);
-  if (catalogs !== undefined) return catalogs;
+  const peers = cluster.running;
+  const catalogs = new Set(peers.map(formatCatalog));
+  if (catalogs.size > 1) return `the catalogs differ: ${[...catalogs].join(' and ')}`;
   const members = peers.filter((peer) => model.getPeer(peer).stage === 'member');
   for (const peer of peers) {
     const known = peer.replica.members
       .listActive()
-      .map(({ url }) => url)
+      .flatMap(({ url }) => (url === cluster.attacker?.url ? [] : url))
       .sort()
       .join();
     if (known !== members.map(({ url }) => url).join()) return `${formatPeer(peer)} has the members ${known}`;
@@ -72,7 +80,7 @@ export function findDivergence(cluster: PlacementCluster, model: ClusterModel): 
 
 /** Checks that a converged cluster reflects every acknowledged write and change of a bucket. */
 export function checkOutcome(cluster: PlacementCluster, model: ClusterModel): void {
-  for (const peer of cluster.world.running)
+  for (const peer of cluster.running)
     for (const [label, bucket] of model.buckets) {
       const { catalog } = peer.replica.core.placement;
       const revision = catalog.get(bucket)?.revision ?? 0;
@@ -123,9 +131,9 @@ export function checkQuorums(cluster: PlacementCluster, model: ClusterModel): vo
 }
 
 /** Some copy must cover each acknowledged write, even if a later write has replaced its value. */
-function checkCoverage({ world }: PlacementCluster, model: ClusterModel): void {
+function checkCoverage({ running }: PlacementCluster, model: ClusterModel): void {
   for (const history of model.histories.values()) {
-    const copies = world.running.flatMap(({ replica }) => replica.core.buckets.get(history.name) ?? []);
+    const copies = running.flatMap(({ replica }) => replica.core.buckets.get(history.name) ?? []);
     if (copies.length === 0 && model.getOwner(history).deletion) continue;
     for (const write of history.writes)
       if (write.isAcknowledged && !copies.some(({ vector }) => vector.covers(write)))

@@ -11,6 +11,9 @@ import { SeedSummary } from './summary.js';
 /** The repository root, relative to the compiled file in `dist/`. */
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 
+/** The run stops at this many failures, which usually have one cause. */
+const MAX_FAILURES = 12;
+
 const { seeds, from, mutants, json, trace } = new Command('npm run simulate -- placement')
   .description(
     'Changes buckets, labels and members of simulated clusters under faults, on one core. Exits with 1 if a seed fails.',
@@ -30,7 +33,7 @@ const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 function runSeeds(): void {
   const [progress, summary] = [new SeedProgress(seeds), new SeedSummary()];
-  for (let seed = from; seed < from + seeds; seed++) {
+  for (let seed = from; seed < from + seeds && summary.failures.length < MAX_FAILURES; seed++) {
     const begin = performance.now();
     const result = runPlacementSeed(seed, trace ? print : undefined);
     summary.add(result);
@@ -45,10 +48,10 @@ function runSeeds(): void {
   const { failures, counts } = summary;
   const idle = summary.listIdle();
   const cpuSeconds = Math.round((process.cpuUsage().user + process.cpuUsage().system) / 1e5) / 10;
-  if (json) print(JSON.stringify({ from, seeds, cpuSeconds, failures, idle, counts }));
+  if (json) print(JSON.stringify({ from, seeds: summary.seeds, cpuSeconds, failures, idle, counts }));
   else {
     const totals = Object.entries(counts).map(([name, sum]) => `${name} ${sum.toLocaleString('en-US')}`);
-    print(`${seeds} seeds, ${failures.length} failed, ${cpuSeconds} s of CPU: ${totals.join(', ')}`);
+    print(`${summary.seeds} seeds, ${failures.length} failed, ${cpuSeconds} s of CPU: ${totals.join(', ')}`);
     if (idle.length > 0) print(`too little activity: ${idle.join(', ')}`);
   }
   if (failures.length + idle.length > 0) process.exitCode = 1;

@@ -1,11 +1,17 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { Random } from '../../../src/model/base/random.js';
+import type { Labels } from '../../../src/model/placement/selectors.js';
+import type { TrustStore } from '../../../src/model/security/trust-store.js';
 import type { ReplicaSettings } from '../../../src/replica/replica.js';
+import { createTrustStore, REDEEMER } from '../security/handshake.js';
+import { authenticate, getTrustStore, invite } from '../security/secure-world.js';
+import { Violation } from '../violation.js';
 import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
 import type { ClusterModel } from './model.js';
 import type { Shape } from './shape.js';
 
 const MAX_PEERS = 5;
+const ATTACKER_LABELS = { shop: 'attacker' };
 
 /** Adds, relabels, decommissions and evicts peers. Under faults, peers then disagree about the members. */
 export class Members {
@@ -22,15 +28,51 @@ export class Members {
   }
 
   /** @param options a scenario's settings. They lift the limit on the number of peers. */
-  add(labels = this.#shape.drawLabels(this.#cluster.world.peers.length), options?: Partial<ReplicaSettings>): void {
+  add(
+    labels = this.#shape.drawLabels(this.#cluster.world.peers.length),
+    options?: Partial<ReplicaSettings>,
+  ): void {
     const index = this.#cluster.world.peers.length;
     if (index >= MAX_PEERS && !options) return;
     const { settings, ...links } = this.#shape.drawLinkOptions(index);
-    const temporary = index > 1 && !options && this.#random.float() < 0.08;
+    const { isSecure, hubs } = this.#shape;
+    const temporary = index > 1 && !options && !isSecure && this.#random.float() < 0.08;
+    const isRestricted = isSecure && index >= Math.max(1, hubs) && this.#random.float() < 0.75;
     const flushMs = [1, this.#random.pick([5, 5, 80]) ?? 5] as const;
-    this.#model.peers.push({ labels: [labels], stage: temporary ? 'temporary' : 'member' });
-    const peer = this.#cluster.add({ ...links, flushMs, settings: { ...settings, ...options, labels, temporary } });
-    this.#cluster.note(temporary ? 'temporary joins' : 'joins', peer, JSON.stringify(labels));
+    const trustStore = isSecure ? this.#admit(links.peers, isRestricted ? labels : undefined) : undefined;
+    // The labels in the config of a member must have no effect.
+    const own = { labels: isRestricted ? this.#shape.drawLabels(index) : labels, temporary, trustStore };
+    this.#model.peers.push({ labels: [labels], stage: temporary ? 'temporary' : 'member', isRestricted });
+    const peer = this.#cluster.add({ ...links, flushMs, settings: { ...settings, ...options, ...own } });
+    this.#cluster.note(
+      temporary ? 'temporary joins' : isRestricted ? 'member joins' : 'joins',
+      peer,
+      JSON.stringify(labels),
+    );
+  }
+
+  /** Adds a member whose signed labels match no bucket, and whose config claims other labels. */
+  addAttacker(): SimPeer {
+    const cluster = this.#cluster;
+    const index = cluster.world.peers.length;
+    const { settings, ...links } = this.#shape.drawLinkOptions(index);
+    const own = { labels: this.#shape.drawLabels(0), trustStore: this.#admit(links.peers, ATTACKER_LABELS) };
+    this.#model.peers.push({ labels: [ATTACKER_LABELS], stage: 'attacker', isRestricted: true });
+    return (cluster.attacker = cluster.add({ ...links, settings: { ...settings, ...own } }));
+  }
+
+  /** Creates the key of the next peer, which its seed then invites. Without `labels`, the peer is an admin. */
+  #admit([seed]: readonly string[], labels: Labels | undefined): TrustStore {
+    const { world } = this.#cluster;
+    const trustStore = createTrustStore(`${world.seed} ${world.peers.length}`);
+    world.network.authenticate = authenticate;
+    if (seed !== undefined) this.#invite(world.peerAt(seed) as SimPeer, trustStore, labels);
+    return trustStore;
+  }
+
+  #invite(by: SimPeer, trustStore: TrustStore, labels: Labels | undefined): void {
+    const access = labels ? ({ role: 'member', labels } as const) : ({ role: 'admin', labels: {} } as const);
+    invite(by, trustStore, { ...REDEEMER, getAccess: () => access }, Math.round(this.#cluster.world.time));
   }
 
   /** Starts a stopped peer, unless it was removed. */
@@ -42,21 +84,28 @@ export class Members {
     if (stage === 'retiring') peer.take({ kind: 'retire' });
   }
 
-  /** Restarts a peer with other labels. */
+  /** Restarts a peer with other labels. A peer with the role `member` needs a new invitation for that. */
   relabel(peer: SimPeer): void {
     const labels = this.#shape.drawLabels(peer.index);
     this.#cluster.note('label changes', peer, JSON.stringify(labels));
     peer.leave();
     this.#model.getPeer(peer).labels.push(labels);
-    Object.assign(peer.options.settings, { labels });
+    const inviter = this.#cluster.world.peerAt(peer.options.peers[0] ?? '');
+    if (inviter && this.#model.getPeer(peer).isRestricted) this.#invite(inviter, getTrustStore(peer), labels);
+    else Object.assign(peer.options.settings, { labels });
     this.start(peer);
   }
 
-  /** The seed peers stay, because later peers join through them. Leader buckets would need voter changes. */
+  /**
+   * The seed peers stay, because later peers join through them. Leader buckets would need voter
+   * changes, and a secure cluster would need the eviction of a key.
+   */
   #isRemovable(peer: SimPeer): boolean {
-    const { hubs, policies } = this.#shape;
+    const { hubs, policies, isSecure } = this.#shape;
     const isSeed = peer.index < Math.max(1, hubs);
-    return !isSeed && !policies.includes('leader') && this.#model.getPeer(peer).stage === 'member';
+    return (
+      !isSeed && !isSecure && !policies.includes('leader') && this.#model.getPeer(peer).stage === 'member'
+    );
   }
 
   /** Follows the steps of src/services/decommission. */
@@ -121,16 +170,20 @@ export class Members {
     const victim = this.#random.pick(this.#cluster.world.peers.filter((other) => this.#isRemovable(other)));
     if (!victim || victim === peer || !peer.replica.members.get(victim.replica.peerId)) return;
     this.#cluster.note('evictions', peer, formatPeer(victim));
+    this.#model.getPeer(victim).wasEvicted = true;
     peer.request({ kind: 'evict', target: victim.replica.peerId });
   }
 
   /** Evicts the removed peers that still count as members, and readmits the peers that run. */
   repair(): void {
-    const { peers, running } = this.#cluster.world;
-    for (const peer of running)
+    const { peers } = this.#cluster.world;
+    for (const peer of this.#cluster.running)
       for (const other of peers) {
         const [{ members }, { peerId }] = [peer.replica, other.replica];
         if (other === peer || !members.get(peerId) || members.isBanned(peerId) !== other.running) continue;
+        if (other === this.#cluster.attacker) continue;
+        if (other.running && !this.#model.getPeer(other).wasEvicted)
+          throw new Violation('forgery', `${formatPeer(peer)} bans ${formatPeer(other)}`);
         // Without discovery, a new link between two leaves would change the topology.
         if (this.#shape.hubs > 0 && peer.index >= this.#shape.hubs && other.running) continue;
         this.#cluster.trace(peer, `${other.running ? 'readmits' : 'evicts'} ${formatPeer(other)}`);

@@ -24,7 +24,10 @@ export interface ExpectedPeer {
   /** Every set of labels that the peer has had. The last one is current. */
   readonly labels: Labels[];
   /** `removed` is final: the peer never starts again. */
-  stage: 'member' | 'temporary' | 'retiring' | 'removed';
+  stage: 'member' | 'temporary' | 'retiring' | 'removed' | 'attacker';
+  /** Whether the labels come from an invitation with the role `member`. */
+  readonly isRestricted: boolean;
+  wasEvicted?: true;
 }
 
 /** The simulation's own implementation of selectors. */
@@ -81,7 +84,7 @@ export class ClusterModel {
   }
 
   /** Whether a peer's current labels match a definition. */
-  isMatch(peer: SimPeer, { on }: BucketDefinition): boolean {
+  isMatch(peer: SimPeer, { on }: Pick<BucketDefinition, 'on'>): boolean {
     return matches(on, this.getPeer(peer).labels.at(-1));
   }
 

@@ -22,11 +22,12 @@ const mutant = (
   patches,
 });
 
-const [LIFECYCLE, QUERIES, COPIES, HANDOVER] = [
+const [LIFECYCLE, QUERIES, COPIES, HANDOVER, STATE] = [
   'replica/placement/copy-lifecycle',
   'replica/placement/copy-queries',
   'replica/placement/local-copies',
   'replica/placement/handover',
+  'replica/placement/placement-state',
 ];
 
 export const MUTANTS: readonly PlacementMutant[] = [
@@ -146,4 +147,44 @@ export const MUTANTS: readonly PlacementMutant[] = [
     '[...pinned.values()]',
     '[]',
   ]),
+  mutant('roles: a link shares every bucket with a member', /leak|mixed/, 11, [
+    STATE,
+    "if (access.role === 'admin') return true;",
+    'return true;',
+  ]),
+  mutant('signed labels: the config labels of a member count', /leak|not converged/, 11, [
+    STATE,
+    'trust.getLabels(key) };',
+    'trust.getLabels(key), ...this.#getConfiguredLabels(peer) };',
+  ]),
+  mutant('former holders: a member cannot hand over after an update', /not converged/, 11, [
+    STATE,
+    '[on, formerOn].some',
+    '[on].some',
+  ]),
+  mutant('claimed copies: a copy counts although the member may not hold it', /not converged|quorum/, 11, [
+    STATE,
+    'isLocal || !this.mayPeerHold(peer, stored)',
+    'isLocal',
+  ]),
+  mutant('unsigned bans: a member bans another peer', /forgery/, 11, [
+    'replica/trust/member-links',
+    'if (!isRestricted(core, link) || isOwnRecord(core, link, version)) return version;',
+    'return version;',
+  ]),
+  mutant(
+    'signed catalog: the statements of a member count',
+    /forgery|lost/,
+    11,
+    [
+      'model/security/membership-trust-state',
+      'return this.#admins.has(by) && this.#keeps(by, id);',
+      'return this.#keeps(by, id);',
+    ],
+    [
+      'model/security/record-intake',
+      "if (kind === 'admit') return",
+      "if (kind === 'catalog') return true; if (kind === 'admit') return",
+    ],
+  ),
 ];

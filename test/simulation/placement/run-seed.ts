@@ -1,6 +1,7 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { CopyChange } from '../../../src/model/placement/placement-view.js';
 import { getErrorMessage, getViolationKind, Violation } from '../violation.js';
+import { Attacker } from './attacker.js';
 import { Clients } from './clients.js';
 import { PlacementCluster } from './cluster.js';
 import { Faults } from './faults.js';
@@ -45,6 +46,7 @@ class PlacementRun {
   readonly #cluster: PlacementCluster;
   readonly #model = new ClusterModel();
   readonly #scenario: ((actors: Actors) => void) | undefined;
+  readonly #shape: Shape;
   readonly #members: Members;
   readonly #traffic: TrafficCheck;
   readonly #operator: Operator;
@@ -56,7 +58,7 @@ class PlacementRun {
     const { seed } = cluster.world;
     this.#scenario =
       seed % SCENARIO_EVERY === 1 ? SCENARIOS[((seed - 1) / SCENARIO_EVERY) % SCENARIOS.length] : undefined;
-    const shape = new Shape(cluster.world.stream('shape'), this.#scenario !== undefined);
+    const shape = (this.#shape = new Shape(cluster.world.stream('shape'), this.#scenario !== undefined));
     cluster.note(`${shape.topology} clusters`);
     this.#members = new Members(cluster, this.#model, shape);
     this.#operator = new Operator(cluster, this.#model, shape);
@@ -64,11 +66,13 @@ class PlacementRun {
     this.#faults = new Faults(cluster, this.#members);
     this.#traffic = new TrafficCheck(cluster, this.#model);
     const checks = new SafetyChecks(cluster, this.#model);
+    const isHonest = (peer: SimPeer): boolean => this.#model.getPeer(peer).stage !== 'attacker';
     cluster.world.observer = {
-      started: (peer) => checks.started(peer),
-      delivered: (from, to, kind, bytes) => this.#traffic.check(from, to, kind, bytes),
-      acknowledged: (peer, writes) => checks.acknowledged(peer, writes),
+      started: (peer) => isHonest(peer) && checks.started(peer),
+      delivered: (from, to, kind, bytes) => isHonest(from) && this.#traffic.check(from, to, kind, bytes),
+      acknowledged: (peer, writes) => isHonest(peer) && checks.acknowledged(peer, writes),
       handled: (peer, input, effects) => {
+        if (!isHonest(peer)) return;
         checks.handled(peer, input, effects);
         for (const change of effects.copyChanges ?? []) this.#targetCopyChange(peer, change);
       },
@@ -92,7 +96,13 @@ class PlacementRun {
     const { world } = this.#cluster;
     const { random } = world;
     for (let i = random.pick([2, 3, 3, 3, 4]) ?? 3; i > 0; i--) this.#members.add();
-    this.#repeat(random.integer(0, 150), Infinity, (peer) => this.#operator.createBucket(peer));
+    if (this.#shape.hasAttacker) {
+      const attacker = new Attacker(this.#cluster, this.#model, this.#members.addAttacker());
+      this.#repeat(150, 120, (peer) => attacker.attack(peer));
+    }
+    this.#repeat(random.integer(0, 150), Infinity, (peer) =>
+      this.#operator.createBucket(this.#findAdmin(peer)),
+    );
     this.#repeat(random.integer(200, 500), 400, (peer) => this.#operate(peer));
     this.#repeat(random.integer(0, 600), 700, (peer) => this.#faults.inject(peer));
     this.#repeat(100, 160, (peer) => this.#clients.act(peer));
@@ -104,7 +114,7 @@ class PlacementRun {
     const { world } = this.#cluster;
     for (let at = firstAt; at < FAULTS_MS; at += (0.01 + world.random.float()) * maxGapMs)
       world.at(at, () => {
-        const peer = world.random.pick(world.running);
+        const peer = world.random.pick(this.#cluster.running);
         if (peer) act(peer);
       });
   }
@@ -115,9 +125,15 @@ class PlacementRun {
     else if (draw < 0.3) this.#members.relabel(peer);
     else if (draw < 0.38) this.#members.decommission(peer);
     else if (draw < 0.43) this.#members.evictOther(peer);
-    else if (draw < 0.6) this.#operator.createBucket(peer);
-    else if (draw < 0.94) this.#operator.updateBucket(peer);
-    else this.#operator.deleteBucket(peer);
+    else if (draw < 0.6) this.#operator.createBucket(this.#findAdmin(peer));
+    else if (draw < 0.94) this.#operator.updateBucket(this.#findAdmin(peer));
+    else this.#operator.deleteBucket(this.#findAdmin(peer));
+  }
+
+  /** Usually replaces a peer with the role `member`, which must refuse to change a bucket. */
+  #findAdmin(peer: SimPeer): SimPeer {
+    const { peers, random } = this.#cluster.world;
+    return this.#model.getPeer(peer).isRestricted && random.float() < 0.9 ? (peers[0] as SimPeer) : peer;
   }
 
   /** Writes and injects faults just after a copy has changed its state, which random timing rarely does. */
@@ -131,7 +147,8 @@ class PlacementRun {
     maybe(0.3, 0, () => this.#clients.act(peer));
     maybe(0.1, 30, () => this.#faults.inject(peer));
     maybe(0.08, 30, () => this.#operate(peer));
-    if (before === 'joining') maybe(0.3, 50, () => this.#operator.revertBucket(peer, bucket));
+    if (before === 'joining')
+      maybe(0.3, 50, () => this.#operator.revertBucket(this.#findAdmin(peer), bucket));
   }
 
   #converge(): void {
@@ -140,6 +157,7 @@ class PlacementRun {
     for (let round = 1; ; round++) {
       if (round % 5 === 1) this.#members.repair();
       if (round % 10 === 0) this.#operator.recoverUnstarted(world.running[0] as SimPeer);
+      if (round % 20 === 0) this.#operator.rescueStranded(world.running[0] as SimPeer);
       world.run(world.now + 100);
       const divergence = findDivergence(this.#cluster, this.#model);
       if (divergence === undefined) return;
@@ -170,7 +188,7 @@ class PlacementRun {
 
   /** Checks that the outcome is on disk, and not only in memory. */
   #restartAll(): void {
-    const peers = this.#cluster.world.running;
+    const peers = this.#cluster.running;
     this.#cluster.note('full restarts');
     for (const peer of peers) peer.leave();
     for (const peer of peers) peer.start();

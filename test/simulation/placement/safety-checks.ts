@@ -6,6 +6,7 @@ import type { CopyState } from '../../../src/model/placement/copy-state.js';
 import type { Effects, ReplicaInput } from '../../../src/replica/core/inputs-and-effects.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import { Violation } from '../violation.js';
+import { FORGED_REVISION } from './attacker.js';
 import { formatPeer, getCopyState, isLeaderBucket, type PlacementCluster } from './cluster.js';
 import type { BucketHistory, RecordedWrite } from './history.js';
 import type { ClusterModel, ExpectedBucket } from './model.js';
@@ -98,7 +99,11 @@ export class SafetyChecks implements SimObserver {
     const { catalog } = peer.replica.core.placement;
     if (record.catalogVersion === catalog.version) return;
     record.catalogVersion = catalog.version;
-    for (const definition of catalog.list()) this.#model.addDefinition(definition);
+    for (const definition of catalog.list()) {
+      if (definition.revision >= FORGED_REVISION)
+        throw new Violation('forgery', `${formatPeer(peer)} accepts the attacker's definition`);
+      this.#model.addDefinition(definition);
+    }
     for (const bucket of this.#model.buckets.values()) {
       if (!catalog.isDeleted(bucket)) continue;
       if (!bucket.deletion) throw new Violation('lost', `no operator deleted ${bucket.name}@${bucket.id}`);
@@ -126,13 +131,14 @@ export class SafetyChecks implements SimObserver {
     });
   }
 
-  /** The store of a leader bucket contains only committed writes. The first peer to store one records it. */
+  /** Checks each stored entry. A leader bucket stores only committed writes, so a new entry is recorded. */
   #recordCommits(peer: SimPeer, { persist }: Effects): void {
     for (const { bucket, key, after } of persist?.puts ?? []) {
       const history = this.#model.histories.get(bucket);
-      if (!history || !key.startsWith(history.marker) || !isLeaderBucket(peer, bucket)) continue;
+      if (!history || !key.startsWith(history.marker)) continue;
       for (const entry of after)
-        if (!history.get(dotToText(entry))) {
+        if (!isLeaderBucket(peer, bucket) || history.get(dotToText(entry))) history.find(peer, entry);
+        else {
           history.add(entry, peer.getBucket(bucket).vector);
           this.#cluster.note('leader commits', peer, `${key} ${entry.value} ${dotToText(entry)}`);
         }
@@ -181,7 +187,9 @@ export class SafetyChecks implements SimObserver {
   /** Marks the writes that every copy has, including the copies of stopped peers. */
   #settle({ name, writes }: BucketHistory): void {
     const { now } = this.#cluster.world;
-    const peers = this.#cluster.world.peers.filter((peer) => this.#model.getPeer(peer).stage !== 'removed');
+    const peers = this.#cluster.world.peers.filter(
+      (peer) => !['removed', 'attacker'].includes(this.#model.getPeer(peer).stage),
+    );
     const copies = peers.flatMap(({ replica }) => replica.core.buckets.get(name) ?? []);
     const hasCompleteCopy = copies.some(({ copy }) => copy !== 'joining');
     for (const write of writes) {

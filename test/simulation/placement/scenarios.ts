@@ -75,7 +75,12 @@ function findEachOther({ cluster, model, members, operator }: Actors): void {
   const x = world.random.pick(world.peers) as SimPeer;
   const y = world.peers.find((peer) => peer !== x && !findLink(x.replica.core, peer.replica.peerId));
   if (!y) return;
-  operator.change(x, { do: 'create', name: 'a', policy: 'lww', on: [x, y].map(({ index }) => `shop=s${index}`) });
+  operator.change(x, {
+    do: 'create',
+    name: 'a',
+    policy: 'lww',
+    on: [x, y].map(({ index }) => `shop=s${index}`),
+  });
   const [{ name }] = [...model.histories.values()] as [BucketHistory];
   // An undelivered definition or announcement waits for anti-entropy, over several hops.
   const isKnown = (): boolean => y.replica.core.placement.listCopies(name).length === 2;
@@ -86,4 +91,10 @@ function findEachOther({ cluster, model, members, operator }: Actors): void {
 }
 
 /** `findEachOther` takes longer than the others, so it runs less often. */
-export const SCENARIOS = [relyOnEachOther, returnToInitialHolder, relyOnEachOther, returnToInitialHolder, findEachOther];
+export const SCENARIOS = [
+  relyOnEachOther,
+  returnToInitialHolder,
+  relyOnEachOther,
+  returnToInitialHolder,
+  findEachOther,
+];

@@ -19,6 +19,10 @@ export class Shape {
   readonly policies: readonly PolicyName[];
   /** The first peers are the hubs. Every bucket is placed on them, so that its holders are connected. */
   readonly hubs: number;
+  /** Whether the peers have keys and roles. */
+  readonly isSecure: boolean;
+  /** Whether a peer with the role `member` runs modified code. No bucket is ever placed on it. */
+  readonly hasAttacker: boolean;
   readonly #random: Random;
 
   /** @param isScripted scenarios need a mesh without leader buckets */
@@ -27,6 +31,8 @@ export class Shape {
     this.topology = isScripted ? 'mesh' : (random.pick(TOPOLOGIES) ?? 'mesh');
     this.hubs = ['star', 'cascade'].indexOf(this.topology) + 1;
     const hasLeaders = !isScripted && this.hubs === 0 && random.float() < 0.15;
+    this.isSecure = !isScripted && random.float() < 0.2;
+    this.hasAttacker = this.isSecure && random.float() < 0.5;
     this.policies = hasLeaders ? ['leader', 'leader', 'lww'] : ['lww', 'lww', 'lww', 'siblings'];
   }
 
@@ -37,7 +43,7 @@ export class Shape {
   /** A selector may match no peer. */
   drawSelectors(): string[] {
     const random = this.#random;
-    if (random.float() < 0.15) return [];
+    if (random.float() < 0.15 && !this.hasAttacker) return [];
     const shops = new Set(Array.from({ length: random.pick([1, 1, 2]) ?? 1 }, () => random.pick(SHOPS)));
     return [...[...shops].map((shop) => `shop=${shop}`), ...(this.hubs > 0 ? ['role=hub'] : [])];
   }

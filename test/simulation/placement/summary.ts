@@ -17,6 +17,8 @@ const MIN_PER_SEED: Readonly<Record<string, number>> = {
   'acknowledged leader writes': 0.2,
   'bucket deletes': 0.15,
   'conflicts checked': 0.05,
+  'member joins': 0.15,
+  'forged messages': 0.7,
   crashes: 0.4,
   partitions: 0.4,
 };
@@ -34,6 +36,10 @@ export class SeedSummary {
     if ('kind' in result) return void this.failures.push(result);
     this.#passed++;
     for (const [name, count] of result.tally) this.#counts.set(name, (this.#counts.get(name) ?? 0) + count);
+  }
+
+  get seeds(): number {
+    return this.#passed + this.failures.length;
   }
 
   get counts(): Record<string, number> {

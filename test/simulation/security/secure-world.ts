@@ -3,6 +3,7 @@ import { buildPeerUrl, World } from '../../../simulator/world.js';
 import { assert, RumeurError } from '../../../src/model/base/errors.js';
 import type { TrustStore } from '../../../src/model/security/trust-store.js';
 import type { TrustStatement } from '../../../src/model/security/trust-statement-schemas.js';
+import type { PeerIdentity } from '../../../src/protocol/authenticated-peer-identity.js';
 import { dial, listen } from '../../../src/protocol/peer-authentication.js';
 import { runHandshake, REDEEMER, createTrustStore, buildHandshakeContext } from './handshake.js';
 
@@ -13,6 +14,30 @@ export function getTrustStore({ options }: SimPeer): TrustStore {
 
 export const getKey = (peer: SimPeer): string => getTrustStore(peer).self;
 
+/** Runs the handshake of a link. See `SimNetwork.authenticate`. */
+export function authenticate(from: SimPeer, to: SimPeer): ((peer: SimPeer) => PeerIdentity) | undefined {
+  try {
+    runHandshake(
+      dial(buildHandshakeContext(getTrustStore(from))),
+      listen(buildHandshakeContext(getTrustStore(to)), REDEEMER),
+    );
+    return (peer) => ({ key: getKey(peer), url: null });
+  } catch (error) {
+    if (error instanceof RumeurError && error.code === 'PEER_REFUSED') return undefined;
+    throw error;
+  }
+}
+
+/** Lets the owner of `trustStore` redeem an invitation from the peer `by`. */
+export function invite(by: SimPeer, trustStore: TrustStore, redeemer = REDEEMER, clock = 0): void {
+  const invited = { url: by.url, key: getKey(by), secret: 'invited', maxClockDriftMs: 0 };
+  runHandshake(
+    dial(buildHandshakeContext(trustStore, { clock }), invited),
+    listen(buildHandshakeContext(getTrustStore(by), { clock }), redeemer),
+  );
+  by.take({ kind: 'wake' });
+}
+
 /**
  * A simulation that runs the real handshake for every link. Each time a replica has handled an event, the
  * simulation checks that all links lead to cluster members.
@@ -20,18 +45,7 @@ export const getKey = (peer: SimPeer): string => getTrustStore(peer).self;
 export class SecureWorld extends World {
   constructor(seed: number) {
     super(seed, { network: { duplicates: 0.05, lost: { push: 0.05 } } });
-    this.network.authenticate = (from, to) => {
-      try {
-        runHandshake(
-          dial(buildHandshakeContext(getTrustStore(from))),
-          listen(buildHandshakeContext(getTrustStore(to)), REDEEMER),
-        );
-        return (peer) => ({ key: getKey(peer), url: null });
-      } catch (error) {
-        if (error instanceof RumeurError && error.code === 'PEER_REFUSED') return undefined;
-        throw error;
-      }
-    };
+    this.network.authenticate = authenticate;
     this.observer.handled = (peer) => {
       for (const { identity, closing } of peer.replica.core.links.values())
         assert(
@@ -44,14 +58,7 @@ export class SecureWorld extends World {
   /** Adds a new peer. If `by` is given, that member admits the new peer before it first starts. */
   admit(by?: SimPeer): SimPeer {
     const trustStore = createTrustStore(`${this.seed} ${buildPeerUrl(this.peers.length)}`);
-    if (by) {
-      const invited = { url: by.url, key: getKey(by), secret: 'invited', maxClockDriftMs: 0 };
-      runHandshake(
-        dial(buildHandshakeContext(trustStore), invited),
-        listen(buildHandshakeContext(getTrustStore(by)), REDEEMER),
-      );
-      by.take({ kind: 'wake' });
-    }
+    if (by) invite(by, trustStore);
     return this.addPeer({ settings: { trustStore, deltaChunkBytes: 1000 } });
   }
 
