@@ -364,9 +364,10 @@ export class ReplicaInspector {
     // A temporary peer that started empty and only read has received every write from a permanent peer.
     if (core.options.temporary && core.emptyAt && core.counters.writes === 0) return [];
     return [...core.buckets.values()].flatMap(({ name, policy, vector }) => {
-      // A peer with the role `member` shares no system bucket.
-      if (policy.usesConsensus || (isSystemBucket(name) && core.options.trustStore?.state.isRestricted))
-        return [];
+      // A secure cluster does not replicate the catalog bucket, and its members share no system bucket.
+      const trust = core.options.trustStore?.state;
+      const isLocal = trust && (trust.isRestricted ? isSystemBucket(name) : name === CATALOG_BUCKET);
+      if (policy.usesConsensus || isLocal) return [];
       let dots = vector.clone();
       for (const [{ peer, writerIds, copies }, announced] of members.listAnnouncedVectors(name)) {
         if (peer === core.self.peer || (among === 'linked' && !findLink(core, peer))) continue;

@@ -41,8 +41,9 @@ export function isInSync(core: ReplicaCore, bucket: BucketState, link: Link): bo
   const remoteCopy = link.shared.get(bucket.name);
   if (remoteCopy === undefined)
     return (
-      !link.refused.has(bucket.name) &&
-      !core.placement.listAssigned(bucket.name).some((peer) => peer === link.hello?.peer)
+      !core.placement.mayHold(link.identity, bucket.name) ||
+      (!link.refused.has(bucket.name) &&
+        !core.placement.listAssigned(bucket.name).some((peer) => peer === link.hello?.peer))
     );
   return (
     remoteCopy !== 'joining' &&
