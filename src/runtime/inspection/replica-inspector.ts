@@ -409,7 +409,7 @@ export class ReplicaInspector {
     const [trust, catalog] = [core.buckets.get(TRUST_BUCKET), core.buckets.get(CATALOG_BUCKET)];
     const isLinkInSync = (link: Link): boolean =>
       !describeRefusedBuckets(link).refused &&
-      (!catalog || isInSync(core, catalog, link)) &&
+      (!catalog || link.identity !== undefined || isInSync(core, catalog, link)) &&
       (!trust || !link.identity || isInSync(core, trust, link));
     const deferredUntil = findDeferredUntil(core);
     return {
