@@ -152,17 +152,17 @@ export const MUTANTS: readonly PlacementMutant[] = [
     "if (access.role === 'admin') return true;",
     'return true;',
   ]),
-  mutant('signed labels: the config labels of a member count', /leak|not converged/, 11, [
+  mutant('signed labels: the config labels of a member count', /leak|not converged/, 42, [
     STATE,
     'trust.getLabels(key) };',
     'trust.getLabels(key), ...this.#getConfiguredLabels(peer) };',
   ]),
-  mutant('former holders: a member cannot hand over after an update', /not converged/, 11, [
+  mutant('former holders: a member cannot hand over after an update', /not converged/, 50, [
     STATE,
     '[on, formerOn].some',
     '[on].some',
   ]),
-  mutant('claimed copies: a copy counts although the member may not hold it', /not converged|quorum/, 11, [
+  mutant('claimed copies: a copy counts although the member may not hold it', /not converged|quorum/, 96, [
     STATE,
     'isLocal || !this.mayPeerHold(peer, stored)',
     'isLocal',
@@ -175,7 +175,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
   mutant(
     'signed catalog: the statements of a member count',
     /forgery|lost/,
-    11,
+    31,
     [
       'model/security/membership-trust-state',
       'return this.#admins.has(by) && this.#keeps(by, id);',
