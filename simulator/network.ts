@@ -81,6 +81,8 @@ export class SimNetwork<Peer extends NetworkPeer> {
   /** One side of a two-way split. These peers are partitioned from all others in `drop` mode. */
   #half: ReadonlySet<Peer> | undefined;
   tamper: Tamper<Peer> | undefined;
+  /** Returns a one-way delay that is added to each message, such as the distance between two zones. */
+  getDistanceMs: ((from: Peer, to: Peer) => number) | undefined;
   /**
    * Simulates a secure handshake. If the handshake succeeds, returns a function that gives each peer's
    * verified identity. If the handshake is rejected, returns `undefined`.
@@ -237,7 +239,7 @@ export class SimNetwork<Peer extends NetworkPeer> {
     if (to.packet?.sentAt === now) return void to.packet.messages.push(message);
     const messages = [message];
     if (this.#options.coalesces) to.packet = { sentAt: now, messages };
-    this.#arrive(to, 0, () => {
+    this.#arrive(to, this.getDistanceMs?.(from, to.peer) ?? 0, () => {
       if (to.packet?.messages === messages) to.packet = undefined;
       if (!to.open || to.peer.incarnation !== to.incarnation) return;
       for (const { bytes: arrived } of messages) {
