@@ -103,11 +103,11 @@ export async function connect(
     await invoker.open();
     return toDatabase(invoker);
   }
-  const { endpoints, balance, discover, ...options } = { ...given, ...target };
-  const timeoutMs = checkOptions(options, 'endpoints, balance, discover, ');
+  const { endpoints, balance, discover, zone, ...options } = { ...given, ...target };
+  const timeoutMs = checkOptions(options, 'endpoints, balance, discover, zone, ');
   const { connectCluster } = await import('./cluster/connect-cluster.js');
   return connectCluster(
-    { endpoints, balance, discover },
+    { endpoints, balance, discover, zone },
     {
       timeoutMs,
       needsTls: options.token !== undefined || options.tls !== undefined,

@@ -2,7 +2,7 @@
  * Decides which reported addresses to dial, and whether two peers belong to one cluster. This module has no
  * I/O, timers or clock.
  */
-import type { PeerReport } from '../../contract/types/peer-report.js';
+import type { PeerReport, ReportedPeer } from '../../contract/types/peer-report.js';
 import { isCanonicalUrl, isLoopbackHost } from '../../model/base/address-checks.js';
 import { RumeurError } from '../../model/base/errors.js';
 
@@ -26,11 +26,11 @@ const isLoopback = (url: string): boolean => isLoopbackHost(new URL(url).hostnam
 export function listDialablePeers(
   { url: source, report }: PeerListing,
   needsTls: boolean,
-): { id: string; url: string }[] {
+): (ReportedPeer & { url: string })[] {
   const usesTls = needsTls || source.startsWith('https:');
-  return (report.peers ?? []).flatMap(({ id, url }) => {
+  return (report.peers ?? []).flatMap(({ url, ...peer }) => {
     if (url === null || !isCanonicalUrl(url) || (isLoopback(url) && !isLoopback(source))) return [];
-    return { id, url: usesTls ? url.replace('http:', 'https:') : url };
+    return { ...peer, url: usesTls ? url.replace('http:', 'https:') : url };
   });
 }
 

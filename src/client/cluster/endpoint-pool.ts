@@ -5,7 +5,7 @@
  * `whenChanged` and selects again.
  */
 import type { LibraryLimits } from '../../contract/client-handshake.js';
-import type { PeerReport, ReportedLeader } from '../../contract/types/peer-report.js';
+import type { PeerReport, ReportedLeader, ReportedPeer } from '../../contract/types/peer-report.js';
 import { isSameAddress } from '../../model/base/address-checks.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import type { Connection } from '../connection.js';
@@ -136,8 +136,12 @@ export class EndpointPool {
     tried?: ReadonlySet<ClusterEndpoint>,
     holders: ClusterEndpoint[] = [],
   ): ClusterEndpoint | undefined {
-    const choose = (all: ClusterEndpoint[]): ClusterEndpoint | undefined =>
-      chooseEndpoint(this.#options.balance, tried ? all.filter((one) => !tried.has(one)) : all, Math.random);
+    const { balance, zone } = this.#options;
+    const choose = (all: ClusterEndpoint[]): ClusterEndpoint | undefined => {
+      const untried = tried ? all.filter((one) => !tried.has(one)) : all;
+      const near = zone === undefined ? untried : untried.filter(({ report }) => report?.zone === zone);
+      return chooseEndpoint(balance, near.length > 0 ? near : untried, Math.random);
+    };
     const holder =
       holders.length > 0
         ? (choose(holders.filter((one) => this.#healthy.includes(one))) ?? choose(holders))
@@ -227,7 +231,10 @@ export class EndpointPool {
     const now = performance.now();
     const peers = listDialablePeers({ url: source, report }, this.#options.needsTls);
     // Start at a random peer, so that the clients of a large cluster use different peers.
-    for (const { id, url } of [...peers.splice(Math.floor(Math.random() * peers.length)), ...peers]) {
+    const rotated = [...peers.splice(Math.floor(Math.random() * peers.length)), ...peers];
+    const { zone } = this.#options;
+    const getDistance = (peer: ReportedPeer): number => Number(zone !== undefined && peer.zone !== zone);
+    for (const { id, url } of rotated.sort((a, b) => getDistance(a) - getDistance(b))) {
       const known = this.#endpoints.find(
         (one) =>
           isSameAddress(one.url, url) ||
@@ -275,7 +282,7 @@ export class EndpointPool {
 
   describe(): EndpointInfo[] {
     return this.#endpoints.map((endpoint) => {
-      const { url, circuit, rttMs, inFlight, requests, listedAt, error } = endpoint;
+      const { url, circuit, rttMs, inFlight, requests, listedAt, error, report } = endpoint;
       const state = judgeState(endpoint, this.#endpoints);
       return {
         url,
@@ -285,6 +292,7 @@ export class EndpointPool {
         inFlight,
         requests,
         discovered: listedAt !== undefined,
+        ...(report?.zone !== undefined && { zone: report.zone }),
         ...(state === 'down' && error && { error }),
       };
     });

@@ -25,6 +25,11 @@ export interface EndpointOptions {
   readonly balance?: BalanceRule | undefined;
   /** Whether to learn up to 16 further endpoints from the cluster. Default: true. */
   readonly discover?: boolean | undefined;
+  /**
+   * The client's zone. Among the healthy endpoints that can serve a call, the client balances over those whose
+   * `zone` label has this value, if there are any.
+   */
+  readonly zone?: string | undefined;
 }
 
 /** The state of one endpoint, as the client sees it. */
@@ -47,6 +52,8 @@ export interface EndpointInfo {
   readonly requests: number;
   /** Whether the client learned this endpoint from the cluster. */
   readonly discovered: boolean;
+  /** The `zone` label that the peer last reported, if any. */
+  readonly zone?: string;
   /** The most recent failure. Present only while the endpoint is down. */
   readonly error?: RumeurError;
 }
@@ -61,6 +68,7 @@ export interface ClusterSettings {
   readonly endpoints: readonly { readonly url: string; readonly weight: number }[];
   readonly balance: BalanceRule;
   readonly discover: boolean;
+  readonly zone: string | undefined;
 }
 
 /**
@@ -68,7 +76,7 @@ export interface ClusterSettings {
  * @throws `ARGUMENT_INVALID`
  */
 export function parseEndpointOptions(
-  { endpoints: given, balance = 'latency', discover = true }: EndpointOptions,
+  { endpoints: given, balance = 'latency', discover = true, zone }: EndpointOptions,
   resolveUrl: (address: string) => string,
 ): ClusterSettings {
   if (!Array.isArray(given) || given.length === 0 || given.length > MAX_LISTED_ENDPOINTS)
@@ -80,11 +88,16 @@ export function parseEndpointOptions(
     throw invalid('option "balance" is invalid', `valid values: ${BALANCE_RULES.join(', ')}`);
   if (typeof discover !== 'boolean')
     throw invalid('option "discover" must be true or false', 'the default is true');
+  if (zone !== undefined && (typeof zone !== 'string' || zone === ''))
+    throw invalid(
+      'option "zone" must be a non-empty string',
+      'use the value of the "zone" label of the nearest peers',
+    );
   const listed = given.map((endpoint: unknown) => parseEndpoint(endpoint, resolveUrl));
   const repeated = listed.find(({ url }, i) => listed.findIndex((other) => other.url === url) < i);
   if (repeated)
     throw invalid(`the endpoint ${repeated.url} is listed twice`, 'to send it more calls, give it a weight');
-  return { endpoints: listed, balance, discover };
+  return { endpoints: listed, balance, discover, zone };
 }
 
 function parseEndpoint(

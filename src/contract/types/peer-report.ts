@@ -11,6 +11,7 @@ export interface ReportedPeer {
   readonly id: string;
   /** The peer's address. `null` if the address is unknown, or if the reporting peer cannot reach it. */
   readonly url: string | null;
+  readonly zone?: string | undefined;
 }
 
 /** A peer's reply to the probe of a cluster client. */
@@ -18,6 +19,8 @@ export interface PeerReport {
   readonly id: string;
   /** The cluster name from the config. */
   readonly cluster: string;
+  /** The peer's `zone` label, if it has one. */
+  readonly zone?: string | undefined;
   /** The peer's monotonic clock, in milliseconds. The `notAfter` option of a write refers to this clock. */
   readonly clockMs: number;
   /** False while the peer is catching up or rejects all writes, for example because its disk is full. */

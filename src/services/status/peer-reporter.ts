@@ -14,7 +14,7 @@ interface Permissions {
   isAllowed(access: Access, bucket: string, keys: Keys): boolean;
 }
 
-type Summary = Required<Pick<PeerReport, 'isServing' | 'known' | 'reachable' | 'peers'>> & {
+type Summary = Required<Pick<PeerReport, 'zone' | 'isServing' | 'known' | 'reachable' | 'peers'>> & {
   readonly copies: readonly (readonly [bucket: string, shards: string])[];
 };
 
@@ -65,7 +65,7 @@ export class PeerReporter {
   }
 
   #summarize(): Summary {
-    const { inspector } = this.#engine;
+    const { inspector, placement, peerId } = this.#engine;
     const { store, sync } = this.#readHealth();
     const writeError = inspector.findWriteError('', undefined);
     const rows = inspector
@@ -74,8 +74,11 @@ export class PeerReporter {
       .map((row) => ({ ...row, isReachable: row.state === 'connected' || row.state === 'alive' }));
     const peers = rows
       .sort((a, b) => Number(b.isReachable) - Number(a.isReachable))
-      .flatMap(({ id, url, isReachable }) => (id === null ? [] : { id, url: isReachable ? url : null }));
+      .flatMap(({ id, url, isReachable }) =>
+        id === null ? [] : { id, url: isReachable ? url : null, zone: placement.getLabels(id)['zone'] },
+      );
     return {
+      zone: placement.getLabels(peerId)['zone'],
       isServing: (store ?? sync ?? writeError) === undefined,
       known: 1 + rows.length,
       reachable: 1 + rows.filter(({ isReachable }) => isReachable).length,

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { isOnlyHolder, listHolders } from '../../../src/client/cluster/holders.js';
 import { type ClusterDatabase, connect, type EndpointOptions } from '../../../src/client/connect.js';
 import type { Peer } from '../../../src/index.js';
-import { countRequests } from '../../failover/helpers.js';
+import { countRequests, waitForStates } from '../../failover/helpers.js';
 import { eventually } from '../../tools/eventually.js';
 import { TestCluster, waitForHolders } from '../router/cluster.js';
 
@@ -47,6 +47,23 @@ test('calls go to the holders, follow a handover, and use all endpoints for othe
   await waitForTargets(client, () => client.set('k', 1), [0, 1, 2]);
   await hq.updateBucket('orders', { on: ['site=nice'] });
   await waitForTargets(client, write, [2]);
+});
+
+test('calls stay in the zone of the client, unless it has no holder or no peer', async () => {
+  const us = await cluster.open('us', [], { labels: { zone: 'us' } });
+  const eu = await cluster.open('eu', [us], { labels: { zone: 'eu' } });
+  const client = await open([us, eu], { zone: 'eu' });
+  await us.createBucket('orders', { on: ['zone=us'] });
+  await waitForHolders(eu, 'orders', 1);
+  await waitForStates(client, 'healthy', 'healthy');
+  expect((await client.endpoints()).map(({ zone }) => zone)).toEqual(['us', 'eu']);
+  await waitForTargets(client, () => client.get('k'), [1]);
+  await waitForTargets(client, () => client.get('k', { bucket: 'orders' }), [0]);
+  await eu.close();
+  await waitForTargets(client, () => client.get('k'), [0]);
+  await expect(connect({ endpoints: [us.url], zone: '' })).rejects.toMatchObject({
+    code: 'ARGUMENT_INVALID',
+  });
 });
 
 test('an inherited property is not a copy, and the only holder is recognized', () => {
