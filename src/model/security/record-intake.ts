@@ -15,17 +15,19 @@ const MAX_APPEAL_LENGTH = 2 ** 16;
  * @returns false if a record has an invalid signature
  */
 export function addRecordsFromMember(store: TrustStore, records: readonly string[]): boolean {
-  // Computing the state after each record would take quadratic time.
   let { state } = store;
+  const isAllowed = (json: string, by: string, statement: TrustStatement): boolean =>
+    isSignedByAdmin(store, state, by) ||
+    (json.length <= MAX_MEMBER_RECORD_LENGTH && isOwnStatement(store, state, by, statement));
   return records.every((json) => {
-    const result = { isWanted: false };
+    const verdict = { isAllowed: false };
     const isStored = store.add(json, (by, statement) => {
-      const check = (): boolean =>
-        isSignedByAdmin(store, state, by) ||
-        (json.length <= MAX_MEMBER_RECORD_LENGTH && isOwnStatement(store, state, by, statement));
-      return (result.isWanted = check() || (state !== (state = store.state) && check()));
+      // Computing the state after each record would take quadratic time, so do it only before a rejection.
+      if (!isAllowed(json, by, statement)) ({ state } = store);
+      verdict.isAllowed = isAllowed(json, by, statement);
+      return verdict.isAllowed;
     });
-    return isStored || !result.isWanted;
+    return isStored || !verdict.isAllowed;
   });
 }
 

@@ -20,9 +20,10 @@ export class MemberExchange implements Component {
   readonly name = 'member-exchange';
   readonly #core: ReplicaCore;
   readonly #trustStore: TrustStore;
-  /** The records in the order in which they are sent, and the number that each link has received. */
+  /** The records in the order in which they are sent, and their ids. */
   readonly #outbox: string[] = [];
   readonly #queued = new Set<string>();
+  /** The number of records that each link has received. */
   readonly #sent = new Map<Link, number>();
   #queuedAtCount = 0;
   #sendAt = Infinity;
@@ -56,15 +57,24 @@ export class MemberExchange implements Component {
       if (!this.#sent.has(link) && !state.isRestricted && state.getRole(identity.key) !== 'member') continue;
       this.#fillOutbox();
       const from = this.#sent.get(link) ?? 0;
-      let length = 0;
-      const records = this.#outbox
-        .slice(from, from + MAX_SENT_TRUST_RECORDS)
-        .filter((json) => (length += json.length) - json.length < MESSAGE_LENGTH);
+      const records = this.#listBatch(from);
       if (records.length > 0) turn.send(link, { type: 'trust', records });
       this.#sent.set(link, from + records.length);
       if (from + records.length < this.#outbox.length)
         this.#sendAt = Math.min(this.#sendAt, turn.now + INTERVAL_MS);
     }
+  }
+
+  /** Returns the records of one message, starting at an index of the outbox. */
+  #listBatch(from: number): string[] {
+    const records: string[] = [];
+    let length = 0;
+    for (const json of this.#outbox.slice(from, from + MAX_SENT_TRUST_RECORDS)) {
+      if (length >= MESSAGE_LENGTH) break;
+      records.push(json);
+      length += json.length;
+    }
+    return records;
   }
 
   #fillOutbox(): void {

@@ -328,11 +328,13 @@ export class LocalWriter {
    * This method switches to a new writer id and reissues all writes made since the store was opened, so that
    * other peers accept them. It also removes the reused dots from the local version vector, so that this peer
    * fetches the original writes.
+   * @param affected limits the reissue to these buckets
    */
-  replaceRetiredWriter(turn: Turn): void {
+  replaceRetiredWriter(turn: Turn, affected?: readonly BucketState[]): void {
     const { writerId: former, writerRetiredReason } = this.#core;
     if (writerRetiredReason === undefined) return;
-    const toReissue = [...this.#core.buckets.values()].map((bucket) => ({
+    const buckets = [...this.#core.buckets.values()].filter((bucket) => affected?.includes(bucket) ?? true);
+    const toReissue = buckets.map((bucket) => ({
       bucket,
       writer: this.#getWriterState(bucket),
       ...this.#listWritesSinceOpen(turn, bucket, former),

@@ -5,12 +5,19 @@ import type { Graft } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
+import type { WriterId } from '../../model/base/ids.js';
 
 /**
  * The protocol violation penalty for reporting unknown local writes. These are writes that carry the local
  * writer id but were never made locally. Three such reports in a row from a remote peer close the link.
  */
 const ROLLBACK_CLAIM_WEIGHT = 34;
+
+/**
+ * A rollback happens before the start, and neighbours usually reveal it at once. After this many milliseconds,
+ * evidence that a peer with the role `member` could have forged affects only the bucket that contains it.
+ */
+const STARTUP_MS = 600_000;
 
 /**
  * Detects that the local store was rolled back to an older state. After a rollback, remote peers have writes
@@ -27,12 +34,39 @@ export class RollbackDetector {
    * neighbour sends its version vector.
    */
   readonly #offlineWrites = new Map<BucketState, Intervals>();
+  #startedAt: number | undefined;
+  readonly #storedWriterId: WriterId;
+  /** The buckets with evidence of a rollback, since the last call of `takeAffected`. */
+  readonly #suspected = new Set<BucketState>();
 
   constructor(core: ReplicaCore) {
     this.#core = core;
+    this.#storedWriterId = core.writerId;
     // Check the stored GC watermark for signs of a rollback now. Otherwise the first neighbour to connect
     // would be penalised for a problem that was already in the store.
     for (const bucket of core.buckets.values()) this.#check(bucket, bucket.gcWatermark);
+  }
+
+  /**
+   * Returns the buckets whose writes must be reissued, or `undefined` for all of them. A reissued write gets a
+   * new timestamp, so a member must not be able to cause it in the buckets of others. Call it in each turn.
+   */
+  takeAffected({ now }: Turn): readonly BucketState[] | undefined {
+    this.#startedAt ??= now;
+    if (this.#suspected.size === 0) return undefined;
+    const suspected = [...this.#suspected];
+    this.#suspected.clear();
+    const isStarting = now < this.#startedAt + STARTUP_MS && this.#core.writerId === this.#storedWriterId;
+    return !isStarting && suspected.every((bucket) => this.#isOpenToMember(bucket)) ? suspected : undefined;
+  }
+
+  /** The link does not matter, because an admin also relays the writes that a member has forged. */
+  #isOpenToMember({ name }: BucketState): boolean {
+    const { options, placement } = this.#core;
+    const trust = options.trustStore?.state;
+    return [...(trust?.members.keys() ?? [])].some(
+      (key) => trust?.getRole(key) === 'member' && placement.mayHold({ key }, name),
+    );
   }
 
   /**
@@ -58,6 +92,7 @@ export class RollbackDetector {
     const { writerId, writerRetiredReason } = this.#core;
     if (bucket.ownSeqAtOpen === 0 || writerRetiredReason !== undefined) return;
     if (equal(subtract(offline, covered.get(writerId)), offline)) return;
+    this.#suspected.add(bucket);
     this.#core.writerRetiredReason = 'another peer has different writes with the versions of this peer';
     turn.reportViolation(link, 'different writes with the versions of this peer', ROLLBACK_CLAIM_WEIGHT);
   }
@@ -102,7 +137,9 @@ export class RollbackDetector {
    */
   #check(bucket: BucketState, covered: VersionVector): boolean {
     const { writerId, writerRetiredReason } = this.#core;
-    if (writerRetiredReason !== undefined || highest(covered.get(writerId)) <= bucket.ownSeq) return false;
+    if (highest(covered.get(writerId)) <= bucket.ownSeq) return false;
+    this.#suspected.add(bucket);
+    if (writerRetiredReason !== undefined) return false;
     this.#core.writerRetiredReason =
       'another peer knows writes that this peer never made under its writer id';
     return true;

@@ -17,6 +17,7 @@ export class WritePath implements Component {
   readonly #writer: LocalWriter;
   readonly #salvage: SalvageReplay;
   readonly #records: RecordRetention;
+  readonly #rollbackDetector: RollbackDetector;
   readonly handlers: MessageHandlers;
   readonly inputs: InputHandlers;
   readonly on: EventListeners;
@@ -28,6 +29,7 @@ export class WritePath implements Component {
     const check = (turn: Turn, link: Link): void => rollbackDetector.check(turn, link);
     this.#core = core;
     this.#writer = writer;
+    this.#rollbackDetector = rollbackDetector;
     this.#salvage = salvage;
     this.#records = new RecordRetention(core);
     // Check for a rolled-back store after every message that reveals a remote version vector. The vector may
@@ -88,7 +90,7 @@ export class WritePath implements Component {
 
   begin(turn: Turn): void {
     this.#records.load(turn);
-    this.#writer.replaceRetiredWriter(turn);
+    this.#writer.replaceRetiredWriter(turn, this.#rollbackDetector.takeAffected(turn));
   }
 
   wake(turn: Turn): void {

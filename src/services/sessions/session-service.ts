@@ -36,7 +36,7 @@ import { ReadCauses } from './read-causes.js';
 import { MAX_SESSION_WAIT_MS, SessionWaiters } from './session-waiters.js';
 import { WriteCauses } from './write-causes.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
-import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
+import { parseStoredName } from '../../model/placement/stored-names.js';
 import { findCopyError } from '../kv/reads/serving-copy.js';
 
 /** A longer token is pruned. The rest of `MAX_TOKEN_LENGTH` leaves room for the rows of concurrent calls. */
@@ -279,7 +279,7 @@ export class SessionService implements EngineListener {
   #format(session: Session, mayPrune: (bucket: string) => boolean): string {
     const token = formatSession(session);
     if (token.length <= MAX_EXACT_LENGTH) return token;
-    const buckets = this.#engine.buckets().filter(({ name }) => mayPrune(toUserName(name)));
+    const buckets = this.#engine.buckets().filter(({ name }) => mayPrune(name));
     const stable = new Map<string, VersionVector>(buckets.map((one) => [one.name, this.#getStable(one)]));
     const findUnneeded = ({ bucket, writerId, seqs }: SessionRow): Intervals =>
       this.#engine.placement.catalog.isDeleted(parseStoredName(bucket as BucketName))
