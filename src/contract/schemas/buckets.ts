@@ -23,6 +23,8 @@ export const bucketWarning = z.strictObject({
     'too-few-peers',
     'unavailable',
     'isolated',
+    'former-holder',
+    'stranded-copy',
     'config-differs',
   ]),
   message: z.string(),

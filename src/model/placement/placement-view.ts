@@ -18,6 +18,14 @@ export interface AnnouncedCopy {
   readonly isDown: boolean;
 }
 
+/** A peer with the role `member` that does not match the selectors of a bucket, but may still have a copy. */
+export interface FormerHolder {
+  readonly peer: PeerId;
+  readonly name: string;
+  /** Whether `formerOn` still lets it replicate the bucket. If not, its copy is stranded. */
+  readonly hasAccess: boolean;
+}
+
 /**
  * What one peer knows about the buckets of the cluster and their holders. Other peers may know more or less.
  * See docs/internals/placement.md.
@@ -61,6 +69,8 @@ export interface PlacementView {
     identity: { readonly key: string; readonly isGuest?: true | undefined } | undefined,
     stored: BucketName,
   ): boolean;
+  /** Lists the former holders of a bucket, including those whose copies `listCopies` omits. */
+  listFormerHolders(definition: BucketDefinition): readonly FormerHolder[];
   /** Returns the role of the key that has declared a peer id, or `undefined` if no trusted key has. */
   getRole(peer: PeerId): PeerRole | undefined;
   /** Returns the labels that count for the placement of a peer. An unknown peer has none. */

@@ -1,4 +1,3 @@
-import { matchesSelectors } from '../../model/placement/selectors.js';
 import type { BucketDefinition, CatalogStatement } from '../../model/placement/statements.js';
 import { listStoredNames } from '../../model/placement/stored-names.js';
 import { actsAsMember, type ReplicaCore } from '../core/shared-state.js';
@@ -60,15 +59,11 @@ export class CatalogUpkeep {
   /** Whether the bucket is served, and no peer needs `formerOn` for its copy. */
   #isHandedOver(definition: BucketDefinition): boolean {
     const state = this.#state;
-    return listStoredNames(definition).every((stored) => {
-      const copies = state.listCopies(stored);
-      return (
-        copies.some((copy) => copy.state === 'serving') &&
-        copies.every(
-          ({ peer }) =>
-            state.getRole(peer) !== 'member' || matchesSelectors(definition.on, state.getLabels(peer)),
-        )
-      );
-    });
+    return (
+      !state.listFormerHolders(definition).some(({ hasAccess }) => hasAccess) &&
+      listStoredNames(definition).every((stored) =>
+        state.listCopies(stored).some((copy) => copy.state === 'serving'),
+      )
+    );
   }
 }

@@ -3,9 +3,10 @@ import { type BucketName, CATALOG_BUCKET, isSystemBucket, type PeerId } from '..
 import { Catalog } from '../../model/placement/catalog.js';
 import { type ConfigBucket, toConfigRef } from '../../model/placement/config-buckets.js';
 import type { CopyState } from '../../model/placement/copy-state.js';
-import type { AnnouncedCopy, PlacementView } from '../../model/placement/placement-view.js';
+import type { AnnouncedCopy, FormerHolder, PlacementView } from '../../model/placement/placement-view.js';
 import { type Labels, matchesSelectors, parseLabels } from '../../model/placement/selectors.js';
-import { type BucketRef, CONFIG_ID } from '../../model/placement/stored-names.js';
+import type { BucketDefinition } from '../../model/placement/statements.js';
+import { type BucketRef, CONFIG_ID, listStoredNames } from '../../model/placement/stored-names.js';
 import type { PeerRole } from '../../model/security/role.js';
 import { getAccess, type PeerIdentity } from '../../protocol/authenticated-peer-identity.js';
 import { isDown, type MemberRecord } from '../../protocol/member-records.js';
@@ -127,6 +128,22 @@ export class PlacementState implements PlacementView {
   mayPeerHold(peer: PeerId, stored: BucketName): boolean {
     const key = this.#findKey(peer);
     return key === undefined || this.getRole(peer) !== 'member' || this.mayHold({ key }, stored);
+  }
+
+  listFormerHolders(definition: BucketDefinition): readonly FormerHolder[] {
+    const { members, options } = this.#getCore();
+    if (!options.trustStore || definition.on.length === 0) return [];
+    const { on, formerOn } = definition;
+    const stored = new Set(listStoredNames(definition));
+    return members.listActive().flatMap((record) => {
+      const { peer, name, vectors } = record;
+      const labels = this.getLabels(peer);
+      if (this.getRole(peer) !== 'member' || matchesSelectors(on, labels)) return [];
+      const hasAccess = formerOn !== undefined && matchesSelectors(formerOn, labels);
+      // A member that is down may have opened a copy since its last announcement.
+      const mayHaveCopy = vectors.some(([bucket]) => stored.has(bucket)) || (hasAccess && isDown(record));
+      return mayHaveCopy ? { peer, name, hasAccess } : [];
+    });
   }
 
   getRole(peer: PeerId): PeerRole | undefined {

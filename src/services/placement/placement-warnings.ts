@@ -2,7 +2,9 @@
 import type { Config } from '../../config/config.js';
 import type { BucketDetails, BucketWarning } from '../../contract/schemas/buckets.js';
 import { describeConfigDifference } from '../../model/placement/config-buckets.js';
-import { matchesSelectors } from '../../model/placement/selectors.js';
+import type { PlacementView } from '../../model/placement/placement-view.js';
+import { formatLabels, matchesSelectors } from '../../model/placement/selectors.js';
+import type { BucketDefinition } from '../../model/placement/statements.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { ResolvedBucket } from './bucket-names.js';
 
@@ -41,6 +43,7 @@ export function* findPlacementWarnings(
       message: `${config.name} has no link to another holder of bucket '${label}'`,
       hint: 'add a holder to "peers", or also place the bucket on the peers between the holders',
     };
+  if (definition) yield* findFormerHolderWarnings(placement, definition, label);
   const difference = declared && describeConfigDifference(placement.catalog, name, declared);
   if (difference !== undefined)
     yield {
@@ -48,4 +51,30 @@ export function* findPlacementWarnings(
       message: `${difference} of ${config.name}`,
       hint: `a config only creates the definition: correct the config, or run \`bucket update ${label}\``,
     };
+}
+
+function* findFormerHolderWarnings(
+  placement: PlacementView,
+  definition: BucketDefinition,
+  label: string,
+): Iterable<BucketWarning> {
+  const former = placement.listFormerHolders(definition);
+  const waiting = former.flatMap(({ name, hasAccess }) => (hasAccess ? name : [])).sort();
+  if (waiting.length > 0)
+    yield {
+      code: 'former-holder',
+      message: `the former holders of bucket '${label}' keep their access until these have handed over: ${waiting.join(', ')}`,
+      hint: 'if this lasts, start these peers and link them to a holder, or evict them',
+    };
+  const [stranded, ...others] = former
+    .filter(({ hasAccess }) => !hasAccess)
+    .sort((a, b) => a.name.localeCompare(b.name, 'en'));
+  if (!stranded) return;
+  const [own = '<its label>'] = formatLabels(placement.getLabels(stranded.peer));
+  const selectors = [...definition.on, own].map((selector) => `--on ${selector}`).join(' ');
+  yield {
+    code: 'stranded-copy',
+    message: `${[stranded, ...others].map(({ name }) => name).join(', ')} may no longer hold bucket '${label}', and cannot hand over the writes in the remaining copy`,
+    hint: `if ${stranded.name} may read the bucket, run \`bucket update ${label} ${selectors}\`, and remove the last selector once it serves. Otherwise evict it, which gives up those writes`,
+  };
 }

@@ -21,6 +21,30 @@ async function openShop(shop: string, hq: Peer, config: Partial<ConfigInput> = {
   return peer;
 }
 
+const waitForWarning = (peer: Peer, wanted: string, name: string): Promise<unknown> =>
+  eventually(`${peer.name} warns about ${name}`, async () =>
+    (await peer.showBucket(bucket)).warnings.some(
+      ({ code, message }) => code === wanted && message.includes(name),
+    ),
+  );
+
+test('the copy of a relabelled member is reported, and the remedy hands it over', async () => {
+  const hq = await peers.open('hq', { gossip, labels: { role: 'hq' } });
+  const lyon = await openShop('lyon', hq);
+  await hq.createBucket(bucket, { on: ['shop=lyon'] });
+  await waitForHolders(hq, bucket, ['lyon']);
+  await lyon.set('a', 1, { bucket });
+  await lyon.join((await hq.invite({ role: 'member', labels: { shop: 'nice' } })).invitation);
+  for (const peer of [hq, lyon]) await waitForWarning(peer, 'stranded-copy', 'lyon');
+  expect(JSON.stringify(await hq.status())).toContain('--on shop=lyon --on shop=nice');
+
+  await hq.updateBucket(bucket, { on: ['role=hq', 'shop=nice'] });
+  await waitForHolders(hq, bucket, ['hq', 'lyon']);
+  await hq.updateBucket(bucket, { on: ['role=hq'] });
+  await waitForHolders(hq, bucket, ['hq']);
+  expect([await hq.get('a', { bucket }), (await hq.showBucket(bucket)).warnings]).toEqual([1, []]);
+}, 60_000);
+
 test('a former holder hands over the writes that it made before it learned of the update', async () => {
   const hq = await peers.open('hq', { gossip, buckets: { orders: { on: ['shop=lyon'] } } });
   const lyon = await openShop('lyon', hq);
@@ -34,6 +58,7 @@ test('a former holder hands over the writes that it made before it learned of th
   await lyon.close();
 
   await hq.updateBucket(bucket, { on: ['shop=paris'] });
+  await waitForWarning(hq, 'former-holder', 'lyon');
   await peers.open('lyon', { gossip, peers: [hq.url] });
   await waitForHolders(paris, bucket, ['paris']);
   expect(await paris.get('a', { bucket })).toBe(1);
