@@ -68,7 +68,10 @@ export function parseInteger(command: string, name: string, text: unknown, min: 
 
 /** The flags of every command that writes one key. */
 export const COMMIT_FLAGS = [
-  ['--acks <peers>', 'wait until this many peers have stored the write: a number, majority or all'],
+  [
+    '--acks <peers>',
+    'wait until this many peers have stored the write: a number, majority, all, or zones:2 for peers in two zones',
+  ],
   ['--idempotency-key <key>', 'a retry with the same key within ten minutes returns the original result'],
 ] as const;
 

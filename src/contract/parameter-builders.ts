@@ -162,6 +162,7 @@ export interface JsonSchema {
   readonly enum?: readonly unknown[];
   readonly minimum?: number;
   readonly maximum?: number;
+  readonly pattern?: string;
   readonly minLength?: number;
   readonly maxLength?: number;
   readonly items?: JsonSchema;
@@ -200,6 +201,8 @@ function describeSchema(schema: JsonSchema): string {
   if (type === 'integer') return `an integer from ${minimum} to ${maximum}`;
   if (type === 'array') return `a list of at most ${maxItems} items, each ${describeSchema(items)}`;
   if (type !== 'string') return type === 'boolean' ? 'true or false' : type;
+  if (schema.pattern !== undefined && maxLength === undefined)
+    return `a string that matches ${schema.pattern}`;
   return maxLength === undefined ? 'a string' : `a string of 1 to ${maxLength} characters`;
 }
 

@@ -77,8 +77,13 @@ export const OPTIONS = {
     () => boundedString(255),
   ),
   acks: defineOption(
-    'how many peers, including this one, must have the write on disk before the reply. The call waits up to `timeoutMs` (default: 5 s). In a leader bucket, the default is a majority of the voters; `acks: 1` is faster, but the write may be lost',
-    () => z.union([z.int().min(1).max(1024), z.enum(['majority', 'all'])]),
+    'how many peers, including this one, must have the write on disk before the reply. `zones:2` asks for holders in two zones. The call waits up to `timeoutMs` (default: 5 s). In a leader bucket, the default is a majority of the voters; `acks: 1` is faster, but the write may be lost',
+    () =>
+      z.union([
+        z.int().min(1).max(1024),
+        z.enum(['majority', 'all']),
+        z.string().regex(/^zones:[1-9]\d?$/) as unknown as z.ZodType<`zones:${number}`>,
+      ]),
   ),
   tags: defineOption<readonly string[]>(
     'tags for invalidating several values together; over HTTP, separate them with commas',

@@ -142,6 +142,8 @@ export interface CommitOptions {
    * the call fails with `QUORUM_NOT_REACHED`, but the write is not undone. This option adds durability, not
    * isolation: other clients can still write concurrently.
    *
+   * `zones:2` waits for holders with two different `zone` labels. A holder without that label does not count.
+   *
    * Deleting a key that has no value writes nothing, but the call still waits. It resolves once the key's
    * existing entries are replicated, or once the quorum responds.
    *
@@ -149,7 +151,7 @@ export interface CommitOptions {
    * leader has the write on disk. Such a write may be lost, and it becomes readable only when a majority has
    * it.
    */
-  readonly acks?: number | 'majority' | 'all' | undefined;
+  readonly acks?: number | 'majority' | 'all' | `zones:${number}` | undefined;
   /**
    * How long to wait for the acknowledgements that `acks` requires, in milliseconds. The default is 5,000. In
    * a leader bucket, the default is the longer of 5,000 ms and four election timeouts.

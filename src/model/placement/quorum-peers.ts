@@ -10,3 +10,7 @@ export function findQuorumPeers(placement: PlacementView, bucket: BucketName): S
   for (const { peer, state } of placement.listCopies(bucket)) if (state === 'serving') peers.add(peer);
   return peers;
 }
+
+/** Lists the distinct `zone` labels of some peers. A peer without that label belongs to no zone. */
+export const listZones = (placement: PlacementView, peers: Iterable<PeerId>): string[] =>
+  [...new Set([...peers].flatMap((peer) => placement.getLabels(peer)['zone'] ?? []))].sort();

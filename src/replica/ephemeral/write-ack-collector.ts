@@ -1,5 +1,6 @@
 import { RumeurError } from '../../model/base/errors.js';
-import { findQuorumPeers } from '../../model/placement/quorum-peers.js';
+import { findQuorumPeers, listZones } from '../../model/placement/quorum-peers.js';
+import { getZoneCount } from '../../model/quorum-type.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, WriterId, PeerId } from '../../model/base/ids.js';
@@ -190,13 +191,7 @@ export class AckCollector implements Component {
   #completeIfQuorumReached(turn: Turn, bucket: BucketName, waiters: readonly Waiter[]): void {
     if (waiters.length === 0) return;
     const base = findQuorumBase(this.#core, bucket);
-    const quorumSizes = { majority: Math.floor(base.size / 2) + 1, all: Math.max(1, base.size) };
-    for (const one of waiters) {
-      const { wanted } = one.request;
-      const needed = typeof wanted === 'number' ? wanted : quorumSizes[wanted];
-      if (one.ackedBy.size >= needed && listAcked(one, base).length >= needed)
-        this.#complete(turn, one, base, true);
-    }
+    for (const one of waiters) if (hasQuorum(this.#core, one, base)) this.#complete(turn, one, base, true);
   }
 
   #complete(turn: Turn, waiter: Waiter, base: QuorumBase, isReached: boolean): void {
@@ -307,6 +302,15 @@ interface QuorumBase {
 /** Leaves out any peer that was evicted, or stopped being a holder, after it responded. */
 const listAcked = ({ ackedBy }: Waiter, { peers }: QuorumBase): PeerId[] =>
   [...ackedBy].filter((peer) => peers.has(peer));
+
+function hasQuorum({ placement }: ReplicaCore, waiter: Waiter, base: QuorumBase): boolean {
+  const { wanted } = waiter.request;
+  const zones = getZoneCount(wanted);
+  if (zones !== undefined) return listZones(placement, listAcked(waiter, base)).length >= zones;
+  const share = wanted === 'majority' ? Math.floor(base.size / 2) + 1 : Math.max(1, base.size);
+  const needed = typeof wanted === 'number' ? wanted : share;
+  return waiter.ackedBy.size >= needed && listAcked(waiter, base).length >= needed;
+}
 
 /**
  * The size includes each seed address that was never reached, because the peer at that address may be a holder.

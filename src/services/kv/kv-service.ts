@@ -15,10 +15,10 @@ import type {
 import type { BucketInfo } from '../../contract/schemas/status.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
-import { findQuorumPeers } from '../../model/placement/quorum-peers.js';
+import { findQuorumPeers, listZones } from '../../model/placement/quorum-peers.js';
 import type { SetMembersOp } from '../../model/consensus/leader-command-types.js';
 import type { Policy } from '../../model/policies/policy.js';
-import type { Quorum } from '../../model/quorum-type.js';
+import { getZoneCount, type Quorum } from '../../model/quorum-type.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { IncrementOp, WriteOp } from '../../model/write-op.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
@@ -270,11 +270,17 @@ export class KvService implements Reads, EngineListener {
       wanted,
       withinMs,
     });
-    const { inspector } = this.#engine;
-    const missing = reply.isReached ? undefined : findQuorumPeers(this.#engine.placement, bucket.name);
+    const { inspector, placement } = this.#engine;
+    const missing = reply.isReached ? undefined : findQuorumPeers(placement, bucket.name);
+    const zones = missing &&
+      getZoneCount(wanted) !== undefined && {
+        confirmed: listZones(placement, reply.holders),
+        all: listZones(placement, missing),
+      };
     for (const peer of reply.holders) missing?.delete(peer);
     return {
       ...reply,
+      ...(zones && { zones }),
       holders: reply.holders.map((peer) => inspector.identifyPeer(peer)),
       missing: missing ? inspector.members().filter(({ id }) => missing.has(id as PeerId)) : [],
     };

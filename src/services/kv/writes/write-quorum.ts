@@ -25,6 +25,8 @@ export interface QuorumOutcome {
   readonly members: number;
   /** The holders that have not confirmed the write. Empty if the quorum was reached. */
   readonly missing: readonly PeerRef[];
+  /** Set if a quorum of zones was not reached: the zones that have confirmed, and those of all holders. */
+  readonly zones?: { readonly confirmed: readonly string[]; readonly all: readonly string[] };
 }
 
 /** The writes that a quorum must have on disk. */
@@ -113,7 +115,7 @@ export async function awaitBatchQuorum<W extends Versioned>(
 }
 
 function buildQuorumError(
-  { holders, members, missing }: QuorumOutcome,
+  { holders, members, missing, zones }: QuorumOutcome,
   timeoutMs: number,
   first: Versioned | undefined,
 ): RumeurError {
@@ -124,14 +126,18 @@ function buildQuorumError(
       ? 'Run `rumeur <config> status` to list the peers'
       : `No confirmation from ${listed.join(', ')}. ` +
         'If a peer is permanently gone, run `rumeur <config> removePeer <id> --evict`';
-  return new RumeurError(
-    'QUORUM_NOT_REACHED',
-    `after ${timeoutMs} ms, only ${holders.length} of ${members} peers have the write on disk: ${names || 'none'}`,
-    {
-      hint: `the write is applied at this peer and keeps replicating: do not repeat it. ${advice}`,
-      details: { ...(first && { version: first.version, timestamp: first.timestamp }), ackedBy: holders },
+  const progress = zones
+    ? `${zones.confirmed.length} of the bucket's ${zones.all.length} zones have the write on disk: ${zones.confirmed.join(', ') || 'none'}`
+    : `${holders.length} of ${members} peers have the write on disk: ${names || 'none'}`;
+  const zoneAdvice = zones && `The \`zone\` labels of the holders are: ${zones.all.join(', ') || 'none'}. `;
+  return new RumeurError('QUORUM_NOT_REACHED', `after ${timeoutMs} ms, only ${progress}`, {
+    hint: `the write is applied at this peer and keeps replicating: do not repeat it. ${zoneAdvice ?? ''}${advice}`,
+    details: {
+      ...(first && { version: first.version, timestamp: first.timestamp }),
+      ackedBy: holders,
+      ...(zones && { zones: zones.confirmed }),
     },
-  );
+  });
 }
 
 /** The scan of a set yields to the event loop after this many members. */
