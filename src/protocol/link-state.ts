@@ -20,6 +20,8 @@ export interface Link {
   identity: PeerIdentity | undefined;
   /** The remote peer's `hello`, once it has arrived. */
   hello: Hello | undefined;
+  /** The local zone that this peer's `hello` has announced. */
+  zone: string | undefined;
   /** Whether the link is closed or closing. If so, nothing more is sent or handled. */
   closing: boolean;
   /**
@@ -107,6 +109,10 @@ export interface FlowControl {
 
 /** Whether the link's send window has space for another push message. */
 export const canPush = ({ flow }: Link): boolean => flow.sent - flow.acknowledged < PUSH_WINDOW_BYTES;
+
+/** Whether both ends have announced a zone, and the zones differ. Both ends get the same result. */
+export const isCrossZone = ({ zone, hello }: Link): boolean =>
+  zone !== undefined && hello?.zone !== undefined && zone !== hello.zone;
 
 /** The number of writes sent and received on a link, counted separately for push messages and deltas. */
 export interface LinkTraffic {
@@ -222,6 +228,7 @@ export function openLink(
     openedAt: now,
     identity: undefined,
     hello: undefined,
+    zone: undefined,
     closing: false,
     heardAt: awake,
     pingSentAt: 0,

@@ -204,6 +204,7 @@ export const MESSAGE_TABLE = {
         emptyAt: uint,
         // The buckets whose copy is not `serving`.
         copies: byBucket(copyState),
+        zone: text,
       },
     ),
   ],

@@ -54,7 +54,7 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
   hello: [
     { large: ['default'], temporary: true },
     { generation, emptyAt: 1_800_000_000_000 },
-    { copies: [['orders@k3x9ab12.7', 'joining']] },
+    { copies: [['orders@k3x9ab12.7', 'joining']], zone: 'eu' },
   ],
   voterHello: [
     {

@@ -1,4 +1,4 @@
-import type { Link } from '../../protocol/link-state.js';
+import { isCrossZone, type Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
 import { findMissingDots } from '../sync/remote-vectors.js';
@@ -20,6 +20,16 @@ const DEFERRED_CHECK_MS = 1000;
  * and frees memory.
  */
 const PAUSED_REQUEST_MS = 30_000;
+
+/**
+ * A neighbour in another zone is preferred only if it can supply this many times more writes. With a strict
+ * preference, a steady flow of small deltas in the own zone could postpone a large one.
+ */
+const CROSS_ZONE_FACTOR = 100;
+
+/** Returns the number of missing writes that a link can supply, discounted if it leads to another zone. */
+const weighSource = (link: Link, bucket: BucketState): number =>
+  findMissingDots(link, bucket).count() / (isCrossZone(link) ? CROSS_ZONE_FACTOR : 1);
 
 /** Chooses when and from which neighbour to pull a delta. Each bucket pulls from one neighbour at a time. */
 export class PullScheduler {
@@ -69,7 +79,7 @@ export class PullScheduler {
       return false;
     let best: { link: Link; count: number; rank: number } | undefined;
     for (const link of activeLinks(this.#core)) {
-      const count = findMissingDots(link, bucket).count();
+      const count = weighSource(link, bucket);
       const rank = bucket.backoff.rank(link, turn.now);
       const isBetter = !best || rank < best.rank || (rank === best.rank && count > best.count);
       if (count > 0 && isBetter) best = { link, count, rank };
@@ -89,6 +99,7 @@ export class PullScheduler {
     this.#fairnessCheckAt = turn.now + FAIRNESS_CHECK_MS;
     for (const bucket of this.#core.buckets.values()) {
       const { activeSync } = bucket;
+      if (activeSync && this.#hasCloserSource(turn, bucket, activeSync.link)) activeSync.mustYield = true;
       const reason = activeSync && findYieldReason(activeSync, turn.now);
       if (!reason || activeSync.mustYield || !this.#hasWaitingSource(turn, bucket, activeSync.link)) continue;
       const { link, startedAt, receivedBytes } = activeSync;
@@ -98,6 +109,16 @@ export class PullScheduler {
       const fields = { peer: link.hello?.peer, ms: turn.now - startedAt, bytes: receivedBytes };
       turn.log(reason === 'slow' ? 'warn' : 'debug', 'slow-peer', message, fields);
     }
+  }
+
+  /** A new peer often links to a seed in another zone before it finds its own zone. */
+  #hasCloserSource({ now }: Turn, bucket: BucketState, current: Link): boolean {
+    if (!isCrossZone(current)) return false;
+    const weight = weighSource(current, bucket);
+    return activeLinks(this.#core).some(
+      (link) =>
+        !isCrossZone(link) && bucket.backoff.rank(link, now) === 0 && weighSource(link, bucket) > weight,
+    );
   }
 
   /**

@@ -30,6 +30,7 @@ import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn-context.js';
 import type { LazyPush } from './lazy-push.js';
 import type { GraftRequester } from './graft-requester.js';
+import { isInOwnZone, isZoneRouted, listZoneTargets } from './zone-routes.js';
 import type { SentFrames } from './recent-write-ids.js';
 
 interface PushedWrites {
@@ -237,12 +238,18 @@ export class EagerPush {
   #forward(turn: Turn, bucket: BucketState, { frames, seqs, hops, from }: PushedWrites): void {
     const [{ writerId }, count] = [frames[0], countWrites(frames)];
     for (const frame of frames) turn.keepFrame(frame);
-    if (frames.some(isLargeValue)) return this.#lazyPush.offer(turn, bucket, writerId, seqs);
+    const targets = listZoneTargets(this.#core, turn, bucket, from);
+    if (frames.some(isLargeValue)) return this.#lazyPush.offer(turn, bucket, writerId, seqs, targets);
     let bytes: Uint8Array | undefined;
     const tree = toTreeId(this.#core.placement, bucket.name, writerId);
-    for (const id of this.#broadcast.targets(tree, from?.id, hops)) {
+    const treeHops = from && isInOwnZone(this.#core, from) ? Math.min(hops, 1) : hops;
+    for (const id of this.#broadcast.targets(tree, from?.id, treeHops)) {
       const link = this.#core.links.get(id);
-      if (!link || link.closing || !link.shared.has(bucket.name)) continue;
+      if (link && !isZoneRouted(this.#core, link)) targets.push(link);
+    }
+    for (const link of targets) {
+      // `remoteHas` also skips a link that is listed twice.
+      if (link.closing || !link.shared.has(bucket.name)) continue;
       if (remoteHas(link, bucket, writerId, seqs)) continue;
       if (!canPush(link)) {
         link.flow.lagging = true;

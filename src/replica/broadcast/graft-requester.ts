@@ -3,7 +3,7 @@ import type { WriterId } from '../../model/base/ids.js';
 import { count, type Intervals, NO_INTERVALS, subtract, union } from '../../model/base/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_GRAFT_DOTS } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
+import { isCrossZone, type Link } from '../../protocol/link-state.js';
 import type { Have } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
@@ -118,7 +118,8 @@ export class GraftRequester {
     if (announced) announced.set = union(announced.set, fresh.set);
     else if (all.length < MAX_MISSING_PER_LINK) all.push((announced = fresh));
     else return;
-    const graceMs = fresh.isLarge ? 0 : GRACE_MS + (rttMs ?? 0);
+    // A neighbour in the own zone gets more time to announce the write too.
+    const graceMs = fresh.isLarge ? 0 : GRACE_MS * (isCrossZone(link) ? 2 : 1) + (rttMs ?? 0);
     announced.dueAt = Math.min(announced.dueAt, now + graceMs);
     this.#dueAt = Math.min(this.#dueAt, announced.dueAt);
     for (const one of fresh.isLarge ? this.#pending : [])
@@ -166,9 +167,13 @@ export class GraftRequester {
     this.#pending = this.#pending.filter(({ until }) => until > now);
   }
 
-  /** Ranks links by unanswered requests, then by round-trip time. Lower is better. */
+  /** Ranks links by unanswered requests, then by zone, then by round-trip time. Lower is better. */
   #rankLink(link: Link): number {
-    return (this.#unanswered.get(link) ?? 0) * 1e6 + Math.min(link.rttMs ?? 1e5, 1e5);
+    return (
+      (this.#unanswered.get(link) ?? 0) * 1e6 +
+      (isCrossZone(link) ? 2e5 : 0) +
+      Math.min(link.rttMs ?? 1e5, 1e5)
+    );
   }
 
   /**

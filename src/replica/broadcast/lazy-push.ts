@@ -6,6 +6,7 @@ import { canPush, type Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
+import { isZoneRouted } from './zone-routes.js';
 import { type DotsByBucket, RecentDots, filterUnknown } from './recent-write-ids.js';
 
 /**
@@ -62,11 +63,12 @@ export class LazyPush {
 
   /**
    * Immediately announces writes that are too large for an eager push. The announcement goes to every
-   * neighbour that may lack them.
+   * neighbour that may lack them, but in another zone only to the relay.
    */
-  offer(turn: Turn, bucket: BucketState, writerId: WriterId, seqs: Intervals): void {
+  offer(turn: Turn, bucket: BucketState, writerId: WriterId, seqs: Intervals, relays: readonly Link[]): void {
     const dots = new Map([[bucket, new VersionVector([[writerId, seqs]])]]);
-    for (const link of activeLinks(this.#core)) this.#sendHave(turn, link, dots, true);
+    for (const link of activeLinks(this.#core))
+      if (!isZoneRouted(this.#core, link) || relays.includes(link)) this.#sendHave(turn, link, dots, true);
   }
 
   /** Schedules a `prune`, which asks the remote peer to stop pushing the writes of the given writer. */
@@ -113,6 +115,8 @@ export class LazyPush {
    */
   findLostDots({ now }: Turn, link: Link, lossTimeoutMs: number): DotsByBucket {
     const { lazyPushIntervalMs } = this.#core.options;
+    // A peer in another zone gets a write later, from its relay. It requests the write if the relay has failed.
+    if (isZoneRouted(this.#core, link)) return new Map();
     // Limit how often each link is checked. Only an abusive peer sends `have` messages fast enough to reach
     // this limit.
     if (link.rttMs === null || now - (this.#checkedAt.get(link) ?? -Infinity) < lazyPushIntervalMs / 4)

@@ -80,6 +80,8 @@ export type ReplicaEvent =
     }
   /** This peer must stay connected to these voters of the bucket, even in a partial view. */
   | { readonly kind: 'linksPinned'; readonly bucket: BucketState; readonly peers: readonly Voter[] }
+  /** A component needs a current round-trip time of the link. */
+  | { readonly kind: 'rttWanted'; readonly link: Link }
   /** A caller is waiting for missing writes, which the remote peer may have. */
   | { readonly kind: 'behind'; readonly link: Link }
   /** The remote peer has sent its complete version vector of a bucket. */

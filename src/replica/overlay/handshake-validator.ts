@@ -65,6 +65,7 @@ export class HelloValidator {
     const large = buckets.filter(({ vector }) => vector.isLarge);
     for (const { name, vector } of large)
       (link.patches ??= new LinkPatches()).pending.set(name, vector.clone());
+    const zone = (link.zone = this.#core.placement.getLabels(self.peer)['zone']);
     const emptyAt = findEmptyAt(this.#core);
     return {
       type: 'hello',
@@ -84,6 +85,7 @@ export class HelloValidator {
       ...(generation && { generation }),
       ...(emptyAt !== undefined && { emptyAt }),
       ...(copies.length > 0 && { copies }),
+      ...(zone !== undefined && { zone }),
     };
   }
 

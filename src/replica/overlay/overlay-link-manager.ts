@@ -143,6 +143,7 @@ export class Overlay implements Component {
           peers.filter(({ peer }) => peer !== core.self.peer),
         ),
       bucketClosed: (_turn, { bucket }) => core.addresses.pin(bucket.name, []),
+      rttWanted: (turn, { link }) => heartbeat.ping(turn, link),
       trustChanged: (turn) => core.links.forEach((link) => this.#recheckTrust(turn, link)),
       banned: (turn, { peer }) => this.#onBanned(turn, peer),
     } satisfies EventListeners);
