@@ -6,6 +6,7 @@ import {
   getPeerCondition,
   findPartitions,
   getNamesById,
+  sortByZone,
 } from '../console/network/peer-conditions.js';
 import { runHealthChecks } from '../console/network/health-checks.js';
 import type { ClusterStatus } from '../src/contract/schemas/diagnostics.js';
@@ -31,8 +32,10 @@ export async function fetchClusterStatus(client: Connection, options: object = {
 /** Formats the cluster's problems, most severe first, followed by a row for each peer. */
 export function formatClusterStatus(clusterStatus: ClusterStatus): string {
   const [groups, names] = [findPartitions(clusterStatus), getNamesById(clusterStatus)];
-  const rows = clusterStatus.peers.map((peer) => [
+  const ifZoned = (cell: string): string[] => (clusterStatus.peers.some(({ zone }) => zone) ? [cell] : []);
+  const rows = sortByZone(clusterStatus.peers).map((peer) => [
     peer.name,
+    ...ifZoned(peer.zone ?? '-'),
     peer.url ?? '-',
     getPeerCondition(peer, clusterStatus, groups).note ?? 'in sync',
     peer.status?.links
@@ -43,5 +46,5 @@ export function formatClusterStatus(clusterStatus: ClusterStatus): string {
   const sentences = runHealthChecks(clusterStatus).map(
     ({ sentence, hint }) => `${formatName(sentence)}\n${hint === undefined ? '' : `  ${formatName(hint)}\n`}`,
   );
-  return `${sentences.join('')}\n${formatTable(['name', 'url', 'state', 'links'], rows)}`;
+  return `${sentences.join('')}\n${formatTable(['name', ...ifZoned('zone'), 'url', 'state', 'links'], rows)}`;
 }

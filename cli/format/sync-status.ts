@@ -29,9 +29,11 @@ function formatLinkTarget(connected: number, wanted: Status['activeView']): stri
 /** Formats a table of the other peers. Returns an empty string if none are known. */
 export function formatPeersTable({ peers, unreachedSeeds = [] }: Status): string {
   if (peers.length + unreachedSeeds.length === 0) return '';
+  const ifZoned = (cell: string): string[] => (peers.some(({ zone }) => zone) ? [cell] : []);
   const rows: TableCell[][] = peers.map((peer) => [
     peer.url ?? '-',
     peer.name ?? '-',
+    ...ifZoned(peer.zone ?? '-'),
     peer.id,
     formatPeerState(peer.state),
     ...formatLagCells(peer),
@@ -39,13 +41,14 @@ export function formatPeersTable({ peers, unreachedSeeds = [] }: Status): string
   const seeds: TableCell[][] = unreachedSeeds.map(({ url, state }) => [
     url,
     '-',
+    ...ifZoned('-'),
     '-',
     formatPeerState(state),
     '',
     '',
   ]);
   return formatTable(
-    ['peer', 'name', 'id', 'state', 'missing here', 'missing there'],
+    ['peer', 'name', ...ifZoned('zone'), 'id', 'state', 'missing here', 'missing there'],
     [...rows, ...seeds],
   ).trimEnd();
 }

@@ -121,6 +121,10 @@ const checkUnresponsive: Check = ({ clusterStatus: { peers, demo } }) => {
     'It will catch up when it is back.',
     'They will catch up when they are back.',
   );
+  const zones = [...new Set(all.flatMap(({ zone }) => zone ?? []))];
+  const lost = zones.filter((zone) => !peers.some((peer) => peer.zone === zone && peer.status));
+  const zoneNote =
+    lost.length > 0 ? `No peer responds in ${pickForm(lost, 'zone', 'zones')} ${formatList(lost)}. ` : '';
   return {
     state: 'down',
     sentence: pickForm(
@@ -129,8 +133,8 @@ const checkUnresponsive: Check = ({ clusterStatus: { peers, demo } }) => {
       `${all.length} of ${peers.length} peers are ${condition}: ${formatList(listNames(all))}`,
     ),
     detail: isKnown
-      ? recoveryNote
-      : `The cause may be a stopped machine, a hung process or a network partition. ${recoveryNote}`,
+      ? zoneNote + recoveryNote
+      : `${zoneNote}The cause may be a stopped machine, a hung process or a network partition. ${recoveryNote}`,
     remedy: stoppedPeer ? { do: 'start', peer: stoppedPeer.name } : suggestInspecting(first),
   };
 };

@@ -11,7 +11,13 @@ import { PeerMap } from '../visualization/peer-map.js';
 import type { MapLink } from '../visualization/types.js';
 import { usePlayhead } from '../visualization/playhead.js';
 import { Timeline } from '../visualization/timeline.js';
-import { getPeerCondition, findPartitions, getNamesById, listLeaderBuckets } from './peer-conditions.js';
+import {
+  getPeerCondition,
+  findPartitions,
+  getNamesById,
+  listLeaderBuckets,
+  sortByZone,
+} from './peer-conditions.js';
 import { isKnownTarget } from './bucket-checks.js';
 import { DemoChecklist } from './demo-checklist.js';
 import { type HealthFinding, runHealthChecks, type Remedy } from './health-checks.js';
@@ -97,7 +103,7 @@ export function NetworkPage(props: PageProps): VNode {
 function buildMapView(clusterStatus: ClusterStatus) {
   const groups = findPartitions(clusterStatus);
   const leaderBuckets = listLeaderBuckets(clusterStatus, groups);
-  const peers = clusterStatus.peers.map((peer) => {
+  const peers = sortByZone(clusterStatus.peers).map((peer) => {
     const led = leaderBuckets.filter(({ leader }) => leader === peer).map(({ bucket }) => bucket);
     return {
       ...peer,

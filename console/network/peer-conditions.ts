@@ -28,6 +28,9 @@ export const listNames = (peers: readonly { readonly name: string }[]): string[]
   peers.map(({ name }) => name);
 export const getNamesById = ({ peers }: ClusterStatus): Map<string, string> =>
   new Map(peers.map(({ id, name }) => [id, name]));
+/** Keeps the order of the peers within each zone. */
+export const sortByZone = (peers: readonly ClusterPeer[]): ClusterPeer[] =>
+  peers.toSorted((a, b) => (a.zone ?? '').localeCompare(b.zone ?? '', 'en'));
 export const countMissingWrites = ({ lag }: ClusterPeer): number => sum(Object.values(lag));
 /** Whether the peer's host refuses connections. */
 export const isDown = ({ lastError }: ClusterPeer): boolean => lastError === DIAL_FAILURES.refused;

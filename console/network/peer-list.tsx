@@ -58,7 +58,8 @@ export function PeerList(props: Props): VNode {
             >
               <StatusIcon state={peer.state} />
               <b>
-                {peer.name} {peer.id === clusterStatus.self && <small>connected</small>}
+                {peer.name} {peer.zone && <small>{peer.zone} </small>}
+                {peer.id === clusterStatus.self && <small>connected</small>}
               </b>
               <span class={peer.state === 'sync' ? 'soft' : 'warning'}>{peer.note ?? 'in sync'}</span>
             </button>

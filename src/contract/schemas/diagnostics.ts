@@ -214,6 +214,8 @@ const clusterPeer = z.object({
   /** The peer's name. If two peers have the same name, the first characters of the peer id are appended. */
   name: text,
   url: text.nullable(),
+  /** The peer's `zone` label, also if it did not respond; absent if it has none. */
+  zone: text.exactOptional(),
   /** `null` if the peer did not respond. */
   status: peerSummary.nullable().describe('null if the peer did not respond'),
   /** Why a direct request to the peer's address failed; absent if no such request was made. */

@@ -143,6 +143,8 @@ export const peerSync = z.strictObject({
   url: text.nullable(),
   /** `null` until the other peer has sent its name. */
   name: text.nullable(),
+  /** The other peer's `zone` label; absent if it has none. */
+  zone: text.exactOptional(),
   state: peerState,
   /**
    * The number of writes that the other peer has and this peer lacks. While the other peer is disconnected,

@@ -40,6 +40,7 @@ export function nameReplication(placement: PlacementView, status: ReplicationSta
   const { buckets, peers, deferredUntil } = status;
   const namePeer = (peer: PeerSync): PeerSync => ({
     ...nameRefusals(placement, peer),
+    ...describeZone(placement, peer.id),
     buckets: groupByName(placement, peer.buckets, mergeLags),
   });
   return {
@@ -58,6 +59,7 @@ export function nameClusterStatus(
 ): ClusterStatus {
   const peers = status.peers.map((peer) => ({
     ...peer,
+    ...describeZone(placement, peer.id),
     lag: groupByName(placement, peer.lag, (a, b) => a + b),
     status: peer.status && {
       ...withSignedRole(placement, peer.id as PeerId, peer.status),
@@ -73,6 +75,11 @@ export function nameClusterStatus(
     ([name, one]) => [name, { ...one, keys: keys.get(name) ?? 0 }] as const,
   );
   return { ...named, placement: Object.fromEntries(rows) };
+}
+
+function describeZone(placement: PlacementView, peer: string): { zone?: string } {
+  const { zone } = placement.getLabels(peer as PeerId);
+  return zone === undefined ? {} : { zone };
 }
 
 /** A member could claim any role and labels in its summary. */

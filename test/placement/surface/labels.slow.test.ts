@@ -76,6 +76,19 @@ test('holders that only a non-holder connects are not in sync, and say why', asy
   );
 }, 90_000);
 
+test('the reports show the zone of each peer, also while the zone is down', async () => {
+  const paris = await open('paris', { labels: { zone: 'eu' } });
+  const ohio = await open('ohio', { peers: [paris.url], labels: { zone: 'us' } });
+  await waitFor('the zone is known', async () =>
+    expect(formatStatus(await paris.status())).toMatch(/ ohio +us /),
+  );
+  await ohio.close();
+  await waitFor('the zone is reported', async () => {
+    const [headline] = runHealthChecks(await paris.clusterStatus());
+    expect(headline.detail).toContain('No peer responds in zone us.');
+  });
+}, 90_000);
+
 test('a config bucket that matches no peer, or differs from its definition, gets a warning', async () => {
   const buckets = { typo: { on: ['role=qh'] }, orders: { on: ['role=hq'] } };
   const hq = await open('hq', { labels: { role: 'hq' }, buckets });
