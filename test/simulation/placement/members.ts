@@ -43,6 +43,7 @@ export class Members {
     // The labels in the config of a member must have no effect.
     const own = { labels: isRestricted ? this.#shape.drawLabels(index) : labels, temporary, trustStore };
     this.#model.peers.push({ labels: [labels], stage: temporary ? 'temporary' : 'member', isRestricted });
+    if (labels['zone'] !== undefined) this.#cluster.count('joins with a zone');
     const peer = this.#cluster.add({ ...links, flushMs, settings: { ...settings, ...options, ...own } });
     this.#cluster.note(
       temporary ? 'temporary joins' : isRestricted ? 'member joins' : 'joins',

@@ -30,6 +30,8 @@ const [LIFECYCLE, QUERIES, COPIES, HANDOVER, STATE] = [
   'replica/placement/placement-state',
 ];
 
+const ZONES = 'replica/broadcast/zone-routes';
+
 export const MUTANTS: readonly PlacementMutant[] = [
   mutant('unique ids: two definitions of a name get the same id', /mixed/, 8, [
     'replica/placement/bucket-changes',
@@ -84,8 +86,8 @@ export const MUTANTS: readonly PlacementMutant[] = [
   mutant('selectors: every peer opens a copy', /leak/, 1, [LIFECYCLE, '(isFirst || isWanted) && ', '']),
   mutant('shared buckets: a write is pushed to every neighbour', /leak/, 2, [
     'replica/broadcast/eager-push',
-    ' || !link.shared.has(bucket.name)) continue;',
-    ') continue;',
+    'link.closing || !link.shared.has(bucket.name)) continue;',
+    'link.closing) continue;',
   ]),
   mutant('last holder: a copy leaves although no peer is assigned', /not converged/, 19, [
     HANDOVER,
@@ -187,4 +189,24 @@ export const MUTANTS: readonly PlacementMutant[] = [
       "if (kind === 'catalog') return true; if (kind === 'admit') return",
     ],
   ),
+  mutant('one relay: a writer pushes to every peer of another zone', /zone copies/, 100, [
+    'replica/broadcast/eager-push',
+    'link && !isZoneRouted(this.#core, link)',
+    'link',
+  ]),
+  mutant('relays: a writer pushes to no other zone', /zone (delay|copies)/, 100, [
+    ZONES,
+    'return links;',
+    'return [];',
+  ]),
+  mutant('fastest relay: a slow relay stays in use', /zone (delay|copies)/, 100, [
+    ZONES,
+    'Math.max(rttMs ?? PENALTY_MS, ping ? turn.now - ping.sentAt : 0)',
+    '(0)',
+  ]),
+  mutant('own zone first: a peer catches up from any zone', /zone catch-up/, 100, [
+    'replica/anti-entropy/pull-scheduler',
+    'CROSS_ZONE_FACTOR = 100',
+    'CROSS_ZONE_FACTOR = 1',
+  ]),
 ];

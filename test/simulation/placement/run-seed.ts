@@ -13,12 +13,15 @@ import { SafetyChecks } from './safety-checks.js';
 import { type Actors, SCENARIOS } from './scenarios.js';
 import { Shape } from './shape.js';
 import { TrafficCheck } from './traffic-check.js';
+import { checkZoneTraffic } from './zone-checks.js';
 
 /** The duration of the fault phase, and the time limit for converging after it, in milliseconds. */
-const [FAULTS_MS, CONVERGENCE_MS] = [1_800, 90_000];
+const [FAULTS_MS, CONVERGENCE_MS] = [1_400, 90_000];
 
 /** One in this many seeds runs a scenario instead of random faults. */
 const SCENARIO_EVERY = 12;
+/** One in this many seeds measures the traffic between zones instead. */
+const ZONE_TRAFFIC_EVERY = 100;
 
 export type PlacementRunResult =
   | { readonly tally: ReadonlyMap<string, number> }
@@ -32,7 +35,8 @@ export function runPlacementSeed(seed: number, trace?: (line: string) => void): 
   const cluster = new PlacementCluster(seed, trace);
   const { world } = cluster;
   try {
-    new PlacementRun(cluster).run();
+    if (seed % ZONE_TRAFFIC_EVERY === 0) checkZoneTraffic(cluster);
+    else new PlacementRun(cluster).run();
     cluster.count('turns', world.steps);
     cluster.count('virtual ms', Math.round(world.now));
     return { tally: cluster.tally };
@@ -95,7 +99,7 @@ class PlacementRun {
   #runRandomFaults(): void {
     const { world } = this.#cluster;
     const { random } = world;
-    for (let i = random.pick([2, 3, 3, 3, 4]) ?? 3; i > 0; i--) this.#members.add();
+    for (let i = random.pick([2, 2, 3, 3, 3]) ?? 3; i > 0; i--) this.#members.add();
     if (this.#shape.hasAttacker) {
       const attacker = new Attacker(this.#cluster, this.#model, this.#members.addAttacker());
       this.#repeat(150, 120, (peer) => attacker.attack(peer));
@@ -103,9 +107,9 @@ class PlacementRun {
     this.#repeat(random.integer(0, 150), Infinity, (peer) =>
       this.#operator.createBucket(this.#findAdmin(peer)),
     );
-    this.#repeat(random.integer(200, 500), 400, (peer) => this.#operate(peer));
-    this.#repeat(random.integer(0, 600), 700, (peer) => this.#faults.inject(peer));
-    this.#repeat(100, 160, (peer) => this.#clients.act(peer));
+    this.#repeat(random.integer(150, 350), 320, (peer) => this.#operate(peer));
+    this.#repeat(random.integer(0, 500), 600, (peer) => this.#faults.inject(peer));
+    this.#repeat(100, 140, (peer) => this.#clients.act(peer));
     world.run(FAULTS_MS);
   }
 

@@ -23,6 +23,8 @@ export class Shape {
   readonly isSecure: boolean;
   /** Whether a peer with the role `member` runs modified code. No bucket is ever placed on it. */
   readonly hasAttacker: boolean;
+  /** The zones from which each peer draws one. `undefined` is a peer without the label. */
+  readonly #zones: readonly (string | undefined)[];
   readonly #random: Random;
 
   /** @param isScripted scenarios need a mesh without leader buckets */
@@ -33,11 +35,14 @@ export class Shape {
     const hasLeaders = !isScripted && this.hubs === 0 && random.float() < 0.15;
     this.isSecure = !isScripted && random.float() < 0.2;
     this.hasAttacker = this.isSecure && random.float() < 0.5;
+    this.#zones = random.pick([[], [], ['eu', 'us'], ['eu', 'eu', 'us', 'asia', undefined]]) ?? [];
     this.policies = hasLeaders ? ['leader', 'leader', 'lww'] : ['lww', 'lww', 'lww', 'siblings'];
   }
 
   drawLabels(index: number): Labels {
-    return index < this.hubs ? { role: 'hub' } : { shop: this.#random.pick(SHOPS) ?? 'x' };
+    const name = this.#random.pick(this.#zones);
+    const zone = name === undefined ? {} : { zone: name };
+    return index < this.hubs ? { role: 'hub', ...zone } : { shop: this.#random.pick(SHOPS) ?? 'x', ...zone };
   }
 
   /** A selector may match no peer. */

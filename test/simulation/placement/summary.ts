@@ -17,6 +17,7 @@ const MIN_PER_SEED: Readonly<Record<string, number>> = {
   'acknowledged leader writes': 0.2,
   'bucket deletes': 0.15,
   'conflicts checked': 0.05,
+  'joins with a zone': 0.5,
   'member joins': 0.15,
   'forged messages': 0.7,
   crashes: 0.4,
