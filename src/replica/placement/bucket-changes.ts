@@ -31,13 +31,20 @@ export interface PlannedChange {
   readonly definition: BucketDefinition;
 }
 
-/** @throws RumeurError `FORBIDDEN`, `BUCKET_EXISTS`, `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`, `INVALID_STATE` */
+/**
+ * @throws RumeurError `FORBIDDEN`, `READ_ONLY`, `BUCKET_EXISTS`, `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`,
+ *   `INVALID_STATE`
+ */
 export function planChange(core: ReplicaCore, wall: number, change: BucketChange): PlannedChange {
   const { trustStore, temporary } = core.options;
   trustStore?.checkAdmin();
   if (trustStore && temporary)
     throw new RumeurError('FORBIDDEN', 'a temporary peer cannot sign a change of the buckets', {
       hint: 'repeat the call at a permanent peer with the role "admin"',
+    });
+  if (core.isRetiring)
+    throw new RumeurError('READ_ONLY', 'this peer is being decommissioned, so the change could be lost', {
+      hint: 'repeat the call at another peer',
     });
   if (change.do === 'delete') {
     const { name, id } = change;
@@ -161,7 +168,7 @@ function pickInitialHolder(core: ReplicaCore, on: readonly string[]): PeerId {
     up.find((peer) => matchesSelectors(on, placement.getLabels(peer))) ??
     up.find((peer) => placement.getRole(peer) !== 'member');
   if (member) return member;
-  if (!options.temporary && !core.isRetiring) return self.peer;
+  if (!options.temporary) return self.peer;
   throw new RumeurError('INVALID_STATE', 'no running member can hold the first copy of the bucket', {
     hint: 'repeat the call at a peer that has a data directory, and is not temporary',
   });

@@ -135,7 +135,7 @@ export class Members {
     const { incarnation } = peer;
     const pending = new Set(peer.replica.core.buckets.keys());
     const finish = (): void => {
-      if (record.stage !== 'retiring' || peer.incarnation !== incarnation) return;
+      if (record.stage !== 'retiring' || peer.incarnation !== incarnation || !peer.isAwake) return;
       this.#cluster.note('decommissions', peer);
       record.stage = 'removed';
       peer.take({ kind: 'evictSelf', request: 0 });
