@@ -32,6 +32,8 @@ export interface MemberRecord {
   readonly copies?: readonly (readonly [BucketName, CopyState])[];
   /** The labels in the member's config, such as `shop=lyon`, sorted. Absent if there are none. */
   readonly labels?: readonly string[];
+  /** Set while the member hands over its shards, before it is decommissioned. */
+  readonly isVacating?: boolean;
   /**
    * The highest announcement number that was cancelled by evicting the member, or 0 if the member was never
    * evicted. All announcements up to this number are cancelled, including those that have not been received
@@ -160,9 +162,17 @@ function isLater(a: MemberRecord, b: MemberRecord): boolean {
 /**
  * Returns an announcement as canonical text. The text does not depend on the order of the version vectors.
  */
-export function formatAnnouncement({ name, url, writerIds, vectors, copies, labels }: MemberRecord): string {
+export function formatAnnouncement({
+  name,
+  url,
+  writerIds,
+  vectors,
+  copies,
+  labels,
+  isVacating,
+}: MemberRecord): string {
   const rows = vectors.map(([bucket, vector]) => `${bucket} ${vector.toText()}`).sort();
-  return JSON.stringify([name, url, writerIds, rows, copies, labels]);
+  return JSON.stringify([name, url, writerIds, rows, copies, labels, isVacating]);
 }
 
 /**

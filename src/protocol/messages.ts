@@ -139,7 +139,7 @@ const statusStamps = {
 
 const memberRecord = (name: Field<WriterId>): Field<MemberRecord> =>
   withOptional(
-    record<Omit<MemberRecord, 'copies' | 'labels'>>({
+    record<Omit<MemberRecord, 'copies' | 'labels' | 'isVacating'>>({
       peer,
       name: text,
       number: stamp,
@@ -148,7 +148,7 @@ const memberRecord = (name: Field<WriterId>): Field<MemberRecord> =>
       url: orNull(text),
       ...statusStamps,
     }),
-    { copies: byBucket(copyState), labels: listOf(text, MAX_LABELS) },
+    { copies: byBucket(copyState), labels: listOf(text, MAX_LABELS), isVacating: flag },
   );
 
 /** The header of an ephemeral message: the sending peer, its session, a sequence number and a hop count. */

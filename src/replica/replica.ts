@@ -290,6 +290,7 @@ function openCore(
     isPartialView: false,
     flushes: 0,
     isRecovered: !stored.isPartial,
+    isVacating: false,
     isRetiring: false,
   };
 }

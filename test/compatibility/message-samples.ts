@@ -24,6 +24,7 @@ const placedMember = {
   ...{ evictedUpTo: NO_STAMP, downUpTo: NO_STAMP, bannedAt: NO_STAMP, readmittedAt: NO_STAMP },
   copies: [['orders@k3x9ab000', 'leaving']],
   labels: ['shop=lyon'],
+  isVacating: true,
 };
 const lock = { name: 'report', id: 'holder-1' };
 

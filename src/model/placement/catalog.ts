@@ -1,6 +1,11 @@
 import { getOrCreate } from '../base/collections.js';
 import type { BucketName } from '../base/ids.js';
-import { type BucketDefinition, type CatalogStatement, toCanonicalText } from './statements.js';
+import {
+  type BucketDefinition,
+  type CatalogStatement,
+  type ShardLayout,
+  toCanonicalText,
+} from './statements.js';
 import { type BucketRef, parseStoredName, toQualifiedName } from './stored-names.js';
 
 const NO_DEFINITIONS: readonly BucketDefinition[] = [];
@@ -78,6 +83,10 @@ export class Catalog {
   /** Returns the definition to which a stored bucket belongs. A plain config bucket has none. */
   findOwner(stored: BucketName): BucketDefinition | undefined {
     return this.get(parseStoredName(stored));
+  }
+
+  getLayout(bucket: BucketRef): ShardLayout | undefined {
+    return this.#latest.get(toQualifiedName(bucket))?.layout;
   }
 
   isDeleted(bucket: BucketRef): boolean {

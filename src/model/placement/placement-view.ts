@@ -2,6 +2,7 @@ import type { BucketName, PeerId } from '../base/ids.js';
 import type { PeerRole } from '../security/role.js';
 import type { ReadonlyCatalog } from './catalog.js';
 import type { CopyState } from './copy-state.js';
+import type { ShardCandidate } from './layout.js';
 import type { Labels } from './selectors.js';
 import type { BucketDefinition } from './statements.js';
 import type { BucketRef } from './stored-names.js';
@@ -47,7 +48,7 @@ export interface PlacementView {
   getCopyState(stored: BucketName): CopyState | undefined;
   /**
    * Lists the members that should hold a stored bucket, sorted by id. For a plain config bucket, these are
-   * the members that announce it.
+   * the members that announce it. For a shard, they are the peers in the layout, or none before the first layout.
    */
   listAssigned(stored: BucketName): readonly PeerId[];
   /**
@@ -69,6 +70,8 @@ export interface PlacementView {
     identity: { readonly key: string; readonly isGuest?: true | undefined } | undefined,
     stored: BucketName,
   ): boolean;
+  /** Lists the members among which the next layout of a bucket divides the shards, sorted by id. */
+  listShardCandidates(definition: BucketDefinition): readonly ShardCandidate[];
   /** Lists the former holders of a bucket, including those whose copies `listCopies` omits. */
   listFormerHolders(definition: BucketDefinition): readonly FormerHolder[];
   /** Returns the role of the key that has declared a peer id, or `undefined` if no trusted key has. */

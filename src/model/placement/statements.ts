@@ -56,9 +56,21 @@ const define = z
     id === CONFIG_ID ? shards === undefined : id.endsWith(createBucketId('', policy, shards)),
   );
 
+/** Assigns the shards of a definition. The highest revision wins. */
+const layout = z.object({
+  kind: z.literal('layout'),
+  ...ref,
+  revision,
+  /** Sorted. */
+  peers: z.array(peer).max(MAX_SHARDS * MAX_REPLICAS),
+  /** For each shard, the ascending indexes of its holders in `peers`. */
+  holders: z.array(z.array(z.int().nonnegative()).max(MAX_REPLICAS)).max(MAX_SHARDS),
+});
+
 /** A statement of the bucket catalog. */
 export const catalogStatement = z.discriminatedUnion('kind', [
   define,
+  layout,
   /** Deletes a definition permanently. */
   z.object({ kind: z.literal('delete'), ...ref }),
   /** Ends the `formerOn` of a definition, up to this revision. */
@@ -66,6 +78,7 @@ export const catalogStatement = z.discriminatedUnion('kind', [
 ]);
 
 export type CatalogStatement = z.output<typeof catalogStatement>;
+export type ShardLayout = z.output<typeof layout>;
 export type BucketDefinition = Extract<CatalogStatement, { kind: 'define' }>;
 
 /**

@@ -48,6 +48,8 @@ export type ReplicaInput =
    * peer.
    */
   | { readonly kind: 'evict'; readonly request: number; readonly target: string }
+  /** Moves this peer's shards to other peers. It stays a member, and serves each shard until it has moved. */
+  | { readonly kind: 'vacate' }
   /** Starts this peer's decommission: it stops counting for quorums and tombstone collection. */
   | { readonly kind: 'retire' }
   /** Evicts this peer from the cluster. Replies when a neighbour has applied the eviction. */

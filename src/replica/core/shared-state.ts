@@ -207,6 +207,8 @@ export interface ReplicaCore {
    * deleted values, so all peers must keep their tombstones until the replay has finished.
    */
   isRecovered: boolean;
+  /** Whether this peer has asked to hold no shards. It lasts until the replica restarts. */
+  isVacating: boolean;
   /** Whether this peer is being decommissioned. */
   isRetiring: boolean;
 }

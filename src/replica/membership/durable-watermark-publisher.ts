@@ -106,6 +106,7 @@ export class DurableWatermarkPublisher {
     if (!own || isEvicted(own) || this.#members.isBeyondHorizon(own, turn.wall)) return true;
     if (own.number < this.#getPreviousNumber(turn)) return true;
     if (own.writerIds[0] !== writerId || own.name !== options.name || own.url !== options.url) return true;
+    if ((own.isVacating ?? false) !== this.#core.isVacating) return true;
     if (String(own.labels ?? []) !== String(this.#labels)) return true;
     return turn.wall - stampMillis(own.number) >= options.evictAfterMs / ANNOUNCEMENTS_BEFORE_EVICTION;
   }
@@ -177,6 +178,7 @@ export class DurableWatermarkPublisher {
       vectors: flushed.vectors,
       ...(flushed.copies.length > 0 && { copies: flushed.copies }),
       ...(this.#labels.length > 0 && { labels: this.#labels }),
+      ...(this.#core.isVacating && { isVacating: true }),
       ...pickStatusStamps(valid ?? NO_STATUS_STAMPS),
     };
     if (countIntervals(record) > MAX_RECORD_INTERVALS) {

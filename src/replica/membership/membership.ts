@@ -58,6 +58,7 @@ export class Membership implements Component {
     };
     this.inputs = {
       evict: withReply((turn, { target }) => sync.publish(turn, evict(core, members, turn, target))),
+      vacate: (turn) => publisher.publishSoon(turn.now),
       retire: (turn) => retirement.retire(turn),
       evictSelf: (turn, { request, evictsKey }) => retirement.evictSelf(turn, request, evictsKey),
       flushed: (turn, { mark }) => publisher.onFlushed(turn, mark),

@@ -14,6 +14,10 @@ import type { LocalCopies } from './local-copies.js';
 const REPORT_TIMEOUT_MS = 2_000;
 /** The interval between the steps of a handover. It also limits how often a copy changes its state. */
 const POLL_MS = 250;
+/** The maximum number of shards that this peer fetches at a time. */
+const MAX_JOINING_SHARDS = 4;
+/** A joining shard without a source counts towards that maximum for this long, while its holders are dialled. */
+const SOURCE_WAIT_MS = 3_000;
 
 /** Decides when this peer opens, serves and wipes its copies. See "Copies" in docs/internals/placement.md. */
 export class CopyLifecycle {
@@ -30,6 +34,10 @@ export class CopyLifecycle {
   /** The version of the placement at the last `#reconcile`. */
   #version = -1;
   #pollAt = 0;
+  /** When each joining shard was opened, or last had a source. */
+  readonly #activeAt = new WeakMap<BucketState, number>();
+  /** The number of further shards that `#reconcile` may open. It is negative if shards are waiting. */
+  #freeSlots = 0;
 
   constructor(core: ReplicaCore, copies: LocalCopies, queries: CopyQueries, handover: Handover) {
     this.#handover = handover;
@@ -43,7 +51,7 @@ export class CopyLifecycle {
 
   end(turn: Turn): void {
     const { version } = this.#core.placement;
-    if (version !== this.#version) {
+    if (version !== this.#version || (this.#freeSlots < 0 && turn.now >= this.#pollAt)) {
       this.#version = version;
       this.#reconcile(turn);
     }
@@ -77,6 +85,9 @@ export class CopyLifecycle {
     if (catalog.version > 0)
       for (const name of this.#copies.listStored())
         if (catalog.isDeleted(parseStoredName(name))) this.#copies.delete(turn, name);
+    const isActive = (bucket: BucketState): boolean =>
+      bucket.copy === 'joining' && turn.now < (this.#activeAt.get(bucket) ?? -Infinity) + SOURCE_WAIT_MS;
+    this.#freeSlots = Math.max(0, MAX_JOINING_SHARDS - [...buckets.values()].filter(isActive).length);
     for (const definition of catalog.list())
       for (const name of listStoredNames(definition)) this.#reconcileCopy(turn, definition, name);
     const open = [...buckets.values()];
@@ -95,7 +106,8 @@ export class CopyLifecycle {
     const isWanted = placement.wantsCopy(name);
     const { policy } = definition;
     if (!bucket) {
-      if ((isFirst || isWanted) && this.#hasRoom(turn, name))
+      const isThrottled = isWanted && !isFirst && definition.shards !== undefined && --this.#freeSlots < 0;
+      if ((isFirst || isWanted) && !isThrottled && this.#hasRoom(turn, name))
         this.#copies.open(turn, name, policy, isFirst ? 'serving' : 'joining', epoch);
       else if (isRecovered && (isInitialHolder || definition.id === CONFIG_ID))
         this.#copies.putMarker(turn, name, policy, epoch);
@@ -123,6 +135,8 @@ export class CopyLifecycle {
   /** A joining copy catches up with all complete copies among its neighbours, because one may be outdated. */
   #hasCaughtUp(turn: Turn, bucket: BucketState): boolean {
     const sources = this.#queries.poll(turn, bucket);
+    const isActive = sources.length > 0 || !this.#activeAt.has(bucket);
+    if (isActive && parseStoredName(bucket.name).shard !== undefined) this.#activeAt.set(bucket, turn.now);
     const isDone = ({ link, common, firstAskedAt }: CopySource): boolean => {
       if (!common) return turn.now >= firstAskedAt + REPORT_TIMEOUT_MS;
       // No peer can apply a deferred write before its timestamp is reached.

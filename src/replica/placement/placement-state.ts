@@ -3,19 +3,25 @@ import { type BucketName, CATALOG_BUCKET, isSystemBucket, type PeerId } from '..
 import { Catalog } from '../../model/placement/catalog.js';
 import { type ConfigBucket, toConfigRef } from '../../model/placement/config-buckets.js';
 import type { CopyState } from '../../model/placement/copy-state.js';
+import type { ShardCandidate } from '../../model/placement/layout.js';
 import type { AnnouncedCopy, FormerHolder, PlacementView } from '../../model/placement/placement-view.js';
 import { type Labels, matchesSelectors, parseLabels } from '../../model/placement/selectors.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
-import { type BucketRef, CONFIG_ID, listStoredNames } from '../../model/placement/stored-names.js';
+import {
+  type BucketRef,
+  CONFIG_ID,
+  listStoredNames,
+  parseStoredName,
+} from '../../model/placement/stored-names.js';
 import type { PeerRole } from '../../model/security/role.js';
 import { getAccess, type PeerIdentity } from '../../protocol/authenticated-peer-identity.js';
-import { isDown, type MemberRecord } from '../../protocol/member-records.js';
+import { isDown, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
 import { actsAsMember, type ReplicaCore } from '../core/shared-state.js';
 
 /** Derives the placement of each bucket from the catalog, the member records and the local copies. */
 export class PlacementState implements PlacementView {
   readonly catalog = new Catalog();
-  /** Counts the changes of local copies. */
+  /** Counts the changes of this peer and its copies. */
   copyChanges = 0;
   readonly #getCore: () => ReplicaCore;
   /** The user buckets of the local config. */
@@ -65,7 +71,26 @@ export class PlacementState implements PlacementView {
 
   listAssigned(stored: BucketName): readonly PeerId[] {
     const definition = this.catalog.findOwner(stored);
-    return definition ? this.listMatching(definition.on) : this.listCopies(stored).map(({ peer }) => peer);
+    if (!definition) return this.listCopies(stored).map(({ peer }) => peer);
+    const { shard } = parseStoredName(stored);
+    if (shard === undefined) return this.listMatching(definition.on);
+    const layout = this.catalog.getLayout(definition);
+    return layout?.holders[shard]?.flatMap((index) => layout.peers[index] ?? []) ?? [];
+  }
+
+  listShardCandidates({ on }: BucketDefinition): readonly ShardCandidate[] {
+    const { self, members, isVacating } = this.#getCore();
+    return this.listMatching(on)
+      .filter((peer) => !(peer === self.peer ? isVacating : members.get(peer)?.isVacating))
+      .map((peer) => ({ peer, zone: this.getLabels(peer)['zone'] }));
+  }
+
+  /** Whether this peer can tell if another peer is a candidate for shards. */
+  isKnown(peer: PeerId): boolean {
+    const { self, members, options } = this.#getCore();
+    const record = members.get(peer);
+    if (peer === self.peer || (record && isEvicted(record))) return true;
+    return record !== undefined && (!options.trustStore || this.#findKey(peer) !== undefined);
   }
 
   /** Lists the members that match the selectors, sorted by id. */
@@ -79,6 +104,8 @@ export class PlacementState implements PlacementView {
   wantsCopy(stored: BucketName): boolean {
     const { self, buckets } = this.#getCore();
     const definition = this.catalog.findOwner(stored);
+    if (definition?.shards !== undefined)
+      return this.listAssigned(stored).includes(self.peer) && this.mayPeerHold(self.peer, stored);
     return definition ? matchesSelectors(definition.on, this.getLabels(self.peer)) : buckets.has(stored);
   }
 

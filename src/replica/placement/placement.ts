@@ -59,6 +59,10 @@ export class Placement implements Component {
     };
     this.inputs = {
       changeBucket: (turn, { request, change }) => this.#change(turn, request, change),
+      vacate: () => {
+        if (!core.isVacating) state.copyChanges++;
+        core.isVacating = true;
+      },
       restored: (turn) => this.#lifecycle.onRecovered(turn),
       flushed: (turn, { mark }) => {
         queries.onFlushed(turn, mark);
@@ -73,6 +77,7 @@ export class Placement implements Component {
       const { statement, definition } = planChange(this.#core, turn.wall, change);
       const error = this.#catalog.add(turn, statement);
       if (error) throw error;
+      this.#upkeep.onChanged(definition);
       this.#flushing.push({ mark: turn.requestFlush(this.#core), request, definition });
     } catch (error) {
       turn.reply(request, toRumeurError(error));

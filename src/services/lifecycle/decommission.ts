@@ -2,11 +2,12 @@
  * Decommissions this peer, or an unreachable peer. Each call derives the remaining steps from the current
  * state and performs the first of them, so the caller can repeat the call after any interruption.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { waitAtMost } from '../../contract/abort.js';
 import type { DecommissionProgress } from '../../contract/schemas/lock-and-admin-replies.js';
 import { RumeurError } from '../../model/base/errors.js';
-import type { PeerId } from '../../model/base/ids.js';
-import { listStoredNames, toUserName } from '../../model/placement/stored-names.js';
+import type { BucketName, PeerId } from '../../model/base/ids.js';
+import { listStoredNames, parseStoredName, toUserName } from '../../model/placement/stored-names.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { ClusterService } from '../cluster/cluster-service.js';
 import type { Admissions } from '../cluster/invite-and-evict.js';
@@ -17,6 +18,7 @@ import { handOver } from './handover.js';
 
 /** The time limit of each wait within a step. A step that exceeds it fails, and the caller repeats it. */
 const MAX_WAIT_MS = 2_000;
+const POLL_MS = 50;
 
 interface DecommissionDependencies {
   readonly engine: Engine;
@@ -84,17 +86,54 @@ function planOwnSteps(dependencies: DecommissionDependencies, target: NamedPeer)
   if (state.stage === 'done') return [];
   const evict = { description: 'evict it from the cluster', run: () => evictSelf(dependencies) };
   if (state.stage === 'handed-over') return [evict];
+  const moves = planShardMoves(engine, target);
   const steps = [
     ...planVoterChanges(dependencies, target),
     { description: 'hand over its writes', run: () => handOverAll(dependencies, target) },
     evict,
   ];
-  if (state.stage === 'draining') return steps;
+  if (state.stage === 'draining') return [...moves, ...steps];
   checkOtherCopies(engine, target);
   return [
+    ...moves,
     { description: 'drain its clients and refuse writes', run: () => state.enter('draining') },
     ...steps,
   ];
+}
+
+const isShard = (stored: BucketName): boolean => parseStoredName(stored).shard !== undefined;
+
+/** The peer stays in service while its shards move, so that a shard with one replica stays available. */
+function planShardMoves(engine: Engine, { id, name }: NamedPeer): Step[] {
+  const listShards = (): BucketName[] =>
+    engine.placement.catalog
+      .list()
+      .flatMap(listStoredNames)
+      .filter(
+        (stored) =>
+          isShard(stored) && (engine.placement.getCopyState(stored) ?? engine.placement.wantsCopy(stored)),
+      );
+  const shards = listShards();
+  const last = shards.find((stored) => {
+    const definition = engine.placement.catalog.findOwner(stored);
+    return definition && engine.placement.listShardCandidates(definition).every(({ peer }) => peer === id);
+  });
+  if (last) throw createLastCopyError(name, last);
+  const run = async (): Promise<void> => {
+    engine.enqueue({ kind: 'vacate' });
+    const deadline = performance.now() + MAX_WAIT_MS;
+    while (listShards().length > 0 && performance.now() < deadline) await sleep(POLL_MS);
+    const { length } = listShards();
+    if (length > 0)
+      throw new RumeurError(
+        'CATCHING_UP',
+        `${name} still holds ${length} ${length === 1 ? 'shard' : 'shards'}`,
+        {
+          hint: 'repeat the command. A shard moves only while all its new holders run; `bucket show` lists them. To cancel, restart this peer',
+        },
+      );
+  };
+  return shards.length > 0 ? [{ description: 'move its shards to other peers', run }] : [];
 }
 
 function planRemoval(dependencies: DecommissionDependencies, target: NamedPeer): Step[] {
@@ -123,17 +162,20 @@ function checkOtherCopies(engine: Engine, { id, name }: NamedPeer): void {
     .flatMap(listStoredNames)
     .filter((stored) => placement.listCopies(stored).some(({ peer }) => peer === id));
   const last = [...engine.buckets().map((bucket) => bucket.name), ...remote].find((stored) => {
+    if (id === engine.peerId && isShard(stored)) return false;
     // A copy that is joining cannot serve without a complete copy, and one that is leaving acknowledges nothing.
     const others = placement
       .listCopies(stored)
       .filter(({ peer, state }) => peer !== id && state === 'serving');
     return !inspector.listLiveHolders(stored).some((holder) => others.some(({ peer }) => peer === holder.id));
   });
-  if (last)
-    throw new RumeurError('INVALID_STATE', `${name} may have the last copy of bucket '${toUserName(last)}'`, {
-      hint: 'nothing was changed: first connect another permanent peer that stores this bucket on disk. `bucket update --on` assigns it to more peers',
-    });
+  if (last) throw createLastCopyError(name, last);
 }
+
+const createLastCopyError = (peer: string, stored: BucketName): RumeurError =>
+  new RumeurError('INVALID_STATE', `${peer} may have the last copy of bucket '${toUserName(stored)}'`, {
+    hint: 'nothing was changed: first connect another permanent peer that stores this bucket on disk. `bucket update --on` assigns it to more peers',
+  });
 
 const isVoter = ({ state }: ConsensusBucket, { id }: NamedPeer): boolean =>
   [...state.leadership.voters, ...(state.leadership.nextVoters ?? [])].some((voter) => voter.id === id);

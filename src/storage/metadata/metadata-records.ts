@@ -70,7 +70,7 @@ export interface ChangeMetadata {
   restored?: true;
 }
 
-export interface EncodedMember extends Pick<MemberRecord, 'copies' | 'labels'> {
+export interface EncodedMember extends Pick<MemberRecord, 'copies' | 'labels' | 'isVacating'> {
   readonly peer: PeerId;
   readonly name: string;
   readonly url: string | null;
@@ -148,6 +148,7 @@ export const encodeMember = (record: MemberRecord, getBase: BaseVectors): Encode
   writerIds: record.writerIds,
   ...(record.copies && { copies: record.copies }),
   ...(record.labels && { labels: record.labels }),
+  ...(record.isVacating && { isVacating: true }),
   vectors: record.vectors.map(([bucket, vector]) => [bucket, encodeVector(vector, getBase(bucket))]),
   status: Object.fromEntries(
     STATUS_FIELDS.filter((field) => record[field] !== STAMP_ZERO).map((field) => [
