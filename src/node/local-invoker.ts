@@ -6,7 +6,7 @@ import type { Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
 import { formatChange, STORED_CODEC } from '../contract/value-codec.js';
 import { StreamBuffer } from '../contract/stream-buffer.js';
 import type { RowChange, FeedBatch } from '../contract/types/watch-and-topic-events.js';
-import { LOCAL_ROUTER } from '../services/define-operation.js';
+import { LOCAL_ROUTER } from '../services/placement/local-router.js';
 import type { Caller, Dispatcher } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
 import { Bookmark } from '../services/watch/cursor-cache.js';

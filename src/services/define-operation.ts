@@ -86,13 +86,15 @@ export interface RoutedCall {
 /** Takes calls to a copy that serves their bucket. See docs/internals/placement.md. */
 export interface Router {
   /** Runs an authorized call. @param bucket the user's name of a bucket that is not plain */
-  route(
+  readonly route: (
     operation: Operation,
     caller: Caller,
     args: readonly unknown[],
     options: Options,
     bucket: string,
-  ): MaybePromise<Reply>;
+  ) => MaybePromise<Reply>;
+  /** Runs an authorized call on one shard or unsharded bucket. `options.bucket` is its stored name. */
+  run(operation: Operation, caller: Caller, args: readonly unknown[], options: Options): MaybePromise<Reply>;
   /**
    * Runs a call at this peer or at a holder, after the caller's earlier calls for the stored bucket have
    * started. If a copy refuses it, the router tries another.
@@ -100,13 +102,6 @@ export interface Router {
    */
   submit(caller: Caller, stored: BucketName, call: RoutedCall): MaybePromise<Reply>;
 }
-
-/** A router that never forwards. A snapshot uses it, because a holder's reply is not part of the snapshot. */
-export const LOCAL_ROUTER: Router = {
-  route: (operation, caller, args, options, bucket) =>
-    operation.execute(caller, args, { ...options, bucket: caller.service.placement.resolveLocal(bucket) }),
-  submit: (_caller, _stored, call) => call.runLocal(),
-};
 
 /** The client or program that calls a handler. */
 export interface Caller extends ParseContext {

@@ -168,9 +168,8 @@ export class FakeService {
     return { bucket, key, policy: 'lww', writes: [], replaced: [], more: false };
   }
 
-  buckets(): Record<string, BucketInfo> {
-    const rows = [...this.#buckets].map(([name, { size }]) => [name, { policy: 'lww' as const, keys: size }]);
-    return Object.fromEntries(rows) as Record<string, BucketInfo>;
+  describe(bucket: string): BucketInfo {
+    return { policy: 'lww', keys: this.#rows(bucket).size };
   }
 
   evict(target: string): Promise<void> {

@@ -14,8 +14,8 @@ export function addDocsRoutes(app: FastifyInstance, service: Services, name: str
   const getExampleBucket =
     (request: FastifyRequest) =>
     (policy: string): string => {
-      const buckets = Object.entries(listVisibleBuckets({ service, auth: app.getAuthContext(request) }));
-      return buckets.find(([, bucket]) => bucket.policy === policy)?.[0] ?? policy;
+      const buckets = listVisibleBuckets({ service, auth: app.getAuthContext(request) });
+      return buckets.find(({ bucket }) => bucket.policy.name === policy)?.bucket.label ?? policy;
     };
   app.get('/', (request, reply) =>
     reply

@@ -1,5 +1,5 @@
 import { ALL_KEYS, CLUSTER, SOME_KEY } from '../../model/security/grant.js';
-import type { BucketInfo } from '../../contract/schemas/status.js';
+import type { ResolvedBucket } from '../placement/bucket-names.js';
 import type { Caller, AuthContext } from '../define-operation.js';
 
 /**
@@ -19,21 +19,17 @@ export const ALLOW_ALL: AuthContext = {
 export const canReadCluster = (auth: AuthContext): boolean => auth.isAllowed('read', CLUSTER, ALL_KEYS);
 
 /**
- * Lists the buckets that the caller may use. A bucket's statistics are included only if the caller may read
+ * Lists the buckets that the caller may use. It may see a bucket's statistics only if it may read
  * the whole bucket or the cluster status.
  */
 export function listVisibleBuckets({
   service,
   auth,
-}: Pick<Caller, 'service' | 'auth'>): Record<string, Partial<BucketInfo>> {
-  const copies = service.kv.buckets();
-  const shown = service.placement.list().flatMap((bucket): [string, Partial<BucketInfo>][] => {
-    const { name, label, policy, stored } = bucket;
-    const unmeasured = { policy: policy.name };
-    if (canReadCluster(auth) || auth.isAllowed('read', name, ALL_KEYS))
-      return [[label, stored.map((one) => copies[one])[0] ?? unmeasured]];
+}: Pick<Caller, 'service' | 'auth'>): { readonly bucket: ResolvedBucket; readonly mayCount: boolean }[] {
+  return service.placement.list().flatMap((bucket) => {
+    const { name } = bucket;
+    const mayCount = canReadCluster(auth) || auth.isAllowed('read', name, ALL_KEYS);
     const isAccessible = auth.isAllowed('read', name, SOME_KEY) || auth.isAllowed('write', name, SOME_KEY);
-    return isAccessible ? [[label, unmeasured]] : [];
+    return mayCount || isAccessible ? { bucket, mayCount } : [];
   });
-  return Object.fromEntries(shown);
 }

@@ -93,14 +93,12 @@ export class KvService implements Reads, EngineListener {
   }
 
   buckets(): Record<string, BucketInfo> {
-    return Object.fromEntries(
-      this.#engine
-        .buckets()
-        .map((bucket) => [
-          bucket.name,
-          this.#engine.inspector.describeBucket(bucket, this.#ephemeral.countExpiring(bucket.name)),
-        ]),
-    );
+    return Object.fromEntries(this.#engine.buckets().map(({ name }) => [name, this.describe(name)]));
+  }
+
+  describe(name: string): BucketInfo {
+    const bucket = this.#engine.bucket(name);
+    return this.#engine.inspector.describeBucket(bucket, this.#ephemeral.countExpiring(bucket.name));
   }
 
   read(name: string, key: string): MaybePromise<string | undefined> {

@@ -28,6 +28,8 @@ import { EPHEMERAL_OPTIONS, writeEphemeral } from '../ephemeral/operations.js';
 import type { Page, Row, WriteResult } from '../../contract/types/rows.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { WriteOp } from '../../model/write-op.js';
+import { countKeys } from '../placement/count-keys.js';
+import { routeCount, routeKeyList, routeScan } from '../placement/route-call.js';
 import { runInvalidate } from './writes/bulk-delete-checks.js';
 import { clearRange } from './writes/clear.js';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
@@ -150,6 +152,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'keyList',
     http: { method: 'POST', path: '/get-many', list: 'values' },
+    route: routeKeyList,
     handler: ({ service: { kv }, codec }, [keys], options) =>
       andThen(
         readWithConsistency(kv, options, () => kv.readMany(getBucket(options), keys)),
@@ -195,6 +198,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     http: { method: 'GET', path: '/keys', list: 'keys' },
     handler: (caller, _args, options) => readPage(caller, options, KEYS_ONLY),
     streamsPages: true,
+    route: routeScan,
   }),
   defineOperation({
     name: 'entries',
@@ -206,6 +210,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     http: { method: 'GET', path: '/entries', list: 'entries' },
     handler: (caller, _args, options) => readPage(caller, options, createEntryFormat(caller, options)),
     streamsPages: true,
+    route: routeScan,
   }),
   defineOperation({
     name: 'clear',
@@ -215,6 +220,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'range',
     http: { method: 'DELETE', path: '/keys' },
+    route: routeCount,
     handler: async ({ service, signal }, _args, options) => ({
       value: {
         count: await clearRange(service.kv, getBucket(options), parseRange(options), { ...options, signal }),
@@ -231,6 +237,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'range',
     policies: ['lww', 'leader'],
     http: { method: 'POST', path: '/invalidate' },
+    route: routeCount,
     handler: async ({ service, auth }, _args, options) => ({
       value: { count: await runInvalidate(service, getBucket(options), options, auth.callerId) },
     }),
@@ -297,7 +304,16 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'own',
     http: { method: 'GET', path: '/buckets' },
-    handler: (caller) => ({ value: listVisibleBuckets(caller) }),
+    handler: async (caller) => {
+      const rows = listVisibleBuckets(caller).map(
+        async ({ bucket, mayCount }) =>
+          [
+            bucket.label,
+            mayCount ? await countKeys(caller, bucket) : { policy: bucket.policy.name },
+          ] as const,
+      );
+      return { value: Object.fromEntries(await Promise.all(rows)) };
+    },
   }),
 ];
 

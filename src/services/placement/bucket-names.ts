@@ -94,7 +94,9 @@ export class BucketNames {
   resolveOne(given: string): BucketName {
     const [stored, second] = this.resolve(given).stored;
     if (stored !== undefined && second === undefined) return stored;
-    throw new RumeurError('CROSS_SHARD', `this operation does not support the sharded bucket '${given}'`);
+    throw new RumeurError('CROSS_SHARD', `this operation does not support the sharded bucket '${given}'`, {
+      hint: 'docs/guides/sharding.md lists what works on a sharded bucket',
+    });
   }
 
   createUnknownError(given: string): RumeurError {

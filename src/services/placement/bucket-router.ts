@@ -7,9 +7,11 @@ import type { Delivery } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
 import type { Caller, Operation, RoutedCall, Router } from '../define-operation.js';
 import type { Forwarder } from './forwarding/forwarder.js';
+import { routeByKey } from './route-call.js';
 
 /** Runs each call on this peer's copy if it is serving, and otherwise at a holder. */
 export class BucketRouter implements Router, EngineListener {
+  readonly route = routeByKey;
   readonly #engine: Engine;
   readonly #getBaseCaller: () => Caller;
   #forwarder: Forwarder | undefined;
@@ -25,15 +27,8 @@ export class BucketRouter implements Router, EngineListener {
     engine.addListener(this);
   }
 
-  route(
-    operation: Operation,
-    caller: Caller,
-    args: readonly unknown[],
-    options: Options,
-    bucket: string,
-  ): MaybePromise<Reply> {
-    const stored = caller.service.placement.resolveOne(bucket);
-    return this.submit(caller, stored, createCall(operation, caller, args, { ...options, bucket: stored }));
+  run(operation: Operation, caller: Caller, args: readonly unknown[], options: Options): MaybePromise<Reply> {
+    return this.submit(caller, options.bucket as BucketName, createCall(operation, caller, args, options));
   }
 
   submit(caller: Caller, stored: BucketName, call: RoutedCall): MaybePromise<Reply> {

@@ -8,6 +8,7 @@ import type { Engine } from '../../../runtime/replica-engine-interface.js';
 import { ALLOW_ALL } from '../../auth/allow-all.js';
 import type { Caller, Operation } from '../../define-operation.js';
 import { findOperation, validateOptions } from '../../dispatcher.js';
+import { COUNT_KEYS } from '../count-keys.js';
 import { MARKING_CODEC } from './marked-values.js';
 import type { PacketOf, RelayStream } from './relay-stream.js';
 import { LocalOwner } from '../../ephemeral/local-owner.js';
@@ -18,7 +19,7 @@ import { FIND_CURSOR, PULL_FEED } from '../../watch/routed-streams.js';
 const MAX_LINK_BACKLOG_BYTES = 32 * 2 ** 20;
 
 /** The operations that only peers call. */
-const PEER_OPERATIONS: readonly Operation[] = [FIND_CURSOR, PULL_FEED, SETTLE_KEYS];
+const PEER_OPERATIONS: readonly Operation[] = [COUNT_KEYS, FIND_CURSOR, PULL_FEED, SETTLE_KEYS];
 
 /** Whether a call fetches a part of the forwarding peer's backup. It never includes the trust records. */
 const isBackupCall = (name: string, options: object): boolean =>

@@ -1,0 +1,22 @@
+import type { BucketName } from '../../model/base/ids.js';
+import { RumeurError } from '../../model/base/errors.js';
+import { parseStoredName } from '../../model/placement/stored-names.js';
+import type { Router } from '../define-operation.js';
+import { routeByKey } from './route-call.js';
+
+/** A router that never forwards. A snapshot uses it, because a holder's reply is not part of the snapshot. */
+export const LOCAL_ROUTER: Router = {
+  route: routeByKey,
+  run(operation, caller, args, options) {
+    const stored = options.bucket as BucketName;
+    if (caller.service.placement.engine.placement.getCopyState(stored) === 'serving')
+      return operation.execute(caller, args, options);
+    const { name, shard = null } = parseStoredName(stored);
+    const subject = `${shard === null ? '' : `shard ${shard} of `}bucket '${name}'`;
+    throw new RumeurError('BUCKET_UNAVAILABLE', `this peer does not serve ${subject}`, {
+      hint: 'a snapshot covers only the copies of its own peer; read without a snapshot',
+      details: { bucket: name, shard },
+    });
+  },
+  submit: (_caller, _stored, call) => call.runLocal(),
+};

@@ -1,0 +1,173 @@
+/** Selects the shards of a call, and combines their replies. An unsharded bucket has one stored name. */
+import { MAX_PAGE_BYTES, DEFAULT_PAGE_ROWS } from '../../contract/limits.js';
+import type { MaybePromise } from '../../contract/maybe-promise.js';
+import type { Reply } from '../../contract/operation.js';
+import type { Options } from '../../contract/shared-options.js';
+import { JsonText } from '../../contract/value-codec.js';
+import { quote } from '../../contract/did-you-mean.js';
+import { compareUtf8 } from '../../model/base/bytes.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import { RumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import {
+  formatSession,
+  limitToken,
+  MAX_WIRE_TOKEN_LENGTH,
+  mergeReply,
+  OVERFLOW_TOKEN,
+  parseSession,
+} from '../../model/base/session-token.js';
+import { findHashTag, findShard } from '../../model/placement/find-shard.js';
+import type { Caller, Operation, Router } from '../define-operation.js';
+
+/** A shard may return at least this many bytes for a page. */
+const MIN_SHARD_PAGE_BYTES = 2 ** 14;
+
+/** A key, or an object that has one. */
+type Keyed = string | { readonly key: string };
+
+const getKey = (item: Keyed): string => (typeof item === 'string' ? item : item.key);
+
+/** Returns the stored name of the shard that holds a key. */
+export const pickShard = (stored: readonly BucketName[], key: string): BucketName =>
+  stored[stored.length === 1 ? 0 : findShard(key, stored.length)] as BucketName;
+
+/** Lists the shards that can hold keys with a prefix. A complete hash tag in the prefix selects one shard. */
+export const pickShards = (stored: readonly BucketName[], prefix = ''): readonly BucketName[] =>
+  findHashTag(prefix) === undefined ? stored : [pickShard(stored, prefix)];
+
+/** Validates the first argument, and returns its keys. */
+function parseKeys(operation: Operation, caller: Caller, given: unknown, options: Options): string[] {
+  const parsed = operation.args[0]?.parse(given, caller, options) as Keyed | Keyed[] | undefined;
+  return [parsed ?? []].flat().map(getKey);
+}
+
+/** The default route. It sends a call to the one shard of its keys. @throws `CROSS_SHARD` */
+export const routeByKey: Router['route'] = (operation, caller, args, options, name) => {
+  const { placement } = caller.service;
+  const { stored } = placement.resolve(name);
+  const run = (bucket: BucketName): MaybePromise<Reply> =>
+    caller.router.run(operation, caller, args, { ...options, bucket });
+  const [subject] = args;
+  if (stored.length === 1 || typeof subject === 'string') return run(pickShard(stored, subject as string));
+  if (operation.resource === 'range' || operation.resource === 'rangeContent')
+    return run(placement.resolveOne(name));
+  const [first = '', ...others] = parseKeys(operation, caller, subject, options);
+  const shard = pickShard(stored, first);
+  const stray = others.find((key) => pickShard(stored, key) !== shard);
+  if (stray === undefined) return run(shard);
+  throw new RumeurError(
+    'CROSS_SHARD',
+    `the keys ${quote(first)} and ${quote(stray)} are in different shards of bucket '${name}'; nothing was written`,
+    { hint: 'give the keys of a batch the same hash tag, as in `{user7}/cart`, or write them one by one' },
+  );
+};
+
+/** Waits for the calls of all shards, even if one fails. Returns their replies and their merged session. */
+export async function gather(
+  options: Options,
+  calls: readonly (() => MaybePromise<Reply>)[],
+): Promise<[replies: Reply[], rest: Pick<Reply, 'session'>]> {
+  const started = calls.map(async (call) => call());
+  await Promise.allSettled(started);
+  const replies = await Promise.all(started);
+  const tokens = replies.flatMap(({ session }) => session ?? []);
+  if (tokens.length === 0) return [replies, {}];
+  if (tokens.includes(OVERFLOW_TOKEN)) return [replies, { session: OVERFLOW_TOKEN }];
+  const sent = parseSession(options.session);
+  const merged = tokens.reduce((session, token) => mergeReply(session, sent, parseSession(token)), sent);
+  return [replies, { session: limitToken(formatSession(merged), MAX_WIRE_TOKEN_LENGTH) }];
+}
+
+/** Routes `getMany`. Each shard answers from one consistent state of its own. */
+export const routeKeyList: Router['route'] = (operation, caller, args, options, name) => {
+  const { stored } = caller.service.placement.resolve(name);
+  if (stored.length === 1) return routeByKey(operation, caller, args, options, name);
+  const keys = parseKeys(operation, caller, args[0], options);
+  const groups = new Map<BucketName, string[]>();
+  for (const key of keys) getOrCreate(groups, pickShard(stored, key), () => []).push(key);
+  const calls = [...groups].map(
+    ([bucket, group]) =>
+      () =>
+        caller.router.run(operation, caller, [group], { ...options, bucket }),
+  );
+  return gather(options, calls).then(([replies, rest]) => {
+    const rows = new Map(replies.flatMap(({ value }) => value as Keyed[]).map((row) => [getKey(row), row]));
+    const value = keys.map((key) => rows.get(key));
+    if (value.length > 1 && value.reduce((sum, row) => sum + measureValue(row), 0) > MAX_PAGE_BYTES)
+      throw new RumeurError('BATCH_TOO_LARGE', `the values total more than ${MAX_PAGE_BYTES} bytes`, {
+        hint: 'read fewer keys in one call',
+      });
+    return { value, ...rest };
+  });
+};
+
+/** Runs a call at each shard that its prefix selects, and combines the replies if there are several. */
+function fanOut(
+  [operation, caller, args, options, name]: Parameters<Router['route']>,
+  combine: (replies: Reply[]) => Reply,
+  narrow: (shards: number) => [Caller, Options] = () => [caller, options],
+): MaybePromise<Reply> {
+  const shards = pickShards(caller.service.placement.resolve(name).stored, options.prefix);
+  const [partCaller, partOptions] = shards.length === 1 ? [caller, options] : narrow(shards.length);
+  const run = (bucket: BucketName): MaybePromise<Reply> =>
+    caller.router.run(operation, partCaller, args, { ...partOptions, bucket });
+  if (shards.length === 1) return run(shards[0] as BucketName);
+  return gather(
+    options,
+    shards.map((bucket) => () => run(bucket)),
+  ).then(([replies, rest]) => ({ ...combine(replies), ...rest }));
+}
+
+/** Routes a bulk delete, whose reply is a count. */
+export const routeCount: Router['route'] = (...call) =>
+  fanOut(call, (replies) => ({
+    value: { count: replies.reduce((sum, { value }) => sum + (value as { count: number }).count, 0) },
+  }));
+
+/** Routes a page of an ordered scan. Each shard supplies somewhat more than its share of the page. */
+export const routeScan: Router['route'] = (...call) => {
+  const [, caller, , options] = call;
+  const { limit = DEFAULT_PAGE_ROWS, reverse = false } = options;
+  const { maxPageBytes = MAX_PAGE_BYTES } = caller;
+  return fanOut(
+    call,
+    (pages) => mergePages(pages, limit, maxPageBytes, reverse),
+    (shards) => [
+      withPageBytes(caller, Math.max(MIN_SHARD_PAGE_BYTES, Math.ceil(maxPageBytes / shards))),
+      { ...options, limit: Math.min(limit, Math.ceil((1.25 * limit) / shards) + 16) },
+    ],
+  );
+};
+
+/** A spread loses the methods of a class instance. A scan needs only `disconnectSignal`. */
+const withPageBytes = (caller: Caller, maxPageBytes: number): Caller => ({
+  ...caller,
+  maxPageBytes,
+  ...(caller.disconnectSignal && { disconnectSignal: caller.disconnectSignal.bind(caller) }),
+});
+
+/** The merged page ends where the first unfinished page ends, because that shard may have the next key. */
+export function mergePages(
+  pages: readonly Reply[],
+  limit: number,
+  maxBytes: number,
+  reverse: boolean,
+): Reply {
+  const compare = (a: string, b: string): number => (reverse ? compareUtf8(b, a) : compareUtf8(a, b));
+  const [end] = pages.flatMap(({ after }) => after ?? []).sort(compare);
+  const rows = pages
+    .flatMap(({ value }) => value as Keyed[])
+    .filter((row) => end === undefined || compare(getKey(row), end) <= 0)
+    .sort((a, b) => compare(getKey(a), getKey(b)));
+  let bytes = 0;
+  const cut = rows.findIndex((row, i) => ((bytes += measureValue(row)) > maxBytes && i > 0) || i === limit);
+  const value = cut < 0 ? rows : rows.slice(0, cut);
+  const after = cut < 0 ? end : getKey(value[cut - 1] as Keyed);
+  return after === undefined ? { value } : { value, more: true, after };
+}
+
+function measureValue(row: unknown): number {
+  const { value } = (row ?? {}) as { readonly value?: unknown };
+  return value instanceof JsonText ? value.text.length : typeof value === 'string' ? value.length : 0;
+}
