@@ -7,6 +7,7 @@ import { print, formatName } from '../output.js';
 /** The result of `explain` when it is called with the `raw` option, which returns values as JSON text. */
 export interface RawExplanation {
   readonly bucket: string;
+  readonly shard?: number;
   readonly key: string;
   readonly policy: string;
   readonly writes: readonly (ExplainedWrite & {
@@ -49,8 +50,10 @@ export function formatExplanationJson({ writes, ...header }: RawExplanation): st
   return `{"writes":[${rows.join(',')}],${JSON.stringify(header).slice(1)}`;
 }
 
-export function formatExplanation({ bucket, key, policy, writes, replaced, more }: RawExplanation): string {
-  const lines = [`${formatName(key)}  (bucket ${bucket}, policy ${policy})`];
+export function formatExplanation(explanation: RawExplanation): string {
+  const { bucket, shard, key, policy, writes, replaced, more } = explanation;
+  const place = `bucket ${bucket}${shard === undefined ? '' : `, shard ${shard}`}`;
+  const lines = [`${formatName(key)}  (${place}, policy ${policy})`];
   if (writes.length === 0) lines.push('no current value');
   for (const write of writes) {
     lines.push('', `${formatSubject(write.member)}${formatContent(write)}`, ...formatProvenance(write));

@@ -18,12 +18,12 @@ export const command: CommandModule = {
   async run(context) {
     const { session } = context;
     const [client, key] = [await session.connect(), getArgument(context, 0)];
-    const { bucket, writes } = (await client.call('explain', key, session.eventOptions()))
+    const { bucket, shard, writes } = (await client.call('explain', key, session.eventOptions()))
       .value as Explanation;
     const last = writes.toSorted((a, b) => (a.timestamp < b.timestamp ? -1 : 1)).at(-1);
     if (!last) throw new RumeurError('NOT_FOUND', `this peer has no write for key ${JSON.stringify(key)}`);
     const [trace, clusterStatus] = await Promise.all([
-      client.call('trace', last.version, { bucket }),
+      client.call('trace', last.version, { bucket, shard }),
       client.call('clusterStatus', {}),
     ]);
     await print(

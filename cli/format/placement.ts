@@ -20,10 +20,9 @@ export function formatWarning(warning: BucketWarning): string {
 /** Returns a line for each bucket that has selectors or shards. */
 export function formatPlacementLines({ placement = {} }: Status): string[] {
   return Object.entries(placement).map(([bucket, summary]) => {
-    const [line, progress] = [
-      formatName(`bucket ${bucket}: ${describePlacement(summary)}`),
-      describeProgress(summary),
-    ];
+    const here = summary.shards === null ? '' : `; this peer holds ${summary.copies.here}`;
+    const line = formatName(`bucket ${bucket}: ${describePlacement(summary)}${here}`);
+    const progress = describeProgress(summary);
     return progress === undefined ? line : pc.yellow(`${line}; ${progress}`);
   });
 }

@@ -94,6 +94,7 @@ export function BucketPlacement({
           {message}: {hint}
         </p>
       ))}
+      <Progress details={details} />
       <Holders details={details} />
       {details.revision === 0 ? (
         <small>Config files declare this bucket. To change or remove it, edit them.</small>
@@ -104,6 +105,17 @@ export function BucketPlacement({
         </>
       )}
     </section>
+  );
+}
+
+function Progress({ details }: Pick<Props, 'details'>): VNode | null {
+  const assigned = details.placement.flatMap(({ holders }) => holders.filter((holder) => holder.assigned));
+  const complete = assigned.filter(({ state }) => state === 'serving').length;
+  return complete === assigned.length ? null : (
+    <label>
+      Moving: {complete} of {assigned.length} copies are complete
+      <progress value={complete} max={assigned.length} />
+    </label>
   );
 }
 

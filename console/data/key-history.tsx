@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
 import type { ReplacedWrite } from '../../src/contract/schemas/kv-replies.js';
+import { formatWriteId } from '../network/use-selected-write.js';
 import { href } from '../base/route.js';
 import { formatDuration } from '../base/format.js';
 import { formatPreview, formatTime, type KeyState, type KeyWrite, formatWriter } from './key-state.js';
@@ -11,7 +12,7 @@ const ARRIVAL_LABELS = { push: '', delta: ' by anti-entropy', repair: ' by repai
 
 /** Lists the writes to a key that this peer has a record of, most recently received first. */
 export function KeyHistory({ keyState }: { readonly keyState: KeyState }): VNode | null {
-  const { bucket, policy, writes, replaced, values, more } = keyState;
+  const { policy, writes, replaced, values, more } = keyState;
   const steps = [...writes, ...replaced.map(toKeyWrite)].sort(
     (a, b) => (b.received?.at ?? 0) - (a.received?.at ?? 0) || (a.timestamp < b.timestamp ? 1 : -1),
   );
@@ -35,7 +36,10 @@ export function KeyHistory({ keyState }: { readonly keyState: KeyState }): VNode
                     ` Ephemeral, hosted by ${ephemeral.host.name ?? 'an unknown peer'}: ${ephemeral.state}.`}
                   {!writes.includes(step) && ' Superseded.'}{' '}
                   {policy !== 'leader' && (
-                    <a class="link" href={href(['network'], { write: `${bucket}.${version}` })}>
+                    <a
+                      class="link"
+                      href={href(['network'], { write: formatWriteId({ ...keyState, version }) })}
+                    >
                       Trace
                     </a>
                   )}

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Propagation, WriteId } from '../../src/contract/schemas/diagnostics.js';
+import type { Explanation } from '../../src/contract/types/explain-key-result.js';
 import { isJson } from '../../src/model/base/is-json.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { ConsoleClient } from '../base/client.js';
@@ -88,7 +89,9 @@ function WriteForm({ clusterStatus, client, onWritten }: Props): VNode {
       text,
       options,
     );
-    onWritten({ bucket, version });
+    const isSharded = typeof clusterStatus.placement?.[bucket]?.shards === 'number';
+    const { shard } = isSharded ? await client.call<Explanation>('explain', key, { bucket }) : {};
+    onWritten({ bucket, version, ...(shard !== undefined && { shard }) });
   };
   return (
     <form

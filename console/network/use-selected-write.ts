@@ -9,7 +9,8 @@ import { type Playhead, useAutoplay } from '../visualization/playhead.js';
 const DWELL_MS = 4_000;
 
 /** Formats a write id for the URL. */
-export const formatWriteId = ({ bucket, version }: WriteId): string => `${bucket}.${version}`;
+export const formatWriteId = ({ bucket, shard, version }: WriteId): string =>
+  `${bucket}.${shard === undefined ? '' : `${shard}.`}${version}`;
 
 const isEverywhere = ({ bucket, arrivals }: Trace, { peers, placement }: ClusterStatus): boolean =>
   arrivals.length >= (placement?.[bucket]?.replicas ?? Infinity) ||
@@ -55,7 +56,11 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
       const known = last.current;
       if (known && formatWriteId(known) === id && isEverywhere(known, clusterStatus)) return known;
       const parts = id.split('.');
-      return client.call<Trace>('trace', parts.slice(-2).join('.'), { bucket: parts.slice(0, -2).join('.') });
+      const [bucket, shard] = parts.slice(0, -2);
+      return client.call<Trace>('trace', parts.slice(-2).join('.'), {
+        bucket,
+        ...(shard && { shard: Number(shard) }),
+      });
     },
     400,
     [id],

@@ -442,9 +442,10 @@ export interface Admin {
    * Returns when each peer received a write, from which peer, and over how many hops. Each peer remembers at
    * least its last 5,000 writes.
    * @param version the version that `set` returned
+   * @param options a sharded bucket requires `shard`, which `explain` returns
    * @throws `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `OVERLOADED`
    */
-  trace(version: string, options?: BucketOption): Promise<Trace>;
+  trace(version: string, options?: BucketOption & { readonly shard?: number | undefined }): Promise<Trace>;
   /** Returns the metrics of the peer for the last ten minutes, one sample for every two seconds. */
   recentMetrics(options?: AbortOption): Promise<RecentMetrics>;
 }

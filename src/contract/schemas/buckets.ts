@@ -80,9 +80,10 @@ export const placementSummary = bucketDetails
     access: z.enum(['local', 'forwarded', 'none']),
     /**
      * The copies in the cluster, over all shards: how many should exist, how many of those are complete, and
-     * how many others exist. Data is moving while `complete` is less than `assigned`.
+     * how many others exist. `here` counts those of this peer. Data is moving while `complete` is less than
+     * `assigned`.
      */
-    copies: z.strictObject({ assigned: count, complete: count, surplus: count }),
+    copies: z.strictObject({ assigned: count, complete: count, surplus: count, here: count }),
   });
 /** The placement of a bucket that has selectors or shards. @interface */
 export type PlacementSummary = Infer<typeof placementSummary>;

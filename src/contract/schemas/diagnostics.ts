@@ -60,8 +60,8 @@ const linkSummary = z.object({
 /** A link, as reported by one of its two peers. @interface */
 export type LinkSummary = Infer<typeof linkSummary>;
 
-const writeId = z.object({ bucket, version: text.refine(isDotText) });
-/** Identifies a write. A version is unique only within its bucket. @interface */
+const writeId = z.object({ bucket, shard: count.exactOptional(), version: text.refine(isDotText) });
+/** Identifies a write. A version is unique only within its bucket, or within its `shard`. @interface */
 export type WriteId = Infer<typeof writeId>;
 
 const recentWrite = writeId.extend({

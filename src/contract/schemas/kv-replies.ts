@@ -140,6 +140,7 @@ export type ReplacedWrite = Infer<typeof replacedWrite>;
 
 export const explanation = z.strictObject({
   bucket: z.string(),
+  shard: z.int().exactOptional(),
   key,
   policy,
   writes: z.array(

@@ -15,6 +15,8 @@ export interface CurrentWrite extends ExplainedWrite {
 /** The current writes of a key, the writes that they replaced, and the origin of each write. */
 export interface Explanation {
   readonly bucket: string;
+  /** The shard of the key, if the bucket is sharded. */
+  readonly shard?: number;
   readonly key: string;
   readonly policy: BucketPolicy;
   /**

@@ -1,9 +1,15 @@
 import * as z from 'zod';
 import { isDotText } from '../../model/vector/dot.js';
+import { MAX_SHARDS } from '../../model/placement/stored-names.js';
 import { KEY } from '../../contract/shared-arguments.js';
 import { andThen } from '../../contract/maybe-promise.js';
 import { getBucket, pickOptions } from '../../contract/shared-options.js';
-import { defineArgument, flagOption } from '../../contract/parameter-builders.js';
+import {
+  defineArgument,
+  flagOption,
+  integerOption,
+  invalidArgument,
+} from '../../contract/parameter-builders.js';
 import { FAULT } from '../../contract/demo-fault.js';
 import type { CurrentWrite } from '../../contract/types/explain-key-result.js';
 import { readWithConsistency } from '../consensus/linearizable-read.js';
@@ -69,13 +75,26 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     summary:
       'returns how a write spread: for each peer, the delay in milliseconds, the sender and the hop count',
     args: [VERSION],
-    options: pickOptions('bucket'),
+    options: {
+      ...pickOptions('bucket'),
+      shard: integerOption(
+        'required for a sharded bucket: the shard, as returned by `explain`',
+        0,
+        MAX_SHARDS - 1,
+      ),
+    },
     output: ({ reply, trace }) => reply(trace),
     access: 'read',
     resource: 'everything',
     http: { method: 'GET', path: '/trace/{version}' },
     handler: async ({ service }, [version], options) => {
-      const bucket = service.placement.resolveOne(getBucket(options));
+      const { stored } = service.placement.resolve(getBucket(options));
+      const bucket = stored[options.shard ?? (stored.length > 1 ? -1 : 0)];
+      if (bucket === undefined)
+        throw invalidArgument(
+          `option "shard" must be from 0 to ${stored.length - 1}`,
+          '`explain` returns the shard of a key',
+        );
       return { value: await service.diagnostics.monitor.trace({ bucket, version }) };
     },
   }),

@@ -174,14 +174,16 @@ export class SessionService implements EngineListener {
 
   #checkCluster({ cluster }: Session): void {
     if (cluster === '' || cluster === this.#cluster) return;
-    if (this.#engine.inspector.isUnjoined && this.#status.health().sync !== undefined)
+    if (this.#engine.inspector.isUnjoined && this.#status.readiness().sync !== undefined)
       throw new RumeurError('SESSION_BEHIND', 'this peer has not joined its cluster yet', {
         hint: 'retry, or use another peer',
       });
     throw createInvalidSessionError('belongs to a cluster with another name, or predates a rebuild');
   }
 
-  /** Runs a write that depends on the session. Readers infer the earlier writes of this peer by themselves. */
+  /**
+   * Runs a write that depends on the session. Readers infer the earlier writes of this peer by themselves.
+   */
   #writeAfter(session: Session, name: BucketName, write: () => MaybePromise<Reply>): MaybePromise<Reply> {
     const { writerId } = this.#engine.inspector;
     const rows = [...session.rows.values()].filter((row) => row.bucket === name && row.writerId !== writerId);
@@ -225,7 +227,7 @@ export class SessionService implements EngineListener {
       if (!missing || vector.covers(missing)) missing = findMissingWrite(session, bucket, vector);
       if (missing) return false;
       // Every member has the pruned writes. A new peer has them after its first sync.
-      return !session.isPruned || (this.#hasSynced ||= this.#status.health().sync === undefined);
+      return !session.isPruned || (this.#hasSynced ||= this.#status.readiness().sync === undefined);
     };
   }
 

@@ -97,10 +97,11 @@ function countKeys({ peers }: ClusterStatus): Record<string, number> {
   return Object.fromEntries(counts);
 }
 
-export const nameWrite = <T extends { readonly bucket: string }>(placement: PlacementView, write: T): T => ({
-  ...write,
-  bucket: toDisplayName(placement, write.bucket),
-});
+/** Replaces a stored name with the user's name and the shard. */
+export function nameWrite<T extends { readonly bucket: string }>(placement: PlacementView, write: T): T {
+  const { shard } = parseStoredName(write.bucket as BucketName);
+  return { ...write, bucket: toDisplayName(placement, write.bucket), ...(shard !== undefined && { shard }) };
+}
 
 const nameRefusals = <T extends PeerSync | LinkSummary>(placement: PlacementView, row: T): T =>
   row.refused ? { ...row, refused: groupByName(placement, row.refused, (first) => first) } : row;

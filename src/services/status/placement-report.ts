@@ -20,7 +20,14 @@ export function reportPlacement(
       const holders = placement.flatMap((shard) => shard.holders);
       const access = findAccess(engine, config, holders);
       if (on.length > 0 || shards !== null)
-        placed.set(bucket, { policy, on, shards, replicas, access, copies: countCopies(holders) });
+        placed.set(bucket, {
+          policy,
+          on,
+          shards,
+          replicas,
+          access,
+          copies: countCopies(holders, engine.peerId),
+        });
       return access === 'none' ? [] : warnings.map((warning) => ({ bucket, ...warning }));
     },
   );
@@ -42,8 +49,9 @@ function findAccess(
   return engine.inspector.peers().some(({ id }) => ids.has(id)) ? 'forwarded' : 'none';
 }
 
-function countCopies(holders: readonly BucketHolder[]): PlacementSummary['copies'] {
+function countCopies(holders: readonly BucketHolder[], self: string): PlacementSummary['copies'] {
   const assigned = holders.filter((holder) => holder.assigned);
   const complete = assigned.filter(({ state }) => state === 'serving').length;
-  return { assigned: assigned.length, complete, surplus: holders.length - assigned.length };
+  const here = holders.filter(({ id, state }) => id === self && state !== 'pending').length;
+  return { assigned: assigned.length, complete, surplus: holders.length - assigned.length, here };
 }

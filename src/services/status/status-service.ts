@@ -13,7 +13,7 @@ import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.js';
 import type { BucketNames } from '../placement/bucket-names.js';
 import { nameReplication } from './bucket-names.js';
-import { HealthChecker, ReadinessWaiter } from './health.js';
+import { HealthChecker, type Readiness, ReadinessWaiter } from './health.js';
 import { type PlacementReport, reportPlacement } from './placement-report.js';
 import { PeerReporter } from './peer-reporter.js';
 import { filterByBucket } from './single-bucket-status.js';
@@ -132,6 +132,11 @@ export class StatusService {
     const leadership = consensus.buckets.get(name)?.state.leadership;
     const writeError = engine.writeRefusal?.toBody() ?? engine.inspector.findWriteError(name, leadership);
     return { ...(leadership && { leadership }), ...(writeError && { writeError }) };
+  }
+
+  /** Like `health`, without the check of each bucket, which is too slow for the path of a request. */
+  readiness(): Readiness {
+    return this.#checker.check();
   }
 
   health(): Health {
