@@ -132,6 +132,7 @@ export const record: fc.Arbitrary<MemberRecord> = fc.record(
       maxLength: 1,
     }),
     labels: fc.array(text, { maxLength: 2 }),
+    isVacating: fc.boolean(),
   },
   { requiredKeys: ['peer', 'name', 'url', 'number', 'writerIds', 'vectors', ...STATUS_FIELDS] },
 );

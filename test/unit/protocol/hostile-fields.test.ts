@@ -165,7 +165,7 @@ describe('the decoder', () => {
         21,
         [O, O2],
         Array.from({ length: MAX_MEMBERS + 1 }, (_, i) =>
-          record({ 0: buildId(i), 10: null, 11: null }),
+          record({ 0: buildId(i), 10: null, 11: null, 12: null }),
         ).flat(),
       ],
       'too long',
