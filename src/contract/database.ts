@@ -78,7 +78,7 @@ export interface KeyReader {
   has(key: string, options?: ReadOptions): Promise<boolean>;
   /**
    * Reads up to 1,000 keys atomically. Returns their values in the same order, with `undefined` for a missing
-   * key.
+   * key. In a sharded bucket, the read is atomic only within each shard.
    * @throws the errors of `get`; `BATCH_TOO_LARGE` if several values total more than 8 MiB
    */
   getMany<T = Json>(keys: Iterable<string>, options?: ReadOptions): Promise<(T | undefined)[]>;
@@ -119,7 +119,8 @@ export interface KeyValueStore extends KeyReader {
   /**
    * Writes up to 1,000 values in one commit, and returns one result for each. The batch is atomic at every
    * peer (docs/guides/batches.md).
-   * @throws the errors of `set`, and `BATCH_TOO_LARGE` above about 8 MiB (remote: see docs/guides/client.md)
+   * @throws the errors of `set`, and `BATCH_TOO_LARGE` above about 8 MiB (remote: see docs/guides/client.md);
+   *   `CROSS_SHARD` if the keys are in several shards
    */
   setMany<R extends readonly [key: string, value: unknown]>(
     rows: Iterable<R & readonly [key: string, value: AsValue<R[1]>]>,
@@ -481,7 +482,8 @@ export interface Database extends KeyValueStore, Admin {
   /**
    * Returns the policy and the key count of each bucket, keyed by bucket name. For a bucket of sets, the
    * count is the number of set members. A client sees only the buckets that its access token allows. If the
-   * token allows reading only part of a bucket, the result for that bucket contains only `policy`.
+   * token allows reading only part of a bucket, the result for that bucket contains only `policy`. So does
+   * the result for a bucket of which the peer cannot reach every shard.
    */
   buckets(options?: AbortOption): Promise<Record<string, BucketInfo>>;
   /**

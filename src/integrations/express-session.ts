@@ -34,6 +34,11 @@ export interface RumeurStoreOptions extends Pick<ReadOptions, 'consistency'> {
    * replicating. The store waits only once for each id. Default 500.
    */
   readonly waitMs?: number | undefined;
+  /**
+   * Puts the id in each key in braces, so that both keys of a session are in one shard. A sharded bucket needs
+   * this. Changing it ends the existing sessions. Default false.
+   */
+  readonly hashTag?: boolean | undefined;
 }
 
 /**
@@ -49,6 +54,7 @@ export class RumeurStore extends Store {
   readonly #bucket: Bucket<unknown>;
   readonly #activePrefix: string;
   readonly #dataPrefix: string;
+  readonly #hasHashTag: boolean;
   readonly #ttlMs: number;
   readonly #waitMs: number;
   readonly #readOptions: Pick<ReadOptions, 'consistency'> | undefined;
@@ -63,8 +69,9 @@ export class RumeurStore extends Store {
   /** @throws `ARGUMENT_INVALID` */
   constructor(source: BucketSource, options: RumeurStoreOptions = {}) {
     super();
-    const { prefix = 'session:', ttlMs = DAY_MS, waitMs = 500, consistency, ...unknown } = options;
-    rejectUnknownOptions(unknown, 'prefix, ttlMs, waitMs, consistency');
+    const { prefix = 'session:', ttlMs = DAY_MS, waitMs = 500, consistency, hashTag, ...unknown } = options;
+    rejectUnknownOptions(unknown, 'prefix, ttlMs, waitMs, consistency, hashTag');
+    this.#hasHashTag = hashTag === true;
     this.#bucket = toBucket(source);
     this.#activePrefix = `${prefix}active:`;
     this.#dataPrefix = `${prefix}data:`;
@@ -170,15 +177,17 @@ export class RumeurStore extends Store {
     const activeKeys = new Set(await this.#bucket.keys(range(this.#activePrefix)).toArray());
     const sessions = [];
     for await (const { key, value } of this.#bucket.entries(range(this.#dataPrefix))) {
-      const id = key.slice(this.#dataPrefix.length);
-      if (activeKeys.has(this.#activePrefix + id))
+      const suffix = key.slice(this.#dataPrefix.length);
+      const id = this.#hasHashTag ? suffix.slice(1, -1) : suffix;
+      if (activeKeys.has(this.#activePrefix + suffix))
         sessions.push(this.#markStored(id, { ...(value as SessionData), id }));
     }
     return sessions;
   }
 
   #getKeys(id: string): [active: string, data: string] {
-    return [this.#activePrefix + id, this.#dataPrefix + id];
+    const suffix = this.#hasHashTag ? `{${id}}` : id;
+    return [this.#activePrefix + suffix, this.#dataPrefix + suffix];
   }
 
   /** `expires` is a string in a session that `get` has returned. */
