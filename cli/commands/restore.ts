@@ -1,6 +1,8 @@
+import { listMissing } from '../../src/backup/format/header.js';
 import { readHeader } from '../../src/backup/format/read-backup.js';
 import { openSource } from '../../src/backup/targets/locations.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+import { toUserName } from '../../src/model/placement/stored-names.js';
 import {
   type CommandContext,
   type CommandModule,
@@ -51,7 +53,8 @@ export const command: CommandModule = {
     const job = new RestoreJob(plan);
     try {
       await job.verify();
-      if (options['allowUnsynced'] !== true) await waitUntilCaughtUp(client, plan.buckets, prefix, timeoutMs);
+      if (options['allowUnsynced'] !== true)
+        await waitUntilCaughtUp(client, [...plan.buckets.keys()], prefix, timeoutMs);
       await job.write().catch((thrown: unknown) => {
         if (!dryRun)
           printDiagnostic('the restore is incomplete; to finish it, run it again at the same peer');
@@ -94,8 +97,12 @@ async function prepare(context: CommandContext): Promise<RestorePlan> {
       `the backup belongs to cluster '${header.cluster}', but the peer is in cluster '${peer.cluster}'`,
       { hint: 'to restore it anyway, pass --allow-other-cluster' },
     );
-  const targets = await checkBuckets(client, header, { bucket, prefix }, target);
-  const buckets = [...new Set(targets.values())];
+  const { targets, buckets } = await checkBuckets(client, header, { bucket, prefix }, target);
+  const partial = listMissing(header).find((name) => [...targets.keys()].map(toUserName).includes(name));
+  if (mode === 'replace' && partial !== undefined)
+    throw new RumeurError('BACKUP_INVALID', `the backup lacks shards of the bucket '${partial}'`, {
+      hint: 'nothing was written, because --mode replace would delete the keys of those shards. Use --mode missing, or another backup',
+    });
   const [replace, dryRun] = [mode === 'replace', options['dryRun'] === true];
   return { client, source, header, peer, targets, buckets, prefix, replace, dryRun, timeoutMs };
 }

@@ -3,8 +3,8 @@ import { toRumeurError, type ErrorCode, type RumeurError } from '../../src/model
 import type { ImportRecord } from './record-format.js';
 
 /**
- * The destination of imported records. `setMany` writes either all of its records or none. Both methods throw
- * RumeurError.
+ * The destination of imported records. After `setMany` fails, it must be safe to write its records again.
+ * Both methods throw RumeurError.
  */
 export interface ImportSink {
   setMany(entries: readonly ImportRecord[]): Promise<void>;
@@ -50,6 +50,9 @@ const TRANSIENT_ERRORS: ReadonlySet<ErrorCode> = new Set([
   'RATE_LIMITED',
   'DISK_FULL',
   'DISK_FAILED',
+  'BUCKET_UNAVAILABLE',
+  // The sink learns the number of shards from this error.
+  'CROSS_SHARD',
 ]);
 
 interface Batch {

@@ -1,5 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
+import { getOrCreate } from '../../src/model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+import { findShard } from '../../src/model/placement/find-shard.js';
 import { contextToText } from '../../src/model/policies/client-causal-context.js';
 import { STAMP_ZERO } from '../../src/model/timestamp.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
@@ -29,7 +31,7 @@ export function createBucketSink(client: Connection, bucket: string, policy: str
     (event, key, ...more) =>
       client.call(event, key, ...more, given);
   const call = callWith(options);
-  const setMany = async (entries: readonly ImportRecord[]): Promise<void> => {
+  const setMany = splitByShard(async (entries) => {
     if (entries.some(({ expiresAt, tags }) => (expiresAt ?? tags) !== undefined))
       await client.call('batch', entries.map(toChange), options);
     else
@@ -38,7 +40,7 @@ export function createBucketSink(client: Connection, bucket: string, policy: str
         entries.map(({ key, value: text }) => [key, text]),
         options,
       );
-  };
+  });
   switch (policy) {
     case 'counter':
       return createSequentialSink((entry) => setCounter(client, bucket, entry));
@@ -56,6 +58,22 @@ export function createBucketSink(client: Connection, bucket: string, policy: str
         set: (entry) => setMany([entry]),
       };
   }
+}
+
+/** A batch must stay within one shard. The first refusal reports the number of shards, for later calls. */
+function splitByShard(write: ImportSink['setMany']): ImportSink['setMany'] {
+  let shards = 1;
+  return async (entries) => {
+    const groups = new Map<number, ImportRecord[]>();
+    for (const entry of entries)
+      getOrCreate(groups, shards > 1 ? findShard(entry.key, shards) : 0, () => []).push(entry);
+    const outcomes = await Promise.allSettled(Array.from(groups.values(), write));
+    const refused = outcomes.find((outcome) => outcome.status === 'rejected');
+    if (!refused) return;
+    const error = toRumeurError(refused.reason);
+    if (error.code === 'CROSS_SHARD') shards = Number(error.details?.['shards']);
+    throw error;
+  };
 }
 
 /**

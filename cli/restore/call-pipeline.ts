@@ -15,19 +15,28 @@ const TRANSIENT_ERRORS: ReadonlySet<ErrorCode> = new Set([
   'RATE_LIMITED',
   'NOT_LEADER',
   'CATCHING_UP',
-  'OUTCOME_UNKNOWN',
+  'BUCKET_UNAVAILABLE',
   'TIMEOUT',
 ]);
 
-/** Repeats an idempotent call for up to `timeoutMs` after its first transient error. */
-export async function callWithRetries<T>(timeoutMs: number, call: () => Promise<T>): Promise<T> {
+/**
+ * Repeats a call for up to `timeoutMs` after its first transient error.
+ * @param isRepeatable whether to repeat it after `OUTCOME_UNKNOWN` too
+ */
+export async function callWithRetries<T>(
+  timeoutMs: number,
+  call: () => Promise<T>,
+  isRepeatable = true,
+): Promise<T> {
   let deadline: number | undefined;
   for (let pauseMs = 5; ; pauseMs = Math.min(2 * pauseMs, 500)) {
     try {
       return await call();
     } catch (error) {
       deadline ??= performance.now() + timeoutMs;
-      if (!TRANSIENT_ERRORS.has(toRumeurError(error).code) || performance.now() > deadline) throw error;
+      const { code } = toRumeurError(error);
+      const isTransient = TRANSIENT_ERRORS.has(code) || (isRepeatable && code === 'OUTCOME_UNKNOWN');
+      if (!isTransient || performance.now() > deadline) throw error;
     }
     await pause(pauseMs);
   }

@@ -6,6 +6,7 @@ import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { parseStoredName, toQualifiedName, toUserName } from '../../src/model/placement/stored-names.js';
 import type { RestoreCheck } from '../../src/services/restore/restore-service.js';
 import { printDiagnostic } from '../output.js';
+import type { RestorePlan } from './restore-job.js';
 
 const POLL_MS = 200;
 
@@ -42,7 +43,7 @@ export async function checkBuckets(
   header: BackupHeader,
   { bucket, prefix }: Selection,
   target: string | undefined,
-): Promise<Map<string, string>> {
+): Promise<Pick<RestorePlan, 'targets' | 'buckets'>> {
   const all = header.buckets.map(({ name, policy }) => ({ name, policy, label: getLabel(header, name) }));
   const selected = all.filter(
     ({ name, label }) =>
@@ -62,6 +63,7 @@ export async function checkBuckets(
     throw new RumeurError('BUCKET_UNKNOWN', `the backup has no bucket '${bucket}'`, {
       hint: `its buckets are ${[...new Set(all.map(({ label }) => label))].join(', ')}`,
     });
+  const buckets = new Map<string, RestoreCheck>();
   for (const [name, policy] of new Map(selected.map(({ label, policy }) => [target ?? label, policy]))) {
     const actual = await checkRange(client, { bucket: name, prefix }).catch((cause: unknown) => {
       const { code, message } = toRumeurError(cause);
@@ -69,11 +71,12 @@ export async function checkBuckets(
       const hint = `create it with \`bucket create ${toUserName(name)} --policy ${policy}\`, or select a bucket with --bucket`;
       throw new RumeurError(code, message, { hint, cause });
     });
+    buckets.set(name, actual);
     if (actual.policy === policy) continue;
     const message = `the bucket '${name}' has the policy "${policy}" in the backup, but "${actual.policy}" in the cluster`;
     throw new RumeurError('UNSUPPORTED_BY_POLICY', message, { hint: 'select another bucket with --bucket' });
   }
-  return new Map(selected.map(({ name, label }) => [name, target ?? label]));
+  return { buckets, targets: new Map(selected.map(({ name, label }) => [name, target ?? label])) };
 }
 
 /**

@@ -13,18 +13,22 @@ import { compareUtf8 } from '../../src/model/base/bytes.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { type Cell, getCellKey } from '../../src/model/cell.js';
 import { isIdempotencyRecordKey } from '../../src/model/idempotency-record-keys.js';
+import { findShard } from '../../src/model/placement/find-shard.js';
 import type { Policy } from '../../src/model/policies/policy.js';
 import { getPolicy } from '../../src/model/policies/registry.js';
+import { splitMemberKey } from '../../src/model/policies/set.js';
 import { withoutShadowed } from '../../src/model/renewals-and-invalidations.js';
 import { filterVisible, hasValue } from '../../src/model/ttl.js';
 import { MAX_VALUE_BYTES } from '../../src/protocol/limits.js';
 import { maxMessageBytes } from '../../src/server/socketio/limits.js';
-import type {
-  RestoreEntry,
-  RestoreOutcome,
-  RestoreReport,
+import {
+  addOutcome,
+  addOutcomes,
+  type RestoreEntry,
+  type RestoreOutcome,
+  type RestoreReport,
 } from '../../src/services/restore/restore-types.js';
-import { addOutcome, parseKeyEntries, toRestoreEntries } from '../../src/services/restore/restore-entries.js';
+import { parseKeyEntries, toRestoreEntries } from '../../src/services/restore/restore-entries.js';
 import type { RestoreCheck, RestoreResult } from '../../src/services/restore/restore-service.js';
 import { TransferProgress } from '../import-export/progress.js';
 import { CallPipeline, callWithRetries } from './call-pipeline.js';
@@ -41,7 +45,7 @@ export interface RestorePlan {
   readonly peer: RestoreCheck;
   /** Maps each selected stored bucket of the backup to one of `buckets`, which are buckets of the cluster. */
   readonly targets: ReadonlyMap<string, string>;
-  readonly buckets: readonly string[];
+  readonly buckets: ReadonlyMap<string, RestoreCheck>;
   readonly prefix: string | undefined;
   readonly replace: boolean;
   readonly dryRun: boolean;
@@ -62,23 +66,32 @@ export class RestoreJob {
   readonly reports: ReadonlyMap<string, RestoreReport>;
   readonly #plan: RestorePlan;
   readonly #pipeline = new CallPipeline();
-  /** The keys that `replace` must keep. Each is prefixed with its bucket's index, as one character. */
+  /** The keys that `replace` must keep. Each is prefixed with its index in `#shards`, as one character. */
   readonly #sorter = new KeySorter();
+  /** The shards of all buckets. An unsharded bucket counts as one shard without a number. */
+  readonly #shards: readonly { readonly bucket: string; readonly shard: number | undefined }[];
   #keyCount = 0;
 
   constructor(plan: RestorePlan) {
     this.#plan = plan;
-    this.reports = new Map(plan.buckets.map((name) => [name, {}]));
+    this.reports = new Map(Array.from(plan.buckets.keys(), (name) => [name, {}]));
+    this.#shards = [...plan.buckets].flatMap(([bucket, { shards }]) =>
+      Array.from({ length: shards ?? 1 }, (_, shard) => ({ bucket, shard: shards && shard })),
+    );
   }
 
   /** @throws RumeurError `BACKUP_INVALID`, or the error for a key that the peer would reject */
   async verify(): Promise<void> {
     const { buckets, replace } = this.#plan;
     for await (const { bucket, policy, keys, skipped } of this.#read('verify')) {
-      const marker = String.fromCharCode(buckets.indexOf(bucket));
+      const first = this.#shards.findIndex((one) => one.bucket === bucket);
+      const shards = buckets.get(bucket)?.shards ?? 1;
       for (const entries of keys) {
         this.#checkLimits(bucket, policy, entries);
-        if (replace) this.#sorter.add(marker + entries[0].key);
+        if (!replace) continue;
+        const [{ key }] = entries;
+        const shard = findShard(policy.features.has('sets') ? splitMemberKey(key).key : key, shards);
+        this.#sorter.add(String.fromCharCode(first + shard) + key);
       }
       for (const [reason, key] of skipped) addOutcome(this.reports.get(bucket) ?? {}, reason, [key]);
       this.#keyCount += keys.length;
@@ -122,25 +135,26 @@ export class RestoreJob {
     const progress = new TransferProgress({ label: 'prune', total: this.#keyCount });
     const sorted = this.#sorter.sorted();
     let [next, done] = [sorted.next().value, 0];
-    const pruneRange = async (bucket: string, keys: string[], start?: string, through?: string) => {
+    const pruneRange = async (index: number, keys: string[], start?: string, through?: string) => {
+      const { bucket = '', shard } = this.#shards[index] ?? {};
       let after = start;
       do {
         const kept = keys.filter((key) => compareUtf8(key, after ?? '') > 0);
-        ({ after } = await this.#call('prune', bucket, kept, { after, through, all: true }));
+        ({ after } = await this.#call('prune', bucket, kept, { shard, after, through, all: true }));
         progress.update(done, done);
       } while (after !== undefined);
       done += keys.length;
     };
     try {
-      for (const [index, bucket] of this.#plan.buckets.entries()) {
+      for (const index of this.#shards.keys()) {
         let through: string | undefined;
         do {
           const [keys, after]: [string[], string | undefined] = [[], through];
           for (; next?.charCodeAt(0) === index && keys.length < MAX_CALL_ENTRIES; next = sorted.next().value)
             keys.push(next.slice(1));
-          // The last range of a bucket has no upper bound.
+          // The last range of a shard has no upper bound.
           const end = (through = next?.charCodeAt(0) === index ? keys.at(-1) : undefined);
-          await this.#pipeline.add(0, () => pruneRange(bucket, keys, after, end));
+          await this.#pipeline.add(0, () => pruneRange(index, keys, after, end));
         } while (through !== undefined);
       }
       await this.#pipeline.drain();
@@ -150,12 +164,13 @@ export class RestoreJob {
   }
 
   async #call(event: string, bucket: string, list: readonly unknown[], more: object): Promise<RestoreResult> {
-    const { client, prefix, dryRun, timeoutMs } = this.#plan;
+    const { client, buckets, prefix, dryRun, timeoutMs } = this.#plan;
     const options = { bucket, prefix, dryRun, ...more };
-    const result = (await callWithRetries(timeoutMs, () => client.call(event, list, options)))
-      .value as RestoreResult;
-    for (const [outcome, { examples, count }] of Object.entries(result.outcomes))
-      addOutcome(this.reports.get(bucket) ?? {}, outcome as RestoreOutcome, examples, count);
+    // The retry could reach another holder, which would add the value of a counter a second time.
+    const isRepeatable = !getPolicy(buckets.get(bucket)?.policy ?? 'lww').aggregate;
+    const reply = await callWithRetries(timeoutMs, () => client.call(event, list, options), isRepeatable);
+    const result = reply.value as RestoreResult;
+    addOutcomes(this.reports.get(bucket) ?? {}, result.outcomes);
     return result;
   }
 

@@ -106,6 +106,12 @@ afterAll(() => disk?.unmount());
   async () => {
     const a = await open('a');
     const b = await open('b', [a], { storage: 'disk', dataDir: `${disk?.path}/b` });
+    // A peer remembers a disconnected neighbour only if it has received that neighbour's member record.
+    await eventually('b is a member', async () =>
+      (await a.showBucket('default')).placement.some(({ holders }) =>
+        holders.some(({ name }) => name === 'b'),
+      ),
+    );
     disk?.fill(0);
     await expect(b.set('large', 'x'.repeat(500_000))).rejects.toMatchObject({ code: 'DISK_FULL' });
     await expectHeadline(a, /^The disk of b is full$/);

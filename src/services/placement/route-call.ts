@@ -59,7 +59,10 @@ export const routeByKey: Router['route'] = (operation, caller, args, options, na
   throw new RumeurError(
     'CROSS_SHARD',
     `the keys ${quote(first)} and ${quote(stray)} are in different shards of bucket '${name}'; nothing was written`,
-    { hint: 'give the keys of a batch the same hash tag, as in `{user7}/cart`, or write them one by one' },
+    {
+      hint: 'give the keys of a batch the same hash tag, as in `{user7}/cart`, or write them one by one',
+      details: { shards: stored.length },
+    },
   );
 };
 

@@ -1,11 +1,19 @@
 /* The operations behind `rumeur restore`. The restore service is loaded on the first call. */
 import * as z from 'zod';
 import { MAX_LIST } from '../../contract/limits.js';
-import { boundedString, defineArgument, flagOption, textOption } from '../../contract/parameter-builders.js';
+import {
+  boundedString,
+  defineArgument,
+  flagOption,
+  integerOption,
+  textOption,
+} from '../../contract/parameter-builders.js';
 import { getBucket, OPTIONS, pickOptions } from '../../contract/shared-options.js';
 import { MAX_KEY_BYTES } from '../../model/base/ids.js';
+import { MAX_SHARDS } from '../../model/placement/stored-names.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 import { checkSelectors } from '../kv/writes/bulk-delete-checks.js';
+import { routeCheck, routeEntries, routePrune } from './restore-routes.js';
 import { RESTORE_OUTCOMES, type RestoreEntry } from './restore-types.js';
 
 const ENTRIES = defineArgument<readonly RestoreEntry[]>({
@@ -58,11 +66,13 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
           now: z.number().describe('the time of the cluster, in milliseconds since 1970'),
           isCaughtUp: z.boolean().describe('whether this peer has all writes of its neighbours'),
           unreachable: count.describe('the number of known holders that this peer cannot reach'),
+          shards: count.describe('the number of shards of a sharded bucket').exactOptional(),
         }),
       ),
     access: 'write',
     resource: 'rangeContent',
     http: { method: 'POST', path: '/restore/check' },
+    route: routeCheck,
     handler: async ({ service }, _args, options) => ({
       value: await (await service.restore()).check(getBucket(options)),
     }),
@@ -80,6 +90,7 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'rangeContent',
     http: { method: 'POST', path: '/restore' },
+    route: routeEntries,
     handler: async (caller, [entries], options) => {
       const bytes = entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
       const service = await caller.service.restore();
@@ -94,6 +105,7 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
       ...pickOptions('bucket', 'prefix', 'all'),
       after: textOption('the range starts after this key'),
       through: textOption('the range ends with this key'),
+      shard: integerOption('the shard to prune; required for a sharded bucket', 0, MAX_SHARDS - 1),
       dryRun: DRY_RUN,
     },
     output: ({ reply, count }) => {
@@ -103,6 +115,7 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'rangeContent',
     http: { method: 'POST', path: '/restore/prune' },
+    route: routePrune,
     handler: async (caller, [keys], options) => {
       checkSelectors('prune', { prefix: options.prefix }, options);
       const bytes = keys.reduce((sum, key) => sum + key.length, 0);

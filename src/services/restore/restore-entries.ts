@@ -1,13 +1,11 @@
-/* Builds and validates restore entries, and builds reports. The CLI and the peer share this file. */
+/* Builds and validates restore entries. The CLI and the peer share this file. */
 import { checkKey, type ValueLimits } from '../../contract/key-value-validation.js';
 import { invalidArgument } from '../../contract/parameter-builders.js';
 import { STORED_CODEC } from '../../contract/value-codec.js';
 import type { Cell } from '../../model/cell.js';
 import type { Policy } from '../../model/policies/policy.js';
 import { findLastExpiry } from '../../model/ttl.js';
-import type { RestoreEntry, RestoreOutcome, RestoreReport } from './restore-types.js';
-
-const MAX_EXAMPLES = 3;
+import type { RestoreEntry } from './restore-types.js';
 
 export interface RestoreLimits extends ValueLimits {
   /** The maximum number of concurrent values of one key. */
@@ -53,16 +51,4 @@ export function parseKeyEntries(
       throw invalidArgument('the value of a counter must be a safe integer');
     return { key, value: text, expiresAt, tags };
   });
-}
-
-/** Adds keys to a report, and keeps the first of them as examples. */
-export function addOutcome(
-  report: RestoreReport,
-  outcome: RestoreOutcome,
-  keys: readonly string[],
-  count = keys.length,
-): void {
-  const row = (report[outcome] ??= { count: 0, examples: [] });
-  row.count += count;
-  if (row.examples.length < MAX_EXAMPLES) row.examples = [...row.examples, ...keys].slice(0, MAX_EXAMPLES);
 }

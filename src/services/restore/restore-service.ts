@@ -16,9 +16,9 @@ import type { StoreView } from '../../replica/state/store-interface.js';
 import type { KvDependencies } from '../kv/engines/bucket-engine.js';
 import type { KvService } from '../kv/kv-service.js';
 import { writeInParts } from '../kv/writes/split-batch.js';
-import type { RestoreEntry, RestoreReport } from './restore-types.js';
+import { addOutcome, type RestoreEntry, type RestoreReport } from './restore-types.js';
 import { planKey } from './plan-key.js';
-import { addOutcome, parseKeyEntries, type RestoreLimits } from './restore-entries.js';
+import { parseKeyEntries, type RestoreLimits } from './restore-entries.js';
 
 /** The number of stored keys that one call of `prune` visits. It keeps the commit short. */
 const MAX_SCANNED_KEYS = 256;
@@ -48,6 +48,7 @@ export interface RestoreCheck {
   readonly now: number;
   readonly isCaughtUp: boolean;
   readonly unreachable: number;
+  readonly shards?: number;
 }
 
 interface Selection extends Pick<RestoreResult, 'after'> {

@@ -20,3 +20,24 @@ export type RestoreOutcome = (typeof RESTORE_OUTCOMES)[number];
 
 /** The number of keys with each outcome, and a few of these keys. */
 export type RestoreReport = Partial<Record<RestoreOutcome, { count: number; examples: string[] }>>;
+
+const MAX_EXAMPLES = 3;
+
+/** Adds keys to a report, and keeps the first of them as examples. */
+export function addOutcome(
+  report: RestoreReport,
+  outcome: RestoreOutcome,
+  keys: readonly string[],
+  count = keys.length,
+): void {
+  const row = (report[outcome] ??= { count: 0, examples: [] });
+  row.count += count;
+  if (row.examples.length < MAX_EXAMPLES) row.examples = [...row.examples, ...keys].slice(0, MAX_EXAMPLES);
+}
+
+export function addOutcomes(report: RestoreReport, more: RestoreReport): void {
+  for (const outcome of RESTORE_OUTCOMES) {
+    const row = more[outcome];
+    if (row) addOutcome(report, outcome, row.examples, row.count);
+  }
+}

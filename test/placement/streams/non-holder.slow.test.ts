@@ -25,7 +25,8 @@ describe('streams and ephemeral keys of a placed bucket', () => {
     withPeers(async (fixture) => {
       const [a, b, other] = (await startCluster(fixture, ['a', 'b', 'c'], ['a', 'b'])) as [Peer, Peer, Peer];
       const orders = other.bucket('orders');
-      await orders.set('old', 0, { acks: 2, timeoutMs: 20_000 });
+      // Two peers that dial each other at once close one link, which can lose the reply to a forwarded write.
+      await eventually('both holders have a key', () => orders.set('old', 0, { acks: 2, timeoutMs: 20_000 }));
       const { db } = await fixture.connect(other);
       const feeds = [other, db].map((at) => new Recorder(at.bucket('orders').changes({ since: 'start' })));
       const watches = [other, db].map((at) => new Recorder(at.bucket('orders').watch()));

@@ -1,0 +1,59 @@
+/** Takes the calls of a restore to the shards of a bucket, and combines their replies. */
+import { invalidArgument } from '../../contract/parameter-builders.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import type { BucketName } from '../../model/base/ids.js';
+import { splitMemberKey } from '../../model/policies/set.js';
+import type { Router } from '../define-operation.js';
+import { gather, pickShard, routeByKey } from '../placement/route-call.js';
+import { addOutcomes, type RestoreEntry, type RestoreReport } from './restore-types.js';
+import type { RestoreCheck, RestoreResult } from './restore-service.js';
+
+/** Asks a holder of every shard, so that a restore starts only if it can reach them all. */
+export const routeCheck: Router['route'] = async (operation, caller, args, options, name) => {
+  const { stored, definition } = caller.service.placement.resolve(name);
+  const [replies] = await gather(
+    options,
+    stored.map((bucket) => () => caller.router.run(operation, caller, args, { ...options, bucket })),
+  );
+  const checks = replies.map(({ value }) => value as RestoreCheck);
+  const value = {
+    ...checks[0],
+    isCaughtUp: checks.every(({ isCaughtUp }) => isCaughtUp),
+    unreachable: Math.max(...checks.map(({ unreachable }) => unreachable)),
+    ...(definition?.shards !== undefined && { shards: definition.shards }),
+  };
+  return { value };
+};
+
+/** Sends each entry to its shard. All members of a set belong to the shard of the set's key. */
+export const routeEntries: Router['route'] = async (operation, caller, args, options, name) => {
+  const { stored, policy } = caller.service.placement.resolve(name);
+  if (stored.length === 1) return routeByKey(operation, caller, args, options, name);
+  const groups = new Map<BucketName, RestoreEntry[]>();
+  for (const entry of operation.args[0]?.parse(args[0], caller, options) as RestoreEntry[]) {
+    const key = policy.features.has('sets') ? splitMemberKey(entry.key).key : entry.key;
+    getOrCreate(groups, pickShard(stored, key), () => []).push(entry);
+  }
+  const [replies] = await gather(
+    options,
+    Array.from(
+      groups,
+      ([bucket, group]) =>
+        () =>
+          caller.router.run(operation, caller, [group], { ...options, bucket }),
+    ),
+  );
+  const outcomes: RestoreReport = {};
+  for (const { value } of replies) addOutcomes(outcomes, (value as RestoreResult).outcomes);
+  return { value: { outcomes } };
+};
+
+/** Each shard has its own position in the range, so the caller prunes one shard at a time. */
+export const routePrune: Router['route'] = (operation, caller, args, options, name) => {
+  const { stored } = caller.service.placement.resolve(name);
+  const { shard = stored.length === 1 ? 0 : -1 } = options as { readonly shard?: number };
+  const bucket = stored[shard];
+  if (bucket === undefined)
+    throw invalidArgument(`the option shard must be from 0 to ${stored.length - 1} for the bucket '${name}'`);
+  return caller.router.run(operation, caller, args, { ...options, bucket });
+};
