@@ -15,6 +15,7 @@ const PROGRAMS = {
     security: ['dist/bench/security/main.js', 'a cluster with security on, compared with security off'],
     sessions: ['dist/bench/sessions/main.js', 'session reads, compared with connect-redis'],
     backup: ['dist/bench/backup/main.js', 'backup and restore, compared with the join of a fresh peer'],
+    sharding: ['dist/bench/sharding/main.js', 'a sharded bucket, compared with full replication'],
     zones: ['dist/bench/zones/main.js', 'copies of a write that cross between 3 simulated zones of 10 peers'],
     'past-writers': ['dist/bench/past-writers/main.js', '10 past writers, compared with 10,000'],
     console: ['dist/bench/console/main.js', 'size, load time, frame rate and memory of the console'],
