@@ -17,7 +17,7 @@ export interface CallRoute extends CallKind {
   readonly target: 'balanced' | 'leader' | 'pinned' | 'first-available' | 'first';
   /** `undefined` for a lock request that names no bucket. */
   readonly bucket: string | undefined;
-  /** The keys that the call names, qualified by the bucket. */
+  /** The keys that the call names, each after the name of the bucket and a space. */
   readonly keys: readonly string[];
   readonly access: KeyAccess;
   readonly options: Readonly<Record<string, unknown>>;

@@ -1,5 +1,6 @@
 /** Finds the endpoints that serve a placed bucket. This module has no I/O, timers or clock. */
 import type { PeerReport } from '../../contract/types/peer-report.js';
+import { findShard } from '../../model/placement/find-shard.js';
 import type { CallRoute } from './call-route.js';
 
 interface ReportingEndpoint {
@@ -12,14 +13,25 @@ function getShards({ report }: ReportingEndpoint, bucket: string): string {
   return typeof shards === 'string' ? shards : '';
 }
 
-/** Lists the endpoints that can serve a call without forwarding it. A bucket that every peer holds has none. */
+/**
+ * Lists the endpoints that serve the shard of a call's first key, or any shard if it names no key. The list is
+ * empty for a bucket that every peer holds.
+ */
 export function listHolders<E extends ReportingEndpoint>(
   endpoints: readonly E[],
-  { bucket = '' }: Pick<CallRoute, 'bucket'>,
+  { bucket = '', keys: [first] }: Pick<CallRoute, 'bucket' | 'keys'>,
 ): E[] {
-  return endpoints.filter((endpoint) => getShards(endpoint, bucket) !== '');
+  const key = first?.slice(bucket.length + 1);
+  let shard: number | undefined;
+  return endpoints.filter((endpoint) => {
+    const shards = getShards(endpoint, bucket);
+    if (shards.length <= 1 || key === undefined) return shards !== '';
+    return shards[(shard ??= findShard(key, shards.length))] === '1';
+  });
 }
 
 /** Whether `endpoint` serves a bucket that none of the `others` serves. */
 export const isOnlyHolder = (endpoint: ReportingEndpoint, others: readonly ReportingEndpoint[]): boolean =>
-  Object.keys(endpoint.report?.copies ?? {}).some((bucket) => listHolders(others, { bucket }).length === 0);
+  Object.keys(endpoint.report?.copies ?? {}).some(
+    (bucket) => listHolders(others, { bucket, keys: [] }).length === 0,
+  );

@@ -2,8 +2,10 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { isOnlyHolder, listHolders } from '../../../src/client/cluster/holders.js';
 import { type ClusterDatabase, connect, type EndpointOptions } from '../../../src/client/connect.js';
 import type { Peer } from '../../../src/index.js';
+import { findShard } from '../../../src/model/placement/find-shard.js';
 import { countRequests, waitForStates } from '../../failover/helpers.js';
 import { eventually } from '../../tools/eventually.js';
+import { waitUntilLinked } from '../../tools/secure-peers.js';
 import { TestCluster, waitForHolders } from '../router/cluster.js';
 
 jest.setTimeout(90_000);
@@ -66,8 +68,32 @@ test('calls stay in the zone of the client, unless it has no holder or no peer',
   });
 });
 
+test('the calls of a key go to the holders of its shard', async () => {
+  const a = await cluster.open('a');
+  const peers = [a, await cluster.open('b', [a]), await cluster.open('c', [a])];
+  await waitUntilLinked(...peers);
+  await a.createBucket('events', { shards: 6, replicas: 1 });
+  const { placement } = await eventually(
+    'each peer holds its shards',
+    async () => {
+      const details = await a.showBucket('events');
+      const holders = details.placement.flatMap((shard) => shard.holders);
+      expect([holders.length, new Set(holders.map(({ id }) => id)).size]).toEqual([6, 3]);
+      return details;
+    },
+    { withinMs: 60_000 },
+  );
+  const client = await open(peers);
+  const events = client.bucket('events');
+  for (const tag of ['ada', 'bob', 'cy', 'di']) {
+    const holder = peers.findIndex(({ id }) => id === placement[findShard(tag, 6)]?.holders[0]?.id);
+    await waitForTargets(client, () => events.batch([{ key: `{${tag}}/1`, value: 1 }]), [holder]);
+    await waitForTargets(client, () => events.get(tag), [holder]);
+  }
+});
+
 test('an inherited property is not a copy, and the only holder is recognized', () => {
   const [lyon, hq] = [{ report: { copies: { orders: '1' } } }, { report: { copies: { stock: '1' } } }];
-  expect(listHolders([lyon], { bucket: 'constructor' })).toEqual([]);
+  expect(listHolders([lyon], { bucket: 'constructor', keys: [] })).toEqual([]);
   expect([isOnlyHolder(lyon, [hq]), isOnlyHolder(lyon, [hq, { ...lyon }])]).toEqual([true, false]);
 });
