@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { getOrCreate } from '../../src/model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
-import { findShard } from '../../src/model/placement/find-shard.js';
+import { findShard } from '../../src/model/base/find-shard.js';
 import { contextToText } from '../../src/model/policies/client-causal-context.js';
 import { STAMP_ZERO } from '../../src/model/timestamp.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';

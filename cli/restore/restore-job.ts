@@ -13,7 +13,7 @@ import { compareUtf8 } from '../../src/model/base/bytes.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { type Cell, getCellKey } from '../../src/model/cell.js';
 import { isIdempotencyRecordKey } from '../../src/model/idempotency-record-keys.js';
-import { findShard } from '../../src/model/placement/find-shard.js';
+import { findShard } from '../../src/model/base/find-shard.js';
 import type { Policy } from '../../src/model/policies/policy.js';
 import { getPolicy } from '../../src/model/policies/registry.js';
 import { splitMemberKey } from '../../src/model/policies/set.js';

@@ -1,6 +1,6 @@
 /** Finds the endpoints that serve a placed bucket. This module has no I/O, timers or clock. */
 import type { PeerReport } from '../../contract/types/peer-report.js';
-import { findShard } from '../../model/placement/find-shard.js';
+import { findShard } from '../../model/base/find-shard.js';
 import type { CallRoute } from './call-route.js';
 
 interface ReportingEndpoint {

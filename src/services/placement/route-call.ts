@@ -17,7 +17,7 @@ import {
   OVERFLOW_TOKEN,
   parseSession,
 } from '../../model/base/session-token.js';
-import { findHashTag, findShard } from '../../model/placement/find-shard.js';
+import { findHashTag, findShard } from '../../model/base/find-shard.js';
 import type { Caller, Operation, Router } from '../define-operation.js';
 
 /** A shard may return at least this many bytes for a page. */

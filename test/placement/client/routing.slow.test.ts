@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { isOnlyHolder, listHolders } from '../../../src/client/cluster/holders.js';
 import { type ClusterDatabase, connect, type EndpointOptions } from '../../../src/client/connect.js';
 import type { Peer } from '../../../src/index.js';
-import { findShard } from '../../../src/model/placement/find-shard.js';
+import { findShard } from '../../../src/model/base/find-shard.js';
 import { countRequests, waitForStates } from '../../failover/helpers.js';
 import { eventually } from '../../tools/eventually.js';
 import { waitUntilLinked } from '../../tools/secure-peers.js';

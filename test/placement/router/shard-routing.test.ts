@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import type { Reply } from '../../../src/contract/operation.js';
-import { findShard } from '../../../src/model/placement/find-shard.js';
+import { findShard } from '../../../src/model/base/find-shard.js';
 import { mergePages } from '../../../src/services/placement/route-call.js';
 
 test('the shard of a key never changes, because stored data depends on it', () => {

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.js';
 import type { Peer } from '../../../src/index.js';
 import { RumeurStore } from '../../../src/integrations/express-session.js';
-import { findShard } from '../../../src/model/placement/find-shard.js';
+import { findShard } from '../../../src/model/base/find-shard.js';
 import { TestCluster, waitForHolders } from './cluster.js';
 
 const cluster = new TestCluster();
