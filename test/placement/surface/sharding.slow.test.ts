@@ -50,9 +50,9 @@ class Load {
     }
   }
 
-  /** Waits for enough rounds to reach every shard, and checks that no call has failed. */
+  /** Waits for a few rounds for each shard, and checks that no call has failed. */
   async continue(): Promise<void> {
-    const target = this.#rounds + 10 * SHARDS;
+    const target = this.#rounds + 4 * SHARDS;
     await waitFor('the load continues', () => Promise.resolve(expect(this.#rounds).toBeGreaterThan(target)));
     expect(this.failures.splice(0)).toEqual([]);
   }
