@@ -39,8 +39,7 @@ import type { MaybePromise } from '../contract/maybe-promise.js';
 import { STATUS_OPERATIONS } from './status/operations.js';
 import { WATCH_OPERATIONS } from './watch/operations.js';
 
-export { FIND_CURSOR, openFeed } from './watch/routed-streams.js';
-export { callHolder } from './placement/peer-operation.js';
+export { findStart, openFeed, resolveStreamBucket } from './watch/routed-streams.js';
 export { ConnectionWatches, type WatchListener } from './watch/connection-watches.js';
 export type { LocalOwner } from './ephemeral/local-owner.js';
 export type { Services } from './services.js';

@@ -211,6 +211,15 @@ export class ReplicaInspector {
       : vectors.reduce((all, one) => all.intersect(one), bucket.vector);
   }
 
+  /** Returns the writes that all holders of a bucket have announced, if every assigned peer is among them. */
+  findAnnouncedWrites(bucket: BucketName): VersionVector {
+    const announced = [...this.#replica.members.listAnnouncedVectors(bucket)];
+    const hasAnnounced = (id: PeerId): boolean => announced.some(([{ peer }]) => peer === id);
+    if (announced.length === 0 || !this.#replica.core.placement.listAssigned(bucket).every(hasAnnounced))
+      return new VersionVector();
+    return announced.map(([, vector]) => vector).reduce((all, one) => all.intersect(one));
+  }
+
   /** Returns the last known vector of each other member, and of each linked peer that shares the bucket. */
   listRemoteVectors({ name }: BucketState): VersionVector[] {
     const links = this.#links.filter(({ shared }) => shared.has(name));

@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import { formatChange, toListedValue, renderLine } from '../../contract/value-codec.js';
 import type { OperationSpec } from '../../contract/operation.js';
-import { type Caller, callHolder, FIND_CURSOR, openFeed } from '../../services/dispatcher.js';
+import { type Caller, findStart, openFeed, resolveStreamBucket } from '../../services/dispatcher.js';
 import type { RowChange, FeedBatch } from '../../contract/types/watch-and-topic-events.js';
 import { checkKeyPart, checkKey } from '../../contract/key-value-validation.js';
 import { type RequestParts, parseQuery } from './request.js';
@@ -38,7 +38,7 @@ export async function sendChanges(
   const { query, headers } = request as RequestParts;
   const { bucket: name = DEFAULT_BUCKET, prefix = '', since = 'now' } = parseQuery(operation, query);
   checkKeyPart(prefix, 'the prefix');
-  const bucket = base.service.placement.resolveOne(name);
+  const bucket = resolveStreamBucket(base, name, prefix);
   const controller = new AbortController();
   reply.raw.once('close', () => controller.abort());
   const session = readSessionHeader(request);
@@ -48,7 +48,7 @@ export async function sendChanges(
     disconnectSignal: () => controller.signal,
   };
   // This call waits for the writes of the session.
-  if (session !== undefined) await callHolder(FIND_CURSOR, caller, [], { bucket, session });
+  if (session !== undefined) await findStart(caller, { bucket, prefix }, 'now', session);
   const from = (start: string): AsyncIterable<FeedBatch> =>
     openFeed(caller, { bucket, prefix }, start, controller.signal);
   const last = headers['last-event-id'];

@@ -4,7 +4,7 @@ import type { OperationSpec, Reply } from '../../contract/operation.js';
 import { getBucket, type Options } from '../../contract/shared-options.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
+import { type BucketName, isSystemBucket } from '../../model/base/ids.js';
 import { LruMap } from '../../model/base/lru-map.js';
 import type { TableRegistry } from '../../model/base/table-size-metrics.js';
 import type { Cell } from '../../model/cell.js';
@@ -36,7 +36,7 @@ import { ReadCauses } from './read-causes.js';
 import { MAX_SESSION_WAIT_MS, SessionWaiters } from './session-waiters.js';
 import { WriteCauses } from './write-causes.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
-import { parseStoredName } from '../../model/placement/stored-names.js';
+import { MAX_SHARDS, parseStoredName } from '../../model/placement/stored-names.js';
 import { findCopyError } from '../kv/reads/serving-copy.js';
 
 /** A longer token is pruned. The rest of `MAX_TOKEN_LENGTH` leaves room for the rows of concurrent calls. */
@@ -84,6 +84,10 @@ export class SessionService implements EngineListener {
   readonly #parsed = new LruMap<string, Session>(MAX_CACHED_TOKENS);
   /** For each bucket, the writes that every member has. */
   readonly #stable = new Map<string, { readonly dots: VersionVector; refreshAt: number }>();
+  /** The same, for the buckets and shards that only other peers serve. */
+  readonly #remoteStable = new LruMap<BucketName, { readonly dots: VersionVector; refreshAt: number }>(
+    MAX_SHARDS,
+  );
   /** For each bucket, the last write of this peer that is known to be durable. */
   readonly #durable = new Map<BucketName, Dot>();
   #hasSynced = false;
@@ -281,12 +285,16 @@ export class SessionService implements EngineListener {
   #format(session: Session, mayPrune: (bucket: string) => boolean): string {
     const token = formatSession(session);
     if (token.length <= MAX_EXACT_LENGTH) return token;
-    const buckets = this.#engine.buckets().filter(({ name }) => mayPrune(name));
-    const stable = new Map<string, VersionVector>(buckets.map((one) => [one.name, this.#getStable(one)]));
-    const findUnneeded = ({ bucket, writerId, seqs }: SessionRow): Intervals =>
-      this.#engine.placement.catalog.isDeleted(parseStoredName(bucket as BucketName))
-        ? seqs
-        : (stable.get(bucket)?.get(writerId) ?? NO_INTERVALS);
+    const { placement } = this.#engine;
+    const findUnneeded = ({ bucket, writerId, seqs }: SessionRow): Intervals => {
+      const name = bucket as BucketName;
+      if (placement.catalog.isDeleted(parseStoredName(name))) return seqs;
+      if (isSystemBucket(name) || !mayPrune(name)) return NO_INTERVALS;
+      const isServing = placement.getCopyState(name) === 'serving';
+      return (isServing ? this.#getStable(this.#engine.bucket(name)) : this.#getRemoteStable(name)).get(
+        writerId,
+      );
+    };
     return formatSession(pruneSession(session, findUnneeded));
   }
 
@@ -305,6 +313,15 @@ export class SessionService implements EngineListener {
       stable.dots.merge(this.#engine.inspector.findStableWrites(bucket));
     }
     return stable.dots;
+  }
+
+  /** Without this, a token would keep a row for each shard that its session has ever used. */
+  #getRemoteStable(name: BucketName): VersionVector {
+    const cached = this.#remoteStable.get(name);
+    if (cached && performance.now() < cached.refreshAt) return cached.dots;
+    const dots = this.#engine.inspector.findAnnouncedWrites(name);
+    this.#remoteStable.set(name, { dots, refreshAt: performance.now() + STABLE_REFRESH_MS });
+    return dots;
   }
 
   /**

@@ -86,8 +86,7 @@ export function cursorToText(scope: FeedScope, cursor: FeedCursor, tables?: Tabl
     ...scans.flatMap(({ vector, last }) => [encode(vector), stampToText(last.stamp), dotToText(last)]),
   ];
   const body = parts.join('~');
-  // A cursor needs no escaping in a URL, and `@` would need it.
-  return `${scope.bucket.replace('@', '!')}~${computeChecksum(scope, body)}~${body}`;
+  return `${toCursorBucket(scope.bucket)}~${computeChecksum(scope, body)}~${body}`;
 }
 
 /**
@@ -105,13 +104,9 @@ export function cursorFromText(
   tables?: TablesByVector,
 ): FeedCursor | undefined {
   if (text.length > MAX_CURSOR_CHARACTERS) throw createInvalidCursorError('it is too long');
-  const [scopeText = '', checksum, ...parts] = text.split('~');
-  const bucket = scopeText.replace('!', '@');
+  const [bucket = '', checksum, ...parts] = text.split('~');
   if (checksum === undefined) throw createInvalidCursorError('it is malformed');
-  const name = toUserName(bucket);
-  if (name !== toUserName(scope.bucket))
-    throw createInvalidCursorError(`it belongs to the bucket ${JSON.stringify(name.slice(0, 64))}`);
-  if (bucket !== scope.bucket) throw createCursorExpiredError('it belongs to another bucket with this name');
+  checkCursorBucket(bucket, scope.bucket);
   if (checksum !== computeChecksum(scope, parts.join('~')))
     throw createInvalidCursorError('it is truncated or modified, or belongs to another prefix');
   const decode = (i: number): VersionVector | undefined => {
@@ -137,10 +132,22 @@ export function cursorFromText(
   return { covered, gcWatermark, initial, scans };
 }
 
+/** A cursor needs no escaping in a URL, and `@` would need it. */
+export const toCursorBucket = (bucket: string): string => bucket.replace('@', '!');
+
+/** Checks the bucket that a cursor names. @throws `ARGUMENT_INVALID`, `CURSOR_EXPIRED` */
+export function checkCursorBucket(given: string, expected: string): void {
+  const name = toUserName(given.replace('!', '@'));
+  if (name !== toUserName(expected))
+    throw createInvalidCursorError(`it belongs to the bucket ${JSON.stringify(name.slice(0, 64))}`);
+  if (given !== toCursorBucket(expected))
+    throw createCursorExpiredError('it belongs to another bucket with this name');
+}
+
 const computeChecksum = ({ prefix }: FeedScope, body: string): string =>
   crc32(`${prefix}~${body}`).toString(36);
 
-const createInvalidCursorError = (reason: string): RumeurError =>
+export const createInvalidCursorError = (reason: string): RumeurError =>
   new RumeurError('ARGUMENT_INVALID', `invalid cursor for this feed: ${reason}`, {
     hint: 'pass "start", "now", or the last cursor exactly as you received it',
   });

@@ -6,8 +6,8 @@ import { quote } from '../../contract/did-you-mean.js';
 import { checkKeyPart } from '../../contract/key-value-validation.js';
 import { type Caller, defineOperation, type Operation, type Subscriptions } from '../define-operation.js';
 import type { Reply } from '../../contract/operation.js';
-import { callHolder } from '../placement/peer-operation.js';
-import { FIND_CURSOR } from './routed-streams.js';
+import { findStart, resolveStreamBucket } from './routed-streams.js';
+import type { BucketName } from '../../model/base/ids.js';
 
 const WATCH_ID = defineArgument({
   name: 'id',
@@ -43,7 +43,7 @@ async function watchAtHolder(caller: Caller, { raw = false, ...options }: Option
   const { prefix = '', since } = options;
   checkKeyPart(prefix, 'the prefix');
   const [watches, bucket] = [getSubscriptions(caller), getBucket(options)];
-  const cursor = String((await callHolder(FIND_CURSOR, caller, [], options)).value);
+  const cursor = await findStart(caller, { bucket, prefix }, since ?? 'now', options.session);
   if (caller.disconnectSignal?.().aborted === true)
     throw new RumeurError('CLOSED', 'the client has disconnected');
   if (since !== undefined) return { value: { id: watches.follow(bucket, prefix, cursor, raw) } };
@@ -83,9 +83,8 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
       return { value: { id: watches.start(bucket, prefix, raw), cursor } };
     },
     route: (operation, caller, args, options, name) => {
-      const { placement } = caller.service;
-      const routed = { ...options, bucket: placement.resolveOne(name) };
-      return placement.engine.placement.getCopyState(routed.bucket) === 'serving'
+      const routed = { ...options, bucket: resolveStreamBucket(caller, name, options.prefix) };
+      return caller.service.placement.engine.placement.getCopyState(routed.bucket as BucketName) === 'serving'
         ? operation.execute(caller, args, routed)
         : watchAtHolder(caller, routed);
     },

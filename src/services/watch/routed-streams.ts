@@ -12,9 +12,13 @@ import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { Caller } from '../define-operation.js';
 import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
 import type { BucketName } from '../../model/base/ids.js';
+import { listStoredNames, toQualifiedName } from '../../model/placement/stored-names.js';
+import { joinCursors, mergeFeeds, splitCursor } from './sharded-feed.js';
+import { pickShards } from '../placement/route-call.js';
 
-/** The keys of a stored bucket that a stream reports. */
+/** The keys that a stream reports. */
 export interface StreamScope {
+  /** A stored name, or the qualified name of a bucket with several shards. See `resolveStreamBucket`. */
   readonly bucket: string;
   readonly prefix: string;
 }
@@ -76,8 +80,53 @@ const isPosition = (since: string): since is 'now' | 'start' => since === 'now' 
 const isUnavailable = (thrown: unknown): boolean => toRumeurError(thrown).code === 'BUCKET_UNAVAILABLE';
 
 /**
- * Like `WatchService.changes`, at any peer. If no holder
- * is reachable, the iterator throws `BUCKET_UNAVAILABLE`, with the position in `details.cursor`.
+ * Converts a user's bucket name for `StreamScope`. A prefix with a hash tag selects one shard.
+ * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`
+ */
+export function resolveStreamBucket({ service: { placement } }: Caller, name: string, prefix = ''): string {
+  const bucket = placement.resolve(name);
+  const [first, second] = pickShards(bucket.stored, prefix);
+  return first !== undefined && second === undefined ? first : toQualifiedName(bucket);
+}
+
+/** Returns the stored names of the shards, or `undefined` if `bucket` is itself a stored name. */
+function listShards({ service }: Caller, bucket: string): readonly string[] | undefined {
+  const definition = service.placement.engine.placement.catalog.findOwner(bucket as BucketName);
+  return definition?.shards !== undefined && bucket === toQualifiedName(definition)
+    ? listStoredNames(definition)
+    : undefined;
+}
+
+/**
+ * Returns the cursor at which a stream starts, once a holder of each shard has the writes of the session.
+ * @throws `BUCKET_UNAVAILABLE`, `SESSION_BEHIND`, `ARGUMENT_INVALID`, `CURSOR_EXPIRED`
+ */
+export async function findStart(
+  caller: Caller,
+  scope: StreamScope,
+  since: string,
+  session?: string,
+): Promise<string> {
+  const find = async (bucket: string, position = since): Promise<string> =>
+    String(
+      (
+        await callHolder(FIND_CURSOR, caller, [], {
+          ...scope,
+          bucket,
+          since: position,
+          ...(session !== undefined && { session }),
+        })
+      ).value,
+    );
+  const shards = listShards(caller, scope.bucket);
+  if (!shards) return find(scope.bucket);
+  const positions = splitCursor(scope.bucket, shards.length, since);
+  return joinCursors(scope.bucket, await Promise.all(shards.map((stored, i) => find(stored, positions[i]))));
+}
+
+/**
+ * Like `WatchService.changes`, at any peer. If a shard has no reachable holder, the iterator throws
+ * `BUCKET_UNAVAILABLE`, with the position in `details.cursor`.
  */
 export function openFeed(
   caller: Caller,
@@ -110,21 +159,36 @@ export function openFeed(
   }
 }
 
+/** Pulls the feed of a stored bucket, or the merged feed of all shards. */
 async function* pullFeed(
   caller: Caller,
-  scope: StreamScope,
+  { bucket, prefix }: StreamScope,
   since: string,
   signal: AbortSignal,
 ): AsyncGenerator<FeedBatch> {
-  // The feed is a connection of its own, so that a waiting pull delays none of the client's calls.
+  const shards = listShards(caller, bucket);
+  const release = caller.service.watch.reservePulls(caller.auth.callerId, shards?.length ?? 1);
   const ending = new AbortController();
+  // The reader may never resume the generator after an abort, and then `finally` would not run.
+  ending.signal.addEventListener('abort', release);
   const cancel = whenAborted(signal, () => ending.abort());
-  const puller = { ...caller, disconnectSignal: () => ending.signal };
   try {
     // The reply that names the stream must precede its first change.
     await nextTurn();
-    while (!ending.signal.aborted) {
-      const batch = (await callHolder(PULL_FEED, puller, [], { ...scope, since })).value as FeedBatch;
+    // A merged cursor must not contain `now`, which would mean a later time when the reader resumes.
+    if (since === 'now') since = await findStart(caller, { bucket, prefix }, since);
+    if (signal.aborted) return;
+    const pull = (stored: string, cursor = since): AsyncGenerator<FeedBatch> =>
+      pullBatches(caller, { bucket: stored, prefix }, cursor, ending.signal);
+    const cursors = shards ? splitCursor(bucket, shards.length, since) : [];
+    const feed = shards
+      ? mergeFeeds(
+          bucket,
+          cursors,
+          shards.map((stored, i) => pull(stored, cursors[i])),
+        )
+      : pull(bucket);
+    for await (const batch of feed) {
       since = batch.cursor;
       yield batch;
     }
@@ -137,6 +201,23 @@ async function* pullFeed(
   } finally {
     cancel();
     ending.abort();
+  }
+}
+
+async function* pullBatches(
+  caller: Caller,
+  scope: StreamScope,
+  since: string,
+  signal: AbortSignal,
+): AsyncGenerator<FeedBatch> {
+  // Each feed is a connection of its own, so that a waiting pull delays none of the client's calls.
+  const connection = new AbortController();
+  whenAborted(signal, () => connection.abort());
+  const puller = { ...caller, disconnectSignal: () => connection.signal };
+  while (!signal.aborted) {
+    const batch = (await callHolder(PULL_FEED, puller, [], { ...scope, since })).value as FeedBatch;
+    since = batch.cursor;
+    yield batch;
   }
 }
 

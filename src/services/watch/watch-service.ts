@@ -13,12 +13,16 @@ import type { KvDependencies } from '../kv/engines/bucket-engine.js';
 import { type BucketName, WRITERS_BUCKET } from '../../model/base/ids.js';
 import { formatWriteId } from '../kv/reads/rows.js';
 import type { RowChange, FeedBatch } from '../../contract/types/watch-and-topic-events.js';
-import type { RumeurError } from '../../model/base/errors.js';
+import { RumeurError } from '../../model/base/errors.js';
 import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
 import { findCopyError } from '../kv/reads/serving-copy.js';
 import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
+import { FairShare } from '../../model/base/fair-share.js';
+
+/** Each pulled feed keeps one forwarded call waiting. This limit leaves half of those calls to others. */
+const MAX_PULLED_FEEDS = 8_192;
 
 /**
  * Delivers key changes in two ways: live to watchers, and through a change feed that resumes from a cursor.
@@ -32,6 +36,7 @@ export class WatchService implements EngineListener {
   readonly #writerTables: WriterTables;
   readonly #ephemeral: VisibilitySource;
   readonly #now: ReadClock;
+  readonly #pulls = new FairShare(MAX_PULLED_FEEDS);
 
   constructor({
     engine,
@@ -48,6 +53,7 @@ export class WatchService implements EngineListener {
     this.#now = ephemeral.clock;
     this.#consensus = consensus;
     this.#watchers = new Watchers(tables);
+    tables.register('pulled_feeds', MAX_PULLED_FEEDS, () => this.#pulls.total);
     this.#writerTables = new WriterTables({
       view: () => (engine.state.error ? undefined : engine.state.view),
       write: (ops) => engine.write(WRITERS_BUCKET, ops, () => undefined),
@@ -131,6 +137,24 @@ export class WatchService implements EngineListener {
       watch: (listener) => this.watch(bucket, prefix, listener, listener),
     };
     return streamChanges(source, reader, signal);
+  }
+
+  /**
+   * Counts the feeds that a stream pulls from holders: one for each shard.
+   * @returns a function that the caller must call once, when the stream ends
+   * @throws `OVERLOADED`
+   */
+  reservePulls(callerId: string | undefined, count: number): () => void {
+    if (!this.#pulls.hasRoom(callerId, count))
+      throw new RumeurError(
+        'OVERLOADED',
+        'this peer has too many watches of shards, or of buckets on other peers',
+        {
+          hint: 'each watch counts once for each shard: share one watch among several readers, or use another peer',
+        },
+      );
+    this.#pulls.charge(callerId, count);
+    return () => this.#pulls.charge(callerId, -count);
   }
 
   /** @throws while the bucket cannot be read */

@@ -54,7 +54,11 @@ export class HolderChannel {
     if (!isBackupCall(name, options)) this.#admit(operation, options.bucket);
     const caller: Caller = {
       ...this.#base,
-      auth: { ...ALLOW_ALL, callerId, isAllowed: (_access, bucket) => bucket === options.bucket },
+      auth: {
+        ...ALLOW_ALL,
+        callerId,
+        isAllowed: (_access, bucket) => toUserName(bucket) === toUserName(options.bucket ?? ''),
+      },
       codec: MARKING_CODEC,
       maxPageBytes: Math.min(maxPageBytes, MAX_PAGE_BYTES),
       disconnectSignal: () => this.#closed.signal,

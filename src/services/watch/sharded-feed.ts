@@ -1,0 +1,83 @@
+/**
+ * Merges the feeds of a bucket's shards. The changes of one shard keep their order, and a batch stays together.
+ * Changes of different shards have no order. The cursor is the compressed list of the shards' cursors, which
+ * repeat the same few writer ids.
+ */
+import { Buffer } from 'node:buffer';
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import type { FeedBatch } from '../../contract/types/watch-and-topic-events.js';
+import { toRumeurError } from '../../model/base/errors.js';
+import { checkCursorBucket, createInvalidCursorError, toCursorBucket } from './cursor-codec.js';
+
+/** One merged batch contains at most this many batches of shards. */
+const MAX_MERGED_BATCHES = 16;
+/** Every idle shard sends heartbeats. The merged feed passes on at most one in this many milliseconds. */
+const HEARTBEAT_MS = 10_000;
+/** The limit on the decompressed size of a cursor: a base, and a factor of its length. */
+const [MAX_BASE_BYTES, MAX_EXPANSION] = [2 ** 16, 32];
+
+/** @param bucket the qualified name */
+export const joinCursors = (bucket: string, cursors: readonly string[]): string =>
+  `${toCursorBucket(bucket)}~${deflateRawSync(cursors.join('\n')).toString('base64url')}`;
+
+/** Returns the position in each shard. @throws `ARGUMENT_INVALID`, `CURSOR_EXPIRED` */
+export function splitCursor(bucket: string, shards: number, since: string): string[] {
+  if (since === 'now' || since === 'start') return Array.from({ length: shards }, () => since);
+  const [name = '', data] = since.split('~');
+  if (data === undefined) throw createInvalidCursorError('it is malformed');
+  checkCursorBucket(name, bucket);
+  const cursors = inflate(data)?.split('\n');
+  if (cursors?.length === shards) return cursors;
+  throw createInvalidCursorError('it is truncated or modified');
+}
+
+function inflate(data: string): string | undefined {
+  const maxOutputLength = MAX_BASE_BYTES + MAX_EXPANSION * data.length;
+  try {
+    return inflateRawSync(Buffer.from(data, 'base64url'), { maxOutputLength }).toString();
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Reads at most one batch ahead in each shard. The first error of any shard ends the feed.
+ * @param cursors the position in each shard. The feed updates this array.
+ * @param feeds the feed of each shard. The caller must end them.
+ */
+export async function* mergeFeeds(
+  bucket: string,
+  cursors: string[],
+  feeds: readonly AsyncIterator<FeedBatch, unknown>[],
+): AsyncGenerator<FeedBatch> {
+  const ready: { readonly shard: number; readonly batch: FeedBatch }[] = [];
+  const behind = new Set(feeds.keys());
+  const state: { ending?: { error?: Error }; wake?: () => void } = {};
+  const pull = (shard: number): void =>
+    void feeds[shard]
+      ?.next()
+      .then(
+        (next) =>
+          void (next.done === true ? (state.ending ??= {}) : ready.push({ shard, batch: next.value })),
+        (thrown: unknown) => void (state.ending ??= { error: toRumeurError(thrown) }),
+      )
+      .finally(() => state.wake?.());
+  behind.forEach(pull);
+  let heartbeatAt = 0;
+  for (;;) {
+    while (ready.length === 0 && !state.ending) await new Promise<void>((resolve) => (state.wake = resolve));
+    if (state.ending?.error) throw state.ending.error;
+    if (state.ending) return;
+    const taken = ready.splice(0, MAX_MERGED_BATCHES);
+    for (const { shard, batch } of taken) {
+      cursors[shard] = batch.cursor;
+      if (batch.isUpToDate) behind.delete(shard);
+      pull(shard);
+    }
+    const rows = taken.flatMap(({ batch }) => batch.rows);
+    const isUpToDate =
+      behind.size === 0 && performance.now() >= heartbeatAt && taken.some(({ batch }) => batch.isUpToDate);
+    if (isUpToDate) heartbeatAt = performance.now() + HEARTBEAT_MS;
+    if (isUpToDate || rows.length > 0) yield { rows, cursor: joinCursors(bucket, cursors), isUpToDate };
+  }
+}
