@@ -17,7 +17,8 @@ const MAX_LISTED_KEYS = 20;
 
 /**
  * Compares the buckets that the peer holds, one at a time, so that progress can be shown.
- * @throws RumeurError `PEER_UNREACHABLE` if no other holder is connected, and the errors of `verify` for a named peer
+ * @throws RumeurError `PEER_UNREACHABLE` if no other holder is connected, and the errors of `verify` for
+ *   a named peer
  */
 export async function comparePeers(
   session: CliSession,
@@ -71,7 +72,7 @@ async function listBucketNames(client: Connection, bucket: string | undefined): 
 export function formatComparisons(comparisons: readonly BucketComparison[]): string {
   const rows = comparisons.map((one) => [
     formatPeer(one),
-    one.bucket,
+    formatBucket(one),
     formatResult(one.result),
     formatCount(one.behind),
     formatCount(one.ahead),
@@ -89,7 +90,7 @@ export function formatComparisons(comparisons: readonly BucketComparison[]): str
     'round trips',
     'bytes',
   ];
-  const remarks = comparisons.flatMap(formatRemarks);
+  const remarks = [...comparisons.flatMap(formatRemarks), ...describeSkippedShards(comparisons)];
   const parts = [
     formatTable(head, rows).trimEnd(),
     ...(remarks.length > 0 ? [remarks.join('\n')] : []),
@@ -110,6 +111,20 @@ function formatVerdict(comparisons: readonly BucketComparison[]): string {
   return pc.yellow(`${found} ${left} of ${all} could not be compared`);
 }
 
+function describeSkippedShards(comparisons: readonly BucketComparison[]): string[] {
+  return [...new Map(comparisons.map(({ bucket, shards = 1 }) => [bucket, shards]))].flatMap(
+    ([bucket, shards]) => {
+      const { size } = new Set(comparisons.filter((one) => one.bucket === bucket).map(({ shard }) => shard));
+      return size < shards
+        ? `bucket ${bucket}: compared ${size} of ${shards} shards; run verify at the holders of the others`
+        : [];
+    },
+  );
+}
+
+const formatBucket = ({ bucket, shard }: BucketComparison): string =>
+  shard === undefined ? bucket : `${bucket}, shard ${shard}`;
+
 const formatPeer = ({ url, name, peer }: BucketComparison): string => url ?? name ?? peer;
 
 const formatCount = (value: number | null): string => (value === null ? '-' : value.toLocaleString('en-US'));
@@ -120,8 +135,8 @@ function formatResult(result: BucketComparison['result']): TableCell {
 }
 
 function formatRemarks(comparison: BucketComparison): string[] {
-  const { bucket, reason, differences, examples, inconclusive } = comparison;
-  const subject = `${formatName(formatPeer(comparison))}, bucket ${bucket}`;
+  const { reason, differences, examples, inconclusive } = comparison;
+  const subject = `${formatName(formatPeer(comparison))}, bucket ${formatBucket(comparison)}`;
   const lines = reason === null ? [] : [`${subject}: ${formatName(reason)}`];
   if (differences > 0) {
     lines.push(`${subject}: ${formatWrites(differences)} although both peers have the same version vector`);

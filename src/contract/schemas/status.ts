@@ -404,6 +404,9 @@ export const comparison = z.strictObject({
   name: text.nullable(),
   url: text.nullable(),
   bucket: text,
+  /** Sharded buckets only: the compared shard, and the number of shards of the bucket. */
+  shard: count.exactOptional(),
+  shards: count.exactOptional(),
   /**
    * The outcome of the comparison.
    * - `equal`: both peers have seen the same writes and store the same data.

@@ -3,9 +3,9 @@ import { quote } from '../../contract/did-you-mean.js';
 import type { InviteOptions } from '../../contract/types/invitations.js';
 import type { InviteResult } from '../../contract/schemas/lock-and-admin-replies.js';
 import type { BucketComparison, PeerInfo, SyncCheck } from '../../contract/schemas/status.js';
-import type { VerifyOptions } from '../../contract/types/verify-options.js';
+import type { VerifyResult } from '../../replica/core/repair-result.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { isId, type PeerId } from '../../model/base/ids.js';
+import { type BucketName, isId, type PeerId } from '../../model/base/ids.js';
 import { isSameAddress } from '../../model/base/address-checks.js';
 import { parseAddedPeer } from '../../config/dns-peers.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
@@ -138,14 +138,21 @@ export class ClusterService {
   /**
    * Compares the local data with that of the connected peers, entry by entry and one bucket at a time. No
    * data is changed.
+   * @param stored the stored names of one bucket. Default: all buckets. Only the local copies are compared.
    * @throws `NOT_FOUND` for an unknown peer, `PEER_UNREACHABLE` for a peer that is not connected,
    *   `OVERLOADED`
    */
-  async verify({ peer, bucket: name }: VerifyOptions = {}): Promise<BucketComparison[]> {
+  async verify(peer: string | undefined, stored?: readonly BucketName[]): Promise<BucketComparison[]> {
     const engine = this.#engine;
-    const bucket = name === undefined ? {} : { bucket: engine.bucket(name).name };
     const target = peer === undefined ? {} : { target: this.#resolveOther(peer) };
-    const { comparisons } = await engine.request({ kind: 'verify', ...target, ...bucket });
+    const held = stored?.filter((name) => engine.placement.getCopyState(name));
+    // Without any local copy, `engine.bucket` throws an error that names the bucket.
+    const selectors = (held?.length === 0 ? stored : held)?.map((name) => ({
+      bucket: engine.bucket(name).name,
+    }));
+    const comparisons: VerifyResult[] = [];
+    for (const selector of selectors ?? [{}])
+      comparisons.push(...(await engine.request({ kind: 'verify', ...target, ...selector })).comparisons);
     const peers = this.getPeers();
     return comparisons.map((one) => {
       const policy = engine.buckets().find((known) => known.name === one.bucket)?.policy;

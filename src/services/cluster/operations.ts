@@ -94,12 +94,15 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     resource: 'everything',
     http: { method: 'GET', path: '/verify' },
     handler: async ({ service: { cluster, placement } }, _args, { peer, bucket }) => {
-      const stored = bucket === undefined ? undefined : placement.resolveOne(bucket);
-      const comparisons = await cluster.verify({ peer, bucket: stored });
-      const labels = new Map<string, string>(
-        placement.list().flatMap(({ label, stored }) => stored.map((name) => [name, label] as const)),
+      const comparisons = await cluster.verify(
+        peer,
+        bucket === undefined ? undefined : placement.resolve(bucket).stored,
       );
-      return { value: comparisons.map((one) => ({ ...one, bucket: labels.get(one.bucket) ?? one.bucket })) };
+      const names = new Map<string, object>();
+      for (const { label, stored } of placement.list())
+        for (const [shard, name] of stored.entries())
+          names.set(name, { bucket: label, ...(stored.length > 1 && { shard, shards: stored.length }) });
+      return { value: comparisons.map((one) => ({ ...one, ...names.get(one.bucket) })) };
     },
   }),
   defineOperation({

@@ -57,6 +57,14 @@ describe('formatComparisons', () => {
     expect(text).toMatch(/bucket default: why\n\nsomething differs, and 1 of 5 could not be compared\n$/);
   });
 
+  test('says how many shards it has not compared', () => {
+    const first = { ...EQUAL, shard: 0, shards: 2 };
+    expect(formatComparisons([first, first])).toContain('bucket default: compared 1 of 2 shards; run verify');
+    expect(formatComparisons([first, { ...first, shard: 1 }])).toMatch(
+      /default, shard 1 .*\n\nnothing differs/,
+    );
+  });
+
   test('does not count failed comparisons as differences', () => {
     const failed = { ...EQUAL, result: 'failed', reason: 'why' } as const;
     const last = (...comparisons: BucketComparison[]): string | undefined =>
