@@ -11,6 +11,7 @@
  * mix.
  */
 import type { BucketName } from '../base/ids.js';
+import { LruMap } from '../base/lru-map.js';
 
 /** The id of an unsharded bucket that a config file declares. Its stored name has no suffix. */
 export const CONFIG_ID = 'config';
@@ -50,7 +51,16 @@ export const listStoredNames = (
 export const isStoredName = (text: unknown): text is BucketName =>
   typeof text === 'string' && STORED_NAME.test(text);
 
-export function parseStoredName(stored: BucketName): BucketRef & { readonly shard: number | undefined } {
+type ParsedName = BucketRef & { readonly shard: number | undefined };
+
+/** Every push and every announcement looks up stored names. */
+const PARSED = /* @__PURE__ */ new LruMap<BucketName, ParsedName>(1024);
+
+export function parseStoredName(stored: BucketName): ParsedName {
+  const known = PARSED.get(stored);
+  if (known) return known;
   const [, name = stored, id = CONFIG_ID, shard] = STORED_NAME.exec(stored) ?? [];
-  return { name, id, shard: shard === undefined ? undefined : Number(shard) };
+  const parsed = { name, id, shard: shard === undefined ? undefined : Number(shard) };
+  PARSED.set(stored, parsed);
+  return parsed;
 }

@@ -27,9 +27,17 @@ const PAUSED_REQUEST_MS = 30_000;
  */
 const CROSS_ZONE_FACTOR = 100;
 
+/** Each delta has its own window of chunks, so this limits the memory that many shards use on one link. */
+const MAX_PULLS_PER_LINK = 8;
+
 /** Returns the number of missing writes that a link can supply, discounted if it leads to another zone. */
 const weighSource = (link: Link, bucket: BucketState): number =>
   findMissingDots(link, bucket).count() / (isCrossZone(link) ? CROSS_ZONE_FACTOR : 1);
+
+function countPull(running: Map<Link, number>, link: Link): void {
+  const count = running.get(link);
+  if (count !== undefined) running.set(link, count + 1);
+}
 
 /** Chooses when and from which neighbour to pull a delta. Each bucket pulls from one neighbour at a time. */
 export class PullScheduler {
@@ -38,6 +46,8 @@ export class PullScheduler {
   /** When to look for missing writes next. */
   #dueAt = Infinity;
   #fairnessCheckAt = 0;
+  /** The position of the first bucket that had to wait for a link. The next check starts there. */
+  #resumeAt = 0;
   /** When each bucket last requested a delta while its replication was paused. */
   readonly #pausedRequestAt = new WeakMap<BucketState, number>();
 
@@ -58,7 +68,14 @@ export class PullScheduler {
     this.#dueAt = Infinity;
     const buckets = [...this.#core.buckets.values()];
     for (const bucket of buckets) this.#releaseDeferred(turn, bucket);
-    return buckets.filter((bucket) => this.#start(turn, bucket)).length > 0;
+    const running = new Map(activeLinks(this.#core).map((link) => [link, 0]));
+    for (const { activeSync } of buckets) if (activeSync) countPull(running, activeSync.link);
+    const from = this.#resumeAt;
+    const outcomes = buckets.map((_, i) =>
+      this.#start(turn, buckets[(from + i) % buckets.length] as BucketState, running),
+    );
+    this.#resumeAt = outcomes.includes('waiting') ? from + outcomes.indexOf('waiting') : 0;
+    return outcomes.includes('started');
   }
 
   #releaseDeferred(turn: Turn, { deferred }: BucketState): void {
@@ -72,21 +89,25 @@ export class PullScheduler {
    * failed recently are tried last. Without that rule, a faulty peer that advertises many writes would always
    * be chosen first.
    */
-  #start(turn: Turn, bucket: BucketState): boolean {
-    if (bucket.activeSync) return false;
+  #start(turn: Turn, bucket: BucketState, running: Map<Link, number>): 'started' | 'waiting' | undefined {
+    if (bucket.activeSync) return undefined;
     const isPaused = isReplicationPaused(this.#core, bucket);
     if (isPaused && turn.now < (this.#pausedRequestAt.get(bucket) ?? -Infinity) + PAUSED_REQUEST_MS)
-      return false;
+      return undefined;
     let best: { link: Link; count: number; rank: number } | undefined;
-    for (const link of activeLinks(this.#core)) {
+    for (const link of running.keys()) {
+      if (!link.shared.has(bucket.name)) continue;
       const count = weighSource(link, bucket);
       const rank = bucket.backoff.rank(link, turn.now);
       const isBetter = !best || rank < best.rank || (rank === best.rank && count > best.count);
       if (count > 0 && isBetter) best = { link, count, rank };
     }
-    if (best && isPaused) this.#pausedRequestAt.set(bucket, turn.now);
-    if (best) this.#pull.start(turn, best.link, bucket);
-    return best !== undefined;
+    if (!best) return undefined;
+    if ((running.get(best.link) ?? 0) >= MAX_PULLS_PER_LINK) return 'waiting';
+    if (isPaused) this.#pausedRequestAt.set(bucket, turn.now);
+    countPull(running, best.link);
+    this.#pull.start(turn, best.link, bucket);
+    return 'started';
   }
 
   /**

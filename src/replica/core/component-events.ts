@@ -41,7 +41,7 @@ export type ReplicaEvent =
   | { readonly kind: 'bucketOpened'; readonly bucket: BucketState }
   | { readonly kind: 'bucketClosed'; readonly bucket: BucketState }
   /**
-   * This peer has wiped a copy that contained its own writes, and may hold the bucket again. It must take a
+   * This peer has opened a bucket again, after it wiped a copy with its own writes. It must take a
    * new writer id, because it no longer knows its last sequence number.
    */
   | { readonly kind: 'ownWritesWiped' }

@@ -40,6 +40,9 @@ const CLUSTER_BYTES_PER_SECOND = 16 * 2 ** 10;
  */
 const REFUTATIONS: Rate = { burst: 4, perMs: 1 / 60_000 };
 
+/** The minimum interval between early announcements. A rebalance changes hundreds of copies in a row. */
+const MIN_GAP_MS = 100;
+
 /**
  * The maximum number of writer ids in an announcement. An announcement lists this peer's current writer id,
  * followed by its most recent previous ids.
@@ -60,6 +63,8 @@ export class DurableWatermarkPublisher {
   #checkAt = 0;
   /** When the last announcement was started. */
   #begunAt = -Infinity;
+  /** Like `#begunAt`, but never reset. */
+  #publishedAt = -Infinity;
   /**
    * Set when other peers have wrong information about this peer. The next announcement is then sent even if
    * nothing has changed.
@@ -87,7 +92,7 @@ export class DurableWatermarkPublisher {
     const isIntervalOver = turn.now - this.#begunAt >= this.getIntervalMs();
     const hasUpdate = isIntervalOver && (this.#mustRefute || this.#hasChanged());
     if (!hasUpdate && !this.#isUrgent(turn)) return;
-    this.#begunAt = turn.now;
+    this.#begunAt = this.#publishedAt = turn.now;
     this.#flushing = {
       mark: turn.requestFlush(this.#core),
       vectors: [...this.#core.buckets.values()].map(({ name, vector }) => [name, vector.clone()] as const),
@@ -138,7 +143,7 @@ export class DurableWatermarkPublisher {
   refute(now: number): void {
     if (this.#mustRefute) return;
     this.#mustRefute = true;
-    if (trySpend(this.#refutations, now, 1)) this.publishSoon(now);
+    if (trySpend(this.#refutations, now, 1)) this.#publishSoon(now);
   }
 
   /** The pending announcement must not report a copy that is being wiped. */
@@ -147,11 +152,16 @@ export class DurableWatermarkPublisher {
       ...this.#flushing,
       vectors: this.#flushing.vectors.filter(([name]) => name !== bucket.name),
     };
-    this.publishSoon(now);
+    this.onCopiesChanged(now);
   }
 
-  /** Announces the next change without waiting for the regular interval. */
-  publishSoon(now: number): void {
+  /** Announces a change of the local copies early. Changes that follow closely share an announcement. */
+  onCopiesChanged(now: number): void {
+    const gapMs = Math.min(MIN_GAP_MS, this.#core.options.durableWatermarkIntervalMs);
+    this.#publishSoon(Math.min(this.#checkAt, Math.max(now, this.#publishedAt + gapMs)));
+  }
+
+  #publishSoon(now: number): void {
     this.#begunAt = -Infinity;
     this.#checkAt = now;
   }
@@ -164,7 +174,7 @@ export class DurableWatermarkPublisher {
     if (flushed.vectorRollbacks !== this.#core.counters.vectorRollbacks) {
       // The version vector was rolled back during the flush, so the same versions may now belong to writes
       // that are not on disk yet. Start again with a new flush.
-      return this.publishSoon(turn.now);
+      return this.#publishSoon(turn.now);
     }
     const own = this.#members.own;
     const valid = own && !this.#members.isBeyondHorizon(own, turn.wall) ? own : undefined;

@@ -58,7 +58,7 @@ export class Membership implements Component {
     };
     this.inputs = {
       evict: withReply((turn, { target }) => sync.publish(turn, evict(core, members, turn, target))),
-      vacate: (turn) => publisher.publishSoon(turn.now),
+      vacate: (turn) => publisher.onCopiesChanged(turn.now),
       retire: (turn) => retirement.retire(turn),
       evictSelf: (turn, { request, evictsKey }) => retirement.evictSelf(turn, request, evictsKey),
       flushed: (turn, { mark }) => publisher.onFlushed(turn, mark),
@@ -75,12 +75,12 @@ export class Membership implements Component {
         sync.linkDown(turn, link.id);
         retirement.onUnlinked(turn, link);
       },
-      bucketOpened: (turn) => publisher.publishSoon(turn.now),
+      bucketOpened: (turn) => publisher.onCopiesChanged(turn.now),
       bucketClosed: (turn, { bucket }) => {
         this.#collector.forget(bucket);
         publisher.onBucketClosed(turn, bucket);
       },
-      copyChanged: (turn) => publisher.publishSoon(turn.now),
+      copyChanged: (turn) => publisher.onCopiesChanged(turn.now),
       trustChanged: (turn) => retirement.onTrustChanged(turn),
       membersDiffer: (turn, { link }) => sync.requestSync(turn, link),
       down: (turn, { peer }) => members.markDown(turn, peer),

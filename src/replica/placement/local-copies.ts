@@ -1,4 +1,4 @@
-import type { BucketName } from '../../model/base/ids.js';
+import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { highest } from '../../model/base/intervals.js';
 import { type ConfigBucket, needsDefinition } from '../../model/placement/config-buckets.js';
 import type { CopyState } from '../../model/placement/copy-state.js';
@@ -19,6 +19,11 @@ export class LocalCopies {
   readonly #records = new Map<BucketName, StoredCopy>();
   /** The stored buckets that are not open, such as a bucket that was removed from the config. */
   readonly #closed = new Map<BucketName, StoredBucket>();
+  /**
+   * The writer id that each dropped copy may have contained. It is replaced when that copy opens again. A new
+   * id at each drop would add hundreds of ids to the remaining shards during a rebalance.
+   */
+  readonly #wiped = new Map<BucketName, WriterId>();
 
   /** Adds the stored copies to `core.buckets`. Create it before the components that read that map. */
   constructor(core: ReplicaCore, state: PlacementState, { buckets, isPartial }: StoredState) {
@@ -27,8 +32,10 @@ export class LocalCopies {
     for (const [name, stored] of buckets) {
       const { copy } = stored;
       if (copy) this.#records.set(name, copy);
-      if (copy?.state === 'dropped') core.buckets.delete(name);
-      else if (copy) {
+      if (copy?.state === 'dropped') {
+        core.buckets.delete(name);
+        this.#wiped.set(name, core.writerId);
+      } else if (copy) {
         // The catalog may lack the definition, for example while a corrupt store is being recovered.
         const bucket = core.buckets.get(name) ?? openBucket(name, copy.policy, stored);
         bucket.copy = copy.state === 'joining' ? 'joining' : 'serving';
@@ -63,6 +70,8 @@ export class LocalCopies {
     bucket.ownSeq = bucket.ownSeqAtOpen = highest(bucket.vector.get(this.#core.writerId));
     this.#record(turn, name, { policy, state: toStoredState(copy), epoch });
     addBucket(this.#core, turn, bucket);
+    if (this.#wiped.get(name) === this.#core.writerId) turn.emit({ kind: 'ownWritesWiped' });
+    this.#wiped.delete(name);
     this.#report(turn, name, undefined, copy);
   }
 
@@ -78,7 +87,7 @@ export class LocalCopies {
   drop(turn: Turn, bucket: BucketState): void {
     this.#close(turn, bucket);
     this.putMarker(turn, bucket.name, bucket.policy.name, this.getEpoch(bucket.name));
-    if (bucket.ownSeq > 0) turn.emit({ kind: 'ownWritesWiped' });
+    if (bucket.ownSeq > 0) this.#wiped.set(bucket.name, this.#core.writerId);
   }
 
   /** Records that this peer has no copy in an epoch. The marker also keeps a config bucket closed. */
@@ -91,6 +100,7 @@ export class LocalCopies {
     const bucket = this.#core.buckets.get(name);
     if (bucket) this.#close(turn, bucket);
     this.#records.delete(name);
+    this.#wiped.delete(name);
     this.#closed.delete(name);
     turn.putCopy({ bucket: name, state: 'deleted' });
   }

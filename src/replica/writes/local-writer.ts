@@ -85,7 +85,7 @@ export class LocalWriter {
   /** A retired writer id is left to `replaceRetiredWriter`, which must reissue its writes. */
   onOwnWritesWiped(turn: Turn): void {
     if (this.#core.writerRetiredReason === undefined)
-      this.#changeWriterId(turn, 'a copy with writes of this peer was dropped', 'info');
+      this.#changeWriterId(turn, 'this peer holds a bucket again that it had dropped', 'info');
   }
 
   /**

@@ -35,11 +35,12 @@ test('a bucket moves to the peers that match, and back, with a new writer id', (
     '1',
     undefined,
   ]);
-  expect(lyon.replica.core.writerId).not.toBe(writerId);
+  expect(lyon.replica.core.writerId).toBe(writerId);
 
   cluster.change(nice, { do: 'update', name, id, on: ['shop=lyon'] });
   cluster.run(20_000);
   expect([cluster.listStates(stored), read(lyon, stored, 'a')]).toEqual([['serving', 'none', 'none'], '1']);
+  expect(lyon.replica.core.writerId).not.toBe(writerId);
 });
 
 test('a copy stays while its selector matches no peer', () => {

@@ -126,8 +126,8 @@ export const MUTANTS: readonly PlacementMutant[] = [
   ]),
   mutant('new writer id: a peer keeps its writer id after a drop', /reused version|lost|logged/, 13, [
     COPIES,
-    "if (bucket.ownSeq > 0) turn.emit({ kind: 'ownWritesWiped' });",
-    '',
+    "turn.emit({ kind: 'ownWritesWiped' });",
+    ';',
   ]),
   mutant('voters stay: a voter drops its copy', /unavailable|not converged|lost|reused version/, 84, [
     HANDOVER,
