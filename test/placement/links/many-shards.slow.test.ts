@@ -46,6 +46,7 @@ test('a rebalance under load adds no writer id, and needs few announcements', ()
     cluster.run(5);
     numbers.add(c.replica.members.own?.number);
   }
+  cluster.run(15_000);
   const counts = [a, b, c].map(({ replica }) => shards.filter((one) => replica.core.buckets.has(one)).length);
   expect([counts.sort(), a.replica.core.writerId]).toEqual([[21, 21, 22], writerId]);
   expect(numbers.size).toBeLessThan(15);
