@@ -2,9 +2,11 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { type BucketName, CATALOG_BUCKET } from '../../../src/model/base/ids.js';
 import { toCanonicalText } from '../../../src/model/placement/statements.js';
+import { parseStoredName } from '../../../src/model/placement/stored-names.js';
 import { Violation } from '../violation.js';
 import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
 import type { BucketHistory } from './history.js';
+import { findLayoutFault, readLayout } from './layout-checks.js';
 import type { ClusterModel } from './model.js';
 import { checkWiped } from './safety-checks.js';
 
@@ -17,10 +19,14 @@ export function listExpectedHolders(
   const peers = cluster.running;
   const definition = peers[0]?.replica.core.placement.catalog.get(model.getOwner(history));
   if (!definition) return [];
+  const { shard } = parseStoredName(history.name);
   const matching = peers.filter((peer) => model.isMatch(peer, definition));
-  if (matching.some((peer) => model.getPeer(peer).stage === 'member')) return matching;
+  if (matching.some((peer) => model.getPeer(peer).stage === 'member'))
+    return shard === undefined ? matching : (readLayout(cluster, definition)[shard] ?? []);
   // If no member matches, the copies stay where they are. The bucket must have at least one.
-  const holders = peers.filter((peer) => getCopyState(peer, history.name) || matching.includes(peer));
+  const holders = peers.filter(
+    (peer) => getCopyState(peer, history.name) || (shard === undefined && matching.includes(peer)),
+  );
   return holders.length > 0 ? holders : peers;
 }
 
@@ -55,6 +61,10 @@ export function findDivergence(cluster: PlacementCluster, model: ClusterModel): 
       .sort()
       .join();
     if (known !== members.map(({ url }) => url).join()) return `${formatPeer(peer)} has the members ${known}`;
+  }
+  for (const definition of peers[0]?.replica.core.placement.catalog.list() ?? []) {
+    const fault = findLayoutFault(cluster, model, definition);
+    if (fault !== undefined) return fault;
   }
   for (const history of model.histories.values()) {
     const { name } = history;

@@ -30,6 +30,8 @@ export class BucketHistory {
   readonly name: BucketName;
   /** Every key and value contains this text, so a check can find the bucket's data in raw bytes. */
   readonly marker: string;
+  /** Shards only: the ids of the peers that any layout has assigned. */
+  readonly layoutPeers = new Set<string>();
   readonly writes: RecordedWrite[] = [];
   readonly #byKey = new Map<string, RecordedWrite[]>();
   readonly #byDot = new Map<string, RecordedWrite>();

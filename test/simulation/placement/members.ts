@@ -1,13 +1,14 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { Random } from '../../../src/model/base/random.js';
 import type { Labels } from '../../../src/model/placement/selectors.js';
+import { listStoredNames } from '../../../src/model/placement/stored-names.js';
 import type { TrustStore } from '../../../src/model/security/trust-store.js';
 import type { ReplicaSettings } from '../../../src/replica/replica.js';
 import { createTrustStore, REDEEMER } from '../security/handshake.js';
 import { authenticate, getTrustStore, invite } from '../security/secure-world.js';
 import { Violation } from '../violation.js';
 import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
-import type { ClusterModel } from './model.js';
+import { type ClusterModel, isShard } from './model.js';
 import type { Shape } from './shape.js';
 
 const MAX_PEERS = 5;
@@ -111,9 +112,24 @@ export class Members {
 
   /** Follows the steps of src/services/decommission. */
   decommission(peer: SimPeer): void {
-    if (!this.#isRemovable(peer) || !this.#hasOtherHolders(peer)) return;
+    const record = this.#model.getPeer(peer);
+    if (!this.#isRemovable(peer) || record.isVacating) return;
     this.#cluster.note('decommissions started', peer);
-    this.#model.getPeer(peer).stage = 'retiring';
+    record.isVacating = true;
+    this.#vacate(peer);
+  }
+
+  /** Retires the peer once it has no shards. Repeats until that succeeds. */
+  #vacate(peer: SimPeer): void {
+    const record = this.#model.getPeer(peer);
+    if (!record.isVacating) return;
+    const { placement, buckets } = peer.replica.core;
+    const shards = placement.catalog.list().flatMap(listStoredNames).filter(isShard);
+    const isBusy = shards.some((name) => buckets.has(name) || placement.wantsCopy(name));
+    if (isBusy) peer.take({ kind: 'vacate' });
+    if (isBusy || !peer.isAwake || !this.#hasOtherHolders(peer))
+      return this.#cluster.world.after(150, () => this.#vacate(peer));
+    record.stage = 'retiring';
     peer.take({ kind: 'retire' });
     this.#handOver(peer);
   }
@@ -159,7 +175,8 @@ export class Members {
   cancelDecommissions(): void {
     for (const peer of this.#cluster.world.running) {
       const record = this.#model.getPeer(peer);
-      if (record.stage !== 'retiring') continue;
+      if (!record.isVacating) continue;
+      record.isVacating = false;
       record.stage = 'member';
       peer.leave();
       this.start(peer);

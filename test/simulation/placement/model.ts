@@ -28,7 +28,11 @@ export interface ExpectedPeer {
   /** Whether the labels come from an invitation with the role `member`. */
   readonly isRestricted: boolean;
   wasEvicted?: true;
+  /** Whether a decommission is moving the peer's shards. */
+  isVacating?: boolean;
 }
+
+export const isShard = (stored: BucketName): boolean => stored.includes('.');
 
 /** The simulation's own implementation of selectors. */
 const matches = (on: readonly string[], labels: Labels = {}): boolean =>
@@ -92,10 +96,10 @@ export class ClusterModel {
   wasEverPlaced(peer: SimPeer, history: BucketHistory): boolean {
     const { selectorLists, initialHolders } = this.getOwner(history);
     const { labels } = this.getPeer(peer);
-    return (
-      initialHolders.has(peer.replica.peerId) ||
-      [...selectorLists].some((on) => labels.some((one) => matches(JSON.parse(on) as string[], one)))
-    );
+    const { peerId } = peer.replica;
+    if (initialHolders.has(peerId)) return true;
+    if (isShard(history.name) && !history.layoutPeers.has(peerId)) return false;
+    return [...selectorLists].some((on) => labels.some((one) => matches(JSON.parse(on) as string[], one)));
   }
 
   /** Lists the histories of which a peer has a copy, in any state. */

@@ -30,7 +30,7 @@ const [LIFECYCLE, QUERIES, COPIES, HANDOVER, STATE] = [
   'replica/placement/placement-state',
 ];
 
-const ZONES = 'replica/broadcast/zone-routes';
+const [ZONES, LAYOUT] = ['replica/broadcast/zone-routes', 'model/placement/layout'];
 
 export const MUTANTS: readonly PlacementMutant[] = [
   mutant('unique ids: two definitions of a name get the same id', /mixed/, 8, [
@@ -208,5 +208,40 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'replica/anti-entropy/pull-scheduler',
     'CROSS_ZONE_FACTOR = 100',
     'CROSS_ZONE_FACTOR = 1',
+  ]),
+  mutant('layout: every matching peer holds every shard', /leak|not converged/, 61, [
+    STATE,
+    'this.listAssigned(stored).includes(self.peer) && ',
+    '',
+  ]),
+  mutant('minimal movement: a layout ignores the previous one', /needless move/, 61, [
+    LAYOUT,
+    'if (ids.includes(holder.peer)) assign(shard, holder);',
+    ';',
+  ]),
+  mutant('balance: a new peer gets no shards', /not converged/, 61, [
+    LAYOUT,
+    'while (balanceOnce(peers));',
+    '',
+  ]),
+  mutant('distinct zones: a layout ignores the zones', /not converged/, 1, [
+    LAYOUT,
+    'if (holder.zone !== undefined)',
+    'if (false)',
+  ]),
+  mutant('positive knowledge: shards leave a peer that is down', /needless move/, 61, [
+    STATE,
+    'members.get(peer)?.isVacating',
+    'members.get(peer)?.isVacating || members.isDown(peer)',
+  ]),
+  mutant('throttle: all shards join at once', /throttle/, 61, [
+    LIFECYCLE,
+    'MAX_JOINING_SHARDS = 4',
+    'MAX_JOINING_SHARDS = 400',
+  ]),
+  mutant('vacate: a peer that is being decommissioned keeps its shards', /not converged/, 61, [
+    'replica/placement/placement',
+    'core.isVacating = true;',
+    '',
   ]),
 ];

@@ -28,7 +28,13 @@ export class Operator {
 
   createBucket(peer: SimPeer, name = this.#random.pick(NAMES) ?? 'a'): void {
     const policy = this.#random.pick(this.#shape.policies) ?? 'lww';
-    this.change(peer, { do: 'create', name, policy, on: this.#shape.drawSelectors() });
+    this.change(peer, {
+      do: 'create',
+      name,
+      policy,
+      on: this.#shape.drawSelectors(),
+      ...this.#shape.drawSharding(),
+    });
   }
 
   updateBucket(peer: SimPeer): void {
@@ -39,6 +45,7 @@ export class Operator {
         name: definition.name,
         id: definition.id,
         on: this.#shape.drawSelectors(),
+        replicas: this.#shape.drawSharding().replicas,
       });
   }
 

@@ -9,7 +9,7 @@ import { Violation } from '../violation.js';
 import { FORGED_REVISION } from './attacker.js';
 import { formatPeer, getCopyState, isLeaderBucket, type PlacementCluster } from './cluster.js';
 import type { BucketHistory, RecordedWrite } from './history.js';
-import type { ClusterModel, ExpectedBucket } from './model.js';
+import { type ClusterModel, type ExpectedBucket, isShard } from './model.js';
 
 interface CopyRecord {
   /** The state after the last turn. */
@@ -102,7 +102,9 @@ export class SafetyChecks implements SimObserver {
     for (const definition of catalog.list()) {
       if (definition.revision >= FORGED_REVISION)
         throw new Violation('forgery', `${formatPeer(peer)} accepts the attacker's definition`);
-      this.#model.addDefinition(definition);
+      for (const { name, layoutPeers } of this.#model.addDefinition(definition).histories)
+        if (isShard(name))
+          for (const id of peer.replica.core.placement.listAssigned(name)) layoutPeers.add(id);
     }
     for (const bucket of this.#model.buckets.values()) {
       if (!catalog.isDeleted(bucket)) continue;
@@ -163,6 +165,7 @@ export class SafetyChecks implements SimObserver {
     const write = served.find(({ heldBy }) => !assigned.every((id) => heldBy.has(id)));
     if (write)
       throw new Violation('early drop', `${formatPeer(peer)} drops ${name}, but a holder lacks ${write.key}`);
+    if (isShard(name) && served.length > 0) this.#cluster.count('shards handed over');
     this.#cluster.count('writes handed over', served.length);
   }
 

@@ -1,11 +1,14 @@
 /** Scripted starts that reach states which random faults rarely reach. The seed varies their timing. */
 import type { SimPeer } from '../../../simulator/sim-peer.js';
+import type { BucketDefinition } from '../../../src/model/placement/statements.js';
 import { findLink } from '../../../src/replica/core/shared-state.js';
 import { Violation } from '../violation.js';
 import type { Clients } from './clients.js';
 import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
 import type { Faults } from './faults.js';
+import { findDivergence } from './final-checks.js';
 import type { BucketHistory } from './history.js';
+import { readLayout } from './layout-checks.js';
 import type { Members } from './members.js';
 import type { ClusterModel } from './model.js';
 import type { Operator } from './operator.js';
@@ -90,11 +93,47 @@ function findEachOther({ cluster, model, members, operator }: Actors): void {
   cluster.count('unlinked holders joined');
 }
 
-/** `findEachOther` takes longer than the others, so it runs less often. */
-export const SCENARIOS = [
-  relyOnEachOther,
-  returnToInitialHolder,
-  relyOnEachOther,
-  returnToInitialHolder,
-  findEachOther,
-];
+/** A failure moves no shard. A new peer takes only its share, a few shards at a time, and can leave again. */
+function rebalance({ cluster, model, members, operator, clients }: Actors): void {
+  const { world } = cluster;
+  const waitUntil = (what: string, holds: () => boolean): void => {
+    for (const end = world.now + 40_000; !holds(); world.run(world.now + 100))
+      if (world.now > end) throw new Violation('not converged', `${what}: ${findDivergence(cluster, model)}`);
+  };
+  const isConverged = (): boolean => findDivergence(cluster, model) === undefined;
+  const addPeer = (): SimPeer => {
+    members.add({}, {});
+    return world.peers.at(-1) as SimPeer;
+  };
+  const [first, second] = [addPeer(), addPeer()];
+  waitUntil('two peers', isConverged);
+  operator.change(first, { do: 'create', name: 'a', policy: 'lww', shards: 15, replicas: 1 });
+  waitUntil('first layout', isConverged);
+  for (const history of model.histories.values())
+    clients.set(getCopyState(first, history.name) ? first : second, history);
+  world.run(world.now + 200);
+  const [definition] = first.replica.core.placement.catalog.list() as [BucketDefinition];
+  const before = readLayout(cluster, definition);
+  const countMoved = (): number =>
+    readLayout(cluster, definition).filter(([peer], i) => peer !== before[i]?.[0]).length;
+  second.crash();
+  world.run(world.now + 8_000);
+  if (countMoved() > 0) throw new Violation('needless move', 'shards move because a peer is down');
+  members.start(second);
+  const third = addPeer();
+  world.run(world.now + 40_000, () => {
+    const joining = model.listHeld(third).filter(({ name }) => getCopyState(third, name) === 'joining');
+    if (joining.length > 4) throw new Violation('throttle', `${joining.length} shards join at a time`);
+    return model.listHeld(third).length >= 5;
+  });
+  waitUntil('third peer', isConverged);
+  if (countMoved() !== 5)
+    throw new Violation('needless move', `a third peer moves ${countMoved()} of 15 shards`);
+  members.decommission(third);
+  waitUntil('decommission', () => !third.running);
+  cluster.count('rebalances');
+}
+
+/** These scenarios take little time, so they run more often than the others. */
+const QUICK = [relyOnEachOther, returnToInitialHolder];
+export const SCENARIOS = [...QUICK, ...QUICK, findEachOther, rebalance, ...QUICK, ...QUICK];

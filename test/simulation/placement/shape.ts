@@ -23,6 +23,7 @@ export class Shape {
   readonly isSecure: boolean;
   /** Whether a peer with the role `member` runs modified code. No bucket is ever placed on it. */
   readonly hasAttacker: boolean;
+  readonly #hasShards: boolean;
   /** The zones from which each peer draws one. `undefined` is a peer without the label. */
   readonly #zones: readonly (string | undefined)[];
   readonly #random: Random;
@@ -36,6 +37,8 @@ export class Shape {
     this.isSecure = !isScripted && random.float() < 0.2;
     this.hasAttacker = this.isSecure && random.float() < 0.5;
     this.#zones = random.pick([[], [], ['eu', 'us'], ['eu', 'eu', 'us', 'asia', undefined]]) ?? [];
+    // Without discovery, the old and the new holder of a shard may have no link.
+    this.#hasShards = this.hubs === 0 && !hasLeaders && random.float() < 0.35;
     this.policies = hasLeaders ? ['leader', 'leader', 'lww'] : ['lww', 'lww', 'lww', 'siblings'];
   }
 
@@ -48,9 +51,14 @@ export class Shape {
   /** A selector may match no peer. */
   drawSelectors(): string[] {
     const random = this.#random;
-    if (random.float() < 0.15 && !this.hasAttacker) return [];
+    if (random.float() < (this.#hasShards ? 0.5 : 0.15) && !this.hasAttacker) return [];
     const shops = new Set(Array.from({ length: random.pick([1, 1, 2]) ?? 1 }, () => random.pick(SHOPS)));
     return [...[...shops].map((shop) => `shop=${shop}`), ...(this.hubs > 0 ? ['role=hub'] : [])];
+  }
+
+  drawSharding(): { shards?: number; replicas?: number } {
+    if (!this.#hasShards) return {};
+    return { shards: this.#random.integer(1, 3), replicas: this.#random.pick([1, 1, 2, 2, 3]) ?? 1 };
   }
 
   drawLinkOptions(index: number): Pick<SimPeerOptions, 'peers' | 'discovery' | 'settings'> {

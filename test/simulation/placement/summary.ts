@@ -10,6 +10,7 @@ const MIN_PER_SEED: Readonly<Record<string, number>> = {
   'joining to serving': 1.5,
   'leaving to none': 0.3,
   'leaving to serving': 0.1,
+  'shards handed over': 0.05,
   'writes handed over': 2,
   'label changes': 0.5,
   decommissions: 0.05,

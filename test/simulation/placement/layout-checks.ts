@@ -1,0 +1,46 @@
+/** Judges a layout by the true labels of the peers, without the code that has computed it. */
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import type { BucketDefinition } from '../../../src/model/placement/statements.js';
+import { listStoredNames } from '../../../src/model/placement/stored-names.js';
+import { formatPeer, type PlacementCluster } from './cluster.js';
+import type { ClusterModel } from './model.js';
+
+/** Returns the peers of each shard, as the first peer knows them. */
+export function readLayout({ world, running }: PlacementCluster, definition: BucketDefinition): SimPeer[][] {
+  return listStoredNames(definition).map((stored) => {
+    const ids = running[0]?.replica.core.placement.listAssigned(stored) ?? [];
+    return world.peers.filter(({ replica }) => ids.includes(replica.peerId));
+  });
+}
+
+/** Describes a rule that the layout of a sharded bucket breaks, or returns `undefined`. */
+export function findLayoutFault(
+  cluster: PlacementCluster,
+  model: ClusterModel,
+  definition: BucketDefinition,
+): string | undefined {
+  const eligible = cluster.running.filter(
+    (peer) => model.getPeer(peer).stage === 'member' && model.isMatch(peer, definition),
+  );
+  if (definition.shards === undefined || eligible.length === 0) return undefined;
+  const layout = readLayout(cluster, definition);
+  const size = Math.min(definition.replicas ?? 0, eligible.length);
+  const countZones = (peers: readonly SimPeer[]): number =>
+    new Set(peers.map((peer) => model.getPeer(peer).labels.at(-1)?.['zone'] ?? peer)).size;
+  const countShards = (peer: SimPeer): number => layout.filter((peers) => peers.includes(peer)).length;
+  for (const [shard, peers] of layout.entries()) {
+    const text = `shard ${shard} of ${definition.name}@${definition.id} is on [${peers.map(formatPeer).join()}]`;
+    if (peers.length !== size || peers.some((peer) => !eligible.includes(peer)))
+      return `${text}, but should be on ${size} of [${eligible.map(formatPeer).join()}]`;
+    if (countZones(peers) < Math.min(size, countZones(eligible))) return `${text}, which share a zone`;
+    // With more replicas than zones, the spread over the zones can take priority over the load.
+    if (countZones(peers) < size) continue;
+    for (const from of peers)
+      for (const to of eligible) {
+        const moved = peers.map((peer) => (peer === from ? to : peer));
+        if (countShards(from) > countShards(to) + 1 && countZones(moved) === size)
+          return `${text}, although ${formatPeer(to)} has fewer shards`;
+      }
+  }
+  return undefined;
+}
