@@ -71,10 +71,7 @@ export class DeltaSource {
     if (request.vector.intervalCount() > MAX_REMOTE_INTERVALS)
       throw new MalformedMessage('version vector has too many intervals');
     mergeRemoteVector(link, bucket.name, request.vector);
-    // The requester's GC watermark names garbage-collected tombstones that neither peer has received, so this
-    // peer may still store deleted values. In an ordinary bucket, a later repair removes such values. A
-    // leader bucket, however, must never serve them.
-    if (bucket.policy.usesConsensus && !request.gcWatermark.minus(request.vector).within(bucket.vector))
+    if (this.#mayRestoreDeleted(bucket, request))
       return turn.send(link, {
         type: 'cancel',
         request: request.request,
@@ -92,6 +89,25 @@ export class DeltaSource {
       exact: false,
       deferredUntil: 0,
     });
+  }
+
+  /**
+   * Whether one peer has adopted a GC watermark that names tombstones which neither peer has received. The
+   * other peer may then store deleted values, and neither could tell. See "Outdated source" in
+   * docs/internals/replication.md.
+   */
+  #mayRestoreDeleted(bucket: BucketState, request: DeltaRequest): boolean {
+    const { placement, members } = this.#core;
+    const theirs = request.gcWatermark.minus(request.vector).minus(bucket.vector);
+    if (bucket.policy.usesConsensus) return theirs.size > 0;
+    if (!placement.catalog.findOwner(bucket.name)) return false;
+    const ours = bucket.gcWatermark.minus(bucket.vector).minus(request.vector);
+    // Without a member that has those writes, waiting would stop the replication for ever.
+    const isAnnounced = (dots: VersionVector): boolean =>
+      members
+        .listActive()
+        .some(({ vectors }) => vectors.some(([name, vector]) => name === bucket.name && dots.within(vector)));
+    return [theirs, ours].some((dots) => dots.size > 0 && isAnnounced(dots));
   }
 
   /** Stops serving the delta of a bucket on a link, if there is one. */

@@ -244,4 +244,9 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'core.isVacating = true;',
     '',
   ]),
+  mutant('outdated source: a copy that has adopted a watermark pulls from any holder', /resurrected/, 203, [
+    'replica/anti-entropy/delta-source',
+    'dots.size > 0 && isAnnounced(dots)',
+    'false',
+  ]),
 ];
