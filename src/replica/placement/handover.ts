@@ -52,6 +52,8 @@ export class Handover {
     const serving = new Set(
       placement.listCopies(name).flatMap(({ peer, state }) => (state === 'serving' ? peer : [])),
     );
+    // A layout may still list this peer after a new invitation has changed its labels.
+    serving.delete(this.#core.self.peer);
     return isRecovered && assigned.length > 0 && assigned.every((peer) => serving.has(peer));
   }
 

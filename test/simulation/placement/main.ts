@@ -24,7 +24,7 @@ const { seeds, from, mutants, json, trace } = new Command('npm run simulate -- p
   .option('--trace', 'print each action, fault, change of a copy and log event', false)
   .option(
     '--mutants [rule]',
-    'run every mutant, or those whose names start with this prefix; each must make a seed fail',
+    'run every mutant, or those whose names start with one of these comma-separated prefixes; each must make a seed fail',
   )
   .parse()
   .opts<{ seeds: number; from: number; mutants?: string | true; json: boolean; trace: boolean }>();
@@ -76,4 +76,5 @@ async function runMutant({ name, patches, expected, seed: recorded }: PlacementM
 if (mutants === undefined) runSeeds();
 else
   for (const mutant of MUTANTS)
-    if (mutants === true || mutant.name.startsWith(mutants)) await runMutant(mutant);
+    if (mutants === true || mutants.split(',').some((prefix) => mutant.name.startsWith(prefix)))
+      await runMutant(mutant);
