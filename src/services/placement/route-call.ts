@@ -7,16 +7,9 @@ import { JsonText } from '../../contract/value-codec.js';
 import { quote } from '../../contract/did-you-mean.js';
 import { compareUtf8 } from '../../model/base/bytes.js';
 import { getOrCreate } from '../../model/base/collections.js';
-import { RumeurError } from '../../model/base/errors.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
-import {
-  formatSession,
-  limitToken,
-  MAX_WIRE_TOKEN_LENGTH,
-  mergeReply,
-  OVERFLOW_TOKEN,
-  parseSession,
-} from '../../model/base/session-token.js';
+import { mergeReply, OVERFLOW_TOKEN, parseSession } from '../../model/base/session-token.js';
 import { findHashTag, findShard } from '../../model/base/find-shard.js';
 import type { Caller, Operation, Router } from '../define-operation.js';
 
@@ -25,6 +18,8 @@ const MIN_SHARD_PAGE_BYTES = 2 ** 14;
 
 /** A key, or an object that has one. */
 type Keyed = string | { readonly key: string };
+
+type ShardCall = () => MaybePromise<Reply>;
 
 const getKey = (item: Keyed): string => (typeof item === 'string' ? item : item.key);
 
@@ -68,18 +63,26 @@ export const routeByKey: Router['route'] = (operation, caller, args, options, na
 
 /** Waits for the calls of all shards, even if one fails. Returns their replies and their merged session. */
 export async function gather(
+  caller: Caller,
   options: Options,
-  calls: readonly (() => MaybePromise<Reply>)[],
+  isRead: boolean,
+  calls: readonly ShardCall[],
 ): Promise<[replies: Reply[], rest: Pick<Reply, 'session'>]> {
   const started = calls.map(async (call) => call());
-  await Promise.allSettled(started);
-  const replies = await Promise.all(started);
+  const replies: Reply[] = [];
+  for (const [i, outcome] of (await Promise.allSettled(started)).entries()) {
+    if (outcome.status === 'fulfilled') replies.push(outcome.value);
+    // The replies of many shards can congest a link together. Reads are then repeated one at a time.
+    else if (isRead && toRumeurError(outcome.reason).code === 'OVERLOADED')
+      replies.push(await (calls[i] as ShardCall)());
+    else throw outcome.reason;
+  }
   const tokens = replies.flatMap(({ session }) => session ?? []);
   if (tokens.length === 0) return [replies, {}];
   if (tokens.includes(OVERFLOW_TOKEN)) return [replies, { session: OVERFLOW_TOKEN }];
   const sent = parseSession(options.session);
   const merged = tokens.reduce((session, token) => mergeReply(session, sent, parseSession(token)), sent);
-  return [replies, { session: limitToken(formatSession(merged), MAX_WIRE_TOKEN_LENGTH) }];
+  return [replies, { session: caller.service.sessions.formatMerged(merged, caller) }];
 }
 
 /** Routes `getMany`. Each shard answers from one consistent state of its own. */
@@ -94,7 +97,7 @@ export const routeKeyList: Router['route'] = (operation, caller, args, options, 
       () =>
         caller.router.run(operation, caller, [group], { ...options, bucket }),
   );
-  return gather(options, calls).then(([replies, rest]) => {
+  return gather(caller, options, true, calls).then(([replies, rest]) => {
     const rows = new Map(replies.flatMap(({ value }) => value as Keyed[]).map((row) => [getKey(row), row]));
     const value = keys.map((key) => rows.get(key));
     if (value.length > 1 && value.reduce((sum, row) => sum + measureValue(row), 0) > MAX_PAGE_BYTES)
@@ -117,7 +120,9 @@ function fanOut(
     caller.router.run(operation, partCaller, args, { ...partOptions, bucket });
   if (shards.length === 1) return run(shards[0] as BucketName);
   return gather(
+    caller,
     options,
+    operation.access === 'read',
     shards.map((bucket) => () => run(bucket)),
   ).then(([replies, rest]) => ({ ...combine(replies), ...rest }));
 }

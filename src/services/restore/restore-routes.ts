@@ -12,7 +12,9 @@ import type { RestoreCheck, RestoreResult } from './restore-service.js';
 export const routeCheck: Router['route'] = async (operation, caller, args, options, name) => {
   const { stored, definition } = caller.service.placement.resolve(name);
   const [replies] = await gather(
+    caller,
     options,
+    false,
     stored.map((bucket) => () => caller.router.run(operation, caller, args, { ...options, bucket })),
   );
   const checks = replies.map(({ value }) => value as RestoreCheck);
@@ -35,7 +37,9 @@ export const routeEntries: Router['route'] = async (operation, caller, args, opt
     getOrCreate(groups, pickShard(stored, key), () => []).push(entry);
   }
   const [replies] = await gather(
+    caller,
     options,
+    false,
     Array.from(
       groups,
       ([bucket, group]) =>

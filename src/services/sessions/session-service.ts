@@ -135,6 +135,14 @@ export class SessionService implements EngineListener {
     return this.#whenCaughtUp(session, name, options.session?.length ?? 0, caller, execute);
   }
 
+  /** Formats a session that was merged from the replies of several shards. A long token is pruned. */
+  formatMerged(session: Session, { auth }: SessionCaller): string {
+    return limitToken(
+      this.#format(session, (bucket) => mayUse(auth, bucket)),
+      MAX_WIRE_TOKEN_LENGTH,
+    );
+  }
+
   /** Returns a token for every write that this peer has now. */
   getPeerToken(): string {
     const buckets = this.#engine.buckets();
@@ -250,12 +258,9 @@ export class SessionService implements EngineListener {
     const added = rows.filter((row) => findUnseen(session, row).length > 0);
     const isPruned = session.isPruned || hasManyWriters(bucket);
     if (added.length === 0 && isPruned === session.isPruned) return reply;
-    // Pruning reveals whether a write exists, so it must skip the buckets that the caller may not use.
-    const mayUse = (other: string): boolean =>
-      auth.isAllowed('read', other, SOME_KEY) || auth.isAllowed('write', other, SOME_KEY);
     const token = this.#format(
       addRows({ cluster: this.#cluster, isPruned, rows: session.rows }, added),
-      mayUse,
+      (other) => mayUse(auth, other),
     );
     const extended = Object.assign({ session: limitToken(token, MAX_WIRE_TOKEN_LENGTH) }, reply);
     return andThen(this.#whenDurable(name, added, call), () => extended);
@@ -350,3 +355,7 @@ function findMissingWrite({ rows }: Session, name: string, vector: VersionVector
 }
 
 const hasManyWriters = ({ vector }: BucketState): boolean => vector.size > MAX_EXACT_WRITERS;
+
+/** Pruning reveals whether a write exists, so it must skip the buckets that the caller may not use. */
+const mayUse = (auth: SessionCaller['auth'], bucket: string): boolean =>
+  auth.isAllowed('read', bucket, SOME_KEY) || auth.isAllowed('write', bucket, SOME_KEY);
