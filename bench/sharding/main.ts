@@ -22,7 +22,7 @@ const { writes, shards, concurrency, json } = new Command('npm run bench -- shar
     '--writes <n>',
     'single writes of about 100 bytes, after half as many to warm up',
     parsePositive,
-    30_000,
+    20_000,
   )
   .option('--shards <n>', 'shards of the bucket', parsePositive, 16)
   .option('--concurrency <n>', 'writes in flight', parsePositive, 64)
@@ -106,6 +106,7 @@ async function measureWrites(cluster: Cluster, settings: object) {
     cpuMicrosPerWrite: (sum(peers.map(readCpuMicros)) - cpuBefore) / writes,
     writesPerSecond: (1000 * writes) / (performance.now() - begin),
     logBytes: peers.map(readLogBytes),
+    keys: await Promise.all(peers.map(async (peer) => (await peer.status()).buckets[BUCKET]?.keys ?? 0)),
     copies,
   };
 }
@@ -135,6 +136,7 @@ const sharded = await withCluster('sharding', measureSharded);
 const fullBytes = sum(full.logBytes) / PEERS;
 const fairCopies = (shards * REPLICAS) / (PEERS + 1);
 const figures = [
+  ['keys of the fullest peer', Math.max(...sharded.keys), Math.max(...full.keys), 0.45],
   ['log of the fullest peer, KiB', Math.max(...sharded.logBytes) / 1024, fullBytes / 1024, 0.45],
   ['CPU of all peers per write, µs', sharded.cpuMicrosPerWrite, full.cpuMicrosPerWrite, 0.6],
   ['shard copies moved by a new peer', sharded.movedCopies, fairCopies, 1.5],
