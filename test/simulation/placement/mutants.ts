@@ -224,7 +224,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'while (balanceOnce(peers));',
     '',
   ]),
-  mutant('distinct zones: a layout ignores the zones', /not converged/, 1, [
+  mutant('distinct zones: a layout ignores the zones', /not converged/, 121, [
     LAYOUT,
     'if (holder.zone !== undefined)',
     'if (false)',

@@ -117,7 +117,8 @@ function rebalance({ cluster, model, members, operator, clients }: Actors): void
   const countMoved = (): number =>
     readLayout(cluster, definition).filter(([peer], i) => peer !== before[i]?.[0]).length;
   second.crash();
-  world.run(world.now + 8_000);
+  waitUntil('failure detection', () => first.replica.members.isDown(second.replica.peerId));
+  world.run(world.now + 2_000);
   if (countMoved() > 0) throw new Violation('needless move', 'shards move because a peer is down');
   members.start(second);
   const third = addPeer();
@@ -134,6 +135,19 @@ function rebalance({ cluster, model, members, operator, clients }: Actors): void
   cluster.count('rebalances');
 }
 
+/** One peer is alone in its zone, so it must hold every shard although that makes the load uneven. */
+function spreadOverZones({ cluster: { world }, members, operator }: Actors): void {
+  for (const zone of ['eu', 'eu', 'us']) members.add({ zone }, {});
+  world.run(world.random.integer(0, 200));
+  operator.change(world.peers[0] as SimPeer, {
+    do: 'create',
+    name: 'a',
+    policy: 'lww',
+    shards: 3,
+    replicas: 2,
+  });
+}
+
 /** These scenarios take little time, so they run more often than the others. */
 const QUICK = [relyOnEachOther, returnToInitialHolder];
-export const SCENARIOS = [...QUICK, ...QUICK, findEachOther, rebalance, ...QUICK, ...QUICK];
+export const SCENARIOS = [...QUICK, ...QUICK, findEachOther, rebalance, ...QUICK, ...QUICK, spreadOverZones];
