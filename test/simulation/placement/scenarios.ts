@@ -93,7 +93,7 @@ function findEachOther({ cluster, model, members, operator }: Actors): void {
   cluster.count('unlinked holders joined');
 }
 
-/** A failure moves no shard. A new peer takes only its share, a few shards at a time, and can leave again. */
+/** A new peer takes only its share, a few shards at a time, and can leave again. A failure moves no shard. */
 function rebalance({ cluster, model, members, operator, clients }: Actors): void {
   const { world } = cluster;
   const waitUntil = (what: string, holds: () => boolean): void => {
@@ -116,11 +116,6 @@ function rebalance({ cluster, model, members, operator, clients }: Actors): void
   const before = readLayout(cluster, definition);
   const countMoved = (): number =>
     readLayout(cluster, definition).filter(([peer], i) => peer !== before[i]?.[0]).length;
-  second.crash();
-  waitUntil('failure detection', () => first.replica.members.isDown(second.replica.peerId));
-  world.run(world.now + 2_000);
-  if (countMoved() > 0) throw new Violation('needless move', 'shards move because a peer is down');
-  members.start(second);
   const third = addPeer();
   world.run(world.now + 40_000, () => {
     const joining = model.listHeld(third).filter(({ name }) => getCopyState(third, name) === 'joining');
@@ -130,6 +125,14 @@ function rebalance({ cluster, model, members, operator, clients }: Actors): void
   waitUntil('third peer', isConverged);
   if (countMoved() !== 5)
     throw new Violation('needless move', `a third peer moves ${countMoved()} of 15 shards`);
+  // A second peer must confirm the failure. Either of them may then publish a layout, the second after 3.5 s.
+  const formatLayout = (): string => readLayout(cluster, definition).flat().map(formatPeer).join();
+  const balanced = formatLayout();
+  second.crash();
+  waitUntil('failure detection', () => first.replica.members.isDown(second.replica.peerId));
+  world.run(world.now + 4_000);
+  if (formatLayout() !== balanced) throw new Violation('needless move', 'shards move because a peer is down');
+  members.start(second);
   members.decommission(third);
   waitUntil('decommission', () => !third.running);
   cluster.count('rebalances');
