@@ -20,11 +20,15 @@ const MAX_FALLBACKS = 10;
  * may have member records that have not arrived yet.
  */
 const DISAGREEMENT_DELAY_MS = 20_000;
+/** That delay doubles with each correction, so that a lasting disagreement cannot fill the catalog. */
+const MAX_DOUBLINGS = 12;
 
 /** When to check one bucket next, and what this peer knew when it decided that. */
 interface Check {
   readonly inputs: string;
   readonly layout: string;
+  /** The number of times that this peer has published since `inputs` last changed. */
+  published: number;
   dueAt: number;
 }
 
@@ -71,12 +75,15 @@ export class CatalogUpkeep {
     if (last?.inputs === inputs && last.layout === layout) return last;
     // A peer without a record or a role may still be a member. This peer then lets the others decide first.
     const isInformed = current?.peers.every((peer) => state.isKnown(peer)) ?? true;
+    const published = last?.inputs === inputs ? last.published : 0;
     const hasCause = isInformed && (!current || (last !== undefined && last.inputs !== inputs));
-    const delayMs = (hasCause ? FIRST_DELAY_MS : DISAGREEMENT_DELAY_MS) + FALLBACK_DELAY_MS * this.#getRank();
+    const delayMs =
+      (hasCause ? FIRST_DELAY_MS : getCorrectionDelayMs(published)) + FALLBACK_DELAY_MS * this.#getRank();
     const earlier = last?.layout === layout ? last.dueAt : Infinity;
     return {
       inputs,
       layout,
+      published,
       dueAt: key === this.#changed && isInformed ? now : Math.min(earlier, now + delayMs),
     };
   }
@@ -99,7 +106,8 @@ export class CatalogUpkeep {
       const { name, id, revision } = definition;
       const missing: CatalogStatement[] = this.#planLayout(definition);
       if (this.#maySettle(definition)) missing.push({ kind: 'settle', name, id, revision });
-      check.dueAt = missing.length > 0 ? now + DISAGREEMENT_DELAY_MS : Infinity;
+      if (missing.length > 0) check.published++;
+      check.dueAt = missing.length > 0 ? now + getCorrectionDelayMs(check.published) : Infinity;
       return missing;
     });
     this.#updateWakeAt();
@@ -136,3 +144,6 @@ export class CatalogUpkeep {
     );
   }
 }
+
+const getCorrectionDelayMs = (published: number): number =>
+  DISAGREEMENT_DELAY_MS * 2 ** Math.min(Math.max(0, published - 1), MAX_DOUBLINGS);

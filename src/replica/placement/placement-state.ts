@@ -85,7 +85,7 @@ export class PlacementState implements PlacementView {
       .map((peer) => ({ peer, zone: this.getLabels(peer)['zone'] }));
   }
 
-  /** Whether this peer can tell if another peer is a candidate for shards. */
+  /** Whether this peer has the records that decide if another peer is a candidate for shards. */
   isKnown(peer: PeerId): boolean {
     const { self, members, options } = this.#getCore();
     const record = members.get(peer);

@@ -380,7 +380,8 @@ export class ReplicaInspector {
       let dots = vector.clone();
       for (const [{ peer, writerIds, copies }, announced] of members.listAnnouncedVectors(name)) {
         if (peer === core.self.peer || (among === 'linked' && !findLink(core, peer))) continue;
-        if (copies?.some(([bucket, state]) => bucket === name && state === 'leaving')) continue;
+        // A copy that is not serving may be wiped, or may lack the earlier writes of its own peer.
+        if (copies?.some(([bucket]) => bucket === name)) continue;
         dots = dots.minus(announced).minus(new VersionVector(writerIds.map((id) => [id, vector.get(id)])));
       }
       return dots.size > 0 ? { bucket: name, dots } : [];

@@ -99,3 +99,17 @@ test('shards follow joins and decommissions, at most four at a time, but not cra
   expect(countCopies()).toEqual([24, 0, 24]);
   expect(first.replica.core.placement.catalog.getLayout(definition)?.revision).toBe(4);
 });
+
+test('two peers that keep disagreeing about the candidates publish less and less often', () => {
+  const cluster = new CatalogCluster();
+  const [first, second] = [cluster.add(), cluster.add()];
+  cluster.run(2_000);
+  second.replica.core.placement.listShardCandidates = () => [
+    { peer: second.replica.peerId, zone: undefined },
+  ];
+  const definition = cluster.change(first, { do: 'create', name: 'events', policy: 'lww', shards: 2 });
+  cluster.run(1_200_000);
+  const revision = first.replica.core.placement.catalog.getLayout(definition)?.revision;
+  expect(revision).toBeGreaterThan(2);
+  expect(revision).toBeLessThan(15);
+});
