@@ -37,7 +37,7 @@ export const command: CommandModule = {
       ['--replicas <count>', 'create, update: how many peers hold each shard (default: 2)'],
       ['--voters <count>', 'create: the number of voters of a leader bucket (default: 3)'],
       ['--no-forward', 'create: followers of a leader bucket reject writes instead of forwarding them'],
-      ['--recover', 'update: start empty copies of the shards whose holders were all evicted'],
+      ['--recover', 'update: start an empty copy of a bucket or shard whose holders were all evicted'],
       ['--accept-data-loss', 'delete: perform the deletion'],
     ],
     details: `Changes apply to the whole cluster, without a restart. The policy and the number of shards are

@@ -11,7 +11,7 @@ export const command: CommandModule = {
       member has stored them; with --evict, the cluster stops waiting for the removed peer. An eviction applies at all peers, which
       block the id until it is added again. A new peer with a different id can still join from the same
       address. In a secure cluster, only --evict ends a membership: all peers then reject that key
-      permanently.`,
+      permanently. Unlike decommission, --evict does not check whether the peer has the last copy of a bucket.`,
     examples: ['config1 removePeer localhost:3004', 'config1 removePeer V1StGXR8_Z5jdHi6B-myT --evict'],
   },
 

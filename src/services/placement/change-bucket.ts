@@ -125,4 +125,7 @@ const createExistsError = (name: string): RumeurError =>
   });
 
 const createReplicasError = (): RumeurError =>
-  invalidArgument('option "replicas" requires a sharded bucket', 'every matching peer holds other buckets');
+  invalidArgument(
+    'option "replicas" requires a sharded bucket',
+    'pass "shards" when you create the bucket; without shards, every matching peer holds a full copy',
+  );

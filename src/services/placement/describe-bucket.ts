@@ -86,8 +86,12 @@ export function createUnavailableError(
 ): RumeurError {
   const subject = `${shard === null ? '' : `shard ${shard} of `}bucket '${bucket}'`;
   const states = holders.map(({ id, name, state }) => `${name ?? id} (${state})`);
+  const advice =
+    states.length === 0
+      ? 'this peer knows no holder. Retry'
+      : `its holders are: ${states.join(', ')}. Retry, or start or connect a holder`;
   return new RumeurError('BUCKET_UNAVAILABLE', `this peer reaches no complete copy of ${subject}`, {
-    hint: `its holders are: ${states.join(', ') || 'none'}. Retry, or start or connect a holder. If all copies are lost, evict their peers and run \`bucket update ${bucket} --recover\``,
+    hint: `${advice}. If all copies are lost, evict their peers and run \`bucket update ${bucket} --recover\`, which starts empty copies`,
     details: { bucket, shard, holders: holders.map(({ id, name }) => ({ id, name })) },
   });
 }
