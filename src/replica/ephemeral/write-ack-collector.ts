@@ -320,6 +320,8 @@ function hasQuorum({ placement }: ReplicaCore, waiter: Waiter, base: QuorumBase)
 function findQuorumBase(core: ReplicaCore, bucket: BucketName): QuorumBase {
   const { self, members, addresses, links, placement } = core;
   const peers = findQuorumPeers(placement, bucket);
+  // A layout keeps an evicted peer until another peer can take its shards.
+  for (const peer of peers) if (members.get(peer) && !isMember(core, peer)) peers.delete(peer);
   if (!actsAsMember(core)) peers.delete(self.peer);
   const linkedAt = new Set([...links.values()].flatMap(({ url, hello }) => [url, hello?.url]));
   const isPlaced = placement.isPlaced(bucket);

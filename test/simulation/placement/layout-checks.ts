@@ -25,20 +25,20 @@ export function findLayoutFault(
   if (definition.shards === undefined || eligible.length === 0) return undefined;
   const layout = readLayout(cluster, definition);
   const size = Math.min(definition.replicas ?? 0, eligible.length);
-  const countZones = (peers: readonly SimPeer[]): number =>
-    new Set(peers.map((peer) => model.getPeer(peer).labels.at(-1)?.['zone'] ?? peer)).size;
+  const getZone = (peer: SimPeer): unknown => model.getPeer(peer).labels.at(-1)?.['zone'] ?? peer;
+  const countZonePairs = (peers: readonly SimPeer[]): number =>
+    peers.flatMap((a) => peers.filter((b) => a.index < b.index && getZone(a) === getZone(b))).length;
   const countShards = (peer: SimPeer): number => layout.filter((peers) => peers.includes(peer)).length;
   for (const [shard, peers] of layout.entries()) {
     const text = `shard ${shard} of ${definition.name}@${definition.id} is on [${peers.map(formatPeer).join()}]`;
     if (peers.length !== size || peers.some((peer) => !eligible.includes(peer)))
       return `${text}, but should be on ${size} of [${eligible.map(formatPeer).join()}]`;
-    if (countZones(peers) < Math.min(size, countZones(eligible))) return `${text}, which share a zone`;
-    // With more replicas than zones, the spread over the zones can take priority over the load.
-    if (countZones(peers) < size) continue;
+    // No single move may improve the spread over the zones, or the load at an equal spread.
     for (const from of peers)
-      for (const to of eligible) {
-        const moved = peers.map((peer) => (peer === from ? to : peer));
-        if (countShards(from) > countShards(to) + 1 && countZones(moved) === size)
+      for (const to of eligible.filter((peer) => !peers.includes(peer))) {
+        const gain = countZonePairs(peers) - countZonePairs(peers.map((peer) => (peer === from ? to : peer)));
+        if (gain > 0) return `${text}, although ${formatPeer(to)} is in another zone`;
+        if (gain === 0 && countShards(from) > countShards(to) + 1)
           return `${text}, although ${formatPeer(to)} has fewer shards`;
       }
   }
