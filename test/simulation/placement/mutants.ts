@@ -33,22 +33,22 @@ const [LIFECYCLE, QUERIES, COPIES, HANDOVER, STATE] = [
 const [ZONES, LAYOUT] = ['replica/broadcast/zone-routes', 'model/placement/layout'];
 
 export const MUTANTS: readonly PlacementMutant[] = [
-  mutant('unique ids: two definitions of a name get the same id', /mixed/, 8, [
+  mutant('unique ids: two definitions of a name get the same id', /mixed/, 3, [
     'replica/placement/bucket-changes',
     'random.integer(0, 35)',
     '(0)',
   ]),
-  mutant('durable catalog: a change is acknowledged before the flush', /lost|deleted bucket/, 7, [
+  mutant('durable catalog: a change is acknowledged before the flush', /lost|deleted bucket/, 60, [
     'replica/placement/placement',
     'this.#flushing.push({ mark: turn.requestFlush(this.#core), request, definition });',
     "turn.reply(request, { kind: 'bucketChanged', definition });",
   ]),
-  mutant('permanent delete: a later definition restores the bucket', /deleted bucket/, 2, [
+  mutant('permanent delete: a later definition restores the bucket', /deleted bucket/, 5, [
     'model/placement/catalog',
     'if (this.#deleted.has(key)) return false;',
     'this.#deleted.delete(key);',
   ]),
-  mutant('wipe: a deleted bucket stays in the store', /not wiped/, 2, [
+  mutant('wipe: a deleted bucket stays in the store', /not wiped/, 3, [
     COPIES,
     "turn.putCopy({ bucket: name, state: 'deleted' });",
     '',
@@ -56,7 +56,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
   mutant(
     'one initial holder: every peer starts an empty copy that serves',
     /not found/,
-    4,
+    5,
     [LIFECYCLE, 'definition.initialHolder === self.peer', 'true'],
     [LIFECYCLE, 'isRecovered && !this.#isCompleteAnywhere(name)', 'isRecovered'],
   ),
@@ -68,11 +68,11 @@ export const MUTANTS: readonly PlacementMutant[] = [
   mutant(
     'complete source: a copy catches up with a joining copy',
     /not found/,
-    10,
+    39,
     [QUERIES, "(shared.get(bucket.name) ?? 'joining') !== 'joining'", 'shared.has(bucket.name)'],
     [QUERIES, "bucket.copy === 'joining' || ", ''],
   ),
-  mutant('stored state: a joining copy serves after a restart', /not found/, 10, [
+  mutant('stored state: a joining copy serves after a restart', /not found/, 55, [
     COPIES,
     "copy.state === 'joining' ? 'joining' : 'serving'",
     "'serving'",
@@ -83,28 +83,28 @@ export const MUTANTS: readonly PlacementMutant[] = [
     37,
     [LIFECYCLE, ' && lastEpoch < definition.epoch', ''],
   ),
-  mutant('selectors: every peer opens a copy', /leak/, 1, [LIFECYCLE, '(isFirst || isWanted) && ', '']),
+  mutant('selectors: every peer opens a copy', /leak/, 2, [LIFECYCLE, '(isFirst || isWanted) && ', '']),
   mutant('shared buckets: a write is pushed to every neighbour', /leak/, 2, [
     'replica/broadcast/eager-push',
     'link.closing || !link.shared.has(bucket.name)) continue;',
     'link.closing) continue;',
   ]),
-  mutant('last holder: a copy leaves although no peer is assigned', /not converged/, 19, [
+  mutant('last holder: a copy leaves although no peer is assigned', /not converged/, 5, [
     HANDOVER,
     'assigned.length > 0 && ',
     '',
   ]),
-  mutant('leaving: a copy that does not serve accepts writes', /admission/, 1, [
+  mutant('leaving: a copy that does not serve accepts writes', /admission/, 3, [
     'replica/writes/local-writer',
     "if (bucket?.copy !== 'serving')",
     'if (!bucket)',
   ]),
-  mutant('all holders: a copy is dropped when one holder has its writes', /early drop/, 4, [
+  mutant('all holders: a copy is dropped when one holder has its writes', /early drop/, 133, [
     HANDOVER,
     ' && this.#isAnnounced(bucket.name, dots)',
     '',
   ]),
-  mutant('all writes: a copy is dropped whatever the holders lack', /early drop|lost/, 4, [
+  mutant('all writes: a copy is dropped whatever the holders lack', /early drop|lost/, 133, [
     HANDOVER,
     'this.#listWrites(bucket);',
     'bucket.vector.minus(bucket.vector);',

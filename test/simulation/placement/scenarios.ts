@@ -151,6 +151,29 @@ function spreadOverZones({ cluster: { world }, members, operator }: Actors): voi
   });
 }
 
+/** One of two remaining holders is cut off, and lacks the last write of the holder that leaves. */
+function waitForEveryHolder(actors: Actors): void {
+  const { world } = actors.cluster;
+  const { x, history, move } = startPair(actors);
+  actors.members.add({ shop: 'y' }, {});
+  const late = world.peers.at(-1) as SimPeer;
+  world.run(world.now + 800);
+  world.network.split(new Set([late]));
+  actors.clients.set(x, history);
+  world.run(world.now + 200);
+  move(x, 'y');
+  world.run(world.now + 800);
+}
+
 /** These scenarios take little time, so they run more often than the others. */
 const QUICK = [relyOnEachOther, returnToInitialHolder];
-export const SCENARIOS = [...QUICK, ...QUICK, findEachOther, rebalance, ...QUICK, ...QUICK, spreadOverZones];
+export const SCENARIOS = [
+  ...QUICK,
+  ...QUICK,
+  findEachOther,
+  rebalance,
+  ...QUICK,
+  ...QUICK,
+  spreadOverZones,
+  waitForEveryHolder,
+];
