@@ -1,6 +1,6 @@
 /* The checks of a restore that need the peer. They write nothing. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { type BackupHeader, getLabel, listMissing } from '../../src/backup/format/header.js';
+import { type BackupHeader, getDisplayName, listMissing } from '../../src/backup/format/header.js';
 import type { Connection } from '../../src/client/connection.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { parseStoredName, toQualifiedName, toUserName } from '../../src/model/placement/stored-names.js';
@@ -44,12 +44,16 @@ export async function checkBuckets(
   { bucket, prefix }: Selection,
   target: string | undefined,
 ): Promise<Pick<RestorePlan, 'targets' | 'buckets'>> {
-  const all = header.buckets.map(({ name, policy }) => ({ name, policy, label: getLabel(header, name) }));
+  const all = header.buckets.map(({ name, policy }) => ({
+    name,
+    policy,
+    displayName: getDisplayName(header, name),
+  }));
   const selected = all.filter(
-    ({ name, label }) =>
+    ({ name, displayName }) =>
       bucket === undefined ||
       bucket === toQualifiedName(parseStoredName(name)) ||
-      label === (bucket === target ? toUserName(bucket) : bucket),
+      displayName === (bucket === target ? toUserName(bucket) : bucket),
   );
   if (bucket !== undefined && listMissing(header).includes(toUserName(bucket)) && selected.length === 0)
     throw new RumeurError(
@@ -61,10 +65,12 @@ export async function checkBuckets(
     );
   if (selected.length === 0)
     throw new RumeurError('BUCKET_UNKNOWN', `the backup has no bucket '${bucket}'`, {
-      hint: `its buckets are ${[...new Set(all.map(({ label }) => label))].join(', ')}`,
+      hint: `its buckets are ${[...new Set(all.map(({ displayName }) => displayName))].join(', ')}`,
     });
   const buckets = new Map<string, RestoreCheck>();
-  for (const [name, policy] of new Map(selected.map(({ label, policy }) => [target ?? label, policy]))) {
+  for (const [name, policy] of new Map(
+    selected.map(({ displayName, policy }) => [target ?? displayName, policy]),
+  )) {
     const actual = await checkRange(client, { bucket: name, prefix }).catch((cause: unknown) => {
       const { code, message } = toRumeurError(cause);
       if (code !== 'BUCKET_UNKNOWN') throw cause;
@@ -76,7 +82,10 @@ export async function checkBuckets(
     const message = `the bucket '${name}' has the policy "${policy}" in the backup, but "${actual.policy}" in the cluster`;
     throw new RumeurError('UNSUPPORTED_BY_POLICY', message, { hint: 'select another bucket with --bucket' });
   }
-  return { buckets, targets: new Map(selected.map(({ name, label }) => [name, target ?? label])) };
+  return {
+    buckets,
+    targets: new Map(selected.map(({ name, displayName }) => [name, target ?? displayName])),
+  };
 }
 
 /**

@@ -35,8 +35,8 @@ export interface RumeurStoreOptions extends Pick<ReadOptions, 'consistency'> {
    */
   readonly waitMs?: number | undefined;
   /**
-   * Puts the id in each key in braces, so that both keys of a session are in one shard. A sharded bucket needs
-   * this. Changing it ends the existing sessions. Default false.
+   * Puts the id in each key in braces, so that both keys of a session are in one shard. A sharded bucket
+   * needs this. Changing it ends the existing sessions. Default false.
    */
   readonly hashTag?: boolean | undefined;
 }

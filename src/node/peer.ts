@@ -49,8 +49,8 @@ export interface Peer extends Database {
    */
   whenSynced(options?: AbortOption & { readonly timeoutMs?: number | undefined }): Promise<void>;
   /**
-   * Takes a snapshot of the buckets that this peer holds. Only an embedded peer has snapshots, because an open
-   * snapshot slows every commit and keeps replaced values in memory.
+   * Takes a snapshot of the buckets that this peer holds. Only an embedded peer has snapshots, because an
+   * open snapshot slows every commit and keeps replaced values in memory.
    * @throws `DISK_FAILED`; `OVERLOADED` if 1,024 snapshots are open. Reads from a snapshot fail with
    *   `OVERLOADED` once more than 64 MiB of its values have been replaced.
    */

@@ -202,8 +202,8 @@ export class AddressBook {
   }
 
   /**
-   * Sets a group of peers that must stay linked, such as the voters of a bucket. Their addresses are redialled with the minimum backoff,
-   * and are never dropped from the address book.
+   * Sets a group of peers that must stay linked, such as the voters of a bucket. Their addresses are
+   * redialled with the minimum backoff, and are never dropped from the address book.
    */
   pin(group: string, peers: readonly PinnedPeer[]): void {
     if (peers.length > 0) this.#pinned.set(group, peers);

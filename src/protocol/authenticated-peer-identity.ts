@@ -27,8 +27,8 @@ interface RoleChecks extends KeyChecks {
 }
 
 /**
- * Returns the role and the signed labels of an authenticated peer, or `undefined` if it is not trusted. A guest
- * is an admin, because its credential would also admit it as one.
+ * Returns the role and the signed labels of an authenticated peer, or `undefined` if it is not trusted. A
+ * guest is an admin, because its credential would also admit it as one.
  */
 export function getAccess(trust: RoleChecks, identity: PeerIdentity): PeerAccess | undefined {
   if (!isTrusted(trust, identity)) return undefined;

@@ -66,7 +66,9 @@ export interface Link {
   readonly remoteBuckets: Map<BucketName, { readonly policy: string; readonly copy: CopyState }>;
   /** The buckets that this link replicates, each with the state of the remote peer's copy. */
   readonly shared: Map<BucketName, CopyState>;
-  /** The buckets that both ends hold but cannot replicate, each with the reason. An operator must fix them. */
+  /**
+   * The buckets that both ends hold but cannot replicate, each with the reason. An operator must fix them.
+   */
   readonly refused: Map<BucketName, string>;
   /**
    * The cluster size that the remote peer last reported, or 0 if the remote peer does not use a partial view.

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { type ErrorCode, RumeurError } from '../model/base/errors.js';
 import { computeFingerprint } from '../model/security/key-fingerprint.js';
 import type { TrustStore } from '../model/security/trust-store.js';
-import { buildAppeal, hearAppeal, MAX_APPEAL_RECORDS } from '../model/security/record-intake.js';
+import { applyAppeal, buildAppeal, MAX_APPEAL_RECORDS } from '../model/security/record-intake.js';
 import type { PeerAccess } from '../model/security/role.js';
 import { findOldestRoot } from '../model/security/seniority.js';
 import {
@@ -28,7 +28,7 @@ const proof = z.object({
   key: z.string().max(200),
   signature: z.string().max(200),
   clock: z.int(),
-  /** Evictions that the receiver may lack. See `hearAppeal`. */
+  /** Evictions that the receiver may lack. See `applyAppeal`. */
   appeal: failFastList(z.string())
     .refine(({ length }) => length <= MAX_APPEAL_RECORDS)
     .optional(),
@@ -250,7 +250,7 @@ function* prove(
   if (!signer.verify(received.key, buildSignedText(context, theirs), received.signature))
     return yield* refuse('unproven');
   const key = computeFingerprint(received.key);
-  hearAppeal(context.trustStore, key, received.appeal ?? []);
+  applyAppeal(context.trustStore, key, received.appeal ?? []);
   return context.trustStore.state.isEvicted(key) ? yield* refuse('evicted') : { key, clock: received.clock };
 }
 

@@ -56,11 +56,9 @@ import { PlacementState } from './placement/placement-state.js';
 import { MemberExchange } from './trust/member-exchange.js';
 import { TrustReplication } from './trust/trust-replication.js';
 
-export type BucketSettings = ConfigBucket;
-
 export interface ReplicaSettings extends ReplicaOptions {
   readonly cluster: string;
-  readonly buckets: Readonly<Record<string, BucketSettings>>;
+  readonly buckets: Readonly<Record<string, ConfigBucket>>;
   readonly leader: Pick<ConsensusOptions, 'heartbeatMs' | 'electionTimeoutMs'>;
   /** The canonical URLs of the seed peers. */
   readonly peers: readonly string[];
@@ -300,7 +298,7 @@ const openBuckets = (
   stored: StoredState,
 ): Map<BucketName, BucketState> =>
   new Map(
-    Object.entries<BucketSettings>(
+    Object.entries<ConfigBucket>(
       trustStore ? { [TRUST_BUCKET]: { policy: 'fww' }, ...buckets } : buckets,
     ).map(([name, { policy }]) => {
       const bucket = name as BucketName;

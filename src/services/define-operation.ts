@@ -69,11 +69,16 @@ export interface Channel {
   call(caller: Caller, name: string, args: readonly unknown[], options: Options): Promise<Reply>;
 }
 
-/** A call that can run at any serving copy. A method that fails with `BUCKET_UNAVAILABLE` must have no effect. */
+/**
+ * A call that can run at any serving copy. A method that fails with `BUCKET_UNAVAILABLE` must have no effect.
+ */
 export interface RoutedCall {
   /** A write is not repeated after its reply is lost. It fails with `OUTCOME_UNKNOWN`. */
   readonly isWrite: boolean;
-  /** Set for a call that may wait for long, such as a long poll. Later calls neither follow it nor wait for it. */
+  /**
+   * Set for a call that may wait for a long time, such as a long poll. Later calls neither follow it nor wait
+   * for it.
+   */
   readonly isUnordered?: true;
   /** Shortens the wait for a holder. */
   readonly timeoutMs?: number | undefined;
@@ -83,7 +88,7 @@ export interface RoutedCall {
   runRemote(channel: Channel): Promise<Reply>;
 }
 
-/** Takes calls to a copy that serves their bucket. See docs/internals/placement.md. */
+/** Routes calls to a copy that serves their bucket. See docs/internals/placement.md. */
 export interface Router {
   /** Runs an authorized call. @param bucket the user's name of a bucket that is not plain */
   readonly route: (
@@ -133,7 +138,9 @@ export interface Caller extends ParseContext {
 export interface Operation extends OperationSpec {
   /** Routes the call by the user's bucket name, and executes it. The options must be valid. */
   readonly run: (caller: Caller, args: readonly unknown[], options: Options) => MaybePromise<Reply>;
-  /** Parses the arguments and calls the handler. `options.bucket` must be a stored name that this peer serves. */
+  /**
+   * Parses the arguments and calls the handler. `options.bucket` must be a stored name that this peer serves.
+   */
   readonly execute: Operation['run'];
   /** Whether the resource belongs to one bucket, so that any holder of that bucket can execute the call. */
   readonly isRouted: boolean;

@@ -25,7 +25,7 @@ import { createInvalidError } from './blocks.js';
 
 /** The state of a user bucket at the time of the snapshot. */
 export interface BackupBucket {
-  /** The stored name. `getLabel` returns the name for users. */
+  /** The stored name. `getDisplayName` returns the name for users. */
   readonly name: BucketName;
   readonly policy: PolicyName;
   readonly vector: VersionVector;
@@ -129,7 +129,7 @@ function matchesCatalog(header: BackupHeader, { name, policy }: BackupBucket): b
 }
 
 /** Returns the user's name of a stored bucket, or `name@id` if the backup has a conflict of that name. */
-export function getLabel({ buckets }: Pick<BackupHeader, 'buckets'>, stored: BucketName): string {
+export function getDisplayName({ buckets }: Pick<BackupHeader, 'buckets'>, stored: BucketName): string {
   const { name, id } = parseStoredName(stored);
   const hasConflict = buckets.some(
     (other) => toUserName(other.name) === name && parseStoredName(other.name).id !== id,

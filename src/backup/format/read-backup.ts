@@ -18,7 +18,7 @@ import { validateFrame } from '../../protocol/frame/validate.js';
 import { Frame } from '../../protocol/frame/write-frame.js';
 import { MAX_MESSAGE_BYTES, MAX_OPERATIONS } from '../../protocol/limits.js';
 import { type BackupBlock, BLOCK_KINDS, createInvalidError, decodeBlocks } from './blocks.js';
-import { type BackupBucket, type BackupHeader, decodeHeader, getLabel } from './header.js';
+import { type BackupBucket, type BackupHeader, decodeHeader, getDisplayName } from './header.js';
 
 /** The maximum number of entries in a block. It limits the memory that decoding allocates. */
 const MAX_BLOCK_ENTRIES = 2 * MAX_OPERATIONS;
@@ -151,13 +151,16 @@ export async function* passVerified(
     }
   }
   const { header, chunks } = await readBackup(collect());
-  const labels = new Map(header.buckets.map(({ name }) => [name, getLabel(header, name)]));
+  const displayNames = new Map(header.buckets.map(({ name }) => [name, getDisplayName(header, name)]));
   const buckets = Object.fromEntries(
-    header.buckets.map(({ name, policy }) => [labels.get(name) as string, { policy, keys: 0, entries: 0 }]),
+    header.buckets.map(({ name, policy }) => [
+      displayNames.get(name) as string,
+      { policy, keys: 0, entries: 0 },
+    ]),
   );
   for await (const { bucket, cells } of chunks) {
     const [summary, policy] = [
-      buckets[labels.get(bucket.name) as string] as BucketCounts,
+      buckets[displayNames.get(bucket.name) as string] as BucketCounts,
       getPolicy(bucket.policy),
     ];
     for (const cell of cells) {

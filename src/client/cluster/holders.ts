@@ -14,8 +14,8 @@ function getShards({ report }: ReportingEndpoint, bucket: string): string {
 }
 
 /**
- * Lists the endpoints that serve the shard of a call's first key, or any shard if it names no key. The list is
- * empty for a bucket that every peer holds.
+ * Lists the endpoints that serve the shard of a call's first key, or any shard if it names no key. The list
+ * is empty for a bucket that every peer holds.
  */
 export function listHolders<E extends ReportingEndpoint>(
   endpoints: readonly E[],

@@ -26,8 +26,8 @@ export interface EndpointOptions {
   /** Whether to learn up to 16 further endpoints from the cluster. Default: true. */
   readonly discover?: boolean | undefined;
   /**
-   * The client's zone. Among the healthy endpoints that can serve a call, the client balances over those whose
-   * `zone` label has this value, if there are any.
+   * The client's zone. Among the healthy endpoints that can serve a call, the client balances over those
+   * whose `zone` label has this value, if there are any.
    */
   readonly zone?: string | undefined;
 }

@@ -21,7 +21,7 @@ export interface ConfigBucket {
 export const needsDefinition = ({ on = [], shards }: ConfigBucket): boolean =>
   on.length > 0 || shards !== undefined;
 
-/** All peers derive the same id, so that their definitions of one config bucket are no conflict. */
+/** All peers derive the same id, so that their definitions of one config bucket do not conflict. */
 export const toConfigRef = (name: string, { policy, shards }: ConfigBucket): BucketRef => ({
   name,
   id: shards === undefined ? CONFIG_ID : createBucketId('cfg', policy, shards),

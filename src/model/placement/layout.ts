@@ -25,14 +25,14 @@ interface Holder extends ShardCandidate {
 interface Shard {
   readonly holders: Set<Holder>;
   readonly previous: readonly PeerId[];
-  /** All candidates, in a pseudorandom order of this shard. */
+  /** All candidates, in a pseudorandom order that is specific to this shard. */
   readonly order: readonly Holder[];
 }
 
 /**
  * Returns the peers of each shard, sorted by id. It changes the previous layout only to reach the number of
- * replicas, to spread a shard over more zones, or to even out the load, in this order of priority. Applying it
- * to its own result changes nothing.
+ * replicas, to spread a shard over more zones, or to even out the load, in this order of priority. Applying
+ * it to its own result changes nothing.
  */
 export function computeLayout({ previous, candidates, replicas, seed }: LayoutRequest): PeerId[][] {
   const peers = candidates.map((candidate): Holder => ({ ...candidate, shards: new Set() }));

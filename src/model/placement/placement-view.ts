@@ -36,7 +36,7 @@ export interface PlacementView {
   /** Increases whenever the catalog, a local copy, a member record or a role changes. */
   readonly version: number;
   /**
-   * Lists the buckets that have a user's name: its definitions, and the plain bucket of the local config.
+   * Lists the buckets with the given user's name: the definitions, and the plain bucket of the local config.
    * Several results are a conflict.
    */
   findBuckets(name: string): readonly BucketRef[];
@@ -48,7 +48,8 @@ export interface PlacementView {
   getCopyState(stored: BucketName): CopyState | undefined;
   /**
    * Lists the members that should hold a stored bucket, sorted by id. For a plain config bucket, these are
-   * the members that announce it. For a shard, they are the peers in the layout, or none before the first layout.
+   * the members that announce it. For a shard, they are the peers in the layout, or none before the first
+   * layout.
    */
   listAssigned(stored: BucketName): readonly PeerId[];
   /**
@@ -62,8 +63,8 @@ export interface PlacementView {
    */
   wantsCopy(stored: BucketName): boolean;
   /**
-   * Whether a peer may replicate and use a stored bucket. A peer with the role `member` may only if the bucket
-   * has a definition whose `on` or `formerOn` matches its signed labels.
+   * Whether a peer may replicate and use a stored bucket. A peer with the role `member` may only if the
+   * bucket has a definition whose `on` or `formerOn` matches its signed labels.
    * @param identity the authenticated identity of a link. It is absent if security is off or permissive.
    */
   mayHold(
@@ -80,7 +81,9 @@ export interface PlacementView {
   getLabels(peer: PeerId): Labels;
 }
 
-/** This peer has opened a copy (`before` is undefined), wiped it (`after` is undefined) or changed its state. */
+/**
+ * This peer has opened a copy (`before` is undefined), wiped it (`after` is undefined) or changed its state.
+ */
 export interface CopyChange {
   readonly bucket: BucketName;
   readonly before: CopyState | undefined;
@@ -96,6 +99,6 @@ type MutableSettings = Optional<Pick<BucketDefinition, 'on' | 'replicas'>>;
 export type BucketChange =
   | ({ readonly do: 'create' } & Pick<BucketDefinition, 'name' | 'policy' | 'voters' | 'forward' | 'shards'> &
       MutableSettings)
-  /** `recover` lets a new initial holder start the shards that have no complete copy again, empty. */
+  /** With `recover`, a new initial holder starts an empty copy of each shard that has no complete copy. */
   | ({ readonly do: 'update'; readonly recover?: boolean | undefined } & BucketRef & MutableSettings)
   | ({ readonly do: 'delete' } & BucketRef);

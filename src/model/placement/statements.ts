@@ -18,8 +18,8 @@ const selectors = z.array(z.string().regex(SELECTOR, `expected ${SELECTOR_FORMAT
 const peer = z.custom<PeerId>(isId);
 
 /**
- * Returns the id of a definition. Its last three characters encode the policy and the shard count. No revision
- * can therefore change them, in whatever order the statements arrive.
+ * Returns the id of a definition. Its last three characters encode the policy and the shard count. No
+ * revision can therefore change them, in whatever order the statements arrive.
  * @param prefix up to 9 characters from `a-z 0-9`
  */
 export const createBucketId = (prefix: string, policy: PolicyName, shards = 0): string =>
@@ -41,8 +41,8 @@ const define = z
     /** Selectors such as `shop=lyon`. A peer must match one of them. An empty list selects every peer. */
     on: selectors,
     /**
-     * Secure clusters only: the earlier selectors. They let the former holders keep replicating until they have
-     * handed over their copies.
+     * Secure clusters only: the earlier selectors. They let the former holders keep replicating until they
+     * have handed over their copies.
      */
     formerOn: selectors.optional(),
     /** Sharded buckets only. */

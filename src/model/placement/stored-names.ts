@@ -53,7 +53,7 @@ export const isStoredName = (text: unknown): text is BucketName =>
 
 type ParsedName = BucketRef & { readonly shard: number | undefined };
 
-/** Every push and every announcement looks up stored names. */
+/** A cache, because every push and every announcement looks up stored names. */
 const PARSED = /* @__PURE__ */ new LruMap<BucketName, ParsedName>(1024);
 
 export function parseStoredName(stored: BucketName): ParsedName {

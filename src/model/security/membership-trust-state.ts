@@ -128,7 +128,9 @@ export class TrustState {
     return !this.#admins.has(this.#self);
   }
 
-  /** Lists the records of all keys that were ever admitted. The admission of a signer precedes its records. */
+  /**
+   * Lists the records of all keys that were ever admitted. The admission of a signer precedes its records.
+   */
   listInOrder(): SignedRecord[] {
     const bySigner = new Map([...this.#everAdmitted.keys()].map((key) => [key, [] as SignedRecord[]]));
     for (const record of this.#records) bySigner.get(record.by)?.push(record);
@@ -226,7 +228,7 @@ export class TrustState {
     return this.#keeps(by, statement.role === 'member' ? id : statement.subject);
   }
 
-  /** Gives a disputed peer id to an admin, then to a member, then to an evicted key. */
+  /** Gives a disputed peer id to an admin, then to a `member`, then to an evicted key. */
   #resolvePeerIds(): void {
     const weights = new Map<string, number>();
     for (const { by, statement } of this.all('peer')) {
@@ -238,7 +240,7 @@ export class TrustState {
     }
   }
 
-  /** The local key is an admin, unless the other admins have admitted it only as a member. */
+  /** The local key is an admin, unless the other admins have admitted it only as a `member`. */
   #listAdmins(reached: Reached): Set<string> {
     const admins = new Set<string>();
     for (const [key, admission] of reached) if (admission && !admission.statement.role) admins.add(key);

@@ -49,7 +49,7 @@ function isOwnStatement(
   return kind === 'peer' && !state.isMember(state.findKey(subject) ?? '');
 }
 
-/** Lists the latest evictions of admins that other admins have signed, for `hearAppeal` at another peer. */
+/** Lists the latest evictions of admins that other admins have signed, for `applyAppeal` at another peer. */
 export function buildAppeal({ records, state, self }: TrustStore): string[] {
   let length = 0;
   return records
@@ -66,7 +66,7 @@ export function buildAppeal({ records, state, self }: TrustStore): string[] {
  * Adds evictions from an admin that this peer considers evicted, if they show that its eviction is invalid.
  * Another admin must have signed them. A stolen key therefore cannot undo its eviction, however senior it is.
  */
-export function hearAppeal(store: TrustStore, key: string, evictions: readonly string[]): void {
+export function applyAppeal(store: TrustStore, key: string, evictions: readonly string[]): void {
   const { state } = store;
   if (state.isMember(key) || !state.wasAdmin(key)) return;
   const offered = new TrustStore(store.signer);

@@ -1,6 +1,6 @@
 /**
- * The roles of the peers of a secure cluster. An `admin` may do everything. A `member` holds and uses only the
- * buckets that are placed on it, and cannot change the membership, the tokens or the buckets.
+ * The roles of the peers of a secure cluster. An `admin` may do everything. A `member` holds and uses only
+ * the buckets that are placed on it, and cannot change the membership, the tokens or the buckets.
  */
 export const PEER_ROLES = ['admin', 'member'] as const;
 

@@ -93,7 +93,7 @@ export class DeltaSource {
 
   /**
    * Whether one peer has adopted a GC watermark that names tombstones which neither peer has received. The
-   * other peer may then store deleted values, and neither could tell. See "Outdated source" in
+   * other peer may then store deleted values, and neither would detect it. See "Outdated source" in
    * docs/internals/replication.md.
    */
   #mayRestoreDeleted(bucket: BucketState, request: DeltaRequest): boolean {

@@ -23,7 +23,7 @@ const PAUSED_REQUEST_MS = 30_000;
 
 /**
  * A neighbour in another zone is preferred only if it can supply this many times more writes. With a strict
- * preference, a steady flow of small deltas in the own zone could postpone a large one.
+ * preference, a steady flow of small deltas in the local zone could postpone a large one.
  */
 const CROSS_ZONE_FACTOR = 100;
 

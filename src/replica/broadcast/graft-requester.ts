@@ -118,7 +118,7 @@ export class GraftRequester {
     if (announced) announced.set = union(announced.set, fresh.set);
     else if (all.length < MAX_MISSING_PER_LINK) all.push((announced = fresh));
     else return;
-    // A neighbour in the own zone gets more time to announce the write too.
+    // A neighbour in the local zone gets more time to announce the write too.
     const graceMs = fresh.isLarge ? 0 : GRACE_MS * (isCrossZone(link) ? 2 : 1) + (rttMs ?? 0);
     announced.dueAt = Math.min(announced.dueAt, now + graceMs);
     this.#dueAt = Math.min(this.#dueAt, announced.dueAt);

@@ -115,7 +115,8 @@ export class LazyPush {
    */
   findLostDots({ now }: Turn, link: Link, lossTimeoutMs: number): DotsByBucket {
     const { lazyPushIntervalMs } = this.#core.options;
-    // A peer in another zone gets a write later, from its relay. It requests the write if the relay has failed.
+    // A peer in another zone gets a write later, from its relay. It requests the write if the relay has
+    // failed.
     if (isZoneRouted(this.#core, link)) return new Map();
     // Limit how often each link is checked. Only an abusive peer sends `have` messages fast enough to reach
     // this limit.

@@ -15,17 +15,19 @@ const PENALTY_MS = 1_000;
 /** Relays need a full mesh, because a relay must be linked to its whole zone. */
 const isMesh = ({ options, isPartialView }: ReplicaCore): boolean => options.discovery && !isPartialView;
 
-/** Whether the link carries writes only to a relay. A peer without an address may have no link to its relay. */
+/**
+ * Whether the link carries writes only to a relay. A peer without an address may have no link to its relay.
+ */
 export const isZoneRouted = (core: ReplicaCore, link: Link): boolean =>
   isCrossZone(link) && link.hello?.url !== null && isMesh(core);
 
-/** Whether a neighbour in the own zone may be a relay, which reaches the whole zone as a writer does. */
+/** Whether a neighbour in the local zone may be a relay, which reaches the whole zone as a writer does. */
 export const isInOwnZone = (core: ReplicaCore, { zone, hello }: Link): boolean =>
   zone !== undefined && zone === hello?.zone && isMesh(core);
 
 /**
  * Returns the links that must get a write regardless of the broadcast tree: the relays for a local write, and
- * the own zone for a write from another zone.
+ * the local zone for a write from another zone.
  */
 export function listZoneTargets(
   core: ReplicaCore,

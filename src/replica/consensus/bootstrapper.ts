@@ -190,7 +190,8 @@ export class Bootstrapper {
         'the bootstrap config was lost when the store was corrupted; if no other peer has a copy, ' +
         `run \`rumeur <config> voters ${toUserName(log.bucket.name)} --recover-quorum\``
       );
-    // The initial holder of a rebuilt bucket is lost, and several peers may have loaded the backup at the same time.
+    // The initial holder of a rebuilt bucket is lost, and several peers may have loaded the backup at the
+    // same time.
     const initialVoters = isRestored ? core.placement.catalog.findOwner(name)?.initialVoters : undefined;
     if (initialVoters !== undefined) return selectVoters(this.#context, turn, initialVoters);
     if (options.initialHolder) return selectInitialHolder(this.#context, options.initialHolder);

@@ -10,8 +10,9 @@ export const sortVoters = (voters: readonly Voter[]): Voter[] =>
 
 /**
  * Selects the only initial voter of a bucket that was created at run time, or returns the reason to wait. The
- * definition names one initial holder, so no partition can produce a second group. The leader adds the other voters.
- * An initial holder whose copy is not serving has learned of a complete copy, and must adopt its bootstrap config.
+ * definition names one initial holder, so no partition can produce a second group. The leader adds the other
+ * voters. An initial holder whose copy is not serving has learned of a complete copy, and must adopt its
+ * bootstrap config.
  */
 export function selectInitialHolder(
   { core, log, peers }: GroupContext,

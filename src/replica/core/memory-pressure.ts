@@ -33,8 +33,8 @@ export class MemoryPressure implements Component {
 /**
  * Returns whether this peer is too short of memory to apply writes from other peers. Skipped writes are not
  * added to the version vector, so anti-entropy fetches them later. Trust records and bucket definitions are
- * always applied, so that an eviction, a revocation or the deletion of a bucket still takes effect. That is safe
- * because the number of such writes is limited.
+ * always applied, so that an eviction, a revocation or the deletion of a bucket still takes effect. That is
+ * safe because the number of such writes is limited.
  */
 export const isReplicationPaused = ({ memory }: ReplicaCore, { name }: BucketState): boolean =>
   memory === 'critical' && name !== TRUST_BUCKET && name !== CATALOG_BUCKET;

@@ -65,7 +65,7 @@ export class ScatterGather implements Component {
   }
 
   #onQuery(turn: Turn, link: Link, received: StatusRequest): void {
-    // The responses return on the path of the request, so a member on that path would see their keys.
+    // The responses return on the path of the request, so a `member` on that path would see their keys.
     const request = isRestricted(this.#core, link) ? { ...received, isRedacted: true } : received;
     const { sender, round, hops } = request;
     if (sender === this.#core.self.session || round <= (this.#requesters.get(sender)?.round ?? 0)) return;

@@ -313,9 +313,10 @@ function hasQuorum({ placement }: ReplicaCore, waiter: Waiter, base: QuorumBase)
 }
 
 /**
- * The size includes each seed address that was never reached, because the peer at that address may be a holder.
- * An address from DNS counts only until another member is known, because DNS also lists second addresses of the
- * same peer, and peers that have stopped. So does any address for a placed bucket, which few peers hold.
+ * The size includes each seed address that was never reached, because the peer at that address may be a
+ * holder. An address from DNS counts only until another member is known, because DNS also lists second
+ * addresses of the same peer, and peers that have stopped. So does any address for a placed bucket, which few
+ * peers hold.
  */
 function findQuorumBase(core: ReplicaCore, bucket: BucketName): QuorumBase {
   const { self, members, addresses, links, placement } = core;

@@ -50,7 +50,7 @@ export function checkGeneration(core: ReplicaCore, turn: Turn, link: Link, hello
   core.refusedPeers = core.refusedPeers.filter(
     (other) => other.id !== peer && (other.url === null || (other.url !== dialled && other.url !== url)),
   );
-  // A member could otherwise separate a new admin from its cluster.
+  // A peer with the role `member` could otherwise separate a new admin from its cluster.
   const isCredible = !isRestricted(core, link) || core.options.trustStore?.state.isRestricted === true;
   if (
     generation &&

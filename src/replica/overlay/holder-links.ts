@@ -44,8 +44,8 @@ export class HolderLinks {
 }
 
 /**
- * Returns the holders that `self` dials, and those that dial `self`. Both ends must pin a link, or one of them
- * would close it as surplus. A holder that cannot be dialled links to the ring, but is not a part of it.
+ * Returns the holders that `self` dials, and those that dial `self`. Both ends must pin a link, or one of
+ * them would close it as surplus. A holder that cannot be dialled links to the ring, but is not a part of it.
  * @param holders sorted by id
  */
 export function selectRingNeighbours<H extends Pick<AnnouncedCopy, 'peer' | 'url'>>(

@@ -32,7 +32,9 @@ interface Check {
   dueAt: number;
 }
 
-/** Finds the `layout` and `settle` statements that follow from a change of the members. Only admins add them. */
+/**
+ * Finds the `layout` and `settle` statements that follow from a change of the members. Only admins add them.
+ */
 export class CatalogUpkeep {
   readonly #core: ReplicaCore;
   readonly #state: PlacementState;

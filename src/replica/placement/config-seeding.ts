@@ -11,7 +11,9 @@ import type { PlacementState } from './placement-state.js';
 
 const CHECK_MS = 100;
 const IDLE_CHECK_MS = 1_000;
-/** How long a peer that has just started waits for a neighbour, and for the member records of that neighbour. */
+/**
+ * How long a peer that has just started waits for a neighbour, and for the member records of that neighbour.
+ */
 const CONNECT_WAIT_MS = 5_000;
 
 /**

@@ -16,7 +16,9 @@ const REPORT_TIMEOUT_MS = 2_000;
 const POLL_MS = 250;
 /** The maximum number of shards that this peer fetches at a time. */
 const MAX_JOINING_SHARDS = 4;
-/** A joining shard without a source counts towards that maximum for this long, while its holders are dialled. */
+/**
+ * A joining shard without a source counts towards that maximum for this long, while its holders are dialled.
+ */
 const SOURCE_WAIT_MS = 3_000;
 
 /** Decides when this peer opens, serves and wipes its copies. See "Copies" in docs/internals/placement.md. */
@@ -69,8 +71,8 @@ export class CopyLifecycle {
   }
 
   /**
-   * A corrupt store loses the completeness of its copies. If no other member has a complete copy, the recovered
-   * writes are the best copy that exists.
+   * After corruption, the copies of a store are no longer complete. If no other member has a complete copy,
+   * the recovered writes are the best copy that exists.
    */
   onRecovered(turn: Turn): void {
     for (const bucket of this.#salvaged.splice(0))

@@ -37,8 +37,9 @@ export class Handover {
       this.#copies.update(turn, bucket, 'leaving');
     }
     const dots = this.#listWrites(bucket);
-    // Announcements may be outdated, so two peers could each rely on the other. A report is newer than the start
-    // of this handover. Of two such peers, the one that started leaving later therefore gets no confirmation.
+    // Announcements may be outdated, so two peers could each rely on the other. A report is newer than the
+    // start of this handover. Of two such peers, the one that started leaving later therefore gets no
+    // confirmation.
     const isConfirmed = this.#queries
       .poll(turn, bucket)
       .some(({ latest }) => latest?.isServing && dots.within(latest.vector));

@@ -129,7 +129,7 @@ export class PlacementState implements PlacementView {
       if (peer === self.peer) continue;
       const states = new Map(record.copies);
       for (const [stored] of record.vectors) {
-        // At a member, a bucket without a definition is local.
+        // A peer with the role `member` does not replicate a bucket without a definition.
         const isLocal = !this.mayPeerHold(self.peer, stored) && !this.catalog.findOwner(stored);
         if (isLocal || !this.mayPeerHold(peer, stored)) continue;
         const state = states.get(stored) ?? 'serving';

@@ -119,7 +119,7 @@ export interface StoredCopy {
   readonly policy: PolicyName;
   /**
    * - `joining`: the copy has not caught up with a complete copy yet.
-   * - `complete`: the copy has caught up, or this peer founded it.
+   * - `complete`: the copy has caught up, or this peer is its initial holder.
    * - `dropped`: the copy was wiped, and only this marker remains.
    */
   readonly state: 'joining' | 'complete' | 'dropped';

@@ -14,7 +14,7 @@ const INTERVAL_MS = 20;
 
 /**
  * Exchanges trust records on the links that have a peer with the role `member` at either end. Such links do
- * not share the trust bucket, because a member could fill it, or make its vector cover a withheld eviction.
+ * not share the trust bucket, because a `member` could fill it, or make its vector cover a withheld eviction.
  */
 export class MemberExchange implements Component {
   readonly name = 'member-exchange';

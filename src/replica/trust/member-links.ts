@@ -19,7 +19,7 @@ export function isRestricted({ options: { trustStore } }: ReplicaCore, { identit
   );
 }
 
-/** Whether a member claims the peer id of another key. */
+/** Whether a `member` claims the peer id of another key. */
 export function usesForeignId(core: ReplicaCore, link: Link, { peer }: Hello): boolean {
   const { trustStore } = core.options;
   if (!trustStore || !isRestricted(core, link)) return false;
@@ -34,15 +34,15 @@ export function usesForeignId(core: ReplicaCore, link: Link, { peer }: Hello): b
   );
 }
 
-/** A member may report that another peer is down, which that peer can refute. It may evict only itself. */
+/** A `member` may report that another peer is down, which that peer can refute. It may evict only itself. */
 export function limitStamps<V extends MemberVersion>(core: ReplicaCore, link: Link, version: V): V {
   if (!isRestricted(core, link) || isOwnRecord(core, link, version)) return version;
   return { ...version, evictedUpTo: STAMP_ZERO, bannedAt: STAMP_ZERO, readmittedAt: STAMP_ZERO };
 }
 
 /**
- * A member may relay the announcements of known peers, as a cascade requires. An admin does not accept those
- * of other admins, because their labels decide the placement.
+ * A `member` may relay the announcements of known peers, as a cascade requires. An admin does not accept
+ * those of other admins, because their labels decide the placement.
  */
 export function acceptsAnnouncement(core: ReplicaCore, link: Link, record: MemberRecord): boolean {
   const state = core.options.trustStore?.state;

@@ -14,8 +14,9 @@ import type { WriterId } from '../../model/base/ids.js';
 const ROLLBACK_CLAIM_WEIGHT = 34;
 
 /**
- * A rollback happens before the start, and neighbours usually reveal it at once. After this many milliseconds,
- * evidence that a peer with the role `member` could have forged affects only the bucket that contains it.
+ * A rollback happens before the start, and neighbours usually reveal it at once. After this many
+ * milliseconds, evidence that a peer with the role `member` could have forged affects only the bucket that
+ * contains it.
  */
 const STARTUP_MS = 600_000;
 
@@ -48,8 +49,9 @@ export class RollbackDetector {
   }
 
   /**
-   * Returns the buckets whose writes must be reissued, or `undefined` for all of them. A reissued write gets a
-   * new timestamp, so a member must not be able to cause it in the buckets of others. Call it in each turn.
+   * Returns the buckets whose writes must be reissued, or `undefined` for all of them. A reissued write gets
+   * a new timestamp, so a `member` must not be able to cause it in the buckets of others. Call it in each
+   * turn.
    */
   takeAffected({ now }: Turn): readonly BucketState[] | undefined {
     this.#startedAt ??= now;

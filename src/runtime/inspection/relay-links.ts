@@ -19,7 +19,10 @@ export class RelayLinks {
       .map(({ id }) => id);
   }
 
-  /** A neighbour's claim counts only if it may hold the bucket. Otherwise it could attract the values of writes. */
+  /**
+   * A neighbour's claim counts only if it may hold the bucket. Otherwise it could attract the values of
+   * writes.
+   */
   isServing(id: LinkId, stored: BucketName): boolean {
     const link = this.#replica.core.links.get(id);
     if (link?.remoteBuckets.get(stored)?.copy !== 'serving' || link.hello?.temporary) return false;

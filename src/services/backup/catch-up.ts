@@ -85,7 +85,7 @@ async function fetchWrites(
     round.responses.filter((peer) => !failed.includes(peer)),
     isSelected,
   );
-  // A member must not be able to prevent backups by announcing writes that it never sends.
+  // A `member` must not be able to prevent backups by announcing writes that it never sends.
   const stalled = ahead.find((peer) => isConnected(peer) && !isMember(engine, peer.id));
   if (stalled) throw createCatchingUpError(`the writes of ${stalled.name} have stopped arriving`);
   const others = [...round.silent, ...failed, ...ahead].filter(({ id }) => id !== engine.peerId);
@@ -105,7 +105,9 @@ async function fetchWrites(
 const isMember = ({ placement }: Engine, peer: string): boolean =>
   placement.getRole(peer as PeerId) === 'member';
 
-/** Lists the selected buckets of another peer. A member shares only the defined buckets that it may hold. */
+/**
+ * Lists the selected buckets of another peer. A `member` shares only the defined buckets that it may hold.
+ */
 function listBuckets(engine: Engine, { id, vectors }: PeerResponse, isSelected: BucketFilter): BucketName[] {
   const names = [...vectors.keys()]
     .filter(isStoredName)

@@ -28,8 +28,8 @@ interface RemoteKey {
 }
 
 /**
- * Tracks this host's ephemeral keys in the buckets that it does not serve. Its heartbeats reach every peer, so
- * these keys survive a handover and the failure of a holder. The host cannot see them change. It therefore
+ * Tracks this host's ephemeral keys in the buckets that it does not serve. Its heartbeats reach every peer,
+ * so these keys survive a handover and the failure of a holder. The host cannot see them change. It therefore
  * asks a holder to release the keys of closed owners, and to check the other keys in turn.
  */
 export class RemoteKeys {

@@ -163,7 +163,8 @@ function checkOtherCopies(engine: Engine, { id, name }: NamedPeer): void {
     .filter((stored) => placement.listCopies(stored).some(({ peer }) => peer === id));
   const last = [...engine.buckets().map((bucket) => bucket.name), ...remote].find((stored) => {
     if (id === engine.peerId && isShard(stored)) return false;
-    // A copy that is joining cannot serve without a complete copy, and one that is leaving acknowledges nothing.
+    // A copy that is joining cannot serve without a complete copy, and one that is leaving acknowledges
+    // nothing.
     const others = placement
       .listCopies(stored)
       .filter(({ peer, state }) => peer !== id && state === 'serving');

@@ -1,6 +1,6 @@
 /**
- * Maps the bucket name that a user gives, `orders` or `orders@<id>`, to a definition and its stored names. The
- * stored name of a shard and the name of a system bucket select nothing.
+ * Maps the bucket name that a user gives, `orders` or `orders@<id>`, to a definition and its stored names.
+ * The stored name of a shard and the name of a system bucket select nothing.
  */
 import type { Config } from '../../config/config.js';
 import { RumeurError } from '../../model/base/errors.js';

@@ -148,7 +148,7 @@ export const routeScan: Router['route'] = (...call) => {
   );
 };
 
-/** A spread loses the methods of a class instance. A scan needs only `disconnectSignal`. */
+/** Copies a caller. Spreading omits class methods, so this binds the one that a scan needs. */
 const withPageBytes = (caller: Caller, maxPageBytes: number): Caller => ({
   ...caller,
   maxPageBytes,

@@ -1,4 +1,4 @@
-/** Takes the calls of a restore to the shards of a bucket, and combines their replies. */
+/** Routes the calls of a restore to the shards of a bucket, and combines their replies. */
 import { invalidArgument } from '../../contract/parameter-builders.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';

@@ -84,7 +84,7 @@ export class SessionService implements EngineListener {
   readonly #parsed = new LruMap<string, Session>(MAX_CACHED_TOKENS);
   /** For each bucket, the writes that every member has. */
   readonly #stable = new Map<string, { readonly dots: VersionVector; refreshAt: number }>();
-  /** The same, for the buckets and shards that only other peers serve. */
+  /** Like `#stable`, for the buckets and shards that only other peers serve. */
   readonly #remoteStable = new LruMap<BucketName, { readonly dots: VersionVector; refreshAt: number }>(
     MAX_SHARDS,
   );

@@ -82,7 +82,7 @@ function describeZone(placement: PlacementView, peer: string): { zone?: string }
   return zone === undefined ? {} : { zone };
 }
 
-/** A member could claim any role and labels in its summary. */
+/** A `member` could claim any role and labels in its summary. */
 const withSignedRole = (placement: PlacementView, peer: PeerId, summary: PeerSummary): PeerSummary =>
   placement.getRole(peer) === 'member'
     ? { ...summary, peerRole: 'member', labels: placement.getLabels(peer) }

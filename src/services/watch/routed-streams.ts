@@ -1,7 +1,7 @@
 /**
- * Watches and feeds that do not depend on this peer's copy of the bucket. They read the local copy for as long
- * as it serves. After that, they pull one batch at a time from any holder. Each pull carries the cursor, so the
- * router can repeat it at another holder, and a slow reader causes no buffering.
+ * Watches and feeds that do not depend on this peer's copy of the bucket. They read the local copy for as
+ * long as it serves. After that, they pull one batch at a time from any holder. Each pull carries the cursor,
+ * so the router can repeat it at another holder, and a slow reader causes no buffering.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { whenAborted } from '../../contract/abort.js';

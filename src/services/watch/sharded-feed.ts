@@ -1,7 +1,7 @@
 /**
- * Merges the feeds of a bucket's shards. The changes of one shard keep their order, and a batch stays together.
- * Changes of different shards have no order. The cursor is the compressed list of the shards' cursors, which
- * repeat the same few writer ids.
+ * Merges the feeds of a bucket's shards. The changes of one shard keep their order, and a batch stays
+ * together. Changes of different shards have no order. The cursor is the compressed list of the shards'
+ * cursors, which repeat the same few writer ids.
  */
 import { Buffer } from 'node:buffer';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';

@@ -41,7 +41,10 @@ export class ChannelTable {
     this.#base = base;
   }
 
-  /** Returns the channel of a client connection on a link. @param connection is aborted when the client is gone */
+  /**
+   * Returns the channel of a client connection on a link.
+   * @param connection is aborted when the client is gone
+   */
   open(connection: AbortSignal, link: LinkId): OriginChannel {
     const id = getOrCreate(this.#ids, connection, () => this.#nextId++);
     const { stream, opened } = this.#getLink(link);
@@ -62,7 +65,9 @@ export class ChannelTable {
     }));
   }
 
-  /** A responsive holder applies the timeout of a call itself. A frozen one keeps its link for much longer. */
+  /**
+   * A responsive holder applies the timeout of a call itself. A frozen one keeps its link for much longer.
+   */
   #closeOverdue(link: LinkId): void {
     const overdue = [...this.#getLink(link).opened.values()].filter(({ isOverdue }) => isOverdue);
     if (overdue.length === 0) return;

@@ -28,7 +28,7 @@ export class Forwarder {
   readonly #engine: Engine;
   /** The queues that have calls, by stored bucket and client connection. */
   readonly #queues = new Map<BucketName, Map<AbortSignal, CallQueue>>();
-  /** The link in use for each stored bucket. All callers keep to it, so that they read their own writes. */
+  /** The link in use for each stored bucket. All callers use it, so that they read their own writes. */
   readonly #routes = new LruMap<BucketName, { readonly link: LinkId; isRefused: boolean }>(MAX_BUCKETS);
   readonly #share = new FairShare(MAX_PENDING_BYTES);
   /** Represents the connection of the embedded library, which never ends. */

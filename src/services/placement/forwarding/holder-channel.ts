@@ -42,11 +42,12 @@ export class HolderChannel {
     const { name, owner, maxPageBytes = MAX_PAGE_BYTES } = call;
     const { link } = this.#stream;
     const isAdmin = this.#links.isAdmin(link);
-    // A member must neither use another token's share of this peer's resources, nor claim to have no limits.
+    // A `member` must neither use another token's share of this peer's resources, nor claim to have no
+    // limits.
     const callerId = isAdmin ? call.callerId : `link-${link}`;
     const operation = PEER_OPERATIONS.find((one) => one.name === name) ?? findOperation(name);
     const options = validateOptions(operation, call.options);
-    // Members may release locks by force, because they can write the same bucket.
+    // A `member` may release locks by force, because it can write the same bucket.
     if (!isAdmin && operation.access === 'admin' && operation.resource !== 'lock')
       throw new RumeurError('FORBIDDEN', `a peer with the role "member" cannot forward "${name}"`, {
         hint: 'run the command at a peer with the role "admin"',
@@ -66,7 +67,7 @@ export class HolderChannel {
     };
     const reply = operation.execute(caller, call.args, options);
     if (operation.access !== 'read') return reply;
-    // A read may have waited for long, as the pull of a feed does.
+    // A read may have waited for a long time, as the pull of a feed does.
     return andThen(reply, (read) => (this.#checkLink(options.bucket as BucketName), read));
   }
 
