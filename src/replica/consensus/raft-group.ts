@@ -1,3 +1,4 @@
+import type { PeerId } from '../../model/base/ids.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Intervals } from '../../model/base/intervals.js';
 import { describeEvenVoters, type Leadership, type Role } from '../../model/consensus/leadership.js';
@@ -61,6 +62,20 @@ export class RaftGroup {
       this.#lastCovered = undefined;
       if (isOwn) this.#election.dueAt = turn.now;
     });
+    context.log.bucket.mayRelease = (peer) => this.#mayRelease(peer);
+  }
+
+  /**
+   * Only the leader knows whether it has just made a peer a voter. Without discovery, that peer may be unable to
+   * link to the leader, so a follower's knowledge must suffice.
+   */
+  #mayRelease(peer: PeerId): boolean {
+    const { core, log } = this.context;
+    const isInformed = this.#leader?.hasCommittedInTerm === true || !core.options.discovery;
+    return (
+      isInformed &&
+      ![...log.voterSets, ...(this.#leader?.voterSets ?? [])].flat().some((voter) => voter.peer === peer)
+    );
   }
 
   /** The number of held locks. Always 0 if this peer is not the leader. */
@@ -297,7 +312,9 @@ export class RaftGroup {
   #forwardRequests(turn: Turn): void {
     const { knownLeader: leaderRecord } = this;
     this.queue.forward(turn, leaderRecord && this.context.peers.findLink(leaderRecord.peer));
-    if (leaderRecord && !this.queue.isEmpty) this.#pinnedLinks.pin(turn, leaderRecord.peer);
+    // A leaving copy needs the leader's confirmation.
+    if (leaderRecord && (!this.queue.isEmpty || this.context.log.bucket.copy === 'leaving'))
+      this.#pinnedLinks.pin(turn, leaderRecord.peer);
   }
 
   #runLeader(turn: Turn, leader: Leader): void {

@@ -1,4 +1,4 @@
-import type { BucketName, LinkId } from '../../model/base/ids.js';
+import type { BucketName, LinkId, PeerId } from '../../model/base/ids.js';
 import type { SetHash } from '../../model/state-hash.js';
 import type { CopyState } from '../../model/placement/copy-state.js';
 import { getPolicy } from '../../model/policies/registry.js';
@@ -36,6 +36,8 @@ export interface BucketState {
   copy: CopyState;
   /** Whether this peer may be a voter of a leader bucket. It must keep its copy for as long as it is one. */
   isVoter: boolean;
+  /** Set in a leader bucket: whether this peer can confirm that the group does not need a neighbour's vote. */
+  mayRelease: ((peer: PeerId) => boolean) | undefined;
   readonly vector: VersionVector;
   readonly recentWriters: RecentWriters;
   /** The set of versions whose tombstones this peer may have garbage-collected (rule "watermark update"). */
@@ -93,6 +95,7 @@ export function openBucket(
     policy: getPolicy(policy),
     copy: 'serving',
     isVoter: getPolicy(policy).usesConsensus,
+    mayRelease: undefined,
     vector: stored?.vector.clone() ?? new VersionVector(),
     recentWriters: new RecentWriters(stored?.recentWriters),
     gcWatermark,

@@ -85,7 +85,10 @@ export class CopyQueries {
     const pending = getOrCreate(this.#pending, link, () => new Map<BucketState, PendingReport>());
     if (pending.has(bucket)) return;
     // No peer may drop its copy because of a peer that is temporary or is being decommissioned.
-    const isServing = bucket.copy === 'serving' && actsAsMember(core);
+    const isServing =
+      bucket.copy === 'serving' &&
+      actsAsMember(core) &&
+      (!link.hello || bucket.mayRelease?.(link.hello.peer) !== false);
     pending.set(bucket, {
       mark: turn.requestFlush(core),
       vectorRollbacks: core.counters.vectorRollbacks,
