@@ -1,7 +1,11 @@
 import type { BucketName, LinkId } from '../../model/base/ids.js';
 import { getAccess } from '../../protocol/authenticated-peer-identity.js';
+import type { Link } from '../../protocol/link-state.js';
 import { activeLinks } from '../../replica/core/shared-state.js';
 import type { Replica } from '../../replica/replica.js';
+
+/** Calls avoid a link that may be replaced only for this long, because the second link may never open. */
+const MAX_DUPLICATE_WAIT_MS = 2_000;
 
 /** Read-only facts about the links that can carry forwarded calls. */
 export class RelayLinks {
@@ -14,9 +18,21 @@ export class RelayLinks {
   /** Lists the links to responsive, permanent neighbours that serve a stored bucket, nearest first. */
   listServing(stored: BucketName): LinkId[] {
     return activeLinks(this.#replica.core)
-      .filter(({ id }) => this.isServing(id, stored))
+      .filter((link) => this.isServing(link.id, stored) && !this.#mayBeReplaced(link))
       .sort((a, b) => (a.rttMs ?? Number.MAX_VALUE) - (b.rttMs ?? Number.MAX_VALUE))
       .map(({ id }) => id);
+  }
+
+  /** Whether a second link to the same peer is opening. One of the two will close, and lose its replies. */
+  #mayBeReplaced(link: Link): boolean {
+    const { links, addresses } = this.#replica.core;
+    const { hello } = link;
+    if (!hello || performance.now() - link.openedAt > MAX_DUPLICATE_WAIT_MS) return false;
+    const isRival = (other: Link): boolean =>
+      other !== link &&
+      !other.closing &&
+      (other.hello ? other.hello.peer === hello.peer : other.url === hello.url);
+    return [...links.values()].some(isRival) || addresses.get(hello.url ?? '')?.dialing === true;
   }
 
   /**

@@ -56,3 +56,19 @@ test('a neighbour that may not hold a bucket gets no call, although it claims to
   const replica = { core: { links, placement }, liveness: { isSuspect: () => false } } as unknown as Replica;
   expect([0, 1].map((id) => new RelayLinks(replica).isServing(id as LinkId, stored))).toEqual([true, false]);
 });
+
+test('calls avoid a new link while a second link to the same peer is opening', () => {
+  const stored = 'orders@x' as BucketName;
+  const [url, remoteBuckets] = ['http://hq:1', new Map([[stored, { copy: 'serving' }]])];
+  const link = { id: 0, hello: { peer: 'hq', url }, remoteBuckets, openedAt: Infinity };
+  const [links, address] = [new Map<number, object>([[0, link]]), { dialing: true }];
+  const core = { links, addresses: new Map([[url, address]]), placement: { mayHold: () => true } };
+  const relayLinks = new RelayLinks({ core, liveness: { isSuspect: () => false } } as unknown as Replica);
+  expect(relayLinks.listServing(stored)).toEqual([]);
+  address.dialing = false;
+  expect(relayLinks.listServing(stored)).toEqual([0]);
+  links.set(1, { id: 1, url });
+  expect(relayLinks.listServing(stored)).toEqual([]);
+  link.openedAt = -Infinity;
+  expect(relayLinks.listServing(stored)).toEqual([0]);
+});

@@ -1,8 +1,10 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import type { Reply } from '../../../src/contract/operation.js';
+import { RumeurError } from '../../../src/model/base/errors.js';
+import type { Caller } from '../../../src/services/define-operation.js';
 import { findShard } from '../../../src/model/base/find-shard.js';
-import { mergePages } from '../../../src/services/placement/route-call.js';
+import { gather, mergePages } from '../../../src/services/placement/route-call.js';
 
 test('the shard of a key never changes, because stored data depends on it', () => {
   expect(['a', 'order:1', 'é😀', '{user7}/cart', 'x{}{a}'].map((key) => findShard(key, 256))).toEqual([
@@ -45,4 +47,17 @@ test('merged pages return every key once and in order, whatever the size of each
     expect(found).toEqual(sorted);
   });
   fc.assert(property, { numRuns: 50 });
+});
+
+test('a read that finds the link of its shard congested is repeated, but a write is not', async () => {
+  const run = (isRead: boolean): Promise<unknown> => {
+    const errors = [new RumeurError('OVERLOADED', 'congested')];
+    const congested = (): Reply => {
+      for (const error of errors.splice(0)) throw error;
+      return { value: 1 };
+    };
+    return gather({} as Caller, {}, isRead, [congested, () => ({ value: 2 })]);
+  };
+  expect(await run(true)).toEqual([[{ value: 1 }, { value: 2 }], {}]);
+  await expect(run(false)).rejects.toMatchObject({ code: 'OVERLOADED' });
 });

@@ -4,6 +4,7 @@ import { connect } from '../../../src/client/connect.js';
 import type { Peer } from '../../../src/index.js';
 import { RumeurStore } from '../../../src/integrations/express-session.js';
 import { findShard } from '../../../src/model/base/find-shard.js';
+import { eventually } from '../../tools/eventually.js';
 import { TestCluster, waitForHolders } from './cluster.js';
 
 const cluster = new TestCluster();
@@ -84,6 +85,18 @@ test('counters, sets and siblings work in every shard', async () => {
   expect(await c.bucket('set').keys().toArray()).toEqual(keys);
   expect(await c.bucket('set').smembers('k001').toArray()).toEqual(['x', 'y']);
   expect((await c.bucket('siblings').siblings('k001')).values).toMatchObject([{ value: 1 }]);
+}, 60_000);
+
+test('a scan of many shards leaves a session token that fits in a cookie', async () => {
+  await a.createBucket('wide', { shards: 64, replicas: 1 });
+  await Promise.all([a, b, c].map((peer) => waitForHolders(peer, 'wide', 1)));
+  await Promise.all(KEYS.map((key) => a.bucket('wide').set(key, 1)));
+  // A token omits a write only after its holders have announced it.
+  await eventually('the token of a scan is short', async () => {
+    const session = b.session();
+    expect(await session.bucket('wide').keys().toArray()).toEqual(KEYS);
+    return session.sessionToken() !== 'overflow';
+  });
 }, 60_000);
 
 test('a scan that cannot reach a shard fails by name, and the other shards still work', async () => {
