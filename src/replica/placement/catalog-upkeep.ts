@@ -22,6 +22,12 @@ const MAX_FALLBACKS = 10;
 const DISAGREEMENT_DELAY_MS = 20_000;
 /** That delay doubles with each correction, so that a lasting disagreement cannot fill the catalog. */
 const MAX_DOUBLINGS = 12;
+/**
+ * Signed records are never removed, and a member can cause a layout at will by vacating. After a burst, a secure
+ * cluster therefore gives a bucket one layout per interval, unless an operator changes its definition.
+ */
+const LAYOUT_BURST = 100;
+const LAYOUT_INTERVAL_MS = 600_000;
 
 /** When to check one bucket next, and what this peer knew when it decided that. */
 interface Check {
@@ -29,6 +35,8 @@ interface Check {
   readonly layout: string;
   /** The number of times that this peer has published since `inputs` last changed. */
   published: number;
+  /** The time until which the past layouts use up the rate limit. */
+  readonly usedUntil: number;
   dueAt: number;
 }
 
@@ -79,13 +87,18 @@ export class CatalogUpkeep {
     const isInformed = current?.peers.every((peer) => state.isKnown(peer)) ?? true;
     const published = last?.inputs === inputs ? last.published : 0;
     const hasCause = isInformed && (!current || (last !== undefined && last.inputs !== inputs));
+    const isCharged = this.#core.options.trustStore !== undefined && last?.layout !== layout;
+    const usedUntil = Math.max(last?.usedUntil ?? now, now) + (isCharged ? LAYOUT_INTERVAL_MS : 0);
     const delayMs =
-      (hasCause ? FIRST_DELAY_MS : getCorrectionDelayMs(published)) + FALLBACK_DELAY_MS * this.#getRank();
+      Math.max(0, usedUntil - now - LAYOUT_BURST * LAYOUT_INTERVAL_MS) +
+      (hasCause ? FIRST_DELAY_MS : getCorrectionDelayMs(published)) +
+      FALLBACK_DELAY_MS * this.#getRank();
     const earlier = last?.layout === layout ? last.dueAt : Infinity;
     return {
       inputs,
       layout,
       published,
+      usedUntil,
       dueAt: key === this.#changed && isInformed ? now : Math.min(earlier, now + delayMs),
     };
   }

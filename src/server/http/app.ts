@@ -103,17 +103,13 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
       method,
       url,
       preParsing: method === 'GET' ? [] : [reserveBodyBytes],
-      handler: (request, reply) =>
-        serve(
-          dispatcher,
-          {
-            ...defaultCaller,
-            auth: app.getAuthContext(request),
-            disconnectSignal: () => signalOnClose(reply),
-          },
-          request,
-          reply,
-        ),
+      handler: (request, reply) => {
+        // The signal identifies the connection. Each further one would keep a channel to a holder open.
+        let closed: AbortSignal | undefined;
+        const disconnectSignal = (): AbortSignal => (closed ??= signalOnClose(reply));
+        const caller = { ...defaultCaller, auth: app.getAuthContext(request), disconnectSignal };
+        return serve(dispatcher, caller, request, reply);
+      },
     });
   for (const { url, items, operation } of STREAMS)
     app.get(url, (request, reply) => STREAM_SENDERS[items](defaultCaller, operation, request, reply));

@@ -107,7 +107,7 @@ export class ClientConnection implements Caller {
     if (this.#socket.connected)
       pingOwner(
         this.#socket,
-        () => owner.keys.size > 0,
+        () => owner.keys.size + this.service.ephemeral.remoteKeys.count(owner) > 0,
         () => this.#outbox.terminate(),
       );
     else this.service.ephemeral.closeOwner(owner);

@@ -8,6 +8,12 @@ import type { PacketOf, RelayStream } from './relay-stream.js';
 /** A call is overdue after this many milliseconds, or after its `timeoutMs` if that is shorter. */
 const OVERDUE_MS = 1_000;
 
+/**
+ * Call ids are unique across channels. A connection opens its channel again after a frozen holder has resumed,
+ * and that holder may still reply to the calls of the closed channel.
+ */
+let nextCall = 0;
+
 interface PendingCall {
   /** After this time, the call stops waiting for a suspected holder. */
   readonly deadline: number;
@@ -21,7 +27,6 @@ export class OriginChannel implements Channel {
   readonly stream: RelayStream;
   readonly #onClose: () => void;
   readonly #pending = new Map<number, PendingCall>();
-  #nextCall = 0;
   #closedError: RumeurError | undefined;
 
   constructor(id: number, stream: RelayStream, onClose: () => void) {
@@ -41,7 +46,7 @@ export class OriginChannel implements Channel {
 
   async call(caller: Caller, name: string, args: readonly unknown[], options: Options): Promise<Reply> {
     if (this.#closedError) throw this.#closedError;
-    const id = this.#nextCall++;
+    const id = nextCall++;
     this.stream.send({
       type: 'call',
       channel: this.id,
