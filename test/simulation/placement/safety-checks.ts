@@ -16,7 +16,7 @@ interface CopyRecord {
   state: CopyState;
   /** When the copy was opened. */
   readonly since: number;
-  /** The acknowledged writes that the copy had while it was serving, in the current process. */
+  /** The writes that the copy had while it was serving, in the current process. */
   served: readonly RecordedWrite[];
 }
 
@@ -162,7 +162,9 @@ export class SafetyChecks implements SimObserver {
   /** Each peer that the dropping peer considers assigned must have received the writes that it has served. */
   #checkDrop(peer: SimPeer, { name }: BucketHistory, served: readonly RecordedWrite[]): void {
     const assigned = peer.replica.core.placement.listAssigned(name);
-    const write = served.find(({ heldBy }) => !assigned.every((id) => heldBy.has(id)));
+    const write = served.find(
+      ({ isAcknowledged, heldBy }) => isAcknowledged && !assigned.every((id) => heldBy.has(id)),
+    );
     if (write)
       throw new Violation('early drop', `${formatPeer(peer)} drops ${name}, but a holder lacks ${write.key}`);
     if (isShard(name) && served.length > 0) this.#cluster.count('shards handed over');
@@ -182,7 +184,7 @@ export class SafetyChecks implements SimObserver {
     const held = history.writes.filter((write) => vector.covers(write));
     for (const { heldBy } of held) heldBy.add(peer.replica.peerId);
     if (state !== 'serving') return;
-    (copies.get(history) as CopyRecord).served = held.filter(({ isAcknowledged }) => isAcknowledged);
+    (copies.get(history) as CopyRecord).served = held;
     const required = history.checkReads(peer, ({ settledAt }) => settledAt !== undefined, 'not found');
     this.#cluster.count('settled writes read', required);
   }
