@@ -118,8 +118,9 @@ export class CopyLifecycle {
     const serves = isFirst || (isWanted && bucket.copy === 'leaving');
     this.#copies.update(turn, bucket, serves ? 'serving' : bucket.copy, epoch);
     // A joining copy with writes may have acknowledged them. It finishes joining, and is then handed over.
-    if (!isWanted && isRecovered && bucket.copy === 'joining' && bucket.vector.size === 0 && !bucket.isVoter)
-      this.#copies.drop(turn, bucket);
+    // So does a copy of a leader bucket: it may have served before a crash, and been proposed as a voter.
+    const isEmpty = bucket.vector.size === 0 && !bucket.policy.usesConsensus;
+    if (!isWanted && isRecovered && bucket.copy === 'joining' && isEmpty) this.#copies.drop(turn, bucket);
   }
 
   #isCompleteAnywhere(name: BucketName): boolean {

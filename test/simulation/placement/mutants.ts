@@ -119,7 +119,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'latest?.isServing && ',
     'latest && ',
   ]),
-  mutant('wipe: a dropped copy stays in the store', /not wiped/, 6, [
+  mutant('wipe: a dropped copy stays in the store', /not wiped/, 1, [
     COPIES,
     'this.putMarker(turn, bucket.name, bucket.policy.name, this.getEpoch(bucket.name));',
     '',
@@ -249,4 +249,16 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'dots.size > 0 && isAnnounced(dots)',
     'false',
   ]),
+  mutant(
+    'next voters: any holder confirms the handover of a leader bucket',
+    /unavailable|not converged/,
+    2246,
+    [QUERIES, 'bucket.mayRelease?.(link.hello.peer) !== false', 'true'],
+  ),
+  mutant(
+    'next voters: an empty joining copy of a leader bucket is dropped',
+    /unavailable|not converged/,
+    4122,
+    [LIFECYCLE, ' && !bucket.policy.usesConsensus', ' && !bucket.isVoter'],
+  ),
 ];
