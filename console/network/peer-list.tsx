@@ -1,4 +1,4 @@
-import type { VNode } from 'preact';
+import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Fault } from '../../src/contract/demo-fault.js';
 import type { ClusterPeer } from '../../src/contract/schemas/diagnostics.js';
@@ -117,16 +117,7 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
   };
   return (
     <div class="peer-details" ref={box}>
-      <dl class="definitions">
-        {Object.entries(details).map(([term, description]) =>
-          description ? (
-            <>
-              <dt>{term}</dt>
-              <dd>{description}</dd>
-            </>
-          ) : null,
-        )}
-      </dl>
+      <DefinitionList details={details} />
       <ul class="links" aria-label={`Links of ${name}`}>
         {links
           .filter(({ ends }) => ends.includes(id))
@@ -155,6 +146,20 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
     </div>
   );
 }
+
+/** Lists each term that has a description. */
+const DefinitionList = ({ details }: { readonly details: Record<string, ComponentChildren> }): VNode => (
+  <dl class="definitions">
+    {Object.entries(details).map(([term, description]) =>
+      description ? (
+        <>
+          <dt>{term}</dt>
+          <dd>{description}</dd>
+        </>
+      ) : null,
+    )}
+  </dl>
+);
 
 function listFaults({ names, state }: NamedLink): Fault[] {
   const links = [names];

@@ -50,8 +50,8 @@ export class ConfigSeeding {
     // In a secure cluster, a member that matches may join later.
     const isDone =
       (trustStore ? missing : due).length === 0 ||
-      temporary ||
-      trustStore?.state.isRestricted ||
+      temporary === true ||
+      trustStore?.state.isRestricted === true ||
       core.isRetiring;
     this.nextWakeAt = isDone ? Infinity : turn.now + (due.length > 0 ? CHECK_MS : IDLE_CHECK_MS);
     if (isDone || !this.#knowsCluster(turn)) return [];

@@ -87,7 +87,7 @@ export class RemoteKeys {
   /** Starts a round for each bucket that has none. It never rejects. */
   sync(): Promise<unknown> {
     for (const bucket of this.#byBucket.keys())
-      getOrCreate(this.#rounds, bucket, () =>
+      void getOrCreate(this.#rounds, bucket, () =>
         this.#runRound(bucket).finally(() => this.#rounds.delete(bucket)),
       );
     return Promise.all(this.#rounds.values());

@@ -14,7 +14,7 @@ import type {
 } from '../../contract/types/rows.js';
 import type { BucketInfo } from '../../contract/schemas/status.js';
 import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName, PeerId } from '../../model/base/ids.js';
+import type { BucketName } from '../../model/base/ids.js';
 import { findQuorumPeers, listZones } from '../../model/placement/quorum-peers.js';
 import type { SetMembersOp } from '../../model/consensus/leader-command-types.js';
 import type { Policy } from '../../model/policies/policy.js';
@@ -280,7 +280,7 @@ export class KvService implements Reads, EngineListener {
       ...reply,
       ...(zones && { zones }),
       holders: reply.holders.map((peer) => inspector.identifyPeer(peer)),
-      missing: missing ? inspector.members().filter(({ id }) => missing.has(id as PeerId)) : [],
+      missing: missing ? inspector.members().filter(({ id }) => missing.has(id)) : [],
     };
   }
 

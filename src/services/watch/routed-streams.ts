@@ -62,7 +62,10 @@ export const PULL_FEED = definePeerOperation({
       const cancel = whenAborted(connection, () => ending.abort());
       feed = {
         batches: batches[Symbol.asyncIterator](),
-        close: () => (cancel(), ending.abort()),
+        close: () => {
+          cancel();
+          ending.abort();
+        },
         position: '',
       };
       openFeeds.set(connection, feed);

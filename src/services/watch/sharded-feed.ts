@@ -57,9 +57,13 @@ export async function* mergeFeeds(
     void feeds[shard]
       ?.next()
       .then(
-        (next) =>
-          void (next.done === true ? (state.ending ??= {}) : ready.push({ shard, batch: next.value })),
-        (thrown: unknown) => void (state.ending ??= { error: toRumeurError(thrown) }),
+        (next) => {
+          if (next.done === true) state.ending ??= {};
+          else ready.push({ shard, batch: next.value });
+        },
+        (thrown: unknown) => {
+          state.ending ??= { error: toRumeurError(thrown) };
+        },
       )
       .finally(() => state.wake?.());
   behind.forEach(pull);

@@ -62,7 +62,9 @@ test('a former holder hands over the writes that it made before it learned of th
   await peers.open('lyon', { gossip, peers: [hq.url] });
   await waitForHolders(paris, bucket, ['paris']);
   expect(await paris.get('a', { bucket })).toBe(1);
-  await eventually('the former holder loses its access', () => /settle/.test(peers.read(hq, 'trustStore')));
+  await eventually('the former holder loses its access', () =>
+    peers.read(hq, 'trustStore').includes('settle'),
+  );
 }, 60_000);
 
 test('a bucket from before security was turned on reaches a member', async () => {

@@ -53,7 +53,10 @@ class Load {
   /** Waits for a few rounds for each shard, and checks that no call has failed. */
   async continue(): Promise<void> {
     const target = this.#rounds + 4 * SHARDS;
-    await waitFor('the load continues', () => Promise.resolve(expect(this.#rounds).toBeGreaterThan(target)));
+    await waitFor('the load continues', () => {
+      expect(this.#rounds).toBeGreaterThan(target);
+      return Promise.resolve();
+    });
     expect(this.failures.splice(0)).toEqual([]);
   }
 

@@ -25,7 +25,8 @@ export function listExpectedHolders(
     return shard === undefined ? matching : (readLayout(cluster, definition)[shard] ?? []);
   // If no member matches, the copies stay where they are. The bucket must have at least one.
   const holders = peers.filter(
-    (peer) => getCopyState(peer, history.name) || (shard === undefined && matching.includes(peer)),
+    (peer) =>
+      getCopyState(peer, history.name) !== undefined || (shard === undefined && matching.includes(peer)),
   );
   return holders.length > 0 ? holders : peers;
 }

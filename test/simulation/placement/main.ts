@@ -66,8 +66,10 @@ async function runMutant({ name, patches, expected, seed: recorded }: PlacementM
   );
   for (const seed of [recorded, ...Array.from({ length: seeds }, (_, i) => from + i)]) {
     const result = patched.runPlacementSeed(seed);
-    if ('kind' in result && expected.test(result.kind) && 'tally' in runPlacementSeed(seed))
-      return print(`| ${name} | ${result.kind} | ${seed} |`);
+    if ('kind' in result && expected.test(result.kind) && 'tally' in runPlacementSeed(seed)) {
+      print(`| ${name} | ${result.kind} | ${seed} |`);
+      return;
+    }
   }
   print(`| ${name} | NOT FOUND | |`);
   process.exitCode = 1;
