@@ -13,7 +13,7 @@ import { activeLinks, actsAsMember, type ReplicaCore } from '../core/shared-stat
 import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn-context.js';
-import { isRestricted } from '../trust/member-links.js';
+import { isRestricted } from '../core/member-links.js';
 import type { EphemeralBroadcast } from './ephemeral-broadcast.js';
 import { AckResponder } from './durable-ack-responder.js';
 import { isEvicted } from '../../protocol/member-records.js';

@@ -6,7 +6,7 @@ import { LinkPatches } from '../../protocol/vector-patches.js';
 import { LogThrottle } from '../core/rate-limits.js';
 import { activeLinks, type ReplicaCore, buildDigest } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
-import { usesForeignId } from '../trust/member-links.js';
+import { usesForeignId } from '../core/member-links.js';
 import type { BanList } from './ban-list.js';
 import { checkGeneration, findEmptyAt } from './generation-check.js';
 import type { PartialView } from './partial-view.js';

@@ -170,7 +170,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'isLocal',
   ]),
   mutant('unsigned bans: a member bans another peer', /forgery/, 11, [
-    'replica/trust/member-links',
+    'replica/core/member-links',
     'if (!isRestricted(core, link) || isOwnRecord(core, link, version)) return version;',
     'return version;',
   ]),
