@@ -129,17 +129,19 @@ export const MUTANTS: readonly PlacementMutant[] = [
     "turn.emit({ kind: 'ownWritesWiped' });",
     ';',
   ]),
-  mutant('voters stay: a voter drops its copy', /unavailable|not converged|lost|reused version/, 84, [
-    HANDOVER,
-    'bucket.isVoter || ',
-    '',
-  ]),
+  mutant(
+    'voters stay: a voter leaves, and the leader confirms its drop',
+    /unavailable|not converged|lost|reused version/,
+    2246,
+    [HANDOVER, 'bucket.isVoter || ', ''],
+    [QUERIES, 'bucket.mayRelease?.(link.hello.peer) !== false', 'true'],
+  ),
   mutant('holders only: tombstone collection waits for every member', /not converged/, 6, [
     'replica/membership/member-table',
     'if (row) yield [record, row[1]];',
     'yield [record, row?.[1] ?? record.vectors[0][1].minus(record.vectors[0][1])];',
   ]),
-  mutant('holders only: a quorum counts every member', /quorum/, 12, [
+  mutant('holders only: a quorum counts every member', /quorum/, 2, [
     'replica/ephemeral/write-ack-collector',
     'findQuorumPeers(placement, bucket)',
     'new Set(members.listActive().map(({ peer }) => peer))',
@@ -154,22 +156,22 @@ export const MUTANTS: readonly PlacementMutant[] = [
     "if (access.role === 'admin') return true;",
     'return true;',
   ]),
-  mutant('signed labels: the config labels of a member count', /leak|not converged/, 42, [
+  mutant('signed labels: the config labels of a member count', /leak|not converged/, 11, [
     STATE,
     'trust.getLabels(key) };',
     'trust.getLabels(key), ...this.#getConfiguredLabels(peer) };',
   ]),
-  mutant('former holders: a member cannot hand over after an update', /not converged/, 50, [
+  mutant('former holders: a member cannot hand over after an update', /not converged/, 43, [
     STATE,
     '[on, formerOn].some',
     '[on].some',
   ]),
-  mutant('claimed copies: a copy counts although the member may not hold it', /not converged|quorum/, 96, [
+  mutant('claimed copies: a copy counts although the member may not hold it', /not converged|quorum/, 11, [
     STATE,
     'isLocal || !this.mayPeerHold(peer, stored)',
     'isLocal',
   ]),
-  mutant('unsigned bans: a member bans another peer', /forgery/, 11, [
+  mutant('unsigned bans: a member bans another peer', /forgery/, 31, [
     'replica/core/member-links',
     'if (!isRestricted(core, link) || isOwnRecord(core, link, version)) return version;',
     'return version;',

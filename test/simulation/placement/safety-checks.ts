@@ -86,6 +86,7 @@ export class SafetyChecks implements SimObserver {
 
   acknowledged(peer: SimPeer, writes: readonly AcknowledgedWrite[]): void {
     for (const { bucket, entry } of writes) {
+      if (this.#model.getOwner(this.#getHistory(bucket)).deletion && !getCopyState(peer, bucket)) continue;
       this.#getHistory(bucket).find(peer, entry).isAcknowledged = true;
       this.#cluster.count('acknowledged writes');
     }
@@ -122,6 +123,8 @@ export class SafetyChecks implements SimObserver {
         throw new Violation('admission', `${bucket} is ${before} at ${formatPeer(peer)}, which ${result}`);
       }
       if (outcome instanceof Error) return this.#cluster.note('refused writes', peer, outcome.message);
+      // A signed deletion can take effect at the end of the same turn.
+      if (!getCopyState(peer, bucket) && this.#model.getOwner(this.#getHistory(bucket)).deletion) return;
       for (const { entry } of outcome) {
         if (!entry) continue;
         const { key, value, writerId, seq } = this.#getHistory(bucket).add(
