@@ -182,7 +182,9 @@ class PlacementRun {
       this.#traffic.restrict(key, holders);
       for (let attempt = 1; !isAcknowledged(); attempt++) {
         if (attempt > 20) throw new Violation('unavailable', `${history.name} does not accept a write`);
-        this.#clients.set(holder, history, key);
+        // If no member matches, a shard may still be moving to the peers of its last layout.
+        const current = listExpectedHolders(this.#cluster, this.#model, history);
+        this.#clients.set(current.includes(holder) ? holder : (current[0] ?? holder), history, key);
         world.run(world.now + 1_000, isAcknowledged);
       }
     }
