@@ -71,6 +71,8 @@ export interface PlacementView {
     identity: { readonly key: string; readonly isGuest?: true | undefined } | undefined,
     stored: BucketName,
   ): boolean;
+  /** Like `mayHold`, for a peer id. It is `true` if the key is unknown, because the link is checked later. */
+  mayPeerHold(peer: PeerId, stored: BucketName): boolean;
   /** Lists the members among which the next layout of a bucket divides the shards, sorted by id. */
   listShardCandidates(definition: BucketDefinition): readonly ShardCandidate[];
   /** Lists the former holders of a bucket, including those whose copies `listCopies` omits. */

@@ -151,7 +151,6 @@ export class PlacementState implements PlacementView {
     return [on, formerOn].some((selectors) => selectors && matchesSelectors(selectors, access.labels));
   }
 
-  /** Like `mayHold`, for a peer id. It is `true` if the key is unknown, because the link is checked later. */
   mayPeerHold(peer: PeerId, stored: BucketName): boolean {
     const key = this.#findKey(peer);
     return key === undefined || this.getRole(peer) !== 'member' || this.mayHold({ key }, stored);

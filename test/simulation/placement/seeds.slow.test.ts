@@ -22,6 +22,10 @@ test(
   10 * MINUTES,
 );
 
+test('a quorum does not count a peer of an outdated layout that has lost its access', () => {
+  expect(runPlacementSeed(13_743)).toHaveProperty('tally');
+});
+
 test('a seed always produces the same run', () => {
   const [first, second] = [[], []] as [string[], string[]];
   runPlacementSeed(1, (line) => first.push(line));
