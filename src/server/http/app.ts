@@ -108,7 +108,7 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
         let closed: AbortSignal | undefined;
         const disconnectSignal = (): AbortSignal => (closed ??= signalOnClose(reply));
         const caller = { ...defaultCaller, auth: app.getAuthContext(request), disconnectSignal };
-        return serve(dispatcher, caller, request, reply);
+        serve(dispatcher, caller, request, reply);
       },
     });
   for (const { url, items, operation } of STREAMS)

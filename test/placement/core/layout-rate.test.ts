@@ -2,10 +2,11 @@ import { expect, test } from '@jest/globals';
 import type { PeerId } from '../../../src/model/base/ids.js';
 import { Catalog } from '../../../src/model/placement/catalog.js';
 import type { BucketDefinition } from '../../../src/model/placement/statements.js';
-import type { ReplicaCore } from '../../../src/replica/core/shared-state.js';
-import type { Turn } from '../../../src/replica/core/turn-context.js';
+import { createCounters, type ReplicaCore } from '../../../src/replica/core/shared-state.js';
+import { Turn } from '../../../src/replica/core/turn-context.js';
 import { CatalogUpkeep } from '../../../src/replica/placement/catalog-upkeep.js';
 import type { PlacementState } from '../../../src/replica/placement/placement-state.js';
+import type { StoreView } from '../../../src/replica/state/store-interface.js';
 
 test('a member that keeps starting and ending its decommission causes few signed layouts', () => {
   const [admin, member] = ['admin', 'member'] as [PeerId, PeerId];
@@ -28,7 +29,7 @@ test('a member that keeps starting and ending its decommission causes few signed
   const core = { isRecovered: true, options: { durable: true, trustStore: { state: {} } } };
   const upkeep = new CatalogUpkeep(core as ReplicaCore, state as unknown as PlacementState);
   for (let now = 0; now < 3_600_000; now += 2_000) {
-    const turn = { now } as Turn;
+    const turn = new Turn({ mono: now, wall: now }, {} as StoreView, createCounters());
     for (const statement of upkeep.takeDue(turn)) catalog.add(statement);
     candidates = listShardCandidates();
     state.version++;
