@@ -53,7 +53,12 @@ export type {
 } from './contract/schemas/diagnostics.js';
 export type { InvalidateFilter } from './contract/wildcard-pattern.js';
 export type * from './contract/types/buckets.js';
-export type { BucketDetails, BucketHolder, BucketIdentity, BucketWarning } from './contract/schemas/buckets.js';
+export type {
+  BucketDetails,
+  BucketHolder,
+  BucketIdentity,
+  BucketWarning,
+} from './contract/schemas/buckets.js';
 export type { BucketPolicy } from './contract/types/bucket-policy.js';
 export type { BackupStatus, ReplacedMember, WriteError } from './contract/schemas/shared-reply-fields.js';
 export type {

@@ -20,7 +20,7 @@ export interface ExpectedBucket {
 }
 
 /** What the operator has done to one peer. */
-export interface ExpectedPeer {
+export interface ModelledPeer {
   /** Every set of labels that the peer has had. The last one is current. */
   readonly labels: Labels[];
   /** `removed` is final: the peer never starts again. */
@@ -48,7 +48,7 @@ export class ClusterModel {
   /** By stored name. */
   readonly histories = new Map<BucketName, BucketHistory>();
   /** By the peer's index. */
-  readonly peers: ExpectedPeer[] = [];
+  readonly peers: ModelledPeer[] = [];
   readonly #owners = new Map<BucketHistory, ExpectedBucket>();
 
   /** Records a definition that some peer has issued, whether or not the change is acknowledged later. */
@@ -83,8 +83,8 @@ export class ClusterModel {
     return this.#owners.get(history) as ExpectedBucket;
   }
 
-  getPeer({ index }: SimPeer): ExpectedPeer {
-    return this.peers[index] as ExpectedPeer;
+  getPeer({ index }: SimPeer): ModelledPeer {
+    return this.peers[index] as ModelledPeer;
   }
 
   /** Whether a peer's current labels match a definition. */
