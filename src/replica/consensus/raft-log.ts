@@ -236,12 +236,16 @@ export class RaftLog {
    *   hard state update (rule "atomic log replacement").
    */
   saveHardState(turn: Turn, change: Partial<HardState>, entries?: readonly Frame[]): void {
+    const isNewId = this.#hardState.voterId !== this.voterId;
     this.#hardState = { ...this.#hardState, voterId: this.voterId, ...change };
     if (entries) [this.#uncommitted, this.#changes] = [entries, findVoterChanges(entries)];
     this.#store(turn, entries ?? [], {
       hardState: this.#hardState,
       keepAfterSeq: entries ? null : this.commitIndex,
     });
+    if (!isNewId) return;
+    this.bucket.hasUnflushedVoterId = true;
+    this.whenDurable(turn, () => (this.bucket.hasUnflushedVoterId = false));
   }
 
   append(turn: Turn, frames: readonly Frame[]): void {

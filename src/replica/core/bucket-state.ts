@@ -36,6 +36,8 @@ export interface BucketState {
   copy: CopyState;
   /** Whether this peer may be a voter of a leader bucket. It must keep its copy for as long as it is one. */
   isVoter: boolean;
+  /** Whether a crash would make this peer forget its voter id in a leader bucket. */
+  hasUnflushedVoterId: boolean;
   /** Set in a leader bucket: whether this peer can confirm that the group does not need a neighbour's vote. */
   mayRelease: ((peer: PeerId) => boolean) | undefined;
   readonly vector: VersionVector;
@@ -95,6 +97,7 @@ export function openBucket(
     policy: getPolicy(policy),
     copy: 'serving',
     isVoter: getPolicy(policy).usesConsensus,
+    hasUnflushedVoterId: false,
     mayRelease: undefined,
     vector: stored?.vector.clone() ?? new VersionVector(),
     recentWriters: new RecentWriters(stored?.recentWriters),

@@ -140,6 +140,8 @@ export class CopyLifecycle {
     const sources = this.#queries.poll(turn, bucket);
     const isActive = sources.length > 0 || !this.#activeAt.has(bucket);
     if (isActive && parseStoredName(bucket.name).shard !== undefined) this.#activeAt.set(bucket, turn.now);
+    // The leader may make a serving copy a voter. That change never commits if a crash loses the voter id.
+    if (bucket.hasUnflushedVoterId) return false;
     const isDone = ({ link, common, firstAskedAt }: CopySource): boolean => {
       if (!common) return turn.now >= firstAskedAt + REPORT_TIMEOUT_MS;
       // No peer can apply a deferred write before its timestamp is reached.

@@ -3,6 +3,7 @@ import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { type BucketName, CATALOG_BUCKET } from '../../../src/model/base/ids.js';
 import { toCanonicalText } from '../../../src/model/placement/statements.js';
 import { parseStoredName } from '../../../src/model/placement/stored-names.js';
+import { STAMP_ZERO } from '../../../src/model/timestamp.js';
 import { Violation } from '../violation.js';
 import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';
 import type { BucketHistory } from './history.js';
@@ -124,21 +125,42 @@ export function checkQuorums(cluster: PlacementCluster, model: ClusterModel): vo
     );
     const peer = world.random.pick(holders);
     if (!peer) continue;
-    const dots = peer.getBucket(bucket).vector.clone();
-    let result: string | undefined;
-    cluster.request(
-      peer,
-      (request) => ({ kind: 'confirm', request, bucket, dots, wanted: 'all', withinMs: 10_000 }),
-      (outcome) => (result = 'isReached' in outcome ? `${outcome.holders.length} of ${outcome.members}` : ''),
-    );
-    world.run(world.now + 11_000, () => result !== undefined);
-    if (result !== `${holders.length} of ${holders.length}`)
+    const expected = `${holders.length} of ${holders.length}`;
+    const isInformed = watchAnnouncements(cluster, peer);
+    const wasInformed = isInformed();
+    let result = countQuorum(cluster, peer, bucket);
+    // Only anti-entropy carries an announcement beyond the neighbours, so the labels may be outdated.
+    if (result !== expected && !wasInformed) {
+      world.run(world.now + 60_000, isInformed);
+      result = countQuorum(cluster, peer, bucket);
+    }
+    if (result !== expected)
       throw new Violation(
         'quorum',
         `${formatPeer(peer)} counts ${result} for ${bucket}, which has ${holders.length} holders`,
       );
     cluster.count('quorums checked');
   }
+}
+
+/** Returns a predicate: has `peer` received everything that the members have announced until now? */
+function watchAnnouncements({ running }: PlacementCluster, peer: SimPeer): () => boolean {
+  const announced = running.flatMap(({ replica }) => replica.members.own ?? []);
+  return () =>
+    announced.every(({ peer: id, number }) => (peer.replica.members.get(id)?.number ?? STAMP_ZERO) >= number);
+}
+
+/** Asks all holders to confirm the peer's writes. Returns a text such as `2 of 3`. */
+function countQuorum(cluster: PlacementCluster, peer: SimPeer, bucket: BucketName): string | undefined {
+  const dots = peer.getBucket(bucket).vector.clone();
+  let result: string | undefined;
+  cluster.request(
+    peer,
+    (request) => ({ kind: 'confirm', request, bucket, dots, wanted: 'all', withinMs: 10_000 }),
+    (outcome) => (result = 'isReached' in outcome ? `${outcome.holders.length} of ${outcome.members}` : ''),
+  );
+  cluster.world.run(cluster.world.now + 11_000, () => result !== undefined);
+  return result;
 }
 
 /** Some copy must cover each acknowledged write, even if a later write has replaced its value. */

@@ -129,13 +129,11 @@ export const MUTANTS: readonly PlacementMutant[] = [
     "turn.emit({ kind: 'ownWritesWiped' });",
     ';',
   ]),
-  mutant(
-    'voters stay: a voter leaves, and the leader confirms its drop',
-    /unavailable|not converged|lost|reused version/,
-    2246,
-    [HANDOVER, 'bucket.isVoter || ', ''],
-    [QUERIES, 'bucket.mayRelease?.(link.hello.peer) !== false', 'true'],
-  ),
+  mutant('voters stay: the copy of a voter starts leaving', /unavailable/, 97, [
+    HANDOVER,
+    'bucket.isVoter || ',
+    '',
+  ]),
   mutant('holders only: tombstone collection waits for every member', /not converged/, 6, [
     'replica/membership/member-table',
     'if (row) yield [record, row[1]];',
@@ -254,13 +252,18 @@ export const MUTANTS: readonly PlacementMutant[] = [
   mutant(
     'next voters: any holder confirms the handover of a leader bucket',
     /unavailable|not converged/,
-    2246,
+    97,
     [QUERIES, 'bucket.mayRelease?.(link.hello.peer) !== false', 'true'],
   ),
+  mutant('next voters: a copy serves before its voter id is on disk', /unavailable|not converged/, 109, [
+    LIFECYCLE,
+    'if (bucket.hasUnflushedVoterId) return false;',
+    '',
+  ]),
   mutant(
     'next voters: an empty joining copy of a leader bucket is dropped',
     /unavailable|not converged/,
-    4122,
+    109,
     [LIFECYCLE, ' && !bucket.policy.usesConsensus', ' && !bucket.isVoter'],
   ),
 ];

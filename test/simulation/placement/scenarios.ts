@@ -1,4 +1,5 @@
 /** Scripted starts that reach states which random faults rarely reach. The seed varies their timing. */
+import { getMessageType } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { BucketDefinition } from '../../../src/model/placement/statements.js';
 import { findLink } from '../../../src/replica/core/shared-state.js';
@@ -165,6 +166,63 @@ function waitForEveryHolder(actors: Actors): void {
   world.run(world.now + 800);
 }
 
+/** The messages from which a peer can learn that it has become a voter. */
+const LOG_MESSAGES: ReadonlySet<string> = new Set(['append', 'push', 'have', 'digest']);
+
+/** Starts moving a leader bucket from its only voter `x` to `y`. Returns when `y` opens its copy. */
+function startVoterChange({ cluster: { world }, model, members, operator, clients }: Actors): Pair {
+  members.add({ shop: 'x' });
+  members.add({ shop: 'y' });
+  const [x, y] = world.peers as [SimPeer, SimPeer];
+  operator.change(x, { do: 'create', name: 'a', policy: 'leader', on: ['shop=x'] });
+  const [history] = [...model.histories.values()] as [BucketHistory];
+  world.run(1_000);
+  clients.set(x, history);
+  world.run(world.now + 600);
+  const { name, id } = model.getOwner(history);
+  const move = (peer: SimPeer, shop: string): void =>
+    operator.change(peer, { do: 'update', name, id, on: [`shop=${shop}`] });
+  move(x, 'y');
+  world.run(world.now + 5_000, () => getCopyState(y, history.name) !== undefined);
+  return { x, y, history, move };
+}
+
+const isProposed = ({ x, y, history }: Pair): boolean =>
+  x.getBucket(history.name).mayRelease?.(y.replica.peerId) === false;
+
+/** The next voter does not learn of its vote, and is then unassigned. The group needs both copies. */
+function stallVoterChange(actors: Actors): void {
+  const { world } = actors.cluster;
+  const pair = startVoterChange(actors);
+  const { x, y, history, move } = pair;
+  world.network.tamper = (from, _to, bytes) =>
+    from === x && isProposed(pair) && LOG_MESSAGES.has(getMessageType(bytes)) ? undefined : bytes;
+  world.run(world.now + 5_000, () => isProposed(pair));
+  const hasLeft = (): boolean =>
+    x.getBucket(history.name).isVoter && getCopyState(x, history.name) !== 'serving';
+  if (world.run(world.now + 350, hasLeft))
+    throw new Violation('unavailable', `the voter ${formatPeer(x)} no longer serves ${history.name}`);
+  move(y, 'x');
+  world.run(world.now + 1_000);
+  world.network.tamper = (_from, _to, bytes) => bytes;
+}
+
+/** The next voter crashes before it has flushed any write, and is then unassigned. */
+function crashNextVoter(actors: Actors): void {
+  const { world } = actors.cluster;
+  const pair = startVoterChange(actors);
+  const { x, y, move } = pair;
+  const { flushMs } = y.options;
+  Object.assign(y.options, { flushMs: [500, 500] });
+  world.run(world.now + 5_000, () => isProposed(pair));
+  y.crash({ kept: 0 });
+  Object.assign(y.options, { flushMs });
+  world.network.partition(x, y);
+  actors.members.start(y);
+  move(y, 'x');
+  world.run(world.now + 300);
+}
+
 /** These scenarios take little time, so they run more often than the others. */
 const QUICK = [relyOnEachOther, returnToInitialHolder];
 export const SCENARIOS = [
@@ -173,7 +231,8 @@ export const SCENARIOS = [
   findEachOther,
   rebalance,
   ...QUICK,
-  ...QUICK,
+  stallVoterChange,
+  crashNextVoter,
   spreadOverZones,
   waitForEveryHolder,
 ];

@@ -26,6 +26,14 @@ test('a quorum does not count a peer of an outdated layout that has lost its acc
   expect(runPlacementSeed(13_743)).toHaveProperty('tally');
 });
 
+test('a quorum counts a relabelled peer once its announcement has crossed two hubs', () => {
+  expect(runPlacementSeed(6_794)).toHaveProperty('tally');
+});
+
+test('a change of voters completes although the next voter crashes while it flushes', () => {
+  expect(runPlacementSeed(109)).toHaveProperty('tally');
+});
+
 test('a seed always produces the same run', () => {
   const [first, second] = [[], []] as [string[], string[]];
   runPlacementSeed(1, (line) => first.push(line));
