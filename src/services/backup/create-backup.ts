@@ -7,6 +7,7 @@ import { type EntryGroup, writeBackup } from '../../backup/format/write-backup.j
 import type { BackupOptions } from '../../contract/types/options.js';
 import { assert, RumeurError } from '../../model/base/errors.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
+import { toConfigRef } from '../../model/placement/config-buckets.js';
 import type { CatalogStatement } from '../../model/placement/statements.js';
 import {
   CONFIG_ID,
@@ -139,9 +140,12 @@ function listStatements({ engine: { placement }, config }: BackupDependencies): 
     const holders = placement.listAssigned(toStoredName(definition)).length;
     return { ...definition, initialVoters: Math.max(1, Math.min(definition.voters, holders)) };
   });
-  // Without its delete, a bucket of the config would exist again after a rebuild.
-  const deletes = Object.keys(config.buckets).map(
-    (name) => ({ kind: 'delete', name, id: CONFIG_ID }) as const,
+  // Without its delete, a bucket of the config would exist again after a rebuild. A sharded bucket has its
+  // own id, and the configs of other peers may still declare the name without shards.
+  const deletes = Object.entries(config.buckets).flatMap(([name, bucket]) =>
+    [...new Set([CONFIG_ID, toConfigRef(name, bucket).id])].map(
+      (id) => ({ kind: 'delete', name, id }) as const,
+    ),
   );
   return [...definitions, ...deletes.filter((one) => catalog.isDeleted(one))];
 }

@@ -86,3 +86,16 @@ test('a lone peer salvages a bucket and its definition from a corrupt store', as
     return (await reopened.keys({ bucket }).toArray()).join() === 'first,last';
   });
 }, 60_000);
+
+test('a deleted sharded bucket of the config stays deleted after a rebuild', async () => {
+  const config = { buckets: { events: { policy: 'lww' as const, shards: 2, replicas: 1 } } };
+  const old = await cluster.open('old', config);
+  await eventually('the bucket is defined', () => old.set('first', 1, { bucket: 'events' }));
+  const { id } = await old.deleteBucket('events');
+  const file = await cluster.backUp(old);
+  const { header } = await verifyBackup(createReadStream(file));
+  expect(header.catalog).toEqual([{ kind: 'delete', name: 'events', id }]);
+  await cluster.stopAll();
+  const rebuilt = await cluster.open('new', config, file);
+  await expect(rebuilt.showBucket('events')).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
+}, 60_000);
