@@ -1,6 +1,6 @@
 import { waitAtMost } from '../../contract/abort.js';
 import { copyString } from '../../model/base/bytes.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { type ErrorCode, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { TableRegistry } from '../../model/base/table-size-metrics.js';
@@ -35,7 +35,12 @@ const MAX_SILENCE_MS = 3_600_000;
 /** How long a closing peer waits for its releases. */
 const CLOSE_TIMEOUT_MS = 5_000;
 /** After these errors of a forwarded write, the key may exist. */
-const MAY_HAVE_WRITTEN: readonly string[] = ['PEER_UNREACHABLE', 'CLOSED', 'QUORUM_NOT_REACHED'];
+const MAY_HAVE_WRITTEN: readonly ErrorCode[] = [
+  'PEER_UNREACHABLE',
+  'CLOSED',
+  'QUORUM_NOT_REACHED',
+  'OUTCOME_UNKNOWN',
+];
 
 /**
  * Tracks the ephemeral keys in the store (see `model/ephemeral-keys.ts`). It hides and shows them as their

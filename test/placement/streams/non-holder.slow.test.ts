@@ -1,5 +1,6 @@
-import { describe, expect, test } from '@jest/globals';
-import type { Peer } from '../../../src/index.js';
+import { describe, expect, jest, test } from '@jest/globals';
+import { type Peer, RumeurError } from '../../../src/index.js';
+import { OriginChannel } from '../../../src/services/placement/forwarding/origin-channel.js';
 import { EPHEMERAL, readTableSize } from '../../ephemeral/fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import { type PlacementFixture, Recorder, waitForHolders, withPeers } from './fixture.js';
@@ -102,6 +103,29 @@ describe('streams and ephemeral keys of a placed bucket', () => {
       );
       await waitForPresence(b, undefined);
       expect(await b.bucket('orders').get('replaced')).toBe(2);
+    }),
+    60_000,
+  );
+
+  test(
+    'the host releases an ephemeral key whose forwarded write had an unknown outcome',
+    withPeers(async (fixture) => {
+      const [holder, host] = (await startCluster(fixture, ['a', 'b'], ['a'])) as [Peer, Peer];
+      // This key keeps the host's heartbeats going, so only a release can remove the other key.
+      await host.set('other', 1, EPHEMERAL);
+      const { db } = await fixture.connect(host);
+      await eventually('the host forwards writes', () => db.bucket('orders').set('first', 1));
+      const spy = jest.spyOn(OriginChannel.prototype, 'call');
+      spy.mockImplementationOnce(async function (this: OriginChannel, ...call) {
+        spy.mockRestore();
+        await this.call(...call);
+        throw new RumeurError('OUTCOME_UNKNOWN', 'the bucket moved while the write waited for its acks');
+      });
+      const write = db.bucket('orders').set('presence', 1, EPHEMERAL);
+      await expect(write).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+      await waitForPresence(holder, 1);
+      await db.close();
+      await waitForPresence(holder, undefined);
     }),
     60_000,
   );
