@@ -29,12 +29,12 @@ for (const hasLabels of [false, true]) {
   if (!hasLabels) continue;
   rows.push([`${label}, a new peer catches up`, cluster.measureCatchUp().toFixed(2), '', '']);
   cluster.measureWrites(20);
-  cluster.findBusiestRelay().crash({ silent: true });
-  report('just after a relay fails silently', cluster.measureWrites(writes));
-  const slow = cluster.findBusiestRelay();
+  cluster.findBusiestGateway().crash({ silent: true });
+  report('just after a gateway fails silently', cluster.measureWrites(writes));
+  const slow = cluster.findBusiestGateway();
   cluster.slowDown(slow);
   const others = cluster.world.running.filter((peer) => peer !== slow);
-  report('5 s after a relay becomes slow', cluster.measureWrites(writes, others));
+  report('5 s after a gateway becomes slow', cluster.measureWrites(writes, others));
 }
 const header = ['', 'cross-zone copies per write', 'cross-zone bytes per write', 'median ms to all peers'];
 process.stdout.write(`${formatAlignedTable(header, rows)}\n`);

@@ -63,12 +63,18 @@ export class LazyPush {
 
   /**
    * Immediately announces writes that are too large for an eager push. The announcement goes to every
-   * neighbour that may lack them, but in another zone only to the relay.
+   * neighbour that may lack them, but in another zone only to the gateway.
    */
-  offer(turn: Turn, bucket: BucketState, writerId: WriterId, seqs: Intervals, relays: readonly Link[]): void {
+  offer(
+    turn: Turn,
+    bucket: BucketState,
+    writerId: WriterId,
+    seqs: Intervals,
+    gateways: readonly Link[],
+  ): void {
     const dots = new Map([[bucket, new VersionVector([[writerId, seqs]])]]);
     for (const link of activeLinks(this.#core))
-      if (!isZoneRouted(this.#core, link) || relays.includes(link)) this.#sendHave(turn, link, dots, true);
+      if (!isZoneRouted(this.#core, link) || gateways.includes(link)) this.#sendHave(turn, link, dots, true);
   }
 
   /** Schedules a `prune`, which asks the remote peer to stop pushing the writes of the given writer. */
@@ -115,8 +121,8 @@ export class LazyPush {
    */
   findLostDots({ now }: Turn, link: Link, lossTimeoutMs: number): DotsByBucket {
     const { lazyPushIntervalMs } = this.#core.options;
-    // A peer in another zone gets a write later, from its relay. It requests the write if the relay has
-    // failed.
+    // A peer in another zone gets a write later, from its gateway. It requests the write if the gateway
+    // has failed.
     if (isZoneRouted(this.#core, link)) return new Map();
     // Limit how often each link is checked. Only an abusive peer sends `have` messages fast enough to reach
     // this limit.

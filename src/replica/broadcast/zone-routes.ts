@@ -1,33 +1,34 @@
 /**
- * Makes a write cross into each other zone once. The writer sends it to one relay per zone, and the relay
- * sends it to its zone. Plumtree handles all other links. See "Zones" in docs/internals/placement.md.
+ * Makes a write cross into each other zone once. The writer sends it to one gateway per zone, which sends
+ * it to its zone. Plumtree handles all other links. See "Zones" in docs/internals/placement.md.
  */
 import { canPush, isCrossZone, type Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
 
-/** A relay in use is pinged at this interval, so that a slow or dead one is soon replaced. */
-const RELAY_PING_MS = 1_000;
-/** A congested or joining neighbour becomes the relay only if its zone has no better one. */
+/** A gateway in use is pinged at this interval, so that a slow or dead one is soon replaced. */
+const GATEWAY_PING_MS = 1_000;
+/** A congested or joining neighbour becomes the gateway only if its zone has no better one. */
 const PENALTY_MS = 1_000;
 
-/** Relays need a full mesh, because a relay must be linked to its whole zone. */
+/** Gateways need a full mesh, because a gateway must be linked to its whole zone. */
 const isMesh = ({ options, isPartialView }: ReplicaCore): boolean => options.discovery && !isPartialView;
 
 /**
- * Whether the link carries writes only to a relay. A peer without an address may have no link to its relay.
+ * Whether the link carries writes only if the neighbour is a gateway. That excludes a neighbour without an
+ * address, which may have no link to its gateway.
  */
 export const isZoneRouted = (core: ReplicaCore, link: Link): boolean =>
   isCrossZone(link) && link.hello?.url !== null && isMesh(core);
 
-/** Whether a neighbour in the local zone may be a relay, which reaches the whole zone as a writer does. */
+/** Whether a neighbour in the local zone may be a gateway, which reaches the whole zone as a writer does. */
 export const isInOwnZone = (core: ReplicaCore, { zone, hello }: Link): boolean =>
   zone !== undefined && zone === hello?.zone && isMesh(core);
 
 /**
- * Returns the links that must get a write regardless of the broadcast tree: the relays for a local write, and
- * the local zone for a write from another zone.
+ * Returns the links that must get a write regardless of the broadcast tree: the gateways for a local write,
+ * and the local zone for a write from another zone.
  */
 export function listZoneTargets(
   core: ReplicaCore,
@@ -37,17 +38,17 @@ export function listZoneTargets(
 ): Link[] {
   if (from && (!isCrossZone(from) || core.options.temporary)) return [];
   if (from) return activeLinks(core).filter((link) => isInOwnZone(core, link));
-  const relays = new Map<string | undefined, { link: Link; costMs: number }>();
+  const gateways = new Map<string | undefined, { link: Link; costMs: number }>();
   for (const link of core.links.values()) {
     if (!isZoneRouted(core, link) || link.closing || !link.shared.has(bucket.name)) continue;
     const { rttMs, ping, hello, shared } = link;
     const isReady = canPush(link) && shared.get(bucket.name) !== 'joining';
     const costMs =
       Math.max(rttMs ?? PENALTY_MS, ping ? turn.now - ping.sentAt : 0) + (isReady ? 0 : PENALTY_MS);
-    if (costMs < (relays.get(hello?.zone)?.costMs ?? Infinity)) relays.set(hello?.zone, { link, costMs });
+    if (costMs < (gateways.get(hello?.zone)?.costMs ?? Infinity)) gateways.set(hello?.zone, { link, costMs });
   }
-  const links = [...relays.values()].map(({ link }) => link);
+  const links = [...gateways.values()].map(({ link }) => link);
   for (const link of links)
-    if (!link.ping && turn.now - link.pingSentAt >= RELAY_PING_MS) turn.emit({ kind: 'rttWanted', link });
+    if (!link.ping && turn.now - link.pingSentAt >= GATEWAY_PING_MS) turn.emit({ kind: 'rttWanted', link });
   return links;
 }

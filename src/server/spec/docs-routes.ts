@@ -15,7 +15,7 @@ export function addDocsRoutes(app: FastifyInstance, service: Services, name: str
     (request: FastifyRequest) =>
     (policy: string): string => {
       const buckets = listVisibleBuckets({ service, auth: app.getAuthContext(request) });
-      return buckets.find(({ bucket }) => bucket.policy.name === policy)?.bucket.label ?? policy;
+      return buckets.find(({ bucket }) => bucket.policy.name === policy)?.bucket.uniqueName ?? policy;
     };
   app.get('/', (request, reply) =>
     reply

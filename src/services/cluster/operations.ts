@@ -99,9 +99,9 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
         bucket === undefined ? undefined : placement.resolve(bucket).stored,
       );
       const names = new Map<string, object>();
-      for (const { label, stored } of placement.list())
+      for (const { uniqueName, stored } of placement.list())
         for (const [shard, name] of stored.entries())
-          names.set(name, { bucket: label, ...(stored.length > 1 && { shard, shards: stored.length }) });
+          names.set(name, { bucket: uniqueName, ...(stored.length > 1 && { shard, shards: stored.length }) });
       return { value: comparisons.map((one) => ({ ...one, ...names.get(one.bucket) })) };
     },
   }),

@@ -178,10 +178,10 @@ export class EphemeralService implements EngineListener {
   }
 
   /**
-   * Checks the keys of another host, and releases those that it asks to release.
+   * Checks the keys that a host claims, and releases those whose claim has `release` set.
    * @returns for each key, whether this copy has received its write and no longer has its value
    */
-  settle(bucket: string, claims: readonly KeyClaim[]): Promise<boolean[]> {
+  checkClaims(bucket: string, claims: readonly KeyClaim[]): Promise<boolean[]> {
     const { name, vector } = this.#engine.bucket(bucket);
     const { view, error, isComplete } = this.#engine.state;
     if (error ?? !isComplete) throw error ?? createRecoveringError();

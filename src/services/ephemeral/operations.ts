@@ -9,7 +9,7 @@ import type { PutOp } from '../../model/write-op.js';
 import { type Caller, defineOperation, type Operation } from '../define-operation.js';
 import { getBucket, pickOptions } from '../../contract/shared-options.js';
 import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
-import { MAX_SETTLED_KEYS } from './remote-keys.js';
+import { MAX_CLAIMS } from './remote-keys.js';
 
 /** The options that `set` has for ephemeral keys. */
 export const EPHEMERAL_OPTIONS = {
@@ -68,9 +68,9 @@ const claim = z.object({
   version: z.string().refine(isDotText).optional(),
   release: z.boolean(),
 });
-const claims = z.array(claim).max(MAX_SETTLED_KEYS);
+const claims = z.array(claim).max(MAX_CLAIMS);
 
-export const SETTLE_KEYS = definePeerOperation({
+export const CHECK_CLAIMS = definePeerOperation({
   name: 'settleKeys',
   args: [
     {
@@ -84,14 +84,14 @@ export const SETTLE_KEYS = definePeerOperation({
   options: pickOptions('bucket'),
   access: 'write',
   handler: async ({ service }, [given], options) => ({
-    value: await service.ephemeral.settle(getBucket(options), given),
+    value: await service.ephemeral.checkClaims(getBucket(options), given),
   }),
 });
 
 /** Lets the ephemeral service reach the holders of buckets. @param caller a caller without limits */
 export function connectRemoteKeys(caller: Caller): void {
-  caller.service.ephemeral.remoteKeys.settle = async (bucket, given) =>
-    (await callHolder(SETTLE_KEYS, caller, [given], { bucket })).value as boolean[];
+  caller.service.ephemeral.remoteKeys.checkClaims = async (bucket, given) =>
+    (await callHolder(CHECK_CLAIMS, caller, [given], { bucket })).value as boolean[];
 }
 
 export const EPHEMERAL_OPERATIONS: readonly Operation[] = [

@@ -5,7 +5,8 @@ import type { BucketName } from '../../model/base/ids.js';
 import type { Owner } from '../../model/entry-metadata.js';
 import { type LocalOwner, toKeyId } from './local-owner.js';
 
-export const MAX_SETTLED_KEYS = 250;
+/** The maximum number of keys in one call to a holder. */
+export const MAX_CLAIMS = 250;
 const INTERVAL_MS = 1_000;
 /** If the version of a write is unknown, a holder that lacks the key may still receive it for this long. */
 const UNKNOWN_WRITE_MS = 60_000;
@@ -30,12 +31,12 @@ interface RemoteKey {
 /**
  * Tracks this host's ephemeral keys in the buckets that it does not serve. Its heartbeats reach every peer,
  * so these keys survive a handover and the failure of a holder. The host cannot see them change. It therefore
- * asks a holder to release the keys of closed owners, and to check the other keys in turn.
+ * asks a holder to release the keys of closed owners, and to check the other keys, a few in each round.
  */
 export class RemoteKeys {
   size = 0;
-  /** Runs `EphemeralService.settle` at a holder. The composition root sets it. */
-  settle: (bucket: BucketName, claims: readonly KeyClaim[]) => Promise<readonly boolean[]> = () =>
+  /** Runs `EphemeralService.checkClaims` at a holder. The composition root sets it. */
+  checkClaims: (bucket: BucketName, claims: readonly KeyClaim[]) => Promise<readonly boolean[]> = () =>
     Promise.reject(new RumeurError('BUCKET_UNAVAILABLE', 'this peer cannot forward calls'));
   readonly #share: FairShare;
   /** The key that was checked longest ago comes first. */
@@ -100,24 +101,24 @@ export class RemoteKeys {
 
   async #runRound(bucket: BucketName): Promise<void> {
     const all = [...(this.#byBucket.get(bucket) ?? [])];
-    const open = all.filter(({ owner }) => !owner.isClosed).slice(0, MAX_SETTLED_KEYS);
+    const open = all.filter(({ owner }) => !owner.isClosed).slice(0, MAX_CLAIMS);
     const due = [...all.filter(({ owner }) => owner.isClosed), ...open];
     try {
-      while (due.length > 0) await this.#settleKeys(bucket, due.splice(0, MAX_SETTLED_KEYS));
+      while (due.length > 0) await this.#sendClaims(bucket, due.splice(0, MAX_CLAIMS));
     } catch (thrown) {
       // After any other error, the next round tries again.
       if (toRumeurError(thrown).code === 'BUCKET_UNKNOWN') for (const key of all) this.#remove(key);
     }
   }
 
-  async #settleKeys(bucket: BucketName, keys: readonly RemoteKey[]): Promise<void> {
+  async #sendClaims(bucket: BucketName, keys: readonly RemoteKey[]): Promise<void> {
     const claims = keys.map(({ key, owner, version }) => ({
       key,
       owner: owner.id,
       version,
       release: owner.isClosed,
     }));
-    const areGone = await this.settle(bucket, claims);
+    const areGone = await this.checkClaims(bucket, claims);
     const queue = this.#byBucket.get(bucket);
     for (const [i, key] of keys.entries())
       if (areGone[i] === true && performance.now() >= key.keepUntil) this.#remove(key);

@@ -308,7 +308,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
       const rows = listVisibleBuckets(caller).map(
         async ({ bucket, mayCount }) =>
           [
-            bucket.label,
+            bucket.uniqueName,
             mayCount ? await countKeys(caller, bucket) : { policy: bucket.policy.name },
           ] as const,
       );

@@ -21,8 +21,8 @@ import type { Engine } from '../../runtime/replica-engine-interface.js';
 const MAX_NAMES_IN_HINT = 20;
 
 export interface ResolvedBucket extends BucketRef {
-  /** The name that selects this bucket: the plain name, or `name@id` during a conflict. */
-  readonly label: string;
+  /** The shortest name that selects only this bucket: `name`, or `name@id` during a conflict. */
+  readonly uniqueName: string;
   readonly policy: Policy;
   /** Absent for a bucket that only config files declare. */
   readonly definition: BucketDefinition | undefined;
@@ -43,7 +43,7 @@ export class BucketNames {
     this.#configured = config.buckets;
   }
 
-  /** Whether a name is also its own stored name, and this peer serves it. */
+  /** Whether a name selects a plain config bucket of this peer, which is stored under that name. */
   isPlain(name: string): boolean {
     return this.#engine.placement.isPlain(name);
   }
@@ -64,9 +64,16 @@ export class BucketNames {
       .filter((bucket) => given === bucket.name || given === toQualifiedName(bucket))
       .map(({ name, id }) => {
         const definition = placement.catalog.get({ name, id });
-        const label = named.length > 1 ? toQualifiedName({ name, id }) : name;
+        const uniqueName = named.length > 1 ? toQualifiedName({ name, id }) : name;
         const policy = getPolicy((definition ?? this.#configured[name])?.policy ?? 'lww');
-        return { name, id, label, policy, definition, stored: listStoredNames(definition ?? { name, id }) };
+        return {
+          name,
+          id,
+          uniqueName,
+          policy,
+          definition,
+          stored: listStoredNames(definition ?? { name, id }),
+        };
       })
       .sort((a, b) => (a.definition?.createdAt ?? 0) - (b.definition?.createdAt ?? 0));
   }
@@ -100,10 +107,10 @@ export class BucketNames {
   }
 
   createUnknownError(given: string): RumeurError {
-    const labels = this.list().map(({ label }) => label);
-    const more = labels.length > MAX_NAMES_IN_HINT ? ', ...' : '';
+    const names = this.list().map(({ uniqueName }) => uniqueName);
+    const more = names.length > MAX_NAMES_IN_HINT ? ', ...' : '';
     return new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${given.slice(0, 100)}'`, {
-      hint: `the buckets are: ${labels.slice(0, MAX_NAMES_IN_HINT).join(', ')}${more}. Add one with \`bucket create\``,
+      hint: `the buckets are: ${names.slice(0, MAX_NAMES_IN_HINT).join(', ')}${more}. Add one with \`bucket create\``,
     });
   }
 }

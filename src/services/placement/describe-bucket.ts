@@ -35,7 +35,10 @@ export function describeBucket(
   const unavailable = placement.find(({ holders }) => !holders.some(isAvailable));
   if (unavailable)
     warnings.push(
-      toWarning('unavailable', createUnavailableError(bucket.label, unavailable.shard, unavailable.holders)),
+      toWarning(
+        'unavailable',
+        createUnavailableError(bucket.uniqueName, unavailable.shard, unavailable.holders),
+      ),
     );
   return {
     ...identifyBucket(bucket),

@@ -11,7 +11,7 @@ import type { ResolvedBucket } from './bucket-names.js';
 export function* findPlacementWarnings(
   { placement, inspector, peerId }: Engine,
   config: Config,
-  { name, label, definition, stored }: ResolvedBucket,
+  { name, uniqueName, definition, stored }: ResolvedBucket,
   details: BucketDetails,
 ): Iterable<BucketWarning> {
   const declared = config.buckets[name];
@@ -22,15 +22,15 @@ export function* findPlacementWarnings(
   if (unmatched.length > 0)
     yield {
       code: 'no-matching-peer',
-      message: `no permanent peer matches ${unmatched.join(' or ')} of bucket '${label}'`,
-      hint: `start a peer with these labels, or correct the selectors ${definition ? `with \`bucket update ${label}\`` : 'in the config'}`,
+      message: `no permanent peer matches ${unmatched.join(' or ')} of bucket '${uniqueName}'`,
+      hint: `start a peer with these labels, or correct the selectors ${definition ? `with \`bucket update ${uniqueName}\`` : 'in the config'}`,
     };
   const matching = labels.filter((one) => matchesSelectors(on, one)).length;
   if (matching < replicas)
     yield {
       code: 'too-few-peers',
-      message: `bucket '${label}' needs ${replicas} peers for its replicas, but has ${matching}`,
-      hint: `add peers, or run \`bucket update ${label} --replicas <count>\``,
+      message: `bucket '${uniqueName}' needs ${replicas} peers for its replicas, but has ${matching}`,
+      hint: `add peers, or run \`bucket update ${uniqueName} --replicas <count>\``,
     };
   // With discovery, a peer dials the other holders by itself.
   const isIsolated = (shard: number): boolean =>
@@ -40,30 +40,30 @@ export function* findPlacementWarnings(
   if (!config.gossip.discovery && stored.some((_, shard) => isIsolated(shard)))
     yield {
       code: 'isolated',
-      message: `${config.name} has no link to another holder of bucket '${label}'`,
+      message: `${config.name} has no link to another holder of bucket '${uniqueName}'`,
       hint: 'add a holder to "peers", or also place the bucket on the peers between the holders',
     };
-  if (definition) yield* findFormerHolderWarnings(placement, definition, label);
+  if (definition) yield* findFormerHolderWarnings(placement, definition, uniqueName);
   const difference = declared && describeConfigDifference(placement.catalog, name, declared);
   if (difference !== undefined)
     yield {
       code: 'config-differs',
       message: `${difference} of ${config.name}`,
-      hint: `a config only creates the definition: correct the config, or run \`bucket update ${label}\``,
+      hint: `a config only creates the definition: correct the config, or run \`bucket update ${uniqueName}\``,
     };
 }
 
 function* findFormerHolderWarnings(
   placement: PlacementView,
   definition: BucketDefinition,
-  label: string,
+  uniqueName: string,
 ): Iterable<BucketWarning> {
   const former = placement.listFormerHolders(definition);
   const waiting = former.flatMap(({ name, hasAccess }) => (hasAccess ? name : [])).sort();
   if (waiting.length > 0)
     yield {
       code: 'former-holder',
-      message: `the former holders of bucket '${label}' keep their access until these have handed over: ${waiting.join(', ')}`,
+      message: `the former holders of bucket '${uniqueName}' keep their access until these have handed over: ${waiting.join(', ')}`,
       hint: 'if this lasts, start these peers and link them to a holder, or evict them',
     };
   const [stranded, ...others] = former
@@ -74,7 +74,7 @@ function* findFormerHolderWarnings(
   const selectors = [...definition.on, own].map((selector) => `--on ${selector}`).join(' ');
   yield {
     code: 'stranded-copy',
-    message: `${[stranded, ...others].map(({ name }) => name).join(', ')} may no longer hold bucket '${label}', and cannot hand over the writes in the remaining copy`,
-    hint: `if ${stranded.name} may read the bucket, run \`bucket update ${label} ${selectors}\`, and remove the last selector once it serves. Otherwise evict it, which gives up those writes`,
+    message: `${[stranded, ...others].map(({ name }) => name).join(', ')} may no longer hold bucket '${uniqueName}', and cannot hand over the writes in the remaining copy`,
+    hint: `if ${stranded.name} may read the bucket, run \`bucket update ${uniqueName} ${selectors}\`, and remove the last selector once it serves. Otherwise evict it, which gives up those writes`,
   };
 }

@@ -93,7 +93,7 @@ export class StatusService {
       latency: latency.read(),
       counters: { ...engine.inspector.counters, ...(backups && { backupFailures: backups.failures }) },
     };
-    return filterByBucket(status, bucket?.includes('@') ? placement.resolve(bucket).label : bucket);
+    return filterByBucket(status, bucket?.includes('@') ? placement.resolve(bucket).uniqueName : bucket);
   }
 
   #describeBuckets(): ReplicationStatus & PlacementReport {
@@ -119,7 +119,7 @@ export class StatusService {
     return reportPlacement(
       engine,
       config,
-      buckets.map(({ label }) => [label, placement.show(label)]),
+      buckets.map(({ uniqueName }) => [uniqueName, placement.show(uniqueName)]),
     );
   }
 

@@ -49,14 +49,14 @@ test('a write crosses into each other zone once, also if its value is large', ()
 }, 60_000);
 
 test.each(['slow', 'dead'])(
-  'a %s relay is replaced within two seconds, and no write waits for it',
+  'a %s gateway is replaced within two seconds, and no write waits for it',
   (fault) => {
     const cluster = new ZonedCluster();
     const writer = cluster.peers[0] as SimPeer;
     cluster.spreads(writer, 250);
-    const relay = cluster.crossings[0] as SimPeer;
-    if (fault === 'dead') relay.crash({ silent: true });
-    else cluster.world.network.lagBetween(writer, relay, 900, 1e7);
+    const gateway = cluster.crossings[0] as SimPeer;
+    if (fault === 'dead') gateway.crash({ silent: true });
+    else cluster.world.network.lagBetween(writer, gateway, 900, 1e7);
     for (let i = 0; i < 2; i++) expect(cluster.spreads(writer, 1_000)).toBe(true);
     for (let i = 0; i < 5; i++) expect(cluster.spreads(writer, 250)).toBe(true);
   },

@@ -189,17 +189,17 @@ export const MUTANTS: readonly PlacementMutant[] = [
       "if (kind === 'catalog') return true; if (kind === 'admit') return",
     ],
   ),
-  mutant('one relay: a writer pushes to every peer of another zone', /zone copies/, 100, [
+  mutant('one gateway: a writer pushes to every peer of another zone', /zone copies/, 100, [
     'replica/broadcast/eager-push',
     'link && !isZoneRouted(this.#core, link)',
     'link',
   ]),
-  mutant('relays: a writer pushes to no other zone', /zone (delay|copies)/, 100, [
+  mutant('gateways: a writer pushes to no other zone', /zone (delay|copies)/, 100, [
     ZONES,
     'return links;',
     'return [];',
   ]),
-  mutant('fastest relay: a slow relay stays in use', /zone (delay|copies)/, 100, [
+  mutant('fastest gateway: a slow gateway stays in use', /zone (delay|copies)/, 100, [
     ZONES,
     'Math.max(rttMs ?? PENALTY_MS, ping ? turn.now - ping.sentAt : 0)',
     '(0)',

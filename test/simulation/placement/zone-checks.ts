@@ -21,12 +21,12 @@ export function checkZoneTraffic(run: PlacementCluster): void {
   };
   const writers = cluster.world.running.filter(({ index }) => index % 2 === 0);
   check('without faults', cluster.measureWrites(WRITES, writers), 1.5 * ZONE_DISTANCE_MS);
-  const slow = cluster.findBusiestRelay();
+  const slow = cluster.findBusiestGateway();
   cluster.slowDown(slow);
-  check('with a slow relay', cluster.measureWrites(WRITES, writers), SLOW_LINK_MS / 2);
-  cluster.findBusiestRelay().crash();
+  check('with a slow gateway', cluster.measureWrites(WRITES, writers), SLOW_LINK_MS / 2);
+  cluster.findBusiestGateway().crash();
   cluster.world.run(cluster.world.now + 2 * ZONE_DISTANCE_MS);
-  check('after a relay has crashed', cluster.measureWrites(WRITES, writers), SLOW_LINK_MS / 2);
+  check('after a gateway has crashed', cluster.measureWrites(WRITES, writers), SLOW_LINK_MS / 2);
   // The new peer starts with a slow delta from its seed, and must switch to its own zone.
   const share = cluster.measureCatchUp([slow]);
   run.trace(undefined, `a new peer has fetched ${share} of the data from another zone`);

@@ -105,7 +105,7 @@ export class ZonedCluster {
   }
 
   /** Returns the peer that has received the most writes from other zones in the last measurement. */
-  findBusiestRelay(): SimPeer {
+  findBusiestGateway(): SimPeer {
     return [...this.#received].sort(([, a], [, b]) => b - a)[0]?.[0] as SimPeer;
   }
 

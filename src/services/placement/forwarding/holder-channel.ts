@@ -12,14 +12,14 @@ import { COUNT_KEYS } from '../count-keys.js';
 import { MARKING_CODEC } from './marked-values.js';
 import type { PacketOf, RelayStream } from './relay-stream.js';
 import { LocalOwner } from '../../ephemeral/local-owner.js';
-import { SETTLE_KEYS } from '../../ephemeral/operations.js';
+import { CHECK_CLAIMS } from '../../ephemeral/operations.js';
 import { FIND_CURSOR, PULL_FEED } from '../../watch/routed-streams.js';
 
 /** A link with more unread bytes gets no further replies to reads. */
 const MAX_LINK_BACKLOG_BYTES = 32 * 2 ** 20;
 
 /** The operations that only peers call. */
-const PEER_OPERATIONS: readonly Operation[] = [COUNT_KEYS, FIND_CURSOR, PULL_FEED, SETTLE_KEYS];
+const PEER_OPERATIONS: readonly Operation[] = [COUNT_KEYS, FIND_CURSOR, PULL_FEED, CHECK_CLAIMS];
 
 /** Whether a call fetches a part of the forwarding peer's backup. It never includes the trust records. */
 const isBackupCall = (name: string, options: object): boolean =>
