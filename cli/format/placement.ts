@@ -4,7 +4,7 @@ import type { BucketDetails, BucketWarning } from '../../src/contract/schemas/bu
 import type { Status } from '../../src/contract/schemas/status.js';
 import { formatWriteError, toWriteError } from '../../src/contract/types/health.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { createConflictError } from '../../src/model/placement/resolve-name.js';
+import { createConflictError } from '../../src/model/placement/conflict-error.js';
 import { toQualifiedName } from '../../src/model/placement/stored-names.js';
 import { formatName } from '../output.js';
 import { pc } from './colors.js';

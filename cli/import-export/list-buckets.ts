@@ -1,5 +1,5 @@
 import { RumeurError } from '../../src/model/base/errors.js';
-import { createConflictError } from '../../src/model/placement/resolve-name.js';
+import { createConflictError } from '../../src/model/placement/conflict-error.js';
 import { toUserName } from '../../src/model/placement/stored-names.js';
 import {
   ALL_KEYS,

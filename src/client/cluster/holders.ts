@@ -7,7 +7,10 @@ interface ReportingEndpoint {
   readonly report: Pick<PeerReport, 'copies'> | undefined;
 }
 
-/** Returns the report of one bucket. A bucket may have a name such as `constructor`. */
+/**
+ * Returns one character for each shard of a bucket, which is `1` if the endpoint serves it. The type check
+ * excludes inherited properties, because a bucket may be named `constructor`.
+ */
 function getShards({ report }: ReportingEndpoint, bucket: string): string {
   const shards = report?.copies?.[bucket];
   return typeof shards === 'string' ? shards : '';

@@ -7,8 +7,6 @@ import type { Labels } from './selectors.js';
 import type { BucketDefinition } from './statements.js';
 import type { BucketRef } from './stored-names.js';
 
-export type { Labels };
-
 /** A member that announces a copy of a stored bucket. */
 export interface AnnouncedCopy {
   readonly peer: PeerId;

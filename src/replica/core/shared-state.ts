@@ -13,7 +13,8 @@ import type { IdempotencyTable } from '../state/idempotency-table.js';
 import type { PauseDetector } from './pause-detector.js';
 import type { StoreView } from '../state/store-interface.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
-import type { Labels, PlacementView } from '../../model/placement/placement-view.js';
+import type { PlacementView } from '../../model/placement/placement-view.js';
+import type { Labels } from '../../model/placement/selectors.js';
 import type { MemoryState } from '../../model/heap-pressure-levels.js';
 
 /** The configuration of a replica. docs/reference/config.md describes the user-facing options. */

@@ -1,7 +1,7 @@
 import { toRumeurError } from '../../model/base/errors.js';
 import { describeConfigDifference } from '../../model/placement/config-buckets.js';
 import type { BucketChange } from '../../model/placement/placement-view.js';
-import { createConflictError } from '../../model/placement/resolve-name.js';
+import { createConflictError } from '../../model/placement/conflict-error.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';

@@ -68,7 +68,7 @@ export async function catchUp(
   return { ...rest, unconfirmed: unconfirmed.concat(...(await Promise.all(barriers.values()))) };
 }
 
-/** Waits for the current writes of all other peers. Returns the peers and buckets that are lacking. */
+/** Fetches the current writes of all peers. Returns the peers and buckets for which that failed. */
 async function fetchWrites(
   { engine, diagnostics }: BackupDependencies,
   isSelected: BucketFilter,
@@ -86,7 +86,7 @@ async function fetchWrites(
     isSelected,
   );
   // A `member` must not be able to prevent backups by announcing writes that it never sends.
-  const stalled = ahead.find((peer) => isConnected(peer) && !isMember(engine, peer.id));
+  const stalled = ahead.find((peer) => isConnected(peer) && !hasMemberRole(engine, peer.id));
   if (stalled) throw createCatchingUpError(`the writes of ${stalled.name} have stopped arriving`);
   const others = [...round.silent, ...failed, ...ahead].filter(({ id }) => id !== engine.peerId);
   // Only a bucket with a definition can be fetched from its holders.
@@ -102,7 +102,7 @@ async function fetchWrites(
   return { unreachable, unconfirmed, served: new Set(served) };
 }
 
-const isMember = ({ placement }: Engine, peer: string): boolean =>
+const hasMemberRole = ({ placement }: Engine, peer: string): boolean =>
   placement.getRole(peer as PeerId) === 'member';
 
 /**
@@ -112,7 +112,7 @@ function listBuckets(engine: Engine, { id, vectors }: PeerResponse, isSelected: 
   const names = [...vectors.keys()]
     .filter(isStoredName)
     .filter((name) => !isSystemBucket(name) && isSelected(name));
-  if (!isMember(engine, id) && !isMember(engine, engine.peerId)) return names;
+  if (!hasMemberRole(engine, id) && !hasMemberRole(engine, engine.peerId)) return names;
   const { placement } = engine;
   return names.filter(
     (name) => placement.catalog.findOwner(name) && placement.listCopies(name).some(({ peer }) => peer === id),
@@ -120,16 +120,17 @@ function listBuckets(engine: Engine, { id, vectors }: PeerResponse, isSelected: 
 }
 
 /** Whether the catalog has neither a definition nor a delete of a stored bucket. */
-const isUndefined = ({ placement: { catalog } }: Engine, name: BucketName): boolean =>
+const isUnknownToCatalog = ({ placement: { catalog } }: Engine, name: BucketName): boolean =>
   !catalog.findOwner(name) && !catalog.isDeleted(parseStoredName(name));
 
 /** Whether only config files declare a stored bucket. */
 const isPlain = (engine: Engine, name: BucketName): boolean =>
-  parseStoredName(name).id === CONFIG_ID && isUndefined(engine, name);
+  parseStoredName(name).id === CONFIG_ID && isUnknownToCatalog(engine, name);
 
 /** Whether this peer serves a bucket, and has its definition if a rebuild needs one. */
 const isServed = (engine: Engine, name: BucketName): boolean =>
-  engine.placement.getCopyState(name) === 'serving' && (isPlain(engine, name) || !isUndefined(engine, name));
+  engine.placement.getCopyState(name) === 'serving' &&
+  (isPlain(engine, name) || !isUnknownToCatalog(engine, name));
 
 /** Whether this peer serves a bucket, and receives its writes from `peer`. */
 function isReplicated(engine: Engine, { status: { buckets } }: PeerResponse, name: BucketName): boolean {
@@ -147,7 +148,7 @@ async function waitForWrites(
   const countMissing = (peer: PeerResponse): number =>
     listBuckets(engine, peer, isSelected).reduce((sum, name) => {
       if (!isReplicated(engine, peer, name))
-        return sum + Number(isUndefined(engine, name) && !isPlain(engine, name));
+        return sum + Number(isUnknownToCatalog(engine, name) && !isPlain(engine, name));
       const { policy, vector } = engine.bucket(name);
       return sum + (policy.usesConsensus ? 0 : (peer.vectors.get(name)?.minus(vector).count() ?? 0));
     }, 0);

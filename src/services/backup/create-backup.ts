@@ -41,14 +41,14 @@ export async function* createBackup(
 ): AsyncGenerator<Uint8Array, void> {
   const { engine } = dependencies;
   const trustStore = withKeys ? dependencies.getTrustStore() : undefined;
-  const isMember = engine.placement.getRole(engine.peerId) === 'member';
-  if (withKeys && isMember)
+  const hasMemberRole = engine.placement.getRole(engine.peerId) === 'member';
+  if (withKeys && hasMemberRole)
     throw new RumeurError('FORBIDDEN', 'the keys of a peer with the role "member" cannot rebuild a cluster', {
       hint: 'omit --with-keys, or take the backup at a peer with the role "admin"',
     });
   const local = await catchUp(dependencies, (name) => selected?.includes(name) ?? true);
   // Holders supply parts only to admins.
-  const defined = selected || isMember ? [] : engine.placement.catalog.list().flatMap(listStoredNames);
+  const defined = selected || hasMemberRole ? [] : engine.placement.catalog.list().flatMap(listStoredNames);
   const parts = await dependencies.createParts();
   let snapshot: StoreSnapshot | undefined;
   let state: ReadableState | undefined;

@@ -6,7 +6,7 @@ import type { Config } from '../../config/config.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
-import { createConflictError } from '../../model/placement/resolve-name.js';
+import { createConflictError } from '../../model/placement/conflict-error.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
 import {
   type BucketRef,

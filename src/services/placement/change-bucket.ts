@@ -74,7 +74,7 @@ async function waitUntilUsable(caller: Caller, bucket: string, hasLeader: boolea
       return;
     } catch (thrown) {
       const error = caller.service.placement.engine.closedError ?? toRumeurError(thrown);
-      // With discovery off, this peer may never have a link to a holder.
+      // The bucket is served, but with discovery off this peer may never get a link to a holder.
       if (isServed && error.code === 'BUCKET_UNAVAILABLE') return;
       if (!error.retryable && error.code !== 'TIMEOUT') throw error;
       if (performance.now() > deadline)

@@ -7,7 +7,7 @@ import type {
 } from '../../contract/schemas/buckets.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
-import { createConflictError } from '../../model/placement/resolve-name.js';
+import { createConflictError } from '../../model/placement/conflict-error.js';
 import { parseStoredName } from '../../model/placement/stored-names.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { ResolvedBucket } from './bucket-names.js';
@@ -81,13 +81,17 @@ export function listHolders({ placement, inspector, peerId }: Engine, stored: Bu
     .sort((a, b) => (a.name ?? a.id).localeCompare(b.name ?? b.id, 'en'));
 }
 
+/** Names a bucket, or one of its shards, in a message. */
+export const formatShard = (bucket: string, shard: number | null): string =>
+  `${shard === null ? '' : `shard ${shard} of `}bucket '${bucket}'`;
+
 /** Creates the `BUCKET_UNAVAILABLE` error, which names the bucket, the shard and its holders. */
 export function createUnavailableError(
   bucket: string,
   shard: number | null,
   holders: readonly BucketHolder[],
 ): RumeurError {
-  const subject = `${shard === null ? '' : `shard ${shard} of `}bucket '${bucket}'`;
+  const subject = formatShard(bucket, shard);
   const states = holders.map(({ id, name, state }) => `${name ?? id} (${state})`);
   const advice =
     states.length === 0

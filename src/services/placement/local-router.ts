@@ -2,6 +2,7 @@ import type { BucketName } from '../../model/base/ids.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { parseStoredName } from '../../model/placement/stored-names.js';
 import type { Router } from '../define-operation.js';
+import { formatShard } from './describe-bucket.js';
 import { routeByKey } from './route-call.js';
 
 /** A router that never forwards. A snapshot uses it, because a holder's reply is not part of the snapshot. */
@@ -12,8 +13,7 @@ export const LOCAL_ROUTER: Router = {
     if (caller.service.placement.engine.placement.getCopyState(stored) === 'serving')
       return operation.execute(caller, args, options);
     const { name, shard = null } = parseStoredName(stored);
-    const subject = `${shard === null ? '' : `shard ${shard} of `}bucket '${name}'`;
-    throw new RumeurError('BUCKET_UNAVAILABLE', `this peer does not serve ${subject}`, {
+    throw new RumeurError('BUCKET_UNAVAILABLE', `this peer does not serve ${formatShard(name, shard)}`, {
       hint: 'a snapshot covers only the copies of its own peer; read without a snapshot',
       details: { bucket: name, shard },
     });

@@ -7,7 +7,7 @@ import type { Options } from '../../contract/shared-options.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { type Caller, type Definition, defineOperation, type Operation } from '../define-operation.js';
 
-/** The operation must be idempotent. Add it to `PEER_OPERATIONS`. */
+/** The router may repeat the operation, so it must be idempotent. Add it to `PEER_OPERATIONS`. */
 export const definePeerOperation = <
   const A extends readonly Argument[] = readonly [],
   O extends OptionSet = Readonly<Record<string, never>>,

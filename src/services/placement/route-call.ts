@@ -13,7 +13,7 @@ import { mergeReply, OVERFLOW_TOKEN, parseSession } from '../../model/base/sessi
 import { findHashTag, findShard } from '../../model/base/find-shard.js';
 import type { Caller, Operation, Router } from '../define-operation.js';
 
-/** A shard may return at least this many bytes for a page. */
+/** The lower bound of each shard's share of a page's size limit. */
 const MIN_SHARD_PAGE_BYTES = 2 ** 14;
 
 /** A key, or an object that has one. */

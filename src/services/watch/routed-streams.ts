@@ -30,7 +30,7 @@ interface OpenFeed {
   position: string | undefined;
 }
 
-/** The feed of each connection that pulls. It keeps what a cursor cannot hold, such as expirations. */
+/** A connection's feed stays open between pulls, because a cursor cannot hold pending expirations. */
 const openFeeds = new WeakMap<AbortSignal, OpenFeed>();
 
 const STREAM_OPTIONS = pickOptions('bucket', 'prefix', 'since');

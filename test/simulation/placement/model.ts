@@ -1,6 +1,6 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { BucketName } from '../../../src/model/base/ids.js';
-import type { Labels } from '../../../src/model/placement/placement-view.js';
+import type { Labels } from '../../../src/model/placement/selectors.js';
 import type { BucketDefinition } from '../../../src/model/placement/statements.js';
 import { listStoredNames, toQualifiedName } from '../../../src/model/placement/stored-names.js';
 import { BucketHistory } from './history.js';

@@ -1,7 +1,7 @@
 import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
 import { buildPeerUrl } from '../../../simulator/world.js';
 import type { Random } from '../../../src/model/base/random.js';
-import type { Labels } from '../../../src/model/placement/placement-view.js';
+import type { Labels } from '../../../src/model/placement/selectors.js';
 import type { PolicyName } from '../../../src/model/policies/policy.js';
 
 /**

@@ -5,7 +5,7 @@ import type { Channel, RoutedCall } from '../../define-operation.js';
 /** How long a call waits for a holder, in milliseconds. That is enough to dial one. */
 const MAX_HOLDER_WAIT_MS = 3_000;
 const RETRY_MS = 20;
-/** A call also gets this many attempts, so that a pause of this process does not use up its time. */
+/** A call fails only after this many attempts, so that a pause of this process does not use up its time. */
 const MIN_ATTEMPTS = 25;
 
 /** A channel to a holder, or this peer's own copy. */

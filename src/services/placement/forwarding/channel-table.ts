@@ -66,7 +66,8 @@ export class ChannelTable {
   }
 
   /**
-   * A responsive holder applies the timeout of a call itself. A frozen one keeps its link for much longer.
+   * Pings a holder that has overdue calls, and closes their channels once it is suspected. A responsive
+   * holder enforces the timeouts itself, but the link of a frozen one stays open for much longer.
    */
   #closeOverdue(link: LinkId): void {
     const overdue = [...this.#getLink(link).opened.values()].filter(({ isOverdue }) => isOverdue);

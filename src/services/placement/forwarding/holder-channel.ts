@@ -42,8 +42,7 @@ export class HolderChannel {
     const { name, owner, maxPageBytes = MAX_PAGE_BYTES } = call;
     const { link } = this.#stream;
     const isAdmin = this.#links.isAdmin(link);
-    // A `member` must neither use another token's share of this peer's resources, nor claim to have no
-    // limits.
+    // A `member` could otherwise use another token's share of this peer, or claim to have no limits.
     const callerId = isAdmin ? call.callerId : `link-${link}`;
     const operation = PEER_OPERATIONS.find((one) => one.name === name) ?? findOperation(name);
     const options = validateOptions(operation, call.options);
@@ -67,7 +66,7 @@ export class HolderChannel {
     };
     const reply = operation.execute(caller, call.args, options);
     if (operation.access !== 'read') return reply;
-    // A read may have waited for a long time, as the pull of a feed does.
+    // The peer may have lost its access while the read waited, as the pull of a feed does.
     return andThen(reply, (read) => (this.#checkLink(options.bucket as BucketName), read));
   }
 

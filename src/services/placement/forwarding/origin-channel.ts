@@ -24,7 +24,7 @@ interface PendingCall {
 /** The forwarding peer's end of a `Channel`. It belongs to one client connection and one link. */
 export class OriginChannel implements Channel {
   readonly id: number;
-  readonly stream: RelayStream;
+  readonly #stream: RelayStream;
   readonly #onClose: () => void;
   readonly #pending = new Map<number, PendingCall>();
   #closedError: RumeurError | undefined;
@@ -32,7 +32,7 @@ export class OriginChannel implements Channel {
   constructor(id: number, stream: RelayStream, onClose: () => void) {
     this.#onClose = onClose;
     this.id = id;
-    this.stream = stream;
+    this.#stream = stream;
   }
 
   get isClosed(): boolean {
@@ -47,7 +47,7 @@ export class OriginChannel implements Channel {
   async call(caller: Caller, name: string, args: readonly unknown[], options: Options): Promise<Reply> {
     if (this.#closedError) throw this.#closedError;
     const id = nextCall++;
-    this.stream.send({
+    this.#stream.send({
       type: 'call',
       channel: this.id,
       id,
@@ -77,7 +77,7 @@ export class OriginChannel implements Channel {
   close(error: RumeurError): void {
     if (this.#closedError) return;
     this.#closedError = error;
-    this.stream.send({ type: 'close', channel: this.id });
+    this.#stream.send({ type: 'close', channel: this.id });
     for (const call of this.#pending.values()) call.reject(error);
     this.#pending.clear();
     this.#onClose();

@@ -10,7 +10,7 @@ import { MAX_ELEMENTS } from '../../../protocol/limits.js';
 import type { Engine } from '../../../runtime/replica-engine-interface.js';
 import { ownerSchema } from '../../ephemeral/operations.js';
 
-/** It fits the largest batch or page, even if every character of its values needs an escape. */
+/** Enough for the largest batch or page, even if every character of its values needs an escape. */
 const MAX_PACKET_BYTES = 24 * 2 ** 20;
 const MAX_PAYLOAD_BYTES = 2 ** 18;
 const NEWLINE = 0x0a;
