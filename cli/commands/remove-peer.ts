@@ -1,5 +1,6 @@
 import { getArgument, type CommandModule } from '../command.js';
-import { printDiagnostic, print } from '../output.js';
+import { formatName, printDiagnostic, print } from '../output.js';
+import type { LastCopyWarning } from '../../src/contract/schemas/lock-and-admin-replies.js';
 import type { Config } from '../../src/config/config.js';
 
 export const command: CommandModule = {
@@ -11,7 +12,8 @@ export const command: CommandModule = {
       member has stored them; with --evict, the cluster stops waiting for the removed peer. An eviction applies at all peers, which
       block the id until it is added again. A new peer with a different id can still join from the same
       address. In a secure cluster, only --evict ends a membership: all peers then reject that key
-      permanently. Unlike decommission, --evict does not check whether the peer has the last copy of a bucket.`,
+      permanently. Unlike decommission, --evict also removes a peer that has the last copy of a bucket or shard.
+      It then prints a warning that names the buckets and the remedy.`,
     examples: ['config1 removePeer localhost:3004', 'config1 removePeer V1StGXR8_Z5jdHi6B-myT --evict'],
   },
 
@@ -20,9 +22,11 @@ export const command: CommandModule = {
     const peer = getArgument(context, 0);
     const client = await session.connect();
     const evict = context.options['evict'] === true;
-    await client.call('removePeer', peer, evict ? { evict } : {});
-    const json = { removed: peer, ...(evict ? { evicted: true } : {}) };
+    const { value } = await client.call('removePeer', peer, evict ? { evict } : {});
+    const lastCopies = value as LastCopyWarning | null;
+    const json = { removed: peer, ...(evict ? { evicted: true } : {}), ...lastCopies };
     await print(session.json ? `${JSON.stringify(json)}\n` : 'OK\n');
+    if (lastCopies) printDiagnostic(formatName(`warning: ${lastCopies.warning}`));
     if (client.url.startsWith('https:')) printReminder(evict, (await session.target()).secureConfig);
     return undefined;
   },

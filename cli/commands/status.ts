@@ -2,17 +2,13 @@ import { pc } from '../format/colors.js';
 import { formatLabels } from '../../src/model/placement/selectors.js';
 import type { BucketStatus, PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/heap-pressure-levels.js';
-import {
-  describeReplacedMember,
-  formatWriteError,
-  isBackupOverdue,
-} from '../../src/contract/types/health.js';
+import { describeReplacedMember, isBackupOverdue } from '../../src/contract/types/health.js';
 import { type CommandModule, usageError } from '../command.js';
 import { formatDuration, formatKeyCount, formatSize } from '../format/units.js';
 import { formatGossipStats } from '../format/gossip-stats.js';
 import { formatLeader } from '../format/leader-status.js';
 import { formatLatencyTable } from '../format/latency.js';
-import { formatPlacementLines, formatWarning } from '../format/placement.js';
+import { formatFailure, formatPlacementLines, formatWarning } from '../format/placement.js';
 import { print, formatName } from '../output.js';
 import { formatLagLines, formatPeersTable, formatSyncSummary } from '../format/sync-status.js';
 import { formatTable } from '../format/table.js';
@@ -118,20 +114,17 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
 function formatProblems(status: Status): string[] {
   const { buckets, readOnly, replacedMembers = [], refusedPeers = [], bucketWarnings = [] } = status;
   const errors = Object.values(buckets).flatMap(({ writeError }) =>
-    writeError && !readOnly && writeError.code !== 'MEMORY_FULL' ? formatWriteError(writeError) : [],
+    writeError && !readOnly && writeError.code !== 'MEMORY_FULL' ? formatFailure(writeError) : [],
   );
   return [
-    ...new Set([
-      ...errors.map((error) => pc.red(formatName(`writes fail, ${error}`))),
-      ...bucketWarnings.map(formatWarning),
-    ]),
+    ...new Set([...errors, ...bucketWarnings.map(formatWarning)]),
     ...refusedPeers.map(({ code, reason }) => pc.red(formatName(`${code}: ${reason}`))),
     ...replacedMembers.map((member) => pc.yellow(formatName(describeReplacedMember(member)))),
   ];
 }
 
 function formatBucketState({ inSync, localOnly }: BucketStatus): string {
-  if (localOnly) return pc.yellow('not replicated: a member shares no config bucket');
+  if (localOnly) return pc.yellow('read-only: a member shares no config bucket');
   return inSync ? pc.green('in sync') : pc.yellow('catching up');
 }
 

@@ -1,6 +1,7 @@
 import { formatList } from '../../console/base/format.js';
 import { describePlacement, describeProgress, listHolderRows } from '../../console/base/placement.js';
 import type { BucketDetails, BucketWarning } from '../../src/contract/schemas/buckets.js';
+import type { WriteError } from '../../src/contract/schemas/shared-reply-fields.js';
 import type { Status } from '../../src/contract/schemas/status.js';
 import { formatWriteError, toWriteError } from '../../src/contract/types/health.js';
 import { RumeurError } from '../../src/model/base/errors.js';
@@ -10,11 +11,15 @@ import { formatName } from '../output.js';
 import { pc } from './colors.js';
 import { formatTable } from './table.js';
 
+/** Formats a write error of a bucket. A conflict or a missing copy also makes reads fail. */
+export function formatFailure(error: WriteError): string {
+  const affectsReads = error.code === 'BUCKET_CONFLICT' || error.code === 'BUCKET_UNAVAILABLE';
+  return pc.red(formatName(`${affectsReads ? 'reads and ' : ''}writes fail, ${formatWriteError(error)}`));
+}
+
 export function formatWarning(warning: BucketWarning): string {
   const error = toWriteError(warning);
-  return error
-    ? pc.red(formatName(`writes fail, ${formatWriteError(error)}`))
-    : pc.yellow(formatName(`warning: ${warning.message}; ${warning.hint}`));
+  return error ? formatFailure(error) : pc.yellow(formatName(`warning: ${warning.message}; ${warning.hint}`));
 }
 
 /** Returns a line for each bucket that has selectors or shards. */

@@ -68,6 +68,10 @@ export function PeerActions({
             Tombstone collection will no longer wait for {name}. All peers will reject it until it is added
             again with addPeer. In a secure cluster, its key is rejected permanently.
           </p>
+          <p class="soft">
+            If {name} has the last copy of a bucket, that bucket stays unavailable until you run{' '}
+            <code>bucket update --recover</code> and restore a backup.
+          </p>
           <div class="actions">
             <button class="btn">Keep waiting</button>
             <button

@@ -61,7 +61,7 @@ const createAdmin = (guard: CallGuard): Admin => ({
   deleteBucket: (name, options) => guard.call(WRITE, 'deleteBucket', [name], options),
   getPeers: (options) => guard.call(READ, 'getPeers', [], options),
   addPeer: (url, options) => guard.call(WRITE, 'addPeer', [url], options, toNothing),
-  removePeer: (peer, options) => guard.call(WRITE, 'removePeer', [peer], options, toNothing),
+  removePeer: (peer, options) => guard.call(WRITE, 'removePeer', [peer], options),
   invite: (options) => guard.call(WRITE, 'invite', [], options),
   join: (invitation, options) => guard.call(LONG_WRITE, 'join', [invitation], options),
   createToken: (name, options) => guard.call(WRITE, 'createToken', [name], options),

@@ -4,7 +4,7 @@ import type { Leadership, QuorumRecoveryResult } from '../model/consensus/leader
 import type { LockInfo } from '../model/consensus/leader-command-types.js';
 import type { InvalidateFilter } from './wildcard-pattern.js';
 import type { InviteOptions, JoinResult } from './types/invitations.js';
-import type { InviteResult, NewToken, TokenInfo } from './schemas/lock-and-admin-replies.js';
+import type { InviteResult, LastCopyWarning, NewToken, TokenInfo } from './schemas/lock-and-admin-replies.js';
 import type { BucketComparison, BucketInfo, PeerInfo, Status, SyncCheck } from './schemas/status.js';
 import type { BucketDetails, BucketIdentity } from './schemas/buckets.js';
 import type { CreateBucketOptions, UpdateBucketOptions } from './types/buckets.js';
@@ -386,10 +386,14 @@ export interface Admin {
    * also evicted from the cluster: all peers refuse it permanently, and tombstone garbage collection no
    * longer waits for it.
    * @param peer the URL, name or id of the peer to remove
+   * @returns a warning if the evicted peer had the last complete copy of a bucket or shard, else `null`
    * @throws `NOT_FOUND`, `ARGUMENT_INVALID`; `INVALID_STATE` if you try to evict a voter that is still
    *   connected
    */
-  removePeer(peer: string, options?: AbortOption & { readonly evict?: boolean | undefined }): Promise<void>;
+  removePeer(
+    peer: string,
+    options?: AbortOption & { readonly evict?: boolean | undefined },
+  ): Promise<LastCopyWarning | null>;
   /** Creates an invitation that admits one peer to a secure cluster. */
   invite(options?: AbortOption & InviteOptions): Promise<InviteResult>;
   /**

@@ -210,7 +210,10 @@ export function defineOperation<
     const run: Operation['run'] = (caller, given, options) => {
       const { placement, consensus } = caller.service;
       const bucket = needsLeader ? (options.bucket ?? consensus.findDefaultName()) : getBucket(options);
-      if (bucket === undefined || placement.isPlain(bucket)) return execute(caller, given, options);
+      if (bucket === undefined || placement.isPlain(bucket)) {
+        if (bucket !== undefined && spec.access !== 'read') placement.checkPlainWrite(bucket);
+        return execute(caller, given, options);
+      }
       return route
         ? route(operation, caller, given, options, bucket)
         : caller.router.route(operation, caller, given, options, bucket);

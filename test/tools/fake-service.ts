@@ -53,7 +53,7 @@ export class FakeService {
     const list = (): object[] =>
       [...this.#buckets.keys()].map((name) => ({ name, label: name, policy: lww, stored: [name] }));
     const resolveOne = (name: string): string => (this.#rows(name), name);
-    const placement = { isPlain: () => true, list, resolveOne };
+    const placement = { isPlain: () => true, checkPlainWrite: () => undefined, list, resolveOne };
     return { ...services, placement, tokens: () => this.tokens() } as unknown as Services;
   }
 
@@ -239,11 +239,11 @@ export class FakeService {
     return Promise.resolve();
   }
 
-  removePeer(urlOrId: string): Promise<void> {
+  removePeer(urlOrId: string): Promise<null> {
     const at = this.#peers.findIndex(({ url }) => url === urlOrId);
     if (at < 0) return Promise.reject(new RumeurError('NOT_FOUND', `no peer ${urlOrId}`));
     this.#peers.splice(at, 1);
-    return Promise.resolve();
+    return Promise.resolve(null);
   }
 
   getPeers(): PeerInfo[] {

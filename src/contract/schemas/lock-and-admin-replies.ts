@@ -59,6 +59,15 @@ export const newToken = tokenInfo.extend({
 /** A token that was just created. @interface */
 export type NewToken = Infer<typeof newToken>;
 
+export const lastCopyWarning = z.strictObject({
+  /** The buckets that have lost their last complete copy, in at least one shard. */
+  buckets: z.array(z.string()),
+  /** Names the buckets and the remedy. */
+  warning: z.string(),
+});
+/** The reply of `removePeer`, if an eviction has made data unavailable. @interface */
+export type LastCopyWarning = Infer<typeof lastCopyWarning>;
+
 export const decommissionProgress = z.strictObject({
   /** The id and the name of the peer that is being retired. */
   id: peerId,

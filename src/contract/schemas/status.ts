@@ -119,7 +119,8 @@ export const bucketStatus = z.strictObject({
   writers: z.strictObject({ count, hash: text }).exactOptional(),
   inSync: z.boolean(),
   /**
-   * Present if the bucket is not replicated, because the peer is a `member` and only its config declares it.
+   * Present if the bucket is not replicated and refuses writes, because the peer is a `member` and only its
+   * config declares it.
    */
   localOnly: z.literal(true).exactOptional(),
 });

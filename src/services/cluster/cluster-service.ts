@@ -1,7 +1,7 @@
 import { waitAtMost } from '../../contract/abort.js';
 import { quote } from '../../contract/did-you-mean.js';
 import type { InviteOptions } from '../../contract/types/invitations.js';
-import type { InviteResult } from '../../contract/schemas/lock-and-admin-replies.js';
+import type { InviteResult, LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.js';
 import type { BucketComparison, PeerInfo, SyncCheck } from '../../contract/schemas/status.js';
 import type { VerifyResult } from '../../replica/core/repair-result.js';
 import { RumeurError } from '../../model/base/errors.js';
@@ -13,6 +13,7 @@ import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { JoinResult } from '../../model/security/join-result.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { Admissions } from './invite-and-evict.js';
+import { findLastCopies } from './last-copies.js';
 import { getPeerTarget, resolvePeerTarget } from './peer-target.js';
 import { toBucketComparison } from './comparison-report.js';
 
@@ -82,9 +83,11 @@ export class ClusterService {
    * Disconnects a remote peer and rejects its future connections. With `evict`, every peer in the cluster
    * rejects the removed peer.
    * @param peer the id, name, url or fingerprint of the peer to remove
+   * @returns a warning if the eviction has removed a last copy. That is not an error, because a compromised
+   *   peer must not be able to block its eviction.
    * @throws `NOT_FOUND` for an unknown peer, `ARGUMENT_INVALID` for an ambiguous name, `INVALID_STATE`
    */
-  async removePeer(peer: string, evict: boolean): Promise<void> {
+  async removePeer(peer: string, evict: boolean): Promise<LastCopyWarning | null> {
     const { engine, consensus, admissions } = this.#dependencies;
     const target = this.#resolveOther(peer);
     const row = this.getPeers().find((one) => getPeerTarget(one) === target);
@@ -92,6 +95,7 @@ export class ClusterService {
     // to the wrong peer, and an attacker with a stolen private key must not be able to block the eviction by
     // staying connected.
     if (evict && row?.fingerprint !== peer) consensus.checkEvictable(target);
+    const warning = evict ? findLastCopies(engine.placement, target, row?.name ?? peer) : null;
     // If the member was replaced by a new peer, evict only the member's id and not its public key. That key
     // is either unknown or now belongs to the new peer.
     const { replacedMembers = [] } = engine.inspector.replacedMembers();
@@ -99,9 +103,11 @@ export class ClusterService {
       await admissions.evict(peer, row);
       // A member that never ran or never announced itself does not block the garbage collection of
       // tombstones. For such a member, evicting its public key from the cluster is enough.
-      if (!isId(target) || (row?.fingerprint && !engine.inspector.hasMemberRecord(target as PeerId))) return;
+      if (!isId(target) || (row?.fingerprint && !engine.inspector.hasMemberRecord(target as PeerId)))
+        return warning;
     }
     await engine.request({ kind: evict ? 'evict' : 'removePeer', target });
+    return warning;
   }
 
   /** Compares version vectors with every neighbour. Resolves when all have answered or timed out. */

@@ -41,14 +41,18 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     summary: 'disconnects a peer and rejects it until it is added again',
     args: [PEER],
     options: pickOptions('evict'),
-    output: ({ reply }) => reply(z.null()),
+    output: ({ reply, lastCopyWarning }) => reply(lastCopyWarning.nullable()),
     access: 'admin',
     resource: 'everything',
-    http: { method: 'DELETE', path: '/peers/{peer}' },
-    handler: async ({ service }, [peer], { evict = false }) => {
-      await service.cluster.removePeer(String(peer), evict);
-      return { value: null };
+    http: {
+      method: 'DELETE',
+      path: '/peers/{peer}',
+      output: ({ lastCopyWarning }) =>
+        z.strictObject({ success: z.literal(true), peer: z.string(), ...lastCopyWarning.partial().shape }),
     },
+    handler: async ({ service }, [peer], { evict = false }) => ({
+      value: await service.cluster.removePeer(String(peer), evict),
+    }),
   }),
   defineOperation({
     name: 'decommission',

@@ -279,6 +279,7 @@ export class KvService implements Reads, EngineListener {
     return {
       ...reply,
       ...(zones && { zones }),
+      ...(missing && { isMember: placement.getRole(this.#engine.peerId) === 'member' }),
       holders: reply.holders.map((peer) => inspector.identifyPeer(peer)),
       missing: missing ? inspector.members().filter(({ id }) => missing.has(id)) : [],
     };

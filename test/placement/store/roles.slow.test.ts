@@ -15,6 +15,8 @@ afterEach(() => peers.close());
 
 async function inviteShop(office: Peer, name: string, shop: string): Promise<Peer> {
   const peer = await peers.open(name);
+  // A member does not share its plain config buckets, so no backup may wait for this write.
+  await peer.set(name, 1);
   await peer.join((await office.invite({ role: 'member', labels: { shop } })).invitation);
   return peer;
 }
@@ -31,8 +33,7 @@ async function openChain(): Promise<[office: Peer, lyon: Peer]> {
     for (const peer of [office, lyon]) await waitForHolders(peer, shop, [holder.name]);
     await holder.bucket(shop).set('order', shop);
   }
-  // A member does not share its plain config buckets, so no backup may wait for these writes.
-  for (const peer of [office, lyon]) await peer.set(peer.name, 1);
+  await office.set(office.name, 1);
   return [office, lyon];
 }
 

@@ -30,7 +30,7 @@ test('a conflict is reported everywhere, and its remedy keeps the data of both s
     const { buckets, inSync } = await one.status();
     return inSync && buckets[other]?.keys === 1;
   });
-  expect(await run(one, 'status')).toMatch(/^writes fail, BUCKET_CONFLICT: .*bucket delete/m);
+  expect(await run(one, 'status')).toMatch(/^reads and writes fail, BUCKET_CONFLICT: .*bucket delete/m);
   expect(await run(one, 'status', '--cluster')).toContain("Bucket 'orders' has 2 definitions");
   expect(await run(one, 'bucket', 'show', kept)).toContain(`conflicts with ${other}`);
   expect((await runDoctor([one.config])).codes).toContain('BUCKET_CONFLICT');

@@ -61,6 +61,7 @@ beforeAll(async () => {
     const label = `shop=${shop.name}`;
     await run(hq, 'bucket', 'create', `orders-${shop.name}`, '--on', label, '--on', 'role=hq');
     await writeOrder(hq, shop, 'before-join');
+    await run(shop, 'set', 'b', '2');
     await run(shop, 'join', (await run(hq, 'invite', '--role', 'member', '--label', label)).trim());
   }
 }, TIMEOUT_MS);
@@ -79,7 +80,7 @@ test(
     }
     await waitFor('the catalogue arrives', () => run(metz, 'get', 'tea', '--bucket', 'catalogue'));
     // The config bucket `default` is not replicated with members, which must not look like lag.
-    await Promise.all([run(hq, 'set', 'a', '1'), run(lyon, 'set', 'b', '2')]);
+    await run(hq, 'set', 'a', '1');
     await run(lyon, 'set', 'counted', '1', '--bucket', 'orders-lyon', '--acks', 'all');
     for (const peer of [hq, lyon])
       await waitFor(`${peer.name} is healthy`, async () => {

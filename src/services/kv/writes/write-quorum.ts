@@ -25,6 +25,8 @@ export interface QuorumOutcome {
   readonly members: number;
   /** The holders that have not confirmed the write. Empty if the quorum was reached. */
   readonly missing: readonly PeerRef[];
+  /** Whether this peer has the role `member`, and so may not evict a missing peer. */
+  readonly isMember?: boolean;
   /** Set if a quorum of zones was not reached: the zones that have confirmed, and those of all holders. */
   readonly zones?: { readonly confirmed: readonly string[]; readonly all: readonly string[] };
 }
@@ -115,7 +117,7 @@ export async function awaitBatchQuorum<W extends Versioned>(
 }
 
 function buildQuorumError(
-  { holders, members, missing, zones }: QuorumOutcome,
+  { holders, members, missing, zones, isMember }: QuorumOutcome,
   timeoutMs: number,
   first: Versioned | undefined,
 ): RumeurError {
@@ -125,7 +127,8 @@ function buildQuorumError(
     listed.length === 0
       ? 'Run `rumeur <config> status` to list the peers'
       : `No confirmation from ${listed.join(', ')}. ` +
-        'If a peer is permanently gone, run `rumeur <config> removePeer <id> --evict`';
+        'If a peer is permanently gone, run `rumeur <config> removePeer <id> --evict`' +
+        (isMember ? ' at an admin peer, because a `member` cannot evict' : '');
   const progress = zones
     ? `${zones.confirmed.length} of the bucket's ${zones.all.length} zones have the write on disk: ${zones.confirmed.join(', ') || 'none'}`
     : `${holders.length} of ${members} peers have the write on disk: ${names || 'none'}`;

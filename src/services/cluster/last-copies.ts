@@ -1,0 +1,31 @@
+/** Finds the data that an eviction makes unavailable. */
+import type { LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.js';
+import type { BucketName } from '../../model/base/ids.js';
+import type { PlacementView } from '../../model/placement/placement-view.js';
+import { listStoredNames, toQualifiedName } from '../../model/placement/stored-names.js';
+
+/**
+ * Returns a warning if `peer` announces the only complete copy of a defined bucket or of a shard. Call it
+ * before the eviction, which removes the peer's copies from the view.
+ */
+export function findLastCopies(placement: PlacementView, peer: string, name: string): LastCopyWarning | null {
+  const isLastCopy = (stored: BucketName): boolean => {
+    const complete = placement.listCopies(stored).filter(({ state }) => state !== 'joining');
+    return complete.length === 1 && complete[0]?.peer === peer;
+  };
+  const found = placement.catalog.list().flatMap((definition) => {
+    const { length } = listStoredNames(definition).filter(isLastCopy);
+    const hasConflict = placement.findBuckets(definition.name).length > 1;
+    const label = hasConflict ? toQualifiedName(definition) : definition.name;
+    const shards = definition.shards === undefined ? '' : ` (${length} of ${definition.shards} shards)`;
+    return length === 0 ? [] : { label, text: `'${label}'${shards}` };
+  });
+  if (found.length === 0) return null;
+  const texts = found.map(({ text }) => text).sort();
+  return {
+    buckets: found.map(({ label }) => label).sort(),
+    warning:
+      `${name} had the last complete copy of ${texts.join(', ')}. Reads and writes of that data now fail. ` +
+      'Run `rumeur <config> bucket update <bucket> --recover` to start empty copies, and then restore a backup',
+  };
+}
