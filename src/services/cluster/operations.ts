@@ -48,7 +48,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
       method: 'DELETE',
       path: '/peers/{peer}',
       output: ({ lastCopyWarning }) =>
-        z.strictObject({ success: z.literal(true), peer: z.string(), ...lastCopyWarning.partial().shape }),
+        z.strictObject({ success: z.literal(true), ...lastCopyWarning.partial().shape }),
     },
     handler: async ({ service }, [peer], { evict = false }) => ({
       value: await service.cluster.removePeer(String(peer), evict),
