@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Command } from 'commander';
 import { connect } from '../../src/client/connect.js';
 import type { BucketDetails } from '../../src/contract/schemas/buckets.js';
+import type { SyncCheck } from '../../src/contract/schemas/status.js';
 import { eventually } from '../../test/tools/eventually.js';
 import { parsePositive } from '../../test/tools/parse-positive.js';
 import { Cluster, type TestPeer } from '../../test/tools/peer-process.js';
@@ -15,6 +16,7 @@ const [PEERS, REPLICAS, BUCKET] = [6, 2, 'events'];
 /** Linux reports CPU time in ticks of 10 ms. */
 const MICROS_PER_TICK = 10_000;
 const PATIENT = { withinMs: 120_000, everyMs: 250 };
+const REPORT_EVERY_WRITES = 2_000;
 
 const { writes, shards, concurrency, json } = new Command('npm run bench -- sharding')
   .description('Measures the storage, the CPU time and the rebalancing of a sharded bucket. Needs Linux.')
@@ -22,13 +24,17 @@ const { writes, shards, concurrency, json } = new Command('npm run bench -- shar
     '--writes <n>',
     'single writes of about 100 bytes, after half as many to warm up',
     parsePositive,
-    20_000,
+    8_000,
   )
   .option('--shards <n>', 'shards of the bucket', parsePositive, 16)
   .option('--concurrency <n>', 'writes in flight', parsePositive, 64)
   .option('--json', 'print JSON instead of a table')
   .parse()
   .opts<Record<'writes' | 'shards' | 'concurrency', number> & { json?: true }>();
+
+const report = (step: string): void => {
+  console.error(`${process.uptime().toFixed(1).padStart(6)} s  ${step}`);
+};
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
@@ -73,9 +79,14 @@ const waitForPlacement = ({ peers }: Cluster): Promise<string[]> =>
     PATIENT,
   );
 
+/** Uses `checkSync`, because `status` shows only the last comparison, and idle peers compare rarely. */
 async function waitForSync({ peers }: Cluster): Promise<void> {
   for (const peer of peers)
-    await eventually(`${peer.name} is in sync`, async () => (await peer.status()).inSync, PATIENT);
+    await eventually(
+      `${peer.name} is in sync`,
+      async () => ((await peer.value('checkSync')) as SyncCheck).inSync,
+      PATIENT,
+    );
 }
 
 /** Writes through the cluster client. The CPU time is that of all peers, until they are in sync. */
@@ -83,25 +94,32 @@ async function measureWrites(cluster: Cluster, settings: object) {
   const { peers } = cluster;
   while (peers.length < PEERS) await startPeer(cluster);
   for (const peer of peers) await peer.connected(PEERS - 1);
+  report(`${PEERS} peers are connected`);
   await peers[0]?.value('createBucket', BUCKET, settings);
   const copies = await waitForPlacement(cluster);
   await waitForSync(cluster);
+  report('the bucket is in place');
   await using db = await connect({ endpoints: peers.map(({ url }) => url), timeoutMs: 60_000 });
-  let next = 0;
+  const warmUp = Math.ceil(writes / 2);
+  let [next, acknowledged] = [0, 0];
   const write = async (count: number): Promise<void> => {
     const end = next + count;
     const run = async (): Promise<void> => {
       for (let index = next; index < end; index = next) {
         next++;
         await db.set(buildKey('w', index), { ...buildValue(index) }, { bucket: BUCKET });
+        if (++acknowledged % REPORT_EVERY_WRITES === 0)
+          report(`${acknowledged} of ${warmUp + writes} writes`);
       }
     };
     await Promise.all(Array.from({ length: concurrency }, run));
     await waitForSync(cluster);
   };
-  await write(Math.ceil(writes / 2));
+  await write(warmUp);
+  report('the warm-up is complete');
   const [begin, cpuBefore] = [performance.now(), sum(peers.map(readCpuMicros))];
   await write(writes);
+  report('the peers are in sync');
   return {
     cpuMicrosPerWrite: (sum(peers.map(readCpuMicros)) - cpuBefore) / writes,
     writesPerSecond: (1000 * writes) / (performance.now() - begin),
@@ -114,6 +132,7 @@ async function measureWrites(cluster: Cluster, settings: object) {
 async function measureSharded(cluster: Cluster) {
   const before = await measureWrites(cluster, { shards, replicas: REPLICAS });
   const begin = performance.now();
+  report('adding a peer');
   await startPeer(cluster);
   const after = await waitForPlacement(cluster);
   const rebalanceMs = performance.now() - begin;
@@ -125,7 +144,7 @@ async function measureSharded(cluster: Cluster) {
 }
 
 async function withCluster<T>(title: string, measure: (cluster: Cluster) => Promise<T>): Promise<T> {
-  console.error(title);
+  report(title);
   const cluster = new Cluster();
   return measure(cluster).finally(() => cluster.stop());
 }
