@@ -139,6 +139,8 @@ export class DeltaPull {
     incoming.merge(chunk.claims);
     checkVectorGrowth(bucket.vector, incoming);
     this.#count(link, chunk, size);
+    if (needsPurge(pull, chunk.claims, frameDots)) return this.#purgeFirst(turn, pull);
+    if (!bucket.lastPurge?.isFresh) bucket.lastPurge = undefined;
     pull.heardAt = turn.now;
     pull.hasNewDots ||= !incoming.within(bucket.vector);
     if (chunk.exact) markSkipped(pull, chunk.deferredUntil > 0 ? chunk.deferredUntil : Infinity);
@@ -158,11 +160,21 @@ export class DeltaPull {
       turn.coverAll(bucket, overLimit.size === 0 ? chunk.claims : chunk.claims.minus(overLimit));
       link.vectors.get(bucket.name)?.merge(chunk.claims);
     }
+    if (bucket.lastPurge && bucket.gcWatermark.within(bucket.vector)) bucket.lastPurge = undefined;
+    bucket.lastPurge?.accept(link, link.vectors.get(bucket.name));
     if (chunk.last) this.#finish(turn, pull);
     else if (pull.exact && isFragmented(bucket.vector)) {
       turn.send(link, { type: 'cancel', request, reason: 'too many gaps' });
       this.#finish(turn, pull);
     } else turn.send(link, { type: 'credit', request, chunks: 1 });
+  }
+
+  /** Replaces a delta with a repair. The source keeps its rank once, so that the next delta comes from it. */
+  #purgeFirst(turn: Turn, pull: Pull): void {
+    const { bucket, link } = pull;
+    this.#cancel(turn, pull, 'a repair must come first');
+    if (bucket.lastPurge?.responder === link.id) bucket.backoff.add(link, turn.now);
+    turn.emit({ kind: 'repairRequired', link, bucket });
   }
 
   #count(link: Link, { frames }: Chunk, size: number): void {
@@ -338,6 +350,17 @@ export class DeltaPull {
       next = Math.min(next, link.closing || mustYield ? now : heardAt + STALL_MS);
     return next;
   }
+}
+
+/**
+ * Returns whether a chunk may claim a collected tombstone while this peer stores the deleted value (rule
+ * "fresh purge"). A leader bucket that is behind its watermark accepts no writes from an outdated source.
+ */
+function needsPurge({ bucket, link }: Pull, claims: VersionVector, sent: VersionVector): boolean {
+  const { policy, gcWatermark, vector, lastPurge } = bucket;
+  if (policy.usesConsensus || gcWatermark.within(vector)) return false;
+  const absent = claims.intersect(gcWatermark).minus(vector).minus(sent);
+  return absent.size > 0 && !lastPurge?.permits(link, absent);
 }
 
 /**

@@ -8,6 +8,7 @@ import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
 import type { StoredBucket } from '../state/store-interface.js';
 import { ConflictIndex } from '../state/conflict-index.js';
 import { RecentTombstones } from '../state/recently-purged-tombstones.js';
+import type { PurgeRecord } from '../sync/purge-record.js';
 import { type ActiveSync, PeerBackoff } from '../sync/sync-fairness.js';
 import { RangeHashTree } from '../state/dot-hash-tree.js';
 
@@ -50,6 +51,8 @@ export interface BucketState {
    * buckets.
    */
   consistentFrom: number;
+  /** The last purge, while it may still permit claims in the GC watermark (rule "fresh purge"). */
+  lastPurge: PurgeRecord | undefined;
   readonly recentTombstones: RecentTombstones;
   /** The hash of the live entries. */
   readonly stateHash: SetHash;
@@ -103,6 +106,7 @@ export function openBucket(
     recentWriters: new RecentWriters(stored?.recentWriters),
     gcWatermark,
     consistentFrom: stored?.raftLog?.hardState.consistentFrom ?? 0,
+    lastPurge: undefined,
     recentTombstones: new RecentTombstones(gcWatermark),
     stateHash: hashTree.total,
     hashTree,

@@ -18,6 +18,7 @@ import {
   type RepairReport,
 } from '../core/repair-result.js';
 import type { Turn } from '../core/turn-context.js';
+import { PurgeRecord } from '../sync/purge-record.js';
 import { MAX_PASSES, ROUND_TRIP_COST_BYTES, STALL_MS, VERIFY_TIMEOUT_MS } from './limits.js';
 import { recordDifferences } from './report-differences.js';
 import { hasStarted, type RepairSession } from './session.js';
@@ -146,6 +147,7 @@ export class RepairInitiator {
     else {
       turn.raiseGcWatermark(bucket, session.start.gcWatermark);
       bucket.recentTombstones.unknown.merge(session.start.gcWatermark);
+      bucket.lastPurge = new PurgeRecord(bucket, session.link, session.start);
       this.#end(turn, session, 'done');
     }
   }

@@ -32,6 +32,12 @@ const [LIFECYCLE, QUERIES, COPIES, HANDOVER, STATE] = [
 
 const [ZONES, LAYOUT] = ['replica/broadcast/zone-routes', 'model/placement/layout'];
 
+const NO_FRESH_PURGE: SourcePatch = [
+  'replica/anti-entropy/delta-pull',
+  'absent.size > 0 && !lastPurge?.permits(link, absent)',
+  'false',
+];
+
 export const MUTANTS: readonly PlacementMutant[] = [
   mutant('unique ids: two definitions of a name get the same id', /mixed/, 3, [
     'replica/placement/bucket-changes',
@@ -244,11 +250,20 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'core.isVacating = true;',
     '',
   ]),
-  mutant('outdated source: a copy that has adopted a watermark pulls from any holder', /resurrected/, 203, [
-    'replica/anti-entropy/delta-source',
-    'dots.size > 0 && isAnnounced(dots)',
-    'false',
-  ]),
+  // A fresh purge alone protects a delta of one chunk, and this simulation has no longer ones.
+  mutant(
+    'outdated source: a copy that has adopted a watermark pulls from any holder',
+    /resurrected/,
+    203,
+    ['replica/anti-entropy/delta-source', 'dots.size > 0 && isAnnounced(dots)', 'false'],
+    NO_FRESH_PURGE,
+  ),
+  mutant(
+    'fresh purge: an adopted watermark permits claims after any write',
+    /resurrected/,
+    6653,
+    NO_FRESH_PURGE,
+  ),
   mutant(
     'next voters: any holder confirms the handover of a leader bucket',
     /unavailable|not converged/,
