@@ -16,13 +16,14 @@ const [PEERS, REPLICAS, BUCKET] = [6, 2, 'events'];
 /** Linux reports CPU time in ticks of 10 ms. */
 const MICROS_PER_TICK = 10_000;
 const PATIENT = { withinMs: 120_000, everyMs: 250 };
-const REPORT_EVERY_WRITES = 2_000;
+const REPORT_EVERY_CALLS = 2_000;
+const BATCH_SIZE = 100;
 
 const { writes, shards, concurrency, json } = new Command('npm run bench -- sharding')
   .description('Measures the storage, the CPU time and the rebalancing of a sharded bucket. Needs Linux.')
   .option(
     '--writes <n>',
-    'single writes of about 100 bytes, after half as many to warm up',
+    `single writes of about 100 bytes; a quarter as many batches of ${BATCH_SIZE} follow`,
     parsePositive,
     8_000,
   )
@@ -89,7 +90,7 @@ async function waitForSync({ peers }: Cluster): Promise<void> {
     );
 }
 
-/** Writes through the cluster client. The CPU time is that of all peers, until they are in sync. */
+/** Writes through the cluster client, first single keys and then batches. */
 async function measureWrites(cluster: Cluster, settings: object) {
   const { peers } = cluster;
   while (peers.length < PEERS) await startPeer(cluster);
@@ -100,32 +101,55 @@ async function measureWrites(cluster: Cluster, settings: object) {
   await waitForSync(cluster);
   report('the bucket is in place');
   await using db = await connect({ endpoints: peers.map(({ url }) => url), timeoutMs: 60_000 });
-  const warmUp = Math.ceil(writes / 2);
+  const bucket = db.bucket(BUCKET);
+  const single = await measureCalls(cluster, 'single writes', writes, (index) =>
+    bucket.set(buildKey('w', index), { ...buildValue(index) }),
+  );
+  const logBytes = peers.map(readLogBytes);
+  const keys = await Promise.all(peers.map(async (peer) => (await peer.status()).buckets[BUCKET]?.keys ?? 0));
+  // The hash tag keeps each batch within one shard.
+  const batched = await measureCalls(cluster, 'batches', Math.ceil(writes / 4), (index) =>
+    bucket.setMany(
+      Array.from({ length: BATCH_SIZE }, (_, row) => [buildKey(`{${index}}`, row), { ...buildValue(row) }]),
+    ),
+  );
+  return {
+    cpuMicrosPerWrite: single.cpuMicrosPerCall,
+    cpuMicrosPerBatchedWrite: batched.cpuMicrosPerCall / BATCH_SIZE,
+    writesPerSecond: single.callsPerSecond,
+    logBytes,
+    keys,
+    copies,
+  };
+}
+
+/** Makes `count` calls after a warm-up. The CPU time is that of all peers, until they are in sync. */
+async function measureCalls(
+  cluster: Cluster,
+  title: string,
+  count: number,
+  call: (index: number) => Promise<unknown>,
+) {
+  const warmUp = Math.ceil(count / 2);
   let [next, acknowledged] = [0, 0];
-  const write = async (count: number): Promise<void> => {
-    const end = next + count;
+  const runUntil = async (end: number): Promise<void> => {
     const run = async (): Promise<void> => {
-      for (let index = next; index < end; index = next) {
-        next++;
-        await db.set(buildKey('w', index), { ...buildValue(index) }, { bucket: BUCKET });
-        if (++acknowledged % REPORT_EVERY_WRITES === 0)
-          report(`${acknowledged} of ${warmUp + writes} writes`);
+      while (next < end) {
+        await call(next++);
+        if (++acknowledged % REPORT_EVERY_CALLS === 0)
+          report(`${acknowledged} of ${warmUp + count} ${title}`);
       }
     };
     await Promise.all(Array.from({ length: concurrency }, run));
     await waitForSync(cluster);
   };
-  await write(warmUp);
-  report('the warm-up is complete');
-  const [begin, cpuBefore] = [performance.now(), sum(peers.map(readCpuMicros))];
-  await write(writes);
-  report('the peers are in sync');
+  await runUntil(warmUp);
+  const [begin, cpuBefore] = [performance.now(), sum(cluster.peers.map(readCpuMicros))];
+  await runUntil(warmUp + count);
+  report(`the peers are in sync after the ${title}`);
   return {
-    cpuMicrosPerWrite: (sum(peers.map(readCpuMicros)) - cpuBefore) / writes,
-    writesPerSecond: (1000 * writes) / (performance.now() - begin),
-    logBytes: peers.map(readLogBytes),
-    keys: await Promise.all(peers.map(async (peer) => (await peer.status()).buckets[BUCKET]?.keys ?? 0)),
-    copies,
+    cpuMicrosPerCall: (sum(cluster.peers.map(readCpuMicros)) - cpuBefore) / count,
+    callsPerSecond: (1000 * count) / (performance.now() - begin),
   };
 }
 
@@ -157,7 +181,13 @@ const fairCopies = (shards * REPLICAS) / (PEERS + 1);
 const figures = [
   ['keys of the fullest peer', Math.max(...sharded.keys), Math.max(...full.keys), 0.45],
   ['log of the fullest peer, KiB', Math.max(...sharded.logBytes) / 1024, fullBytes / 1024, 0.45],
-  ['CPU of all peers per write, µs', sharded.cpuMicrosPerWrite, full.cpuMicrosPerWrite, 0.6],
+  ['CPU of all peers per single write, µs', sharded.cpuMicrosPerWrite, full.cpuMicrosPerWrite, 0.6],
+  [
+    'CPU of all peers per batched write, µs',
+    sharded.cpuMicrosPerBatchedWrite,
+    full.cpuMicrosPerBatchedWrite,
+    0.6,
+  ],
   ['shard copies moved by a new peer', sharded.movedCopies, fairCopies, 1.5],
 ] as const;
 const machine = describeMachine();
