@@ -25,6 +25,8 @@ export const PACKAGES = {
   etcd: 'etcd-server',
   ip: 'iproute2',
   buildah: 'buildah',
+  'nats-server': 'nats-server',
+  pg_ctlcluster: 'postgresql',
 } as const;
 
 /** The same for programs that come from conda-forge, because Debian has no recent package of them. */
