@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 
@@ -26,7 +26,9 @@ export const PACKAGES = {
   ip: 'iproute2',
   buildah: 'buildah',
   'nats-server': 'nats-server',
-  pg_ctlcluster: 'postgresql',
+  initdb: 'postgresql',
+  postgres: 'postgresql',
+  psql: 'postgresql',
 } as const;
 
 /** The same for programs that come from conda-forge, because Debian has no recent package of them. */
@@ -48,11 +50,16 @@ const CONDA_DIRECTORY = join(
 /** Debian installs server programs in these directories, which are only on the `PATH` of root. */
 const ADMIN_DIRECTORIES = ['/usr/sbin', '/sbin'];
 
+/** Debian installs each version of the PostgreSQL server in its own directory, outside the `PATH`. */
+const listPostgresDirectories = (root = '/usr/lib/postgresql'): string[] =>
+  existsSync(root) ? readdirSync(root).map((version) => join(root, version, 'bin')) : [];
+
 /** Returns the absolute path of a program, or `undefined` if the program is not installed. */
 export function findProgram(name: string): string | undefined {
   const directories = [
     ...(process.env['PATH'] ?? '').split(delimiter),
     ...ADMIN_DIRECTORIES,
+    ...listPostgresDirectories(),
     CONDA_DIRECTORY,
   ];
   return directories.map((directory) => join(directory, name)).find((file) => existsSync(file));
