@@ -6,6 +6,7 @@
  * record twice. Throw a `RumeurError` to give the operator a code and a hint. Its `details.retryAfterMs` sets
  * the minimum wait.
  */
+import type { Database } from '../contract/database.js';
 import type { Json } from '../contract/types/options.js';
 
 /** Identifies a record at the source and at the target. */
@@ -16,7 +17,10 @@ export interface RecordKey {
 
 /** The latest state of a key, after the transform. */
 export interface SinkRecord extends RecordKey {
-  /** Identifies this state of this key. A repeated delivery has the same id. It is URL-safe ASCII. */
+  /**
+   * Identifies this state of this key, in base64url. A repeated delivery has the same id, except in a new full
+   * copy. It is empty for a sink with `storesCheckpoint`, which needs no deduplication.
+   */
   readonly id: string;
   /** `undefined` if the target must delete the key: it was deleted, has expired or no longer matches. */
   readonly value: Json | Uint8Array | undefined;
@@ -39,6 +43,15 @@ export interface Fence {
 export interface SinkSession {
   /** The name of the connector. */
   readonly connector: string;
+  /** The database that the connector reads. Do not close it. */
+  readonly source: Database;
+  /** The source bucket or pattern, and the key prefix. */
+  readonly from: { readonly bucket: string; readonly prefix: string };
+  /**
+   * Returns the trimmed text of a file. The runner removes that text from logs and from the status.
+   * @throws `CONFIG_INVALID`
+   */
+  readonly readSecret: (path: string) => Promise<string>;
   /** Absent if the caller only reads the target. The sink must then change nothing there. */
   readonly fence?: Fence | undefined;
   /** Whether to replace a fence of another scope, because an operator has requested a resync. */
@@ -78,7 +91,10 @@ export interface Sink {
    * effect. Otherwise, the runner stores the checkpoint in the cluster, and delivery is at least once.
    */
   readonly storesCheckpoint?: boolean;
-  /** The largest batch that the sink accepts. The runner's own limit also applies. */
+  /**
+   * The largest batch that the sink accepts. The runner's own limit also applies. With `storesCheckpoint`, a
+   * batch can exceed both limits, because it must end at a cursor of the feed.
+   */
   readonly maxBatchRecords?: number;
   /**
    * Connects to the target. With `storesCheckpoint`, it also stores the fence and returns the checkpoint.

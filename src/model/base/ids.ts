@@ -13,6 +13,9 @@ export type LinkId = number & { readonly __brand: 'LinkId' };
 
 export const DEFAULT_BUCKET = 'default' as BucketName;
 
+/** The leader bucket that holds the locks and the state of connectors. */
+export const CONNECTORS_BUCKET = 'connectors' as BucketName;
+
 /** A nanoid: 126 random bits in a URL-safe alphabet. */
 const ID = /^[A-Za-z0-9_-]{21}$/;
 const BUCKET = /^[a-z0-9][a-z0-9_-]{0,63}$/;

@@ -1,0 +1,88 @@
+/**
+ * Reads and controls connectors through any peer. A request is stored in the state bucket, so it also reaches
+ * a runner that starts later. The reads need no leader, and may be stale.
+ */
+import type { Bucket, Database } from '../contract/database.js';
+import {
+  type ConnectorStatus,
+  connectorStatus,
+  type DeadLetter,
+  deadLetter,
+} from '../contract/schemas/connectors.js';
+import type { AbortOption } from '../contract/types/options.js';
+import { RumeurError } from '../model/base/errors.js';
+import { findStateBucket, toDeadLetterPrefix, toRequestKey, toStatusKey } from './state-bucket.js';
+
+/** A runner whose status is older than this is reported as stopped. */
+const MAX_STATUS_AGE_MS = 30_000;
+
+/** Lists the connectors that have run in the cluster, sorted by name. */
+export async function listConnectors(db: Database, options: AbortOption = {}): Promise<ConnectorStatus[]> {
+  const bucket = await findStateBucket(db, options);
+  const rows = (await bucket?.entries({ prefix: toStatusKey(''), ...options }).toArray()) ?? [];
+  return rows
+    .flatMap(({ value }) => connectorStatus.safeParse(value).data ?? [])
+    .map((status) => {
+      const age = Math.round(Date.now() - status.updatedAt);
+      if (age <= MAX_STATUS_AGE_MS && status.state !== 'stopped') return status;
+      return { ...status, state: 'stopped', lagMs: status.lagMs + Math.max(0, age), recordsPerSecond: 0 };
+    });
+}
+
+/** Returns the status of one connector. @throws `NOT_FOUND` if it has never run */
+export async function getConnector(
+  db: Database,
+  name: string,
+  options?: AbortOption,
+): Promise<ConnectorStatus> {
+  const all = await listConnectors(db, options);
+  const status = all.find((one) => one.name === name);
+  if (status) return status;
+  const names = all.map((one) => one.name);
+  throw new RumeurError('NOT_FOUND', `no connector named ${JSON.stringify(name)} has run in this cluster`, {
+    hint:
+      names.length > 0 ? `the connectors are: ${names.join(', ')}` : 'add it to "connectors" in the config',
+  });
+}
+
+/** Returns the state bucket of a connector that has run. @throws `NOT_FOUND` */
+export async function openState(db: Database, name: string, options: AbortOption): Promise<Bucket<unknown>> {
+  await getConnector(db, name, options);
+  const bucket = await findStateBucket(db, options);
+  if (bucket) return bucket;
+  throw new RumeurError('NOT_FOUND', 'the state bucket of the connectors has been deleted');
+}
+
+/** Lists the keys that a connector could not deliver, with their errors. @throws `NOT_FOUND` */
+export async function listDeadLetters(
+  db: Database,
+  name: string,
+  options: AbortOption = {},
+): Promise<DeadLetter[]> {
+  const bucket = await openState(db, name, options);
+  const rows = await bucket.entries({ prefix: toDeadLetterPrefix(name), ...options }).toArray();
+  return rows.flatMap(({ value }) => deadLetter.safeParse(value).data ?? []);
+}
+
+/** Requests a pause, which also lasts across restarts. @throws `NOT_FOUND`, the errors of `set` */
+export async function pauseConnector(db: Database, name: string, options: AbortOption = {}): Promise<void> {
+  await (await openState(db, name, options)).set(toRequestKey(name, 'pause'), true, options);
+}
+
+/** Ends a pause. @throws `NOT_FOUND`, the errors of `delete` */
+export async function resumeConnector(db: Database, name: string, options: AbortOption = {}): Promise<void> {
+  await (await openState(db, name, options)).delete(toRequestKey(name, 'pause'), options);
+}
+
+/**
+ * Requests a full copy, followed by a sweep of the keys that the source lacks. The runner also takes over a
+ * target that another cluster has used. @throws `NOT_FOUND`, the errors of `set`
+ */
+export async function resyncConnector(db: Database, name: string, options: AbortOption = {}): Promise<void> {
+  await (await openState(db, name, options)).set(toRequestKey(name, 'resync'), 'takeover', options);
+}
+
+/** Requests that the current value of each dead letter is delivered. @throws `NOT_FOUND`, the errors of `set` */
+export async function retryDeadLetters(db: Database, name: string, options: AbortOption = {}): Promise<void> {
+  await (await openState(db, name, options)).set(toRequestKey(name, 'retry'), true, options);
+}

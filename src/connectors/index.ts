@@ -1,0 +1,18 @@
+/** `rumeur/connectors`: replicates buckets into other stores. See docs/guides/connectors.md. */
+export type { ConnectorStatus, DeadLetter } from '../contract/schemas/connectors.js';
+export {
+  getConnector,
+  listConnectors,
+  listDeadLetters,
+  pauseConnector,
+  resumeConnector,
+  resyncConnector,
+  retryDeadLetters,
+} from './control.js';
+export type {
+  ConnectorDefinition,
+  ConnectorTransform,
+  SourceRecord,
+  TransformedRecord,
+} from './definition.js';
+export type * from './sink.js';

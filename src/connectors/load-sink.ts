@@ -1,0 +1,41 @@
+/** Loads the code that a definition names. Each sink is a separate module, which loads its own driver. */
+import { pathToFileURL } from 'node:url';
+import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import { type ConnectorTransform, isSink, type ParsedConnector } from './definition.js';
+import type { Sink } from './sink.js';
+
+/** @throws `CONFIG_INVALID` */
+export async function loadSink({ to }: ParsedConnector): Promise<Sink> {
+  if (isSink(to)) return to;
+  switch (to.type) {
+    case 'module':
+      return loadUserSink(to.module, to.options);
+  }
+}
+
+/** @throws `CONFIG_INVALID` */
+export const loadTransform = async ({
+  transform,
+}: ParsedConnector): Promise<ConnectorTransform | undefined> =>
+  typeof transform === 'string' ? ((await importFunction(transform)) as ConnectorTransform) : transform;
+
+async function loadUserSink(path: string, options: object): Promise<Sink> {
+  const sink = await (await importFunction(path))(options);
+  if (isSink(sink)) return sink;
+  throw new RumeurError('CONFIG_INVALID', `the default export of ${path} did not return a sink`, {
+    hint: 'return an object with a "write" method',
+  });
+}
+
+async function importFunction(path: string): Promise<(argument: object) => unknown> {
+  try {
+    const module = (await import(pathToFileURL(path).href)) as { default?: unknown };
+    if (typeof module.default !== 'function') throw new TypeError('its default export is not a function');
+    return module.default as (argument: object) => unknown;
+  } catch (cause) {
+    throw new RumeurError('CONFIG_INVALID', `cannot load ${path}: ${toRumeurError(cause).message}`, {
+      hint: 'correct the module or its path, then restart the runner',
+      cause,
+    });
+  }
+}
