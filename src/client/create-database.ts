@@ -59,6 +59,7 @@ const createAdmin = (guard: CallGuard): Admin => ({
   showBucket: (name, options) => guard.call(READ, 'showBucket', [name], options),
   updateBucket: (name, options) => guard.call(WRITE, 'updateBucket', [name], options),
   deleteBucket: (name, options) => guard.call(WRITE, 'deleteBucket', [name], options),
+  retainChanges: (consumer, options) => guard.call(WRITE, 'retainChanges', [consumer], options),
   getPeers: (options) => guard.call(READ, 'getPeers', [], options),
   addPeer: (url, options) => guard.call(WRITE, 'addPeer', [url], options, toNothing),
   removePeer: (peer, options) => guard.call(WRITE, 'removePeer', [peer], options),

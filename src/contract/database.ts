@@ -32,6 +32,8 @@ import type {
   MutationResult,
   PeerChange,
   ReadOptions,
+  RetainOptions,
+  RetainResult,
   ScanOptions,
   SetOptions,
   SetResult,
@@ -212,7 +214,8 @@ export interface KeyValueStore extends KeyReader {
    * @param options `since` is `now` (default), `start` to receive the current values first, or a cursor
    * @throws `ARGUMENT_INVALID`, `KEY_INVALID`, `BUCKET_UNKNOWN`; `CURSOR_EXPIRED` if a delete after the
    *   cursor may be missing from the peer's history of 5,000 deletes. In that case, discard what you have
-   *   read and restart with `since: 'start'`.
+   *   read and restart with `since: 'start'`. `details.reason` is `collected`, `behind` (the peer lacks
+   *   writes that precede the cursor, so a later attempt may succeed), `rollback` or `otherBucket`.
    */
   changes<T = Json>(options?: FeedOptions): AsyncStream<FeedItem<T>>;
 }
@@ -377,6 +380,15 @@ export interface Admin {
    * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`; `INVALID_STATE` for a bucket that only config files declare
    */
   deleteBucket(name: string, options?: AbortOption): Promise<BucketIdentity>;
+  /**
+   * Makes the holders of a bucket keep the deletes and expiries that follow the cursor `since`, across
+   * restarts. Read the feed from the cursor that this call returns. That feed delivers only writes that are
+   * on the peer's disk, and reports the expiries that the consumer has missed. Call this method regularly
+   * with the last processed cursor, to move the hold forward. See docs/guides/changes.md.
+   * @param consumer a name of 1 to 128 characters. Each consumer has one hold for each bucket.
+   * @throws the errors of `changes`; `OVERLOADED` if the bucket has 64 other consumers
+   */
+  retainChanges(consumer: string, options?: RetainOptions): Promise<RetainResult>;
   /** Lists the other known peers, whether or not they are currently connected, sorted by URL. */
   getPeers(options?: AbortOption): Promise<PeerInfo[]>;
   /** Connects to another peer, and reconnects to it after a restart. @param url a URL or `host:port` */

@@ -148,6 +148,10 @@ export class LocalEngine implements Engine {
     return this.supervisor.incarnation.loop?.whenApplied();
   }
 
+  async whenFlushed(): Promise<void> {
+    await this.supervisor.incarnation.loop?.whenFlushed();
+  }
+
   propose(bucket: BucketName, command: LeaderCommand, timeoutMs: number): Promise<ReplyTo<'command'>> {
     if (this.writeRefusal && (command.do === 'write' || command.do === 'lock')) throw this.writeRefusal;
     return this.#loop.command(bucket, command, timeoutMs);

@@ -66,6 +66,8 @@ export interface Engine {
   setWriteDependencies(bucket: BucketName, after: Dependencies | undefined): void;
   /** Resolves when all queued writes are readable or have failed. Returns `undefined` if none is queued. */
   whenApplied(): Promise<void> | undefined;
+  /** Resolves when all readable writes are on disk. Rejects if the store fails first. */
+  whenFlushed(): Promise<void>;
   /** Submits a command to the leader of a bucket. @throws the error in `failure`, if it is set */
   propose(bucket: BucketName, command: LeaderCommand, timeoutMs: number): Promise<ReplyTo<'command'>>;
   /** Sends a request to the replica and returns its reply. @throws the error in `failure`, if it is set */

@@ -161,6 +161,10 @@ export class ReplicaLoop {
     return this.#requests.whenApplied();
   }
 
+  whenFlushed(): Promise<void> {
+    return this.#storage.flushed();
+  }
+
   /** Sends a request other than a write to the replica. `ReplicaInput` documents each kind. */
   request<Q extends ReplicaRequest>(input: Q): Promise<ReplyTo<Q['kind']>> {
     return this.#openRequest((request) => this.enqueue({ ...input, request }));

@@ -70,6 +70,8 @@ const MATRIX: readonly Row[] = [
   ['rbR', ['entries', { ...mine, ...sets, after: 'a' }], 'GET /entries?bucket=sets&prefix=me/&reverse&after=z'],
   ['rbR', ['watch', { ...mine, since: 'start' }], 'GET /changes?bucket=carts&prefix=me/&since=start'],
   ['R', ['watch', carts], 'GET /%63hanges?bucket=carts'],
+  ['', ['retainChanges', 'x', mine], 'POST /consumers/x?bucket=carts&prefix=me/'],
+  ['l', ['retainChanges', 'x', { bucket: 'locks' }], 'POST /consumers/x?bucket=locks'],
   ['wbkW', ['delete', 'me/1', carts], 'DELETE /key/me/1?bucket=carts'],
   ['wbW', ['clear', { ...mine, from: 'a' }], 'DELETE /keys?bucket=carts&prefix=me/'],
   ['W', ['clear', { ...carts, from: 'me/', to: 'n' }], 'DELETE /keys?bucket=carts&prefix=m'],

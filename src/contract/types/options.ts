@@ -299,6 +299,23 @@ export interface FeedOptions extends BucketOption {
   readonly since?: string | undefined;
 }
 
+/** The options of `retainChanges`. */
+export interface RetainOptions extends FeedOptions {
+  /**
+   * For how many milliseconds the consumer may be absent or behind. The time counts from when the feed of the
+   * cursor was last up to date, and not from this call. 0 releases the hold. Default: one day.
+   */
+  readonly ttlMs?: number | undefined;
+}
+
+/** The result of `retainChanges`. */
+export interface RetainResult {
+  /** The same position as `since`, for a durable consumer. Pass it to `changes`. */
+  readonly cursor: string;
+  /** When the hold ends, in milliseconds since 1970. It is in the past if the cursor is older than `ttlMs`. */
+  readonly expiresAt: number;
+}
+
 /** An item of a change feed: a change, or a marker that the reader is up to date. */
 export type FeedItem<T = Json> =
   | (PeerChange<T> & { readonly upToDate?: never } & {

@@ -35,7 +35,7 @@ const MAX_STALE_EXPIRIES = 10_000;
  * Returns the expiry time of a key, in milliseconds since 1970. The result is 0 if the key has no value, and
  * `Infinity` if the value has no TTL.
  */
-const findKeyExpiry = (cell: Cell): number => findLastExpiry(withoutShadowed(cell).filter(hasValue));
+export const findKeyExpiry = (cell: Cell): number => findLastExpiry(withoutShadowed(cell).filter(hasValue));
 
 /**
  * An entry of the expiry queue. Entries with the same expiry time are sorted by `order`, which is their
@@ -74,6 +74,11 @@ export class ExpiryQueue {
   constructor(now: WallClock, onExpiry: (bucket: BucketName, key: string, at: number) => void) {
     this.#now = now;
     this.#onExpiry = onExpiry;
+  }
+
+  /** No queued expiry is earlier than this time, in milliseconds since 1970. */
+  get nextAt(): number {
+    return this.#queue.peek()?.at ?? Infinity;
   }
 
   /** Returns the number of unexpired values with a TTL in a bucket. */
@@ -178,7 +183,7 @@ export class ExpiryQueue {
   }
 
   #setTimer(): void {
-    const next = this.#queue.peek()?.at ?? Infinity;
+    const next = this.nextAt;
     if (next >= this.#timerAt) return;
     clearTimeout(this.#timer);
     this.#timerAt = next;
@@ -224,6 +229,7 @@ export class TtlTracker implements EngineListener {
   readonly #expiries: ExpiryQueue;
   readonly #listeners: ExpiryListener[] = [];
   #loaded: ReadableState | undefined;
+  #isLoading = false;
 
   constructor(engine: Engine) {
     this.#engine = engine;
@@ -249,10 +255,21 @@ export class TtlTracker implements EngineListener {
     const { state } = this.#engine;
     if (state === this.#loaded) return;
     this.#loaded = state;
-    this.#expiries
+    this.#isLoading = true;
+    void this.#expiries
       .load(state.view, this.#engine.buckets(), () => state.error !== undefined)
       // The error can be ignored. An unreadable store notifies the supervisor, which reopens the store.
-      .catch(() => undefined);
+      .catch(() => undefined)
+      .then(() => (this.#isLoading &&= state !== this.#loaded));
+  }
+
+  /**
+   * The time up to which the listeners have been notified of all expiries, in milliseconds since 1970. It is
+   * `undefined` until the stored TTLs are loaded. Values that expire before then may not be reported.
+   */
+  get emittedUpTo(): number | undefined {
+    this.load();
+    return this.#isLoading ? undefined : Math.floor(Math.min(this.#engine.now(), this.#expiries.nextAt - 1));
   }
 
   /**

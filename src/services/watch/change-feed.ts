@@ -2,7 +2,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { toRumeurError } from '../../model/base/errors.js';
 import type { FeedBatch } from '../../contract/types/watch-and-topic-events.js';
 import { DirtyKeyBuffer, type StartWatch } from './dirty-key-buffer.js';
-import { createCursorExpiredError } from './cursor-codec.js';
+import { createPeerBehindError } from './cursor-codec.js';
 import type { FeedState, FeedPage, FeedReader } from './feed-reader.js';
 
 /**
@@ -23,12 +23,16 @@ const POLL_MS = 50;
 
 /** Under load, changes within this window are sent as one batch. */
 const BATCH_WINDOW_MS = 10;
+/** A durable consumer needs a shorter window, because the wait for a flush already groups its changes. */
+const DURABLE_BATCH_WINDOW_MS = 1;
 
 /** The data source of a feed. */
 export interface FeedSource {
   /** @throws while the data cannot be read. The error is retryable if the failure is temporary. */
   readState(): FeedState;
   readonly watch: StartWatch;
+  /** Resolves when the data that has been read so far is on disk. */
+  whenFlushed?(): Promise<void>;
 }
 
 /**
@@ -69,8 +73,7 @@ async function* streamPages(
     const now = performance.now();
     if (read === 'ahead') {
       aheadSince ??= now;
-      if (now - aheadSince > catchUpTimeoutMs)
-        throw createCursorExpiredError('this peer lacks some of the writes that precede the cursor');
+      if (now - aheadSince > catchUpTimeoutMs) throw createPeerBehindError();
       await waitForChange(source, POLL_MS, signal);
       continue;
     }
@@ -78,6 +81,8 @@ async function* streamPages(
     const isDone = read?.isLast === true && read.rows.length === 0;
     const isQuiet = isDone && (isBehind || now - sentAt >= HEARTBEAT_MS);
     if (isQuiet || (read && read.rows.length > 0)) {
+      // A crash must not undo a write that a durable consumer has received.
+      if (reader.isDurable) await source.whenFlushed?.();
       // The cursor may refer to new writer tables. Wait until those tables are stored, because other peers
       // need them to decode the cursor.
       if (reader.storing) await reader.storing;
@@ -88,7 +93,8 @@ async function* streamPages(
       // No change can be missed, because there is no `await` between the read and the start of this wait.
       await waitForChange(source, read ? HEARTBEAT_MS - (now - sentAt) : POLL_MS, signal);
     }
-    const rest = read?.isLast === false ? 0 : BATCH_WINDOW_MS - (performance.now() - now);
+    const windowMs = reader.isDurable ? DURABLE_BATCH_WINDOW_MS : BATCH_WINDOW_MS;
+    const rest = read?.isLast === false ? 0 : windowMs - (performance.now() - now);
     await (rest > 0 ? sleep(rest) : nextTurn());
   }
 }

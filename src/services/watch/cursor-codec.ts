@@ -29,6 +29,18 @@ export interface FeedCursor {
   readonly initial: VersionVector;
   /** The unfinished scans, at most `MAX_SCANS`. The scan that got furthest comes first. */
   readonly scans?: readonly ScanProgress[];
+  /** Present if the reader is a durable consumer. */
+  readonly consumer?: ConsumerPosition | undefined;
+}
+
+/** The times in the cursor of a durable consumer, in milliseconds since 1970. */
+export interface ConsumerPosition {
+  /** When the consumer was last up to date. The time limit of its hold counts from here. */
+  readonly caughtUpAt: number;
+  /** The feed has reported every expiry up to this time. */
+  readonly expiredUpTo: number;
+  /** An unfinished scan for the expiries up to `upTo`. */
+  readonly scan?: { readonly upTo: number; readonly next: Dot };
 }
 
 /**
@@ -67,9 +79,9 @@ const MAX_WATERMARK_CHARACTERS = 120;
 
 /**
  * Encodes a cursor as opaque text that is valid on every peer. The format is
- * `bucket~checksum~covered~gcWatermark~initial`, followed by `~vector~stamp~dot` for each scan. The checksum
- * detects only accidental changes. That is enough, because a forged cursor affects only the client that sent
- * it.
+ * `bucket~checksum~covered~gcWatermark~initial`, followed by `~vector~stamp~dot` for each scan, and by one
+ * more part for a durable consumer. The checksum detects only accidental changes. That is enough, because a
+ * forged cursor affects only the client that sent it.
  * @param tables if given, the cursor is compact: each vector is encoded as a diff against its writer table,
  *   and a long watermark is omitted
  */
@@ -84,6 +96,7 @@ export function cursorToText(scope: FeedScope, cursor: FeedCursor, tables?: Tabl
     tables && gcWatermark.length > MAX_WATERMARK_CHARACTERS ? '' : gcWatermark,
     encode(tables?.has(initial) === true ? initial : initial.minus(covered)),
     ...scans.flatMap(({ vector, last }) => [encode(vector), stampToText(last.stamp), dotToText(last)]),
+    ...(cursor.consumer ? [formatConsumer(cursor.consumer)] : []),
   ];
   const body = parts.join('~');
   return `${toCursorBucket(scope.bucket)}~${computeChecksum(scope, body)}~${body}`;
@@ -109,6 +122,7 @@ export function cursorFromText(
   checkCursorBucket(bucket, scope.bucket);
   if (checksum !== computeChecksum(scope, parts.join('~')))
     throw createInvalidCursorError('it is truncated or modified, or belongs to another prefix');
+  const consumer = parts.length % 3 === 1 ? parseConsumer(parts.pop() ?? '') : undefined;
   const decode = (i: number): VersionVector | undefined => {
     const tableName = readTableName(parts[i] ?? '');
     const table = tableName === undefined ? undefined : findTable?.(tableName);
@@ -129,7 +143,21 @@ export function cursorFromText(
     if (!vector) return undefined;
     scans.push({ vector, last: { ...dotFromText(dot), stamp } });
   }
-  return { covered, gcWatermark, initial, scans };
+  return { covered, gcWatermark, initial, scans, consumer };
+}
+
+function formatConsumer({ caughtUpAt, expiredUpTo, scan }: ConsumerPosition): string {
+  const times = `${caughtUpAt}.${expiredUpTo}`;
+  return scan ? `${times}.${scan.upTo}.${dotToText(scan.next)}` : times;
+}
+
+function parseConsumer(text: string): ConsumerPosition {
+  const [, caughtUpAt, expiredUpTo, upTo, dot] =
+    /^(\d{1,15})\.(\d{1,15})(?:\.(\d{1,15})\.(.+))?$/.exec(text) ?? [];
+  if (caughtUpAt === undefined || (dot !== undefined && !isDotText(dot)))
+    throw createInvalidCursorError('it is malformed');
+  const times = { caughtUpAt: Number(caughtUpAt), expiredUpTo: Number(expiredUpTo) };
+  return dot === undefined ? times : { ...times, scan: { upTo: Number(upTo), next: dotFromText(dot) } };
 }
 
 /** A cursor needs no escaping in a URL, and `@` would need it. */
@@ -141,7 +169,7 @@ export function checkCursorBucket(given: string, expected: string): void {
   if (name !== toUserName(expected))
     throw createInvalidCursorError(`it belongs to the bucket ${JSON.stringify(name.slice(0, 64))}`);
   if (given !== toCursorBucket(expected))
-    throw createCursorExpiredError('it belongs to another bucket with this name');
+    throw createCursorExpiredError('otherBucket', 'it belongs to another bucket with this name');
 }
 
 const computeChecksum = ({ prefix }: FeedScope, body: string): string =>
@@ -152,7 +180,14 @@ export const createInvalidCursorError = (reason: string): RumeurError =>
     hint: 'pass "start", "now", or the last cursor exactly as you received it',
   });
 
-export const createCursorExpiredError = (reason: string): RumeurError =>
-  new RumeurError('CURSOR_EXPIRED', `the feed cannot resume from this cursor: ${reason}`, {
+export const createCursorExpiredError = (
+  reason: 'collected' | 'behind' | 'rollback' | 'otherBucket',
+  problem: string,
+): RumeurError =>
+  new RumeurError('CURSOR_EXPIRED', `the feed cannot resume from this cursor: ${problem}`, {
+    details: { reason },
     hint: 'discard the data read so far, then restart with the "since" option set to "start"',
   });
+
+export const createPeerBehindError = (): RumeurError =>
+  createCursorExpiredError('behind', 'this peer lacks some of the writes that precede the cursor');

@@ -3,8 +3,8 @@ import { memberKey } from '../../model/policies/set.js';
 import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
 
 /**
- * The maximum number of expirations buffered per reader. Further expirations are dropped, and the client must
- * detect them from the values' `expiresAt`.
+ * The maximum number of expirations buffered per reader. Further expirations are dropped. A durable consumer
+ * finds them by a scan, and any other client must detect them from the values' `expiresAt`.
  */
 const MAX_EXPIRATIONS = 20_000;
 /**
@@ -26,6 +26,8 @@ export interface BufferedChanges {
    * finds only writes.
    */
   readonly expirations: readonly RowChange[];
+  /** Whether `expirations` may be incomplete, because the watch has just started or the buffer was full. */
+  readonly hasGap: boolean;
   /** The store keys of all changes, or `undefined` if they are unknown. */
   readonly keys: ReadonlySet<string> | undefined;
 }
@@ -43,12 +45,13 @@ export class DirtyKeyBuffer {
 
   /** Returns the changes since the previous call. The first call starts the watch. */
   take(): BufferedChanges {
+    const hasGap = !this.#stop || this.#expirations.length === MAX_EXPIRATIONS;
     this.#stop ??= this.#watch((event) =>
       event instanceof RumeurError ? this.close() : this.#record(event),
     );
     const keys = this.#keys;
     this.#keys = new Set();
-    return { expirations: this.#expirations.splice(0), keys };
+    return { expirations: this.#expirations.splice(0), hasGap, keys };
   }
 
   #record(row: RowChange): void {

@@ -12,6 +12,7 @@ import {
   type FeedScope,
   type TablesByVector,
 } from './cursor-codec.js';
+import { ConsumerProgress } from './consumer-progress.js';
 import type { WriterTables } from './cursor-base-vectors.js';
 
 /**
@@ -48,6 +49,8 @@ export class FeedProgress {
    * `covered`. The `scans` field is present only until `resume` merges the scans into `covered`.
    */
   position: FeedCursor = this.#compact;
+  /** Present if the reader is a durable consumer. */
+  consumer: ConsumerProgress | undefined;
 
   /**
    * @param since `now`, `start` or a cursor
@@ -71,6 +74,7 @@ export class FeedProgress {
 
   #begin(cursor: FeedCursor): void {
     this.#compact = cursor;
+    this.consumer = cursor.consumer && new ConsumerProgress(cursor.consumer);
     this.position = { ...cursor, covered: cursor.covered.clone() };
   }
 
@@ -126,8 +130,10 @@ export class FeedProgress {
     if (this.#unresolved !== undefined) return this.#unresolved;
     const { covered, initial, gcWatermark, scans = [] } = this.position;
     const writers = Math.max(covered.size, initial.size, gcWatermark.size);
-    if (writers <= MAX_LISTED_WRITERS && scans.length === 0) return cursorToText(this.#scope, this.position);
-    return cursorToText(this.#scope, this.#compact, this.#tablesByVector);
+    const consumer = this.consumer?.position;
+    return writers <= MAX_LISTED_WRITERS && scans.length === 0
+      ? cursorToText(this.#scope, { ...this.position, consumer })
+      : cursorToText(this.#scope, { ...this.#compact, consumer }, this.#tablesByVector);
   }
 }
 

@@ -38,6 +38,8 @@ export interface FeedState {
   /** The number of values that this peer has purged during repair. */
   readonly repairRemoved: number;
   readonly now: ReadClock;
+  /** See `TtlTracker.emittedUpTo`. */
+  readonly emittedUpTo?: number | undefined;
 }
 
 /** The changes returned by one read, in the order of their writes. */
@@ -98,6 +100,11 @@ export class FeedReader {
     return this.#progress.position;
   }
 
+  /** Whether the reader is a durable consumer. It is known once `isAheadOf` has returned `false`. */
+  get isDurable(): boolean {
+    return this.#progress.consumer !== undefined;
+  }
+
   /** The cursor from which another reader can resume. */
   get cursor(): string {
     return this.#progress.toText();
@@ -122,7 +129,8 @@ export class FeedReader {
   }
 
   /** @throws `CURSOR_EXPIRED` */
-  read(state: FeedState, { expirations, keys }: BufferedChanges = UNKNOWN_CHANGES): FeedPage {
+  read(state: FeedState, buffered: BufferedChanges = UNKNOWN_CHANGES): FeedPage {
+    const { keys } = buffered;
     const { view, bucket, vectorRollbacks } = state;
     this.#progress.resume(view, bucket);
     const { covered } = this.#position;
@@ -134,10 +142,13 @@ export class FeedReader {
       ? listNewWrites(state, keys, covered)
       : scanMissing(view, bucket, covered, NO_SCAN_PROGRESS);
     if (!this.#canReportAllDeletes(state))
-      throw createCursorExpiredError('deletions made after the cursor have been garbage-collected');
+      throw createCursorExpiredError(
+        'collected',
+        'deletions made after the cursor have been garbage-collected',
+      );
     if (vectorRollbacks !== (this.#vectorRollbacks ??= vectorRollbacks))
-      throw createCursorExpiredError('two peers have written with the same writer id');
-    const expired = expirations.filter((row) => this.#isUnreportedExpiry(state, row));
+      throw createCursorExpiredError('rollback', 'two peers have written with the same writer id');
+    const expired = this.#takeExpiries(state, buffered);
     const hiddenOrShown = this.#takeVisibilityChanges(state);
     const collected = this.#listCollectedDeletes(state);
     const [rows, dots]: [RowChange[], Entry[]] = [[], []];
@@ -166,7 +177,21 @@ export class FeedReader {
       ...this.#takeCollectedDeletes(state, collected, isLast ? undefined : dots.at(-1)),
     ];
     if (bucket.policy.superseder === 'newer') rows.reverse();
-    return { rows: [...removals, ...hiddenOrShown, ...rows], isLast: isLast && !this.#visibility?.hasMore };
+    const { consumer } = this.#progress;
+    isLast &&= !this.#visibility?.hasMore && !consumer?.hasMore;
+    if (isLast && consumer) consumer.position = { ...consumer.position, caughtUpAt: Math.floor(state.now()) };
+    return { rows: [...removals, ...hiddenOrShown, ...rows], isLast };
+  }
+
+  #takeExpiries(state: FeedState, { expirations, hasGap }: BufferedChanges): RowChange[] {
+    const { view, bucket, now, emittedUpTo } = state;
+    const missed = this.#progress.consumer?.take(
+      { view, bucket, now: Math.floor(now()) },
+      this.#scope.prefix,
+      emittedUpTo,
+      hasGap,
+    );
+    return [...expirations, ...(missed ?? [])].filter((row) => this.#isUnreportedExpiry(state, row));
   }
 
   #takeVisibilityChanges({ view, bucket, now }: FeedState): RowChange[] {
@@ -185,7 +210,10 @@ export class FeedReader {
   #isUnreportedExpiry({ view, bucket }: FeedState, expiration: RowChange): boolean {
     const dot = dotFromText(expiration.version);
     const latest = withoutShadowed(view.get(bucket.name, expiration.key)).at(-1);
-    return this.#position.covered.covers(dot) && (!latest || isSameDot(latest, dot));
+    const { covered, initial } = this.#position;
+    // A compact cursor can omit a value that the reader has received, and the scan skips expiries in `initial`.
+    const mayHaveValue = covered.covers(dot) || (this.isDurable && initial.covers(dot));
+    return mayHaveValue && (!latest || isSameDot(latest, dot));
   }
 
   /** Whether every delete that the reader may have missed can still be reported. */
@@ -263,5 +291,5 @@ function listNewWrites({ view, bucket }: FeedState, keys: Iterable<string>, cove
   return bucket.policy.superseder === 'newer' ? rising.reverse() : rising;
 }
 
-const UNKNOWN_CHANGES: BufferedChanges = { expirations: [], keys: undefined };
+const UNKNOWN_CHANGES: BufferedChanges = { expirations: [], hasGap: true, keys: undefined };
 const NO_SCAN_PROGRESS: ReadonlyMap<WriterId, number> = new Map();

@@ -1,12 +1,13 @@
 import * as z from 'zod';
 import { RumeurError } from '../../model/base/errors.js';
 import { getBucket, type Options, pickOptions } from '../../contract/shared-options.js';
-import { defineArgument } from '../../contract/parameter-builders.js';
+import { MAX_TTL_MS } from '../../contract/limits.js';
+import { boundedString, defineArgument, integerOption } from '../../contract/parameter-builders.js';
 import { quote } from '../../contract/did-you-mean.js';
 import { checkKeyPart } from '../../contract/key-value-validation.js';
 import { type Caller, defineOperation, type Operation, type Subscriptions } from '../define-operation.js';
 import type { Reply } from '../../contract/operation.js';
-import { findStart, resolveStreamBucket } from './routed-streams.js';
+import { findStart, resolveStreamBucket, routeRetain } from './routed-streams.js';
 import type { BucketName } from '../../model/base/ids.js';
 
 const WATCH_ID = defineArgument({
@@ -15,6 +16,15 @@ const WATCH_ID = defineArgument({
   example: 'V1StGXR8_Z5jdHi6B-myT',
   schema: () => z.string(),
 });
+
+const CONSUMER = defineArgument({
+  name: 'consumer',
+  description: 'the name of a durable consumer of the change feed',
+  example: 'search-index',
+  schema: () => boundedString(128),
+});
+
+const DEFAULT_HOLD_MS = 86_400_000;
 
 export function getSubscriptions({ watches }: Caller): Subscriptions {
   if (watches) return watches;
@@ -90,4 +100,35 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
     },
   }),
   defineStopOperation('unwatch', 'ends a watch'),
+  defineOperation({
+    name: 'retainChanges',
+    summary: 'keeps the deletes and expiries after a cursor, until a durable consumer has read them',
+    args: [CONSUMER],
+    options: {
+      ...pickOptions('bucket', 'prefix', 'since'),
+      ttlMs: integerOption(
+        'for how many milliseconds the consumer may be absent or behind; 0 releases the hold; default: one day',
+        0,
+        MAX_TTL_MS,
+      ),
+    },
+    output: ({ reply }) =>
+      reply(
+        z.strictObject({
+          cursor: z.string().describe('the cursor from which the consumer reads the feed'),
+          expiresAt: z.number().describe('when the hold ends, in milliseconds since 1970'),
+        }),
+      ),
+    // A hold uses disk space on every holder of the bucket, and can replace the hold of another consumer.
+    access: 'admin',
+    resource: 'rangeContent',
+    http: { method: 'POST', path: '/consumers/{consumer}' },
+    handler: async ({ service }, [consumer], options) => {
+      const { prefix = '', since = 'now', ttlMs = DEFAULT_HOLD_MS } = options;
+      checkKeyPart(prefix, 'the prefix');
+      const scope = { bucket: getBucket(options), prefix };
+      return { value: await service.watch.retain(consumer, scope, since, ttlMs) };
+    },
+    route: routeRetain,
+  }),
 ];

@@ -9,7 +9,8 @@ import type { Reply } from '../../contract/operation.js';
 import { getBucket, pickOptions } from '../../contract/shared-options.js';
 import type { FeedBatch, RowChange } from '../../contract/types/watch-and-topic-events.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { Caller } from '../define-operation.js';
+import type { RetainResult } from '../../contract/types/options.js';
+import type { Caller, Router } from '../define-operation.js';
 import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { listStoredNames, toQualifiedName } from '../../model/placement/stored-names.js';
@@ -126,6 +127,23 @@ export async function findStart(
   const positions = splitCursor(scope.bucket, shards.length, since);
   return joinCursors(scope.bucket, await Promise.all(shards.map((stored, i) => find(stored, positions[i]))));
 }
+
+/** Routes `retainChanges` to a holder of each shard, and joins their cursors. */
+export const routeRetain: Router['route'] = async (operation, caller, args, options, name) => {
+  const bucket = resolveStreamBucket(caller, name, options.prefix);
+  const shards = listShards(caller, bucket);
+  if (!shards) return callHolder(operation, caller, args, { ...options, bucket });
+  const positions = splitCursor(bucket, shards.length, options.since ?? 'now');
+  const results = await Promise.all(
+    shards.map(async (stored, i) => {
+      const part = { ...options, bucket: stored, since: positions[i] as string };
+      return (await callHolder(operation, caller, args, part)).value as RetainResult;
+    }),
+  );
+  const cursors = results.map(({ cursor }) => cursor);
+  const expiresAt = Math.min(...results.map((result) => result.expiresAt));
+  return { value: { cursor: joinCursors(bucket, cursors), expiresAt } };
+};
 
 /**
  * Like `WatchService.changes`, at any peer. If a shard has no reachable holder, the iterator throws

@@ -1,3 +1,4 @@
+import type { Entry } from '../../model/entry.js';
 import { hasLive } from '../../model/cell.js';
 import { EPHEMERAL_EXPIRY } from '../../model/ephemeral-keys.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
@@ -50,6 +51,15 @@ export function toRowChange(
   if (siblings > 1) return { bucket, key, value, version, timestamp, siblings };
   return addMetadata({ bucket, key, value, version, timestamp }, visible.entry);
 }
+
+/** Returns the change that reports an expiry. @param entry the last write of the key */
+export const toExpiryRow = (stored: string, entry: Entry, expiresAt: number): RowChange => ({
+  bucket: toUserName(stored),
+  key: entry.key,
+  value: null,
+  expiresAt,
+  ...formatWriteId(entry),
+});
 
 /** Returns the current state of a key as a change, or `undefined` if the store has no entry for the key. */
 export function readRowChange(

@@ -4,25 +4,31 @@ import type { Engine, EngineListener } from '../../runtime/replica-engine-interf
 import type { ReadContext } from '../kv/reads/reader-provider.js';
 import type { TtlTracker } from '../kv/ttl-tracker.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
-import { readRowChange } from './row-change.js';
+import { ConsumerProgress, findRetainedSince, listHolds } from './consumer-progress.js';
+import { createPeerBehindError, type FeedScope } from './cursor-codec.js';
+import { FeedProgress } from './feed-progress.js';
+import { formatHold, toHoldKey } from '../../model/consumer-holds.js';
+import type { RetainResult } from '../../contract/types/options.js';
+import { readRowChange, toExpiryRow } from './row-change.js';
 import type { VisibilitySource } from './visibility-changes.js';
 import { createWatchEndedError, Watchers } from './watchers.js';
 import { WriterTables } from './cursor-base-vectors.js';
 import type { ReadClock } from '../../model/ttl.js';
 import type { KvDependencies } from '../kv/engines/bucket-engine.js';
 import { type BucketName, WRITERS_BUCKET } from '../../model/base/ids.js';
-import { formatWriteId } from '../kv/reads/rows.js';
 import type { RowChange, FeedBatch } from '../../contract/types/watch-and-topic-events.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
 import { findCopyError } from '../kv/reads/serving-copy.js';
-import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
+import { parseStoredName } from '../../model/placement/stored-names.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { FairShare } from '../../model/base/fair-share.js';
 
 /** Each pulled feed keeps one forwarded call waiting. This limit leaves half of those calls to others. */
 const MAX_PULLED_FEEDS = 8_192;
+/** Tombstone collection reads every hold of a bucket in each of its turns. */
+const MAX_HOLDS_PER_BUCKET = 64;
 
 /**
  * Delivers key changes in two ways: live to watchers, and through a change feed that resumes from a cursor.
@@ -64,13 +70,7 @@ export class WatchService implements EngineListener {
       now: () => performance.now(),
     });
     ttl.addListener((bucket, entry, expiresAt) =>
-      this.#watchers.emitRow(bucket, {
-        bucket: toUserName(bucket),
-        key: entry.key,
-        value: null,
-        expiresAt,
-        ...formatWriteId(entry),
-      }),
+      this.#watchers.emitRow(bucket, toExpiryRow(bucket, entry, expiresAt)),
     );
     ephemeral.addListener((bucket, key) => this.#emitCurrentState(bucket, key));
   }
@@ -135,8 +135,39 @@ export class WatchService implements EngineListener {
     const source: FeedSource = {
       readState: () => this.#readFeedState(bucket),
       watch: (listener) => this.watch(bucket, prefix, listener, listener),
+      whenFlushed: () => this.#engine.whenFlushed(),
     };
     return streamChanges(source, reader, signal);
+  }
+
+  /**
+   * Replaces the hold of a durable consumer on one stored bucket. See `Admin.retainChanges`.
+   * @throws `ARGUMENT_INVALID`, `CURSOR_EXPIRED`, `OVERLOADED`, and the errors of a write
+   */
+  async retain(consumer: string, scope: FeedScope, since: string, ttlMs: number): Promise<RetainResult> {
+    const { view, error } = this.#engine.state;
+    if (error) throw error;
+    const [bucket, now] = [this.#getServing(scope.bucket), Math.floor(this.#now())];
+    const progress = new FeedProgress(scope, bucket, since, this.#writerTables);
+    if (!progress.resolve()) throw createPeerBehindError();
+    const { position } = (progress.consumer ??= new ConsumerProgress({ caughtUpAt: now, expiredUpTo: now }));
+    const expiresAt = Math.min(now, position.caughtUpAt) + ttlMs;
+    const [state, key] = [{ view, bucket, now }, toHoldKey(bucket.name, consumer)];
+    const others = listHolds(state).filter((hold) => hold.key !== key);
+    if (expiresAt > now && others.length >= MAX_HOLDS_PER_BUCKET)
+      throw new RumeurError('OVERLOADED', `the bucket already has ${others.length} durable consumers`, {
+        hint: 'release an unused one: call retainChanges with its name and "ttlMs" set to 0',
+      });
+    const covered = progress.position.covered.clone();
+    covered.merge(progress.position.initial);
+    // A feed relies on this time, so it must not include values that were removed before the hold began.
+    const value = formatHold(covered, Math.max(position.expiredUpTo, findRetainedSince(state)));
+    const op = expiresAt > now ? { key, value, expiresAt } : { key, value: null };
+    await Promise.all([
+      this.#engine.write(WRITERS_BUCKET, [op], () => undefined),
+      this.#writerTables.writing,
+    ]);
+    return { cursor: progress.toText(), expiresAt };
   }
 
   /**
@@ -163,7 +194,8 @@ export class WatchService implements EngineListener {
     const error = this.#consensus.buckets.get(name)?.readError;
     if (error) throw error;
     const { vectorRollbacks, repairRemoved } = this.#engine.inspector.counters;
-    return { view, bucket: this.#engine.bucket(name), vectorRollbacks, repairRemoved, now: this.#now };
+    const [bucket, { emittedUpTo }] = [this.#engine.bucket(name), this.#ttl];
+    return { view, bucket, vectorRollbacks, repairRemoved, now: this.#now, emittedUpTo };
   }
 
   onChanges(list: ChangeList): void {
