@@ -8,6 +8,8 @@ import type { Sink } from './sink.js';
 export async function loadSink({ to }: ParsedConnector): Promise<Sink> {
   if (isSink(to)) return to;
   switch (to.type) {
+    case 'postgres':
+      return new (await import('./sinks/postgres.js')).PostgresSink(to);
     case 'module':
       return loadUserSink(to.module, to.options);
   }

@@ -7,4 +7,24 @@ const moduleOptions = z.strictObject({
   options: z.record(z.string(), z.unknown()).default({}).describe('The argument of that function.'),
 });
 
-export const sinkOptions = z.discriminatedUnion('type', [moduleOptions]);
+const postgresOptions = z
+  .strictObject({
+    type: z.literal('postgres'),
+    url: z.string().min(1).optional().describe('The URL of the database. Use urlFile if it has a password.'),
+    urlFile: z.string().min(1).optional().describe('A file that contains the URL of the database.'),
+    table: z
+      .string()
+      .regex(/^(\w{1,63}\.)?\w{1,63}$/, { error: 'a table name, or schema.table' })
+      .describe('The target table. The name is case-sensitive.'),
+    columns: z
+      .array(z.string().regex(/^(?!(bucket|key)$)\w{1,63}$/, { error: 'a column other than bucket and key' }))
+      .min(1)
+      .optional()
+      .describe('Writes these fields of each value to the columns of an existing table.'),
+  })
+  .refine(({ url, urlFile }) => (url === undefined) !== (urlFile === undefined), {
+    error: 'either url or urlFile',
+  });
+export type PostgresSinkOptions = z.output<typeof postgresOptions>;
+
+export const sinkOptions = z.discriminatedUnion('type', [postgresOptions, moduleOptions]);
