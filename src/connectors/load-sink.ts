@@ -10,6 +10,10 @@ export async function loadSink({ to }: ParsedConnector): Promise<Sink> {
   switch (to.type) {
     case 'postgres':
       return new (await import('./sinks/postgres.js')).PostgresSink(to);
+    case 'redis':
+      return new (await import('./sinks/redis.js')).RedisSink(to);
+    case 'nats':
+      return (await import('./sinks/nats.js')).createNatsSink(to);
     case 'module':
       return loadUserSink(to.module, to.options);
   }

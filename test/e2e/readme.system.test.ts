@@ -26,6 +26,7 @@ const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/guides/failover.md js': 'test/failover/client.slow.test.ts',
   'docs/guides/backup.md bash': 'test/backup/targets/s3.system.test.ts',
   'docs/guides/changes.md html': 'test/browser/feed.test.ts',
+  'docs/guides/connector-nats.md js': 'test/connectors/sinks/nats.system.test.ts',
   'docs/guides/kubernetes.md sh': 'test/kubernetes/cluster.long.test.ts',
   'docs/guides/kubernetes.md js': 'test/kubernetes/cluster.long.test.ts',
   'docs/guides/sidecar.md sh': 'test/kubernetes/cluster.long.test.ts',

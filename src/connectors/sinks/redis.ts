@@ -1,0 +1,189 @@
+/**
+ * Writes each record to the string `<keyPrefix><bucket>:<key>` in Redis or Valkey. A hash stores the fence
+ * and the checkpoint. One script checks the fence and applies a batch, so the effect is exactly-once.
+ */
+import { randomUUID } from 'node:crypto';
+import { whenAborted } from '../../contract/abort.js';
+import { isByteArray } from '../../contract/bytes-value.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { isBucketName } from '../../model/base/ids.js';
+import type { RecordKey, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
+import { importDriver } from './import-driver.js';
+import type { RedisSinkOptions } from './options.js';
+import { readTargetUrl } from './target-url.js';
+
+/** The default of the server setting `proto-max-bulk-len`. */
+const DEFAULT_MAX_VALUE_BYTES = 512 * 2 ** 20;
+
+/** Both scripts take the state hash as their first key, and scope, token and session as first arguments. */
+const CHECK_FENCE = `
+local scope, token, session, checkpoint =
+  unpack(redis.call('HMGET', KEYS[1], 'scope', 'token', 'session', 'checkpoint'))
+if scope and scope ~= ARGV[1] and not isTakeover then return redis.error_reply('OTHERSCOPE refused') end
+if scope == ARGV[1] and tonumber(token) > tonumber(ARGV[2]) then return redis.error_reply('FENCED refused') end`;
+
+const OPEN = `local isTakeover = ARGV[4] == 'true' ${CHECK_FENCE}
+redis.call('HSET', KEYS[1], 'scope', ARGV[1], 'token', ARGV[2], 'session', ARGV[3])
+if scope == ARGV[1] then return checkpoint end
+redis.call('HDEL', KEYS[1], 'checkpoint')`;
+
+/**
+ * The session id refuses a delayed batch from an earlier connection of the same runner, and a batch for a
+ * server that has lost its data. Each record has two arguments: its expiry (or `keep` or `delete`) and value.
+ */
+const WRITE = `local isTakeover = false ${CHECK_FENCE}
+if session ~= ARGV[3] then return redis.error_reply('ERR the checkpoint was deleted or has a new owner') end
+for i = 2, #KEYS do
+  local expiry, value = ARGV[2 * i + 1], ARGV[2 * i + 2]
+  if expiry == 'delete' then redis.call('DEL', KEYS[i])
+  elseif expiry == 'keep' then redis.call('SET', KEYS[i], value)
+  else redis.call('SET', KEYS[i], value, 'PXAT', expiry) end
+end
+redis.call('HSET', KEYS[1], 'checkpoint', ARGV[4])`;
+
+type RedisArgument = string | Buffer;
+
+export class RedisSink implements Sink {
+  readonly storesCheckpoint = true;
+  readonly #options: RedisSinkOptions;
+  #prefix = '';
+  #stateKey = '';
+  #scanPattern = '';
+  #fenceArguments: string[] = [];
+  #maxValueBytes = DEFAULT_MAX_VALUE_BYTES;
+  #sendCommand: ((args: RedisArgument[]) => Promise<unknown>) | undefined;
+  #disconnect: (() => void) | undefined;
+
+  constructor(options: RedisSinkOptions) {
+    this.#options = options;
+  }
+
+  async open(session: SinkSession): Promise<string | undefined> {
+    const { connector, from, fence, isTakeover } = session;
+    this.#prefix = this.#options.keyPrefix ?? `${connector}:`;
+    // No bucket name contains "#", so this key cannot belong to a record.
+    this.#stateKey = `${this.#prefix}#connector:${connector}`;
+    this.#scanPattern = `${escapeGlob(this.#prefix)}${from.bucket}:${escapeGlob(from.prefix)}*`;
+    await this.#connect(session);
+    if (!fence) return undefined;
+    // Hosted servers often disable CONFIG. The default limit applies then.
+    const setting = await this.#send<Buffer[]>(['CONFIG', 'GET', 'proto-max-bulk-len']).catch(() => []);
+    this.#maxValueBytes = Number(setting[1] ?? DEFAULT_MAX_VALUE_BYTES);
+    this.#fenceArguments = [fence.scope, String(fence.token), randomUUID()];
+    const command = ['EVAL', OPEN, '1', this.#stateKey, ...this.#fenceArguments, String(isTakeover)];
+    return (await this.#send<Buffer | null>(command))?.toString();
+  }
+
+  async write({ records, checkpoint }: SinkBatch): Promise<RejectedRecord[]> {
+    const keys = [this.#stateKey];
+    const args: RedisArgument[] = [...this.#fenceArguments, checkpoint];
+    const rejected: RejectedRecord[] = [];
+    for (const record of records) {
+      const value = encodeRedisValue(record);
+      if (Buffer.byteLength(value) > this.#maxValueBytes) {
+        const message = `the value exceeds the limit of Redis, which is ${this.#maxValueBytes} bytes`;
+        const hint = 'raise proto-max-bulk-len, or shorten the value in a transform; then retry the record';
+        rejected.push({ record, error: new RumeurError('RECORD_REJECTED', message, { hint }) });
+      }
+      keys.push(this.#toRedisKey(record));
+      args.push(record.value === undefined ? 'delete' : String(toExpiry(record) ?? 'keep'), value);
+    }
+    if (rejected.length === 0) await this.#send(['EVAL', WRITE, String(keys.length), ...keys, ...args]);
+    return rejected;
+  }
+
+  async *scan(): AsyncIterable<RecordKey[]> {
+    let cursor = '0';
+    do {
+      const command = ['SCAN', cursor, 'MATCH', this.#scanPattern, 'COUNT', '1000', 'TYPE', 'string'];
+      const [next, names] = await this.#send<[Buffer, Buffer[]]>(command);
+      cursor = next.toString();
+      yield names.flatMap((name) => {
+        const [, bucket, key = ''] = /^(.*?):(.+)$/s.exec(name.toString().slice(this.#prefix.length)) ?? [];
+        return isBucketName(bucket) ? [{ bucket, key }] : [];
+      });
+    } while (cursor !== '0');
+  }
+
+  async compare(records: readonly SinkRecord[]): Promise<{ record: SinkRecord; isMissing: boolean }[]> {
+    const results = records.map(async (record) => {
+      const key = this.#toRedisKey(record);
+      // Unlike GET, MGET does not fail on a key of another type.
+      const [[stored], expiry] = await Promise.all([
+        this.#send<[Buffer | null]>(['MGET', key]),
+        this.#send<number>(['PEXPIRETIME', key]),
+      ]);
+      const isLive = record.value !== undefined && (record.expiresAt ?? Infinity) > Date.now();
+      if (stored === null) return isLive ? [{ record, isMissing: true }] : [];
+      const hasValue = record.value !== undefined && stored.equals(Buffer.from(encodeRedisValue(record)));
+      return hasValue && expiry === (toExpiry(record) ?? -1) ? [] : [{ record, isMissing: false }];
+    });
+    return (await Promise.all(results)).flat();
+  }
+
+  close(): Promise<void> {
+    this.#disconnect?.();
+    this.#disconnect = this.#sendCommand = undefined;
+    return Promise.resolve();
+  }
+
+  async #connect(session: SinkSession): Promise<void> {
+    const { createClient, RESP_TYPES } = await importDriver('redis', () => import('redis'));
+    const url = await readTargetUrl(this.#options, session, ['redis:', 'rediss:']);
+    session.signal.throwIfAborted();
+    // The runner reconnects through `open`, because a restarted server may have an older checkpoint.
+    const client = createClient({ url: url.href, RESP: 2, socket: { reconnectStrategy: false } });
+    // The pending or next command reports the failure.
+    client.on('error', () => undefined);
+    const destroy = (): void => {
+      if (client.isOpen) client.destroy();
+    };
+    const cancel = whenAborted(session.signal, destroy);
+    this.#disconnect = () => {
+      cancel();
+      destroy();
+    };
+    const typeMapping = { [RESP_TYPES.BLOB_STRING]: Buffer };
+    this.#sendCommand = (args) => client.sendCommand(args, { typeMapping });
+    await client.connect().catch(throwRedisError);
+  }
+
+  async #send<T>(args: RedisArgument[]): Promise<T> {
+    if (!this.#sendCommand) throw new RumeurError('CLOSED', 'the Redis sink is not open');
+    return (await this.#sendCommand(args).catch(throwRedisError)) as T;
+  }
+
+  #toRedisKey({ bucket, key }: RecordKey): string {
+    return `${this.#prefix}${bucket}:${key}`;
+  }
+}
+
+const escapeGlob = (text: string): string => text.replace(/[\\*?[\]]/g, '\\$&');
+
+function encodeRedisValue({ value }: SinkRecord): RedisArgument {
+  if (value === undefined) return '';
+  return isByteArray(value) ? Buffer.from(value) : JSON.stringify(value);
+}
+
+/** Returns a time that Redis accepts. A script has no rollback, so none of its commands may fail. */
+const toExpiry = ({ expiresAt }: SinkRecord): number | undefined =>
+  expiresAt === undefined ? undefined : Math.min(Math.max(Math.ceil(expiresAt), 1), Number.MAX_SAFE_INTEGER);
+
+function throwRedisError(cause: unknown): never {
+  const { message } = toRumeurError(cause);
+  if (message.startsWith('FENCED'))
+    throw new RumeurError('CONNECTOR_FENCED', 'a newer runner of this connector writes to Redis');
+  if (message.startsWith('OTHERSCOPE'))
+    throw new RumeurError('CONNECTOR_FENCED', 'a connector of another cluster writes to these Redis keys', {
+      hint: 'choose another "keyPrefix", or run "connector resync" to take the keys over',
+    });
+  if (/^(WRONGPASS|NOAUTH|NOPERM|WRONGTYPE|CROSSSLOT|MOVED|ERR (AUTH|DB|unknown|The user))/.test(message))
+    throw new RumeurError('TARGET_INVALID', `Redis refused the connector: ${message}`, {
+      hint: 'check the URL and the permissions of its user; the server must be Redis 7 or later, not a cluster',
+      cause,
+    });
+  throw new RumeurError('TARGET_FAILED', `the request to Redis failed: ${message}`, {
+    hint: 'check that the server is running, is the primary and has free memory; the connector retries',
+    cause,
+  });
+}

@@ -1,0 +1,19 @@
+import { RumeurError } from '../../model/base/errors.js';
+import type { SinkSession } from '../sink.js';
+
+/**
+ * Returns the URL from the option `url` or `urlFile`.
+ * @throws `CONFIG_INVALID`, which does not quote the URL, because it may contain a password
+ */
+export async function readTargetUrl(
+  { url = '', urlFile }: { readonly url?: string | undefined; readonly urlFile?: string | undefined },
+  { readSecret }: SinkSession,
+  protocols: readonly string[],
+): Promise<URL> {
+  const text = urlFile === undefined ? url : await readSecret(urlFile);
+  const parsed = URL.canParse(text) ? new URL(text) : undefined;
+  if (parsed && protocols.includes(parsed.protocol)) return parsed;
+  throw new RumeurError('CONFIG_INVALID', 'the URL of the target is not valid', {
+    hint: `start it with ${protocols.join('// or ')}//, and percent-encode special characters in a password`,
+  });
+}

@@ -1,0 +1,111 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { jetstreamManager, type StoredMsg } from '@nats-io/jetstream';
+import { spawn } from 'node:child_process';
+import { eventually } from '../../tools/eventually.js';
+import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.js';
+import { NatsServer } from '../../tools/nats-server.js';
+import { createRecord, describeSink, SinkFixture, type SinkHarness, WRONG_SECRET } from './sink.suite.js';
+
+const nats = new NatsServer();
+beforeAll(() => nats.start());
+afterAll(() => nats.stop());
+
+const readMessages = (): Promise<StoredMsg[]> =>
+  nats.withConnection(async (connection) => {
+    const { streams } = await jetstreamManager(connection);
+    const { state } = await streams.info('SHOP');
+    const messages = Array.from({ length: state.last_seq }, (_, i) =>
+      streams.getMessage('SHOP', { seq: i + 1 }),
+    );
+    return (await Promise.all(messages)).filter((message) => message !== null);
+  });
+
+async function readState(): Promise<Map<string, unknown>> {
+  const state = new Map<string, unknown>();
+  for (const message of await readMessages()) {
+    const name = decodeURIComponent(message.subject.split('.').slice(1).join(':'));
+    const event = message.header.get('Rumeur-Event');
+    if (event === 'set') state.set(name, message.json());
+    if (event === 'delete') state.delete(name);
+  }
+  return state;
+}
+
+const harness: SinkHarness = {
+  storesCheckpoint: false,
+  canScan: false,
+  async createTarget() {
+    await nats.withConnection(async (connection) => {
+      const { streams } = await jetstreamManager(connection);
+      for (const name of await streams.names().next()) await streams.delete(name);
+      await streams.add({ name: 'SHOP', subjects: ['shop.>'], max_msg_size: 10_000 });
+    });
+    const to = { type: 'nats', url: nats.url, subject: 'shop' };
+    const toWithWrongSecret = { ...to, url: nats.url.replace(nats.password, WRONG_SECRET) };
+    return { to, toWithWrongSecret, rejectedValue: 'x'.repeat(10_000), read: readState };
+  },
+  async interrupt(during) {
+    await nats.kill();
+    await during().finally(() => nats.start());
+  },
+};
+
+describeSink('nats', harness);
+
+describe('in JetStream', () => {
+  const fixture = new SinkFixture(harness);
+
+  test('a record that two runners deliver is stored once, with its metadata', async () => {
+    const records = [createRecord('a.b', Uint8Array.of(0, 255), { expiresAt: 1234 })];
+    for (let i = 0; i < 2; i++) await (await fixture.open()).sink.write({ checkpoint: '1', records });
+    const messages = (await readMessages()).map(({ subject, data, header }) => [
+      subject,
+      [...data],
+      ...['Rumeur-Version', 'Rumeur-Expires-At', 'Content-Type'].map((name) => header.get(name)),
+    ]);
+    expect(messages).toEqual([['shop.suite-a.a%2Eb', [0, 255], 'v1', '1234', 'application/octet-stream']]);
+  });
+
+  test('a message above the limit of the server is rejected', async () => {
+    const { sink } = await fixture.open();
+    const records = [createRecord('large', 'x'.repeat(2 ** 20))];
+    expect(await sink.write({ checkpoint: '1', records })).toMatchObject([
+      { error: { code: 'RECORD_REJECTED' } },
+    ]);
+  });
+
+  test('a subject without a stream is a named error', async () => {
+    const { sink } = await fixture.open({}, { ...fixture.target.to, subject: 'other' });
+    await expect(sink.write({ checkpoint: '1', records: [createRecord('a', 1)] })).rejects.toMatchObject({
+      code: 'TARGET_INVALID',
+      message: expect.stringContaining('"other.>"'),
+    });
+  });
+
+  test('the consumer in the guide applies deletes, and sweeps after a full copy', async () => {
+    const { sink } = await fixture.open();
+    const bucket = 'orders';
+    const write = (key: string, value?: number): Promise<unknown> =>
+      sink.write({ checkpoint: '1', records: [createRecord(key, value, { bucket })] });
+    await write('stale', 1);
+    await sink.mark?.({ type: 'copyStarted', id: 'start', bucket });
+    for (const key of ['paid/1.a', 'deleted']) await write(key, 2);
+    await write('deleted');
+    await sink.mark?.({ type: 'copyFinished', id: 'finish', bucket });
+    const program = parseCodeBlocks(readPage('docs/guides/connector-nats.md')).find(
+      ({ language }) => language === 'js',
+    );
+    const env = { ...process.env, NATS_SERVER: new URL(nats.url).host, NATS_PASSWORD: nats.password };
+    const child = spawn(process.execPath, ['--input-type=module', '-e', program?.text ?? ''], {
+      cwd: ROOT,
+      env,
+    });
+    let output = '';
+    for (const stream of [child.stdout, child.stderr])
+      stream.on('data', (data: Buffer) => (output += data.toString()));
+    await eventually('the consumer has printed six states', () => output.split('\n').length > 6).finally(() =>
+      child.kill(),
+    );
+    expect(output.split('\n')[5]).toBe("copyFinished Map(1) { 'paid/1.a' => 2 }");
+  });
+});

@@ -1,0 +1,84 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { RedisServer } from '../../tools/redis-server.js';
+import { createRecord, describeSink, SinkFixture, type SinkHarness, WRONG_SECRET } from './sink.suite.js';
+
+const redis = new RedisServer();
+beforeAll(() => redis.start());
+afterAll(() => redis.stop());
+
+/** Contains the special characters of a SCAN pattern. */
+const keyPrefix = '[app]*:';
+
+const harness: SinkHarness = {
+  storesCheckpoint: true,
+  canScan: true,
+  async createTarget() {
+    await redis.command('FLUSHALL');
+    const to = { type: 'redis', url: redis.url, keyPrefix };
+    const toWithWrongSecret = { ...to, url: redis.url.replace(redis.password, WRONG_SECRET) };
+    return { to, toWithWrongSecret, read: () => redis.readRecords(keyPrefix) };
+  },
+  async interrupt(during) {
+    await redis.kill();
+    await during().finally(() => redis.start());
+  },
+};
+
+describeSink('redis', harness);
+
+describe('in Redis', () => {
+  const fixture = new SinkFixture(harness);
+
+  test('a key has the expiry of its latest record', async () => {
+    const { sink } = await fixture.open();
+    const later = Date.now() + 3_600_000;
+    for (const [expiresAt, expected] of [
+      [later - 0.5, later],
+      [undefined, -1],
+      [-5, -2],
+    ]) {
+      await sink.write({ checkpoint: '1', records: [createRecord('a', 1, { expiresAt })] });
+      await redis.command('GET', `${keyPrefix}suite-a:a`);
+      expect(await redis.command('PEXPIRETIME', `${keyPrefix}suite-a:a`)).toBe(expected);
+    }
+  });
+
+  test('the default prefix is the name of the connector, and a scan omits the keys of others', async () => {
+    const { sink } = await fixture.open({}, { type: 'redis', url: redis.url });
+    await redis.command('MSET', 'suite-a:x', '1', `${fixture.connector}:other:x`, '1');
+    await sink.write({ checkpoint: '1', records: [createRecord('a', 'text')] });
+    expect(await redis.command('GET', `${fixture.connector}:suite-a:a`)).toBe('"text"');
+    const keys = [];
+    for await (const page of sink.scan?.() ?? []) keys.push(...page);
+    expect(keys).toEqual([{ bucket: 'suite-a', key: 'a' }]);
+  });
+
+  test('the loss of all data fails the next batch, and discards the checkpoint', async () => {
+    const { sink } = await fixture.open();
+    await sink.write({ checkpoint: '1', records: [] });
+    await redis.command('FLUSHALL');
+    await expect(sink.write({ checkpoint: '2', records: [] })).rejects.toMatchObject({
+      code: 'TARGET_FAILED',
+    });
+    expect((await fixture.open()).checkpoint).toBeUndefined();
+  });
+
+  test('an oversized value is rejected, and its batch writes nothing', async () => {
+    await redis.command('CONFIG', 'SET', 'proto-max-bulk-len', '1mb');
+    const { sink } = await fixture.open();
+    const records = [createRecord('small', 1), createRecord('large', 'é'.repeat(2 ** 19))];
+    expect(await sink.write({ checkpoint: '1', records })).toMatchObject([
+      { record: { key: 'large' }, error: { code: 'RECORD_REJECTED' } },
+    ]);
+    await fixture.expectState({});
+    expect((await fixture.open()).checkpoint).toBeUndefined();
+  });
+
+  test('a malformed URL is reported without its password', async () => {
+    const opening = fixture.open({}, { type: 'redis', url: `redis://:${WRONG_SECRET}/@host:port` });
+    await expect(opening).rejects.toMatchObject({
+      code: 'CONFIG_INVALID',
+      message: expect.not.stringContaining(WRONG_SECRET),
+    });
+  });
+});
