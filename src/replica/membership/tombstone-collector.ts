@@ -1,6 +1,8 @@
 import type { Entry } from '../../model/entry.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
 import { pairs } from '../../model/base/intervals.js';
+import { WRITERS_BUCKET } from '../../model/base/ids.js';
+import { type ConsumerHold, parseHolds, toHoldPrefix } from '../../model/consumer-holds.js';
 import { getExpiry, MAX_RETENTION_MS, MIN_RETENTION_MS } from '../../model/ttl.js';
 import { type Stamp, createStamp } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
@@ -8,6 +10,7 @@ import type { DurableWatermarkPublisher } from './durable-watermark-publisher.js
 import type { BucketState } from '../core/bucket-state.js';
 import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
 import { invalidateShadowedBy } from '../state/invalidate-stale-renewals.js';
+import { isFragmented } from '../state/vector-limits.js';
 import type { MemberTable } from './member-table.js';
 import type { MembershipSync } from './membership-sync.js';
 import type { Turn } from '../core/turn-context.js';
@@ -26,6 +29,8 @@ const FULL_SCAN_MS = 60_000;
 interface Collectable {
   readonly dots: VersionVector;
   readonly upTo: Stamp | undefined;
+  /** A durable consumer needs the values that expire after this time, in milliseconds since 1970. */
+  readonly heldAfter: number;
 }
 
 /** Tracks which tombstones of a bucket have been scanned, so that they are not scanned twice. */
@@ -45,6 +50,8 @@ interface Progress {
  * First, every member has announced that it has the tombstone on disk. Second, this peer has every write that
  * any member has announced. Without the second condition, an older write could arrive later and resurrect the
  * key.
+ *
+ * It also keeps what a durable consumer of the change feed has not read (see "Consumer holds" there).
  *
  * The GC watermark records which tombstones may have been removed.
  */
@@ -123,10 +130,25 @@ export class TombstoneCollector {
     const hasNoMembers = announced.length === 0;
     const vectors = hasNoMembers ? this.#listRemoteVectors(bucket) : announced;
     if (!vectors.every((vector) => vector.within(bucket.vector))) return undefined;
+    // A hold only narrows the result. Unlike an announcement, it may cover writes that this peer lacks.
+    const holds = this.#listHolds(turn, bucket);
+    const limits = [...vectors, ...holds.map(({ covered }) => covered)];
+    const dots = limits.reduce((all, vector) => all.intersect(vector), bucket.vector.clone());
+    // The cursor of a slow consumer can have so many gaps that the GC watermark would not fit in a message.
+    if (holds.length > 0 && isFragmented(dots)) return undefined;
     return {
-      dots: vectors.reduce((all, vector) => all.intersect(vector), bucket.vector.clone()),
+      dots,
+      heldAfter: Math.min(...holds.map(({ expiredUpTo }) => expiredUpTo)),
       upTo: hasNoMembers ? createStamp(turn.wall - this.#core.options.evictAfterMs) : undefined,
     };
+  }
+
+  /** Lists the holds of the bucket's durable consumers. */
+  #listHolds(turn: Turn, { name }: BucketState): ConsumerHold[] {
+    // A hold has a TTL, so it counts as a tombstone of the system bucket.
+    if (!this.#core.buckets.get(WRITERS_BUCKET)?.tombstones) return [];
+    const cells = this.#core.view.cells(WRITERS_BUCKET, { prefix: toHoldPrefix(name) });
+    return parseHolds(cells, turn.wall + getClockOffset(this.#core, turn));
   }
 
   #listRemoteVectors(bucket: BucketState): VersionVector[] {
@@ -141,7 +163,8 @@ export class TombstoneCollector {
     const progress = this.#progress.get(bucket);
     if (!collectable || !progress) return false;
     let [scanned, dropped, upTo] = [0, 0, bucket.droppedUpTo];
-    const expiredUpTo = this.#horizon.read(turn, this.#core.members.hasOthers || this.#core.links.size > 0);
+    const horizon = this.#horizon.read(turn, this.#core.members.hasOthers || this.#core.links.size > 0);
+    const expiredUpTo = Math.min(horizon, collectable.heldAfter);
     for (const row of this.#scanCandidates(bucket, progress, collectable)) {
       if (scanned++ === MAX_SCANNED_PER_TURN) break;
       if (isIdempotencyRecordKey(row.key)) continue;

@@ -1,6 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { streamChanges } from '../../../../src/services/watch/change-feed.js';
 import { cursorFromText, cursorToText } from '../../../../src/services/watch/cursor-codec.js';
+import { DirtyKeyBuffer } from '../../../../src/services/watch/dirty-key-buffer.js';
 import { type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.js';
 import type { RowChange } from '../../../../src/contract/types/watch-and-topic-events.js';
 import type { BucketName, WriterId } from '../../../../src/model/base/ids.js';
@@ -122,6 +123,28 @@ describe('FeedReader', () => {
     expect((await first).value).toMatchObject({ rows: [], isUpToDate: true });
     await expect(streamChanges(source, resumeFrom(upTo(6)), signal, 60).next()).rejects.toMatchObject({
       code: 'CURSOR_EXPIRED',
+      details: { reason: 'behind' },
     });
+  });
+
+  test('gives a durable consumer a batch only after a flush, and fails if the flush fails', async () => {
+    const state = { ...buildFeedState(upTo(4)), emittedUpTo: 0 };
+    const whenFlushed = (): Promise<void> => Promise.reject(new Error('the disk has failed'));
+    const source = { readState: () => state, watch: () => () => undefined, whenFlushed };
+    const consumer = { caughtUpAt: 0, expiredUpTo: 0 };
+    const since = cursorToText(SCOPE, { covered: NONE, gcWatermark: NONE, initial: NONE, consumer });
+    const { signal } = new AbortController();
+    await streamChanges(source, resumeFrom(NONE), signal).next();
+    const durable = streamChanges(source, new FeedReader(state.bucket, SCOPE.prefix, since), signal);
+    await expect(durable.next()).rejects.toThrow('the disk has failed');
+  });
+
+  test('is notified when the buffer has dropped expirations', () => {
+    let emit: (row: RowChange) => void = () => undefined;
+    const buffer = new DirtyKeyBuffer((listener) => ((emit = listener), () => undefined));
+    expect([buffer.take().hasGap, buffer.take().hasGap]).toEqual([true, false]);
+    for (let i = 0; i <= 20_000; i++)
+      emit({ bucket: 'b', key: 'p', value: null, version: `${A}.1`, timestamp: '', expiresAt: 1 });
+    expect([buffer.take().hasGap, buffer.take().hasGap]).toEqual([true, false]);
   });
 });
