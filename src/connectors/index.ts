@@ -16,3 +16,10 @@ export type {
   TransformedRecord,
 } from './definition.js';
 export type * from './sink.js';
+export { runConnector, type RunConnectorOptions } from './runner.js';
+export {
+  type ConnectorVerification,
+  type TargetDifference,
+  verifyConnector,
+  type VerifyConnectorOptions,
+} from './verify.js';

@@ -1,9 +1,14 @@
 /** The keys of the state bucket. docs/internals/connectors.md describes their values. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Bucket, Database } from '../contract/database.js';
 import type { AbortOption } from '../contract/types/options.js';
 import { toRumeurError } from '../model/base/errors.js';
 import { CONNECTORS_BUCKET } from '../model/base/ids.js';
 import { toQualifiedName } from '../model/placement/stored-names.js';
+
+/** How long a runner waits for each peer that may create the state bucket before it, and at most. */
+const [CREATE_DELAY_MS, MAX_CREATE_DELAY_MS] = [2000, 10_000];
+const POLL_MS = 100;
 
 export type ConnectorRequestKind = 'pause' | 'resync' | 'retry' | 'repair';
 
@@ -23,5 +28,30 @@ export async function findStateBucket(
   } catch (thrown) {
     if (toRumeurError(thrown).code === 'BUCKET_UNKNOWN') return undefined;
     throw thrown;
+  }
+}
+
+/**
+ * Returns the state bucket, and creates it if it is missing. Peers do that in the order of their ids, so that
+ * they rarely create two.
+ */
+export async function ensureStateBucket(db: Database, signal: AbortSignal): Promise<Bucket<unknown>> {
+  const startedAt = performance.now();
+  let ownId: string | undefined;
+  for (;;) {
+    const bucket = await findStateBucket(db, { signal });
+    if (bucket) return bucket;
+    const own = (ownId ??= (await db.status({ signal })).id);
+    const peers = await db.getPeers({ signal });
+    // The first peer also waits a little, because it may not have received the list of buckets yet.
+    const turn = peers.filter(({ id }) => id === null || id < own).length + (peers.length > 0 ? 0.5 : 0);
+    if (performance.now() - startedAt >= Math.min(turn * CREATE_DELAY_MS, MAX_CREATE_DELAY_MS))
+      try {
+        await db.createBucket(CONNECTORS_BUCKET, { policy: 'leader', signal });
+        continue;
+      } catch (thrown) {
+        if (toRumeurError(thrown).code !== 'BUCKET_EXISTS') throw thrown;
+      }
+    await sleep(POLL_MS, undefined, { signal });
   }
 }

@@ -1,0 +1,65 @@
+/** The position of a connector in each of its source buckets. Sinks store it as opaque text. */
+import { randomUUID } from 'node:crypto';
+import * as z from 'zod';
+import { RumeurError } from '../model/base/errors.js';
+import type { ParsedConnector } from './definition.js';
+import { createBucketFilter } from './records.js';
+
+const position = z.object({
+  /** Identifies the latest full copy. The ids of records and markers derive from it. */
+  copy: z.string(),
+  /** Absent if the copy has not started, or if the bucket has been deleted. */
+  cursor: z.string().optional(),
+  /** A `recopy` is followed by a `sweep`. Absent once the connector only streams. */
+  phase: z.enum(['copy', 'recopy', 'sweep']).optional(),
+  /** Present until the sink has received `copyStarted`. */
+  isNew: z.literal(true).optional(),
+});
+export type SourcePosition = z.output<typeof position>;
+
+const checkpoint = z.object({
+  prefix: z.string(),
+  positions: z.array(z.tuple([z.string(), position])).transform((pairs) => new Map(pairs)),
+  /** A session token for the values that the runner has read outside the feed. */
+  session: z.string().optional(),
+  /** Whether the target may have keys of buckets that have no position. */
+  hasResynced: z.boolean(),
+});
+export type ConnectorCheckpoint = z.output<typeof checkpoint>;
+
+export const formatCheckpoint = ({ positions, ...rest }: ConnectorCheckpoint): string =>
+  JSON.stringify({ ...rest, positions: [...positions] });
+
+export const createCopy = (phase: 'copy' | 'recopy'): SourcePosition => ({ copy: randomUUID(), phase });
+
+/**
+ * Returns the checkpoint from which a runner resumes. A resync or another prefix discards all cursors.
+ * @throws `TARGET_INVALID` for a damaged checkpoint, unless `isResync` is set
+ */
+export function parseCheckpoint(
+  text: string | undefined,
+  { from }: ParsedConnector,
+  isResync: boolean,
+): ConnectorCheckpoint {
+  const stored = text === undefined ? undefined : checkpoint.safeParse(tryParseJson(text)).data;
+  if (text !== undefined && !stored && !isResync)
+    throw new RumeurError('TARGET_INVALID', 'the stored checkpoint is damaged', {
+      hint: 'run "connector resync"',
+    });
+  const isSource = createBucketFilter(from.bucket);
+  const positions = [...(stored?.positions ?? [])].filter(([bucket]) => isSource(bucket));
+  if (stored?.prefix === from.prefix && !isResync) return { ...stored, positions: new Map(positions) };
+  return {
+    prefix: from.prefix,
+    positions: new Map(positions.map(([bucket]) => [bucket, createCopy('recopy')])),
+    hasResynced: isResync || stored !== undefined,
+  };
+}
+
+function tryParseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

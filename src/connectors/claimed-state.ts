@@ -1,0 +1,105 @@
+import { hash, randomUUID } from 'node:crypto';
+import * as z from 'zod';
+import type { Bucket } from '../contract/database.js';
+import { type DeadLetter, deadLetter } from '../contract/schemas/connectors.js';
+import type { KeyChange } from '../contract/types/options.js';
+import { RumeurError } from '../model/base/errors.js';
+import type { ParsedConnector } from './definition.js';
+import { toKeyText } from './records.js';
+import type { RecordKey } from './sink.js';
+import { toCheckpointKey, toDeadLetterPrefix } from './state-bucket.js';
+
+const MAX_CHANGES_PER_COMMIT = 200;
+
+const claimRecord = z.object({ scope: z.string(), checkpoint: z.string().optional() });
+
+/**
+ * The records of one connector that only its runner may change: the checkpoint and the dead letters. Each
+ * commit is conditional on the runner's previous one, so a former runner's commits fail. Call one method at a
+ * time.
+ */
+export class ClaimedState {
+  /** The keys of the dead letters, by `toKeyText`. */
+  readonly deadLetters = new Map<string, RecordKey>();
+  record: z.output<typeof claimRecord> = { scope: randomUUID() };
+  readonly #bucket: Bucket<unknown>;
+  readonly #connector: ParsedConnector;
+  readonly #signal: AbortSignal;
+  #version: string | null = null;
+
+  constructor(bucket: Bucket<unknown>, connector: ParsedConnector, signal: AbortSignal) {
+    this.#bucket = bucket;
+    this.#connector = connector;
+    this.#signal = signal;
+  }
+
+  /** Loads the records. @param isTakeover starts a new scope, in which any fencing token is the highest */
+  async claim(isTakeover: boolean): Promise<void> {
+    const { name } = this.#connector;
+    const options = { consistency: 'linearizable', signal: this.#signal } as const;
+    const stored = await this.#bucket.entry(toCheckpointKey(name), options);
+    this.#version = stored?.version ?? null;
+    this.record = {
+      ...this.record,
+      ...claimRecord.safeParse(stored?.value).data,
+      ...(isTakeover && this.record),
+    };
+    await this.#commit([]);
+    for await (const { value } of this.#bucket.entries({ prefix: toDeadLetterPrefix(name), ...options })) {
+      const letter = deadLetter.safeParse(value).data;
+      if (letter) this.deadLetters.set(toKeyText(letter), { bucket: letter.bucket, key: letter.key });
+    }
+  }
+
+  saveCheckpoint(checkpoint: string): Promise<void> {
+    this.record = { ...this.record, checkpoint };
+    return this.#commit([]);
+  }
+
+  /** Stores as many dead letters as fit. @throws `DEAD_LETTERS_FULL` if any does not */
+  async addDeadLetters(letters: readonly DeadLetter[]): Promise<void> {
+    const { maxDeadLetters } = this.#connector;
+    const changes: KeyChange[] = [];
+    let overflow: DeadLetter | undefined;
+    for (const letter of letters) {
+      const text = toKeyText(letter);
+      if (this.deadLetters.size >= maxDeadLetters && !this.deadLetters.has(text)) overflow ??= letter;
+      else {
+        this.deadLetters.set(text, { bucket: letter.bucket, key: letter.key });
+        changes.push({ key: this.#toKey(text), value: letter });
+      }
+    }
+    await this.#commit(changes);
+    if (!overflow) return;
+    const cause = `${toKeyText(overflow)} failed with ${overflow.error.code}: ${overflow.error.message}`;
+    throw new RumeurError(
+      'DEAD_LETTERS_FULL',
+      `the list of ${maxDeadLetters} dead letters is full, and ${cause}`,
+      {
+        hint: 'correct the cause, then run "connector retry"; or raise maxDeadLetters',
+      },
+    );
+  }
+
+  async removeDeadLetters(keys: readonly RecordKey[]): Promise<void> {
+    if (this.deadLetters.size === 0) return;
+    const removed = keys.map(toKeyText).filter((text) => this.deadLetters.delete(text));
+    if (removed.length > 0)
+      await this.#commit(removed.map((text) => ({ key: this.#toKey(text), deleted: true })));
+  }
+
+  /** A source key may be too long to be part of another key. */
+  #toKey(text: string): string {
+    return toDeadLetterPrefix(this.#connector.name) + hash('sha256', text, 'base64url');
+  }
+
+  async #commit(changes: readonly KeyChange[]): Promise<void> {
+    const key = toCheckpointKey(this.#connector.name);
+    for (let i = 0; i === 0 || i < changes.length; i += MAX_CHANGES_PER_COMMIT) {
+      const guard = { key, value: this.record, ifVersion: this.#version };
+      const batch = [guard, ...changes.slice(i, i + MAX_CHANGES_PER_COMMIT)];
+      const [result] = await this.#bucket.batch(batch, { signal: this.#signal });
+      this.#version = result?.version ?? null;
+    }
+  }
+}

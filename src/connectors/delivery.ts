@@ -1,0 +1,195 @@
+import { waitAtMost } from '../contract/abort.js';
+import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import { type ConnectorCheckpoint, formatCheckpoint } from './checkpoint.js';
+import type { ClaimedState } from './claimed-state.js';
+import { createBucketFilter, type PreparedRecord, readStates, toKeyText } from './records.js';
+import type { RecordKey, RejectedRecord } from './sink.js';
+import { retainCursor, type SourceContext, SourceFeeds, type SourcePage } from './source-feeds.js';
+import type { TargetSession } from './target.js';
+
+/** The longest interval at which the runner renews the retention of a bucket's deletes, in milliseconds. */
+const MAX_RETAIN_INTERVAL_MS = 10_000;
+const MAX_REFRESHED_KEYS = 100;
+
+export interface DeliveryContext extends SourceContext {
+  readonly target: TargetSession;
+  readonly state: ClaimedState;
+  /** @throws `LOCK_LOST`, also right after the process was frozen */
+  readonly checkLock: () => void;
+}
+
+/** Writes to an open sink, one batch at a time. After an error, the caller must discard this object. */
+export class Delivery {
+  readonly #context: DeliveryContext;
+  readonly #checkpoint: ConnectorCheckpoint;
+  readonly #retainedAt = new Map<string, number>();
+  #committed: string;
+
+  constructor(context: DeliveryContext, checkpoint: ConnectorCheckpoint, committed: string | undefined) {
+    this.#context = context;
+    this.#checkpoint = checkpoint;
+    this.#committed = committed ?? '';
+  }
+
+  /**
+   * Delivers the feeds until a sweep is due. With `isProbe`, it only finds out which buckets are readable.
+   * @returns the readable buckets, whose keys the caller may now read outside the feeds
+   */
+  async stream(isProbe: boolean): Promise<ReadonlySet<string>> {
+    const { monitor, connector } = this.#context;
+    const feeds = new SourceFeeds(this.#context, this.#checkpoint);
+    let takenAt = 0;
+    try {
+      for (;;) {
+        feeds.signal.throwIfAborted();
+        const phases = new Set(
+          [...feeds.readable].map((bucket) => this.#checkpoint.positions.get(bucket)?.phase),
+        );
+        const isCopying = phases.has('copy') || phases.has('recopy');
+        if (feeds.hasStarted) {
+          monitor.state = isCopying || phases.has('sweep') ? 'copying' : 'streaming';
+          if (isProbe || (phases.has('sweep') && !isCopying)) return feeds.readable;
+          if (feeds.isEmpty && !isCopying) monitor.behindSince = undefined;
+        }
+        const delayMs = feeds.isFull ? 0 : takenAt + connector.batch.maxDelayMs - Date.now();
+        if (isProbe || feeds.isEmpty) await feeds.whenChanged();
+        else if (delayMs > 0 && delayMs <= connector.batch.maxDelayMs)
+          await waitAtMost(feeds.whenChanged(), delayMs);
+        else {
+          const isComplete = !feeds.isFull && !isCopying;
+          takenAt = Date.now();
+          await this.#deliver(feeds.take());
+          if (isComplete) monitor.behindSince = takenAt;
+        }
+      }
+    } finally {
+      feeds.stop();
+    }
+  }
+
+  /** Deletes the keys that the source lacks, in those of the buckets that have been copied again. */
+  async sweep(readable: ReadonlySet<string>): Promise<void> {
+    const { source, records, target } = this.#context;
+    const { positions } = this.#checkpoint;
+    const due = new Map(
+      [...positions].filter(([bucket, { phase }]) => phase === 'sweep' && readable.has(bucket)),
+    );
+    if (due.size === 0) return;
+    for await (const deletes of target.findExtraKeys(source, records, (bucket) => due.has(bucket)))
+      if (deletes.length > 0) await this.commit(deletes, true);
+    for (const [bucket, { copy, cursor }] of due)
+      if (cursor === undefined) positions.delete(bucket);
+      else positions.set(bucket, { copy, cursor });
+    await this.commit([]);
+  }
+
+  /** Delivers the current state of keys. The feeds are stopped meanwhile, because they may hold older states. */
+  async refresh(given: readonly RecordKey[]): Promise<void> {
+    const readable = await this.stream(true);
+    const { waiting } = this.#context.monitor;
+    const isSource = createBucketFilter(this.#context.connector.from.bucket);
+    // A source bucket that is neither readable nor waiting has been deleted.
+    const keys = [...new Map(given.map((key) => [toKeyText(key), key])).values()].filter(
+      ({ bucket }) => readable.has(bucket) || (isSource(bucket) && !waiting.has(bucket)),
+    );
+    const { source, records } = this.#context;
+    const findCopy = (bucket: string): string | undefined => this.#checkpoint.positions.get(bucket)?.copy;
+    for (let i = 0; i < keys.length; i += MAX_REFRESHED_KEYS) {
+      const states = await readStates(source, keys.slice(i, i + MAX_REFRESHED_KEYS));
+      await this.commit(await records.build(states, findCopy), true);
+    }
+  }
+
+  async #deliver(pages: readonly SourcePage[]): Promise<void> {
+    const { target, sink, connector, monitor, checkLock } = this.#context;
+    const marker = pages[0]?.marker;
+    checkLock();
+    if (marker) await target.call(() => sink.mark?.(marker));
+    const isPattern = connector.from.bucket.includes('*');
+    const latest = new Map<string, PreparedRecord>();
+    for (const { bucket, records, position } of pages) {
+      for (const record of records) latest.set(isPattern ? toKeyText(record) : record.key, record);
+      if (position) this.#checkpoint.positions.set(bucket, position);
+      else this.#checkpoint.positions.delete(bucket);
+    }
+    await this.commit(
+      [...latest.values()],
+      pages.some(({ hasReads }) => hasReads),
+    );
+    if (latest.size > 0 || pages.every(({ position }) => position?.phase === undefined))
+      monitor.recordRecovery();
+    for (const { bucket } of pages) this.#renewRetention(bucket);
+  }
+
+  /**
+   * Writes records with distinct keys, and the current checkpoint.
+   * @param hasReads whether any record was read outside the feed. The checkpoint must then cover that read.
+   */
+  async commit(records: readonly PreparedRecord[], hasReads = false): Promise<void> {
+    const { sink, source, state, connector, monitor } = this.#context;
+    if (hasReads) this.#checkpoint.session = source.sessionToken();
+    const checkpoint = formatCheckpoint(this.#checkpoint);
+    const failed = records.filter(({ error }) => error);
+    await this.#reject(failed.map((record) => ({ record, error: toRumeurError(record.error) })));
+    const valid = failed.length > 0 ? records.filter(({ error }) => !error) : records;
+    if (sink.storesCheckpoint === true) await this.#write(valid, checkpoint);
+    else {
+      const size = Math.max(1, Math.min(connector.batch.maxRecords, sink.maxBatchRecords ?? Infinity));
+      for (let i = 0; i < valid.length; i += size)
+        await this.#write(valid.slice(i, i + size), i + size < valid.length ? this.#committed : checkpoint);
+      if (checkpoint !== this.#committed) await state.saveCheckpoint(checkpoint);
+    }
+    this.#committed = checkpoint;
+    monitor.counts.deadLetters = state.deadLetters.size;
+  }
+
+  async #write(records: readonly PreparedRecord[], checkpoint: string): Promise<void> {
+    const { sink, target, state, monitor, checkLock } = this.#context;
+    if (records.length === 0 && (sink.storesCheckpoint !== true || checkpoint === this.#committed)) return;
+    checkLock();
+    const result: unknown = await target.call(() => sink.write({ records, checkpoint }));
+    const rejected = Array.isArray(result) ? (result as RejectedRecord[]) : [];
+    if (rejected.length === 0) {
+      monitor.counts.successes++;
+      monitor.counts.delivered += records.length;
+      return state.removeDeadLetters(records);
+    }
+    const keys = new Set(rejected.map(({ record }) => toKeyText(record)));
+    const rest = records.filter((record) => !keys.has(toKeyText(record)));
+    if (rest.length === records.length)
+      throw new RumeurError('TARGET_FAILED', 'the sink rejected a record that is not in the batch');
+    await this.#reject(rejected);
+    return this.#write(rest, checkpoint);
+  }
+
+  async #reject(rejected: readonly RejectedRecord[]): Promise<void> {
+    const { state, monitor } = this.#context;
+    const letters = rejected.map(({ record: { bucket, key }, error }) => {
+      const hint = 'correct the value or the transform, then run "connector retry"';
+      const named =
+        error instanceof RumeurError ? error : new RumeurError('RECORD_REJECTED', error.message, { hint });
+      return { bucket, key, error: { ...monitor.secrets.describe(named), at: Date.now() } };
+    });
+    const [first] = letters;
+    if (!first) return;
+    await state.addDeadLetters(letters).finally(() => (monitor.counts.deadLetters = state.deadLetters.size));
+    monitor.log(
+      'warn',
+      `has stored ${letters.length} dead letters; the first: ${first.error.code}: ${first.error.message}`,
+    );
+  }
+
+  /** Runs in the background. A failure only shortens the outage after which the cursor still works. */
+  #renewRetention(bucket: string): void {
+    const { connector, monitor, signal } = this.#context;
+    const cursor = this.#checkpoint.positions.get(bucket)?.cursor;
+    if (cursor === undefined) return void this.#retainedAt.delete(bucket);
+    const age = performance.now() - (this.#retainedAt.get(bucket) ?? -Infinity);
+    if (age < Math.min(MAX_RETAIN_INTERVAL_MS, connector.retentionMs / 4)) return;
+    this.#retainedAt.set(bucket, performance.now());
+    retainCursor(this.#context, bucket, cursor).catch((thrown: unknown) => {
+      if (!signal.aborted)
+        monitor.report(`cannot retain the deletes of bucket '${bucket}'`, toRumeurError(thrown));
+    });
+  }
+}

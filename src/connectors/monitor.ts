@@ -1,0 +1,91 @@
+import type { ConnectorStatus } from '../contract/schemas/connectors.js';
+import { isSink, type ParsedConnector } from './definition.js';
+import { SecretFilter } from './secrets.js';
+
+const RATE_WINDOW_MS = 60_000;
+
+type TimedError = NonNullable<ConnectorStatus['lastError']>;
+export type ConnectorLog = (level: 'info' | 'warn', message: string) => void;
+
+/** What a runner remembers across its attempts, and the status and the log lines that result from it. */
+export class ConnectorMonitor {
+  readonly secrets: SecretFilter;
+  readonly log: ConnectorLog;
+  /** The source buckets that cannot be read, with the time of the first failure. */
+  readonly waiting = new Map<string, TimedError>();
+  /** The source buckets that this runner has read. If one is unknown later, it has been deleted. */
+  readonly seenBuckets = new Set<string>();
+  readonly counts = { delivered: 0, copies: 0, deadLetters: 0, successes: 0, failures: 0 };
+  state: 'starting' | 'copying' | 'streaming' | 'paused' | 'stopped' = 'starting';
+  /** The error of the last attempt, until a later attempt makes progress. */
+  failure: TimedError | undefined;
+  /** When the target last had everything that the feeds had returned. `undefined` while it still has. */
+  behindSince: number | undefined = Date.now();
+  readonly #connector: ParsedConnector;
+  readonly #runner: string;
+  #samples = [{ ...this.counts, at: Date.now() }];
+
+  constructor(connector: ParsedConnector, runner: string, log: ConnectorLog | undefined) {
+    this.secrets = new SecretFilter(connector.to);
+    this.log = (level, message) => log?.(level, `connector '${connector.name}' ${message}`);
+    this.#connector = connector;
+    this.#runner = runner;
+  }
+
+  /** Logs an error unless it repeats `previous`. */
+  report(what: string, error: Error, previous?: TimedError): TimedError {
+    const described = this.secrets.describe(error);
+    const { code, message, hint } = described;
+    if (message !== previous?.message)
+      this.log('warn', `${what}: ${code}: ${message}${hint ? ` (${hint})` : ''}`);
+    return { ...described, at: Date.now() };
+  }
+
+  recordFailure(error: Error): void {
+    this.failure = this.report('will retry', error, this.failure);
+    this.counts.failures++;
+    this.behindSince ??= Date.now();
+  }
+
+  recordRecovery(): void {
+    if (this.failure) this.log('info', 'has recovered');
+    this.failure = undefined;
+  }
+
+  /** Returns for how many milliseconds the bucket has been unreadable. */
+  recordWait(bucket: string, error: Error): number {
+    const previous = this.waiting.get(bucket);
+    const current = this.report(`waits for bucket '${bucket}'`, error, previous);
+    const at = previous?.at ?? current.at;
+    this.waiting.set(bucket, { ...current, at });
+    return current.at - at;
+  }
+
+  buildStatus(): ConnectorStatus {
+    const { name, from, to } = this.#connector;
+    const now = { ...this.counts, at: Date.now() };
+    this.#samples = [...this.#samples.filter(({ at }) => at <= now.at && now.at - at < RATE_WINDOW_MS), now];
+    const [first = now] = this.#samples;
+    const successes = now.successes - first.successes;
+    const attempts = successes + now.failures - first.failures;
+    const [wait] = this.waiting.values();
+    const isActive = this.state !== 'paused' && this.state !== 'stopped';
+    const lastError = isActive ? (this.failure ?? wait ?? null) : null;
+    return {
+      name,
+      state: lastError ? (this.failure ? 'retrying' : 'waiting') : this.state,
+      runner: this.#runner,
+      from: from.bucket,
+      to: isSink(to) ? 'module' : to.type,
+      lagMs: Math.max(0, now.at - Math.min(this.behindSince ?? now.at, wait?.at ?? now.at)),
+      delivered: now.delivered,
+      copies: now.copies,
+      recordsPerSecond:
+        Math.round((1e5 * (now.delivered - first.delivered)) / Math.max(1000, now.at - first.at)) / 100,
+      successRate: attempts > 0 ? successes / attempts : null,
+      deadLetters: now.deadLetters,
+      lastError,
+      updatedAt: now.at,
+    };
+  }
+}

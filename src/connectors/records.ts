@@ -1,0 +1,138 @@
+/** Converts the state of source keys to the records that a sink receives. */
+import { hash } from 'node:crypto';
+import { waitAtMost } from '../contract/abort.js';
+import type { Database } from '../contract/database.js';
+import { decodeValue, encodeValue } from '../contract/key-value-validation.js';
+import { createMatcher } from '../contract/wildcard-pattern.js';
+import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import { CONNECTORS_BUCKET } from '../model/base/ids.js';
+import { toUserName } from '../model/placement/stored-names.js';
+import type { ConnectorTransform, ParsedConnector, SourceRecord, TransformedRecord } from './definition.js';
+import type { RecordKey, SinkRecord } from './sink.js';
+
+const MAX_CONCURRENT_READS = 64;
+/** The result of a transform must be a value that some peer could store. */
+const RESULT_LIMITS = { keyBytes: 1024, valueBytes: 2 ** 23, valueDepth: 1024 };
+
+/** The state of a key at the source. It has no `value` if the key does not exist. */
+export interface SourceState extends Omit<SourceRecord, 'value'> {
+  readonly value?: SinkRecord['value'];
+  readonly tags?: readonly string[] | undefined;
+  /** Why the key cannot be delivered. */
+  readonly error?: Error;
+}
+
+/** A record for the sink, or a dead letter if it has an `error`. */
+export type PreparedRecord = SinkRecord & { readonly error?: Error };
+
+export const toKeyText = ({ bucket, key }: RecordKey): string => `${bucket}/${key}`;
+
+/** The state bucket is never a source, because each checkpoint would cause another. */
+export function createBucketFilter(pattern: string): (bucket: string) => boolean {
+  const matches = createMatcher(pattern);
+  return (bucket) => bucket !== CONNECTORS_BUCKET && matches(bucket);
+}
+
+export async function listSourceBuckets(
+  db: Database,
+  pattern: string,
+  signal?: AbortSignal,
+): Promise<string[]> {
+  if (!pattern.includes('*')) return [pattern];
+  return Object.keys(await db.buckets({ signal }))
+    .map(toUserName)
+    .filter(createBucketFilter(pattern));
+}
+
+/** Reads the current state of keys. A deleted bucket has no keys. */
+export async function readStates(db: Database, keys: readonly RecordKey[]): Promise<SourceState[]> {
+  const read = async ({ bucket, key }: RecordKey): Promise<SourceState> => {
+    const absent = { bucket, key, version: '', timestamp: '' };
+    try {
+      return { ...absent, ...(await db.entry(key, { bucket })) };
+    } catch (thrown) {
+      const error = toRumeurError(thrown);
+      if (error.code === 'VALUE_TOO_LARGE') return { ...absent, error };
+      if (error.code === 'BUCKET_UNKNOWN' || error.code.startsWith('KEY_')) return absent;
+      throw error;
+    }
+  };
+  const states: SourceState[] = [];
+  for (let i = 0; i < keys.length; i += MAX_CONCURRENT_READS)
+    states.push(...(await Promise.all(keys.slice(i, i + MAX_CONCURRENT_READS).map(read))));
+  return states;
+}
+
+export class RecordBuilder {
+  readonly #connector: ParsedConnector;
+  readonly #transform: ConnectorTransform | undefined;
+  readonly #hasIds: boolean;
+
+  constructor(connector: ParsedConnector, transform: ConnectorTransform | undefined, hasIds: boolean) {
+    this.#connector = connector;
+    this.#transform = transform;
+    this.#hasIds = hasIds;
+  }
+
+  /** Never rejects. @param findCopy returns the id of a bucket's latest full copy */
+  async build(
+    given: readonly SourceState[],
+    findCopy?: (bucket: string) => string | undefined,
+  ): Promise<PreparedRecord[]> {
+    const states = this.#transform ? await this.#transformAll(this.#transform, given) : given;
+    return states.map(({ bucket, key, value, version, timestamp, expiresAt, tags, error }) => {
+      // The version alone does not identify a state: an expiry, a renewal or a merged counter can repeat it.
+      const parts = this.#hasIds && [findCopy?.(bucket), bucket, key, version, timestamp, expiresAt];
+      const id = parts ? hashState(parts, value) : '';
+      const record = { id, bucket, key, value, version, expiresAt, tags };
+      return error ? { ...record, error } : record;
+    });
+  }
+
+  /** Runs the transform on all states concurrently, so that one timer limits all calls. */
+  async #transformAll(transform: ConnectorTransform, states: readonly SourceState[]): Promise<SourceState[]> {
+    const { transformTimeoutMs } = this.#connector;
+    const results = new Array<SourceState | undefined>(states.length);
+    const calls = states.map(async (state, i) => (results[i] = await applyTransform(transform, state)));
+    await waitAtMost(Promise.all(calls), transformTimeoutMs);
+    return states.map(
+      (state, i) => results[i] ?? failTransform(state, `no result within ${transformTimeoutMs} ms`),
+    );
+  }
+}
+
+function hashState(parts: readonly unknown[], value: SinkRecord['value']): string {
+  const content = ArrayBuffer.isView(value)
+    ? hash('sha256', value)
+    : value === undefined
+      ? ''
+      : JSON.stringify(value);
+  return hash('sha256', JSON.stringify(parts) + content, 'base64url');
+}
+
+async function applyTransform(transform: ConnectorTransform, state: SourceState): Promise<SourceState> {
+  const { bucket, key, value, version, timestamp, expiresAt, tags } = state;
+  if (value === undefined) return state;
+  try {
+    const result: unknown = await transform({ bucket, key, value, version, timestamp, expiresAt });
+    if (result === undefined || result === null) return { bucket, key, version, timestamp, tags };
+    const record = { bucket, key, expiresAt, ...(result as Partial<TransformedRecord>) };
+    if (record.value === undefined) return failTransform(state, 'the result has no field "value"');
+    if (record.bucket !== bucket || record.key !== key)
+      return failTransform(state, 'the result has another bucket or key');
+    if (!Number.isSafeInteger(record.expiresAt ?? 0))
+      return failTransform(state, '"expiresAt" is not an integer');
+    // A value that is not JSON would otherwise fail the whole batch in the sink.
+    const json = decodeValue(encodeValue(record.value, RESULT_LIMITS)) as SinkRecord['value'];
+    return { bucket, key, value: json, version, timestamp, expiresAt: record.expiresAt ?? undefined, tags };
+  } catch (thrown) {
+    return failTransform(state, toRumeurError(thrown).message);
+  }
+}
+
+const failTransform = (state: SourceState, reason: string): SourceState => ({
+  ...state,
+  error: new RumeurError('TRANSFORM_FAILED', `the transform failed: ${reason}`, {
+    hint: 'return { ...record, value } or nothing. Correct the transform or the value, then run "connector retry"',
+  }),
+});

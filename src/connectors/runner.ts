@@ -1,0 +1,235 @@
+/** Runs one connector while it holds the connector's lock. See docs/internals/connectors.md. */
+import { hostname } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ExponentialBackoff, halfJitterGenerator } from 'cockatiel';
+import * as z from 'zod';
+import { unlessAborted, waitAtMost } from '../contract/abort.js';
+import type { Bucket, Database } from '../contract/database.js';
+import type { Lock } from '../contract/types/locks.js';
+import type { AbortOption, KeyValue } from '../contract/types/options.js';
+import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import { parseCheckpoint } from './checkpoint.js';
+import { ClaimedState } from './claimed-state.js';
+import { type ConnectorDefinition, parseConnector, type ParsedConnector } from './definition.js';
+import { Delivery } from './delivery.js';
+import { loadSink, loadTransform } from './load-sink.js';
+import { ConnectorMonitor } from './monitor.js';
+import { RecordBuilder } from './records.js';
+import type { Sink } from './sink.js';
+import {
+  type ConnectorRequestKind,
+  ensureStateBucket,
+  findStateBucket,
+  toRequestKey,
+  toStatusKey,
+} from './state-bucket.js';
+import { createChildController, TargetSession } from './target.js';
+
+const BACKOFF = new ExponentialBackoff({
+  initialDelay: 100,
+  maxDelay: 10_000,
+  generator: halfJitterGenerator,
+});
+const MAX_RETRY_AFTER_MS = 3_600_000;
+const LOCK_RETRY_MS = 1000;
+/** The runner publishes a new state after one tick, new counts after a second, and otherwise a heartbeat. */
+const [STATUS_TICK_MS, STATUS_COUNTS_MS, STATUS_HEARTBEAT_MS] = [200, 1000, 5000];
+
+const recordKeys = z.array(z.object({ bucket: z.string(), key: z.string() }));
+
+/** The options of `runConnector`. Abort `signal` to stop the runner. */
+export interface RunConnectorOptions extends AbortOption {
+  /** The name of this runner in the status. Default: the host name and the process id. */
+  readonly runnerName?: string | undefined;
+  /** Receives the log lines, which contain no credentials. Default: none are logged. */
+  readonly onLog?: ((level: 'info' | 'warn', message: string) => void) | undefined;
+}
+
+/**
+ * Runs a connector until `signal` is aborted or the database is closed, and then resolves. Any number of
+ * processes may run the same name: one holds the lock, and the others wait to take over. The runner retries
+ * after every failure, which it logs and shows in the status. It needs the rights of an admin.
+ * @param name 1 to 64 characters from `a-z 0-9 _ -`
+ * @throws `CONFIG_INVALID` for an invalid definition
+ */
+export async function runConnector(
+  db: Database,
+  name: string,
+  definition: ConnectorDefinition,
+  {
+    signal = new AbortController().signal,
+    runnerName = `${hostname()}:${process.pid}`,
+    onLog,
+  }: RunConnectorOptions = {},
+): Promise<void> {
+  const connector = parseConnector(name, definition);
+  const isStopped = (): boolean => signal.aborted;
+  let lastError;
+  while (!isStopped()) {
+    const monitor = new ConnectorMonitor(connector, runnerName, onLog);
+    try {
+      const bucket = await ensureStateBucket(db, signal);
+      const options = { bucket: bucket.name, ttlMs: connector.lockTtlMs, signal };
+      await db.locks.request(`connector/${name}`, options, (lock) =>
+        new Runner(db, bucket, connector, monitor, lock, signal).run(),
+      );
+    } catch (thrown) {
+      const error = toRumeurError(thrown);
+      if (isStopped() || error.code === 'CLOSED') return;
+      lastError = monitor.report('is not running here', error, lastError);
+      await pause(LOCK_RETRY_MS, signal);
+    }
+  }
+}
+
+const pause = (ms: number, signal: AbortSignal): Promise<void> =>
+  sleep(ms, undefined, { signal }).catch(() => undefined);
+
+/** One holder of the lock. It makes attempts, each of which opens the sink and resumes from the checkpoint. */
+class Runner {
+  readonly #db: Database;
+  readonly #bucket: Bucket<unknown>;
+  readonly #connector: ParsedConnector;
+  readonly #monitor: ConnectorMonitor;
+  readonly #lock: Lock;
+  readonly #ending: AbortController;
+  #attempt: AbortController | undefined;
+  #sink: Sink | undefined;
+
+  constructor(
+    db: Database,
+    bucket: Bucket<unknown>,
+    connector: ParsedConnector,
+    monitor: ConnectorMonitor,
+    lock: Lock,
+    signal: AbortSignal,
+  ) {
+    this.#db = db;
+    this.#bucket = bucket;
+    this.#connector = connector;
+    this.#monitor = monitor;
+    this.#lock = lock;
+    this.#ending = createChildController(signal, lock.signal);
+  }
+
+  /** @throws the reason why it has ended */
+  async run(): Promise<void> {
+    this.#monitor.log('info', 'runs here');
+    const tasks = [this.#watchRequests(), this.#publishStatus(), this.#repeatAttempts()];
+    await Promise.all(tasks.map((task) => task.catch((thrown: unknown) => this.#ending.abort(thrown))));
+    this.#monitor.state = 'stopped';
+    if (!this.#lock.signal.aborted)
+      await waitAtMost(this.#writeStatus(this.#monitor.buildStatus()), STATUS_COUNTS_MS);
+    this.#ending.signal.throwIfAborted();
+  }
+
+  /** An attempt reads the requests when it starts, so each new request ends the current attempt. */
+  async #watchRequests(): Promise<void> {
+    const { name } = this.#connector;
+    const options = { prefix: toRequestKey(name, ''), since: 'start', signal: this.#ending.signal };
+    for await (const { key, deleted } of this.#bucket.changes(options))
+      if (key !== undefined && (!deleted || key === toRequestKey(name, 'pause'))) this.#attempt?.abort();
+  }
+
+  async #publishStatus(): Promise<void> {
+    const { signal } = this.#ending;
+    let last = { at: 0, summary: '', counts: '' };
+    for (;;) {
+      const status = this.#monitor.buildStatus();
+      const summary = [status.state, status.lastError?.message, status.deadLetters].join();
+      const counts = [status.delivered, status.lagMs].join();
+      const intervalMs = counts === last.counts ? STATUS_HEARTBEAT_MS : STATUS_COUNTS_MS;
+      if (summary !== last.summary || performance.now() - last.at >= intervalMs) {
+        last = { at: performance.now(), summary, counts };
+        await unlessAborted(this.#lock.signal, () => this.#writeStatus(status, signal));
+        const oldest = await findStateBucket(this.#db, { signal }).catch(() => this.#bucket);
+        if (oldest?.name !== this.#bucket.name)
+          throw new RumeurError('BUCKET_CONFLICT', 'the state bucket has been replaced');
+      }
+      await sleep(STATUS_TICK_MS, undefined, { signal });
+    }
+  }
+
+  /** A failure must not stop the delivery. A lasting outage of the state bucket ends the lock. */
+  async #writeStatus(status: object, signal?: AbortSignal): Promise<void> {
+    await this.#bucket.set(toStatusKey(this.#connector.name), status, { signal }).catch(() => undefined);
+  }
+
+  async #repeatAttempts(): Promise<void> {
+    let backoff = BACKOFF.next();
+    while (!this.#ending.signal.aborted) {
+      const attempt = (this.#attempt = createChildController(this.#ending.signal));
+      try {
+        await this.#runAttempt(attempt.signal);
+      } catch (thrown) {
+        if (attempt.signal.aborted) continue;
+        const error = toRumeurError(thrown);
+        backoff = this.#monitor.failure ? backoff.next(undefined) : BACKOFF.next();
+        this.#monitor.recordFailure(error);
+        const retryAfterMs = Math.min(Number(error.details?.['retryAfterMs']) || 0, MAX_RETRY_AFTER_MS);
+        await pause(Math.max(backoff.duration, retryAfterMs), attempt.signal);
+      } finally {
+        attempt.abort();
+      }
+    }
+  }
+
+  /** Runs until it fails or is aborted. */
+  async #runAttempt(signal: AbortSignal): Promise<void> {
+    const [connector, monitor] = [this.#connector, this.#monitor];
+    const prefix = toRequestKey(connector.name, '');
+    const rows = await this.#bucket.entries({ prefix, consistency: 'linearizable', signal }).toArray();
+    const requests = new Map(rows.map((row) => [row.key.slice(prefix.length) as ConnectorRequestKind, row]));
+    const resync = requests.get('resync');
+    const isTakeover = resync?.value === 'takeover' && monitor.failure?.code === 'CONNECTOR_FENCED';
+    const state = new ClaimedState(this.#bucket, connector, signal);
+    await state.claim(isTakeover);
+    monitor.counts.deadLetters = state.deadLetters.size;
+    monitor.state = requests.has('pause') ? 'paused' : 'starting';
+    monitor.behindSince ??= Date.now();
+    if (requests.has('pause')) return unlessAborted(signal, () => new Promise(() => undefined));
+
+    const sink = (this.#sink ??= await unlessAborted(signal, () => loadSink(connector)));
+    const transform = await unlessAborted(signal, () => loadTransform(connector));
+    const records = new RecordBuilder(connector, transform, sink.storesCheckpoint !== true);
+    const target = new TargetSession(sink, connector, signal);
+    const checkLock = (): void => this.#lock.signal.throwIfAborted();
+    try {
+      checkLock();
+      const fence = { scope: state.record.scope, token: this.#lock.fencingToken };
+      const atTarget = await target.open({
+        source: this.#db,
+        readSecret: monitor.secrets.read,
+        fence,
+        isTakeover,
+      });
+      const committed = sink.storesCheckpoint === true ? atTarget : state.record.checkpoint;
+      const checkpoint = parseCheckpoint(committed, connector, resync !== undefined);
+      const source = this.#db.session(checkpoint.session);
+      const context = { source, connector, sink, records, monitor, signal, target, state, checkLock };
+      const delivery = new Delivery(context, checkpoint, committed);
+      if (resync) {
+        await delivery.commit([]);
+        await state.removeDeadLetters([...state.deadLetters.values()]);
+        await this.#finishRequest(resync, signal);
+      }
+      const [retry, repair] = [requests.get('retry'), requests.get('repair')];
+      if (retry ?? repair) {
+        const keys = [
+          ...(retry ? state.deadLetters.values() : []),
+          ...(recordKeys.safeParse(repair?.value).data ?? []),
+        ];
+        await delivery.refresh(keys);
+        for (const request of [retry, repair]) if (request) await this.#finishRequest(request, signal);
+      }
+      for (;;) await delivery.sweep(await delivery.stream(false));
+    } finally {
+      await target.close();
+    }
+  }
+
+  /** If an operator has repeated the request, this fails, and the next attempt handles the new one. */
+  async #finishRequest({ key, version }: KeyValue<unknown>, signal: AbortSignal): Promise<void> {
+    await this.#bucket.delete(key, { ifVersion: version, signal });
+  }
+}

@@ -1,0 +1,281 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { whenAborted } from '../contract/abort.js';
+import type { Database } from '../contract/database.js';
+import type { PeerChange } from '../contract/types/options.js';
+import { type RumeurError, toRumeurError } from '../model/base/errors.js';
+import { type ConnectorCheckpoint, createCopy, type SourcePosition } from './checkpoint.js';
+import type { ParsedConnector } from './definition.js';
+import type { ConnectorMonitor } from './monitor.js';
+import {
+  listSourceBuckets,
+  type PreparedRecord,
+  readStates,
+  type RecordBuilder,
+  type SourceState,
+} from './records.js';
+import type { CopyMarker, Sink } from './sink.js';
+import { createChildController } from './target.js';
+
+/** How often the runner looks for new buckets, and retries those that it cannot read. */
+const DISCOVERY_MS = 1000;
+/** The feed limits the bytes of a page, so this limits the bytes of a batch. */
+const MAX_BATCH_PAGES = 32;
+
+/** The records between two cursors of one bucket. */
+export interface SourcePage {
+  readonly bucket: string;
+  readonly records: readonly PreparedRecord[];
+  /** The position after the records; `undefined` if the connector is done with a deleted bucket. */
+  readonly position: SourcePosition | undefined;
+  /** The sink must receive it after all earlier pages are committed. */
+  readonly marker?: CopyMarker | undefined;
+  /** Whether the runner has read values for this page outside the feed. */
+  readonly hasReads?: boolean;
+}
+
+export interface SourceContext {
+  /** A session, so that no read returns an older state than an earlier one. */
+  readonly source: Database;
+  readonly connector: ParsedConnector;
+  readonly sink: Sink;
+  readonly records: RecordBuilder;
+  readonly monitor: ConnectorMonitor;
+  readonly signal: AbortSignal;
+}
+
+/** Keeps the deletes after `since` for the connector, and returns the cursor to read from. */
+export async function retainCursor(
+  { source, connector, signal }: SourceContext,
+  bucket: string,
+  since: string,
+): Promise<string> {
+  const options = { bucket, prefix: connector.from.prefix, since, ttlMs: connector.retentionMs, signal };
+  return (await source.retainChanges(`connector/${connector.name}`, options)).cursor;
+}
+
+/**
+ * Reads the feed of each source bucket into one queue, until the queue holds a full batch. The caller takes a
+ * batch, and the feeds read the next one while it is in flight.
+ */
+export class SourceFeeds {
+  /** The buckets whose feed has responded. The peer therefore has every write that their cursors cover. */
+  readonly readable = new Set<string>();
+  readonly #context: SourceContext;
+  readonly #ending: AbortController;
+  /** The position after the queued pages. */
+  readonly #positions: Map<string, SourcePosition>;
+  readonly #firstPhase: 'copy' | 'recopy';
+  readonly #followed = new Set<string>();
+  #hasListed = false;
+  #pages: SourcePage[] = [];
+  #queued = { pages: 0, records: 0 };
+  #change: Promise<void> | undefined;
+  #resolveChange: (() => void) | undefined;
+
+  constructor(context: SourceContext, { positions, hasResynced }: ConnectorCheckpoint) {
+    this.#context = context;
+    this.#positions = new Map(positions);
+    this.#firstPhase = hasResynced ? 'recopy' : 'copy';
+    this.#ending = createChildController(context.signal);
+    whenAborted(this.signal, () => this.#notify());
+    this.#discover().catch((thrown: unknown) => this.#ending.abort(thrown));
+  }
+
+  /** Aborted when the feeds have stopped or failed. */
+  get signal(): AbortSignal {
+    return this.#ending.signal;
+  }
+
+  /** Whether each bucket is known to be readable or not. */
+  get hasStarted(): boolean {
+    const { waiting } = this.#context.monitor;
+    return (
+      this.#hasListed &&
+      [...this.#followed].every((bucket) => this.readable.has(bucket) || waiting.has(bucket))
+    );
+  }
+
+  get isEmpty(): boolean {
+    return this.#pages.length === 0;
+  }
+
+  get isFull(): boolean {
+    const { pages, records } = this.#queued;
+    return pages >= MAX_BATCH_PAGES || records >= this.#context.connector.batch.maxRecords;
+  }
+
+  /** Resolves when any property may have changed. */
+  whenChanged(): Promise<void> {
+    return (this.#change ??= new Promise((resolve) => (this.#resolveChange = resolve)));
+  }
+
+  /** Removes the pages of the next batch. Only the first can have a marker. */
+  take(): SourcePage[] {
+    const end = this.#pages.findIndex(({ marker }, i) => marker && i > 0);
+    const [all, count] = [this.#pages, end < 0 ? Infinity : end];
+    [this.#pages, this.#queued] = [[], { pages: 0, records: 0 }];
+    for (const page of all.slice(count)) this.#enqueue(page);
+    this.#notify();
+    return all.slice(0, count);
+  }
+
+  stop(): void {
+    this.#ending.abort();
+  }
+
+  #notify(): void {
+    this.#resolveChange?.();
+    this.#change = this.#resolveChange = undefined;
+  }
+
+  #enqueue(page: SourcePage): void {
+    this.#pages.push(page);
+    this.#queued.pages++;
+    this.#queued.records += page.records.length;
+  }
+
+  async #push(page: SourcePage): Promise<void> {
+    while (this.isFull && !this.signal.aborted) await this.whenChanged();
+    this.signal.throwIfAborted();
+    if (page.position) this.#positions.set(page.bucket, page.position);
+    else this.#positions.delete(page.bucket);
+    this.#context.monitor.behindSince ??= Date.now();
+    this.#enqueue(page);
+    this.#notify();
+  }
+
+  #pushMarker(
+    type: CopyMarker['type'],
+    bucket: string,
+    copy: string,
+    position: SourcePosition | undefined,
+  ): Promise<void> {
+    const marker = this.#context.sink.mark && { type, bucket, id: `${copy}-${type}` };
+    return this.#push({ bucket, records: [], position, marker });
+  }
+
+  async #discover(): Promise<void> {
+    const {
+      source,
+      connector: { from },
+      monitor,
+    } = this.#context;
+    const { signal } = this;
+    for (;;) {
+      const names = await listSourceBuckets(source, from.bucket, signal);
+      const buckets = new Set([...names, ...this.#positions.keys()]);
+      for (const bucket of monitor.waiting.keys()) if (!buckets.has(bucket)) monitor.waiting.delete(bucket);
+      for (const bucket of buckets) if (!this.#followed.has(bucket)) void this.#follow(bucket);
+      this.#hasListed = true;
+      this.#notify();
+      await sleep(DISCOVERY_MS, undefined, { signal });
+    }
+  }
+
+  /** Reads a bucket until that fails. The next discovery starts it again. */
+  async #follow(bucket: string): Promise<void> {
+    this.#followed.add(bucket);
+    let position = this.#positions.get(bucket) ?? createCopy(this.#firstPhase);
+    for (;;) {
+      const error = await this.#read(bucket, position).then(() => undefined, toRumeurError);
+      if (this.signal.aborted) return;
+      this.readable.delete(bucket);
+      if (!error || !this.#needsCopy(bucket, error)) break;
+      position = createCopy('recopy');
+      if (error.code !== 'BUCKET_UNKNOWN') continue;
+      // This fails only if the feeds have stopped.
+      await this.#copyDeletedBucket(bucket, position).catch(() => undefined);
+      break;
+    }
+    this.#followed.delete(bucket);
+    this.#notify();
+  }
+
+  /** Decides between a new full copy and waiting. A peer that is behind must not replace newer data. */
+  #needsCopy(bucket: string, error: RumeurError): boolean {
+    const { monitor, connector, source, sink } = this.#context;
+    const position = this.#positions.get(bucket);
+    const isUnknown = error.code === 'BUCKET_UNKNOWN' && position !== undefined;
+    const isDeleted = isUnknown && (monitor.seenBuckets.has(bucket) || position.cursor === undefined);
+    const isSessionLost = error.code.startsWith('SESSION_');
+    const isBehind = isUnknown || error.code === 'SESSION_BEHIND' || error.details?.['reason'] === 'behind';
+    const isLost = isDeleted || (!isBehind && (isSessionLost || error.code === 'CURSOR_EXPIRED'));
+    if (!isLost && (monitor.recordWait(bucket, error) < connector.retentionMs || !isBehind)) return false;
+    if (isSessionLost) source.resetSession();
+    const limit = (sink.scan ?? sink.mark) ? '' : ', but its sink cannot sweep deleted keys';
+    monitor.report(`copies bucket '${bucket}' again${limit}`, error);
+    return true;
+  }
+
+  /** A deleted bucket is delivered as an empty copy. */
+  async #copyDeletedBucket(bucket: string, position: SourcePosition): Promise<void> {
+    const { copy } = position;
+    this.#markReadable(bucket);
+    this.#context.monitor.seenBuckets.delete(bucket);
+    await this.#pushMarker('copyStarted', bucket, copy, position);
+    await this.#pushMarker('copyFinished', bucket, copy, this.#context.sink.scan && { copy, phase: 'sweep' });
+  }
+
+  #markReadable(bucket: string): void {
+    this.readable.add(bucket);
+    this.#context.monitor.seenBuckets.add(bucket);
+    this.#context.monitor.waiting.delete(bucket);
+    this.#notify();
+  }
+
+  /** Queues the start of a copy if it is due. Its id and its cursor are committed before its marker is sent. */
+  async #startCopy(bucket: string, given: SourcePosition): Promise<SourcePosition> {
+    let position = given;
+    if (position.cursor === undefined) {
+      const cursor = await retainCursor(this.#context, bucket, 'start');
+      position = {
+        copy: position.copy,
+        cursor,
+        phase: position.phase === 'copy' ? 'copy' : 'recopy',
+        isNew: true,
+      };
+      this.#context.monitor.counts.copies++;
+      await this.#push({ bucket, records: [], position });
+    }
+    const { isNew, ...started } = position;
+    if (isNew) await this.#pushMarker('copyStarted', bucket, started.copy, started);
+    return started;
+  }
+
+  async #read(bucket: string, given: SourcePosition): Promise<void> {
+    const { source, connector, sink, records: builder } = this.#context;
+    const { copy, cursor: since, ...start } = await this.#startCopy(bucket, given);
+    let { phase } = start;
+    // The option `signal` would add a promise and a listener to each item.
+    const feed = source.changes({ bucket, prefix: connector.from.prefix, since });
+    const cancel = whenAborted(this.signal, () => void feed.return());
+    let changes: PeerChange[] = [];
+    try {
+      this.signal.throwIfAborted();
+      for await (const item of feed) {
+        if (!item.upToDate) changes.push(item);
+        const { cursor } = item;
+        if (cursor === undefined) continue;
+        if (!this.readable.has(bucket)) this.#markReadable(bucket);
+        if (item.upToDate && (phase === 'copy' || phase === 'recopy')) {
+          phase = phase === 'recopy' && sink.scan ? 'sweep' : undefined;
+          await this.#pushMarker('copyFinished', bucket, copy, { copy, cursor, phase });
+          continue;
+        }
+        const hasReads = changes.some(({ member }) => member !== undefined);
+        const records = await builder.build(hasReads ? await readSets(source, changes) : changes, () => copy);
+        changes = [];
+        await this.#push({ bucket, records, position: { copy, cursor, phase }, hasReads });
+      }
+    } finally {
+      cancel();
+    }
+  }
+}
+
+/** The feed reports single members, but a record is the whole set, with the version of its last change. */
+async function readSets(source: Database, changes: readonly PeerChange[]): Promise<SourceState[]> {
+  const latest = [...new Map(changes.map((change) => [change.key, change])).values()];
+  const states = await readStates(source, latest);
+  return states.map((state, i) => ({ ...state, version: latest[i]?.version ?? '' }));
+}

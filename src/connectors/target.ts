@@ -1,0 +1,98 @@
+import { unlessAborted, waitAtMost, whenAborted } from '../contract/abort.js';
+import type { Database } from '../contract/database.js';
+import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import type { ParsedConnector } from './definition.js';
+import { createBucketFilter, type PreparedRecord, readStates, type RecordBuilder } from './records.js';
+import type { Sink, SinkSession } from './sink.js';
+
+const MAX_CLOSE_MS = 5000;
+
+/** Returns a controller that is also aborted with its parents. Abort it to release them. */
+export function createChildController(...parents: readonly AbortSignal[]): AbortController {
+  const child = new AbortController();
+  const aborted = parents.find((parent) => parent.aborted);
+  if (aborted) child.abort(aborted.reason);
+  else
+    for (const parent of parents)
+      whenAborted(
+        child.signal,
+        whenAborted(parent, () => child.abort(parent.reason)),
+      );
+  return child;
+}
+
+/** One session of a sink, from `open` to `close`. Each call has a time limit, and fails with a named error. */
+export class TargetSession {
+  readonly sink: Sink;
+  readonly #connector: ParsedConnector;
+  readonly #ending: AbortController;
+
+  constructor(sink: Sink, connector: ParsedConnector, signal?: AbortSignal) {
+    this.sink = sink;
+    this.#connector = connector;
+    this.#ending = signal ? createChildController(signal) : new AbortController();
+  }
+
+  open(
+    session: Pick<SinkSession, 'source' | 'readSecret' | 'fence' | 'isTakeover'>,
+  ): Promise<string | undefined> {
+    const { name: connector, from } = this.#connector;
+    const hasSeveralBuckets = from.bucket.includes('*');
+    return this.call(() =>
+      this.sink.open?.({ ...session, connector, from, hasSeveralBuckets, signal: this.#ending.signal }),
+    );
+  }
+
+  /** @throws `TARGET_FAILED`, or the sink's own `RumeurError` */
+  async call<T>(work: () => T | Promise<T>): Promise<T> {
+    const { timeoutMs } = this.#connector;
+    const { signal } = this.#ending;
+    const fail = (message: string): RumeurError =>
+      new RumeurError('TARGET_FAILED', message, { hint: 'check that the target is running and reachable' });
+    const timer = setTimeout(
+      () => this.#ending.abort(fail(`the target did not respond within ${timeoutMs} ms`)),
+      timeoutMs,
+    );
+    try {
+      return await unlessAborted(signal, async () => await work());
+    } catch (thrown) {
+      signal.throwIfAborted();
+      throw thrown instanceof RumeurError
+        ? thrown
+        : fail(`the target failed: ${toRumeurError(thrown).message}`);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  /**
+   * Scans the target, and yields for each page the deletes of the keys that it should not have. Keys outside
+   * the connector's source belong to other writers, and are ignored.
+   */
+  async *findExtraKeys(
+    source: Database,
+    records: RecordBuilder,
+    includes = createBucketFilter(this.#connector.from.bucket),
+  ): AsyncGenerator<PreparedRecord[]> {
+    const pages = await this.call(() => this.sink.scan?.()[Symbol.asyncIterator]());
+    while (pages) {
+      const page = await this.call(() => pages.next());
+      if (page.done === true) return;
+      const keys = page.value.filter(
+        ({ bucket, key }) => includes(bucket) && key.startsWith(this.#connector.from.prefix),
+      );
+      const current = await records.build(await readStates(source, keys));
+      yield current.filter(({ value, error }) => value === undefined && !error);
+    }
+  }
+
+  /** Never rejects, because the caller needs the error that ended the session. */
+  async close(): Promise<void> {
+    this.#ending.abort();
+    const closing = async (): Promise<void> => await this.sink.close?.();
+    await waitAtMost(
+      closing().catch(() => undefined),
+      MAX_CLOSE_MS,
+    );
+  }
+}

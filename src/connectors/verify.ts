@@ -1,0 +1,155 @@
+/** Compares a connector's source with its target. It only reads the target: the runner makes the repairs. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Database } from '../contract/database.js';
+import type { AbortOption } from '../contract/types/options.js';
+import { RumeurError } from '../model/base/errors.js';
+import { getConnector, openState } from './control.js';
+import { type ConnectorDefinition, parseConnector, type ParsedConnector } from './definition.js';
+import { loadSink, loadTransform } from './load-sink.js';
+import { listSourceBuckets, RecordBuilder, type SourceState, toKeyText } from './records.js';
+import { SecretFilter } from './secrets.js';
+import type { RecordKey, SinkRecord } from './sink.js';
+import { toRequestKey } from './state-bucket.js';
+import { TargetSession } from './target.js';
+
+const PAGE_RECORDS = 500;
+/** A repair request lists at most this many keys. More differences are repaired by a full copy. */
+const MAX_LISTED_DIFFERENCES = 500;
+/** Up to this many differences are compared again, because the runner may be about to deliver them. */
+const MAX_RECHECKED = 50_000;
+/** How long a repair waits for a runner that reports an error, in milliseconds. */
+const MAX_FAILING_MS = 30_000;
+const [RECHECK_DELAY_MS, POLL_MS] = [1000, 100];
+
+/** A key whose state at the target is wrong. A key is `extra` if only the target has it. */
+export interface TargetDifference extends RecordKey {
+  readonly kind: 'missing' | 'different' | 'extra';
+}
+
+/** The result of `verifyConnector`. */
+export interface ConnectorVerification {
+  /** The number of source keys that were compared. */
+  readonly checked: number;
+  readonly differenceCount: number;
+  /** The first 500 differences. */
+  readonly differences: readonly TargetDifference[];
+  /** Whether the runner has delivered the keys again. A key that fails again is a dead letter. */
+  readonly isRepaired: boolean;
+}
+
+/** The options of `verifyConnector`. */
+export interface VerifyConnectorOptions extends AbortOption {
+  /** Asks the runner to correct the differences, and waits until it has. Default: false. */
+  readonly repair?: boolean | undefined;
+  /** Receives the number of source keys that the current pass has compared. */
+  readonly onProgress?: ((checked: number) => void) | undefined;
+}
+
+/**
+ * Compares the transformed source with the target. It reports a key only if it differs in two passes without
+ * a write in between. A runner that lags by more than a second can therefore cause differences.
+ * @throws `INVALID_STATE` if the sink cannot read its target, or if a repair has no working runner;
+ *   `CONFIG_INVALID`, `DRIVER_MISSING`, `TARGET_FAILED`, `TARGET_INVALID`
+ */
+export async function verifyConnector(
+  db: Database,
+  name: string,
+  definition: ConnectorDefinition,
+  options: VerifyConnectorOptions = {},
+): Promise<ConnectorVerification> {
+  const { signal } = options;
+  const connector = parseConnector(name, definition);
+  const sink = await loadSink(connector);
+  if (!sink.scan || !sink.compare)
+    throw new RumeurError('INVALID_STATE', `the sink of connector '${name}' cannot read its target`, {
+      hint: 'to deliver every key again, run "connector resync"',
+    });
+  const secrets = new SecretFilter(connector.to);
+  const target = new TargetSession(sink, connector, signal);
+  let pass: Pass;
+  try {
+    await target.open({ source: db, readSecret: secrets.read, isTakeover: false });
+    pass = await compareAll(db, connector, target, options);
+    if (pass.count > 0 && pass.count <= MAX_RECHECKED) {
+      await sleep(RECHECK_DELAY_MS, undefined, { signal });
+      pass = await compareAll(db, connector, target, options, pass);
+    }
+  } catch (thrown) {
+    signal?.throwIfAborted();
+    const { code, message, ...hint } = secrets.describe(thrown as Error);
+    throw new RumeurError(code, message, hint);
+  } finally {
+    await target.close();
+  }
+  const differences = [...pass.found.values()].slice(0, MAX_LISTED_DIFFERENCES);
+  const isRepaired = options.repair === true && pass.count > 0;
+  if (isRepaired)
+    await repair(db, name, pass.count > differences.length ? undefined : differences, { signal });
+  return { checked: pass.checked, differenceCount: pass.count, differences, isRepaired };
+}
+
+interface Pass {
+  checked: number;
+  count: number;
+  /** The differences, by version and key. */
+  readonly found: Map<string, TargetDifference>;
+}
+
+/** @param previous only its differences count */
+async function compareAll(
+  db: Database,
+  connector: ParsedConnector,
+  target: TargetSession,
+  { signal, onProgress }: VerifyConnectorOptions,
+  previous?: Pass,
+): Promise<Pass> {
+  const builder = new RecordBuilder(connector, await loadTransform(connector), false);
+  const pass: Pass = { checked: 0, count: 0, found: new Map() };
+  const add = ({ bucket, key, version }: SinkRecord, kind: TargetDifference['kind']): void => {
+    const id = `${version} ${toKeyText({ bucket, key })}`;
+    if (pass.found.has(id) || previous?.found.has(id) === false) return;
+    if (pass.count++ < MAX_RECHECKED) pass.found.set(id, { bucket, key, kind });
+  };
+  const compare = async (states: readonly SourceState[]): Promise<void> => {
+    const all = await builder.build(states);
+    for (const record of all) if (record.error) add(record, 'different');
+    const records = all.filter(({ value, error }) => value !== undefined && !error);
+    const wrong = records.length > 0 ? await target.call(() => target.sink.compare?.(records)) : [];
+    for (const { record, isMissing } of wrong ?? []) add(record, isMissing ? 'missing' : 'different');
+    pass.checked += states.length;
+    onProgress?.(pass.checked);
+  };
+  for (const bucket of await listSourceBuckets(db, connector.from.bucket, signal)) {
+    const page: SourceState[] = [];
+    for await (const entry of db.entries({ bucket, prefix: connector.from.prefix, signal }))
+      if (page.push({ ...entry, bucket }) === PAGE_RECORDS) await compare(page.splice(0));
+    await compare(page);
+  }
+  for await (const deletes of target.findExtraKeys(db, builder))
+    for (const record of deletes) add(record, 'extra');
+  return pass;
+}
+
+/** Waits until the runner has delivered the keys, or a full copy if `keys` is absent. */
+async function repair(
+  db: Database,
+  name: string,
+  keys: readonly RecordKey[] | undefined,
+  options: AbortOption,
+): Promise<void> {
+  const bucket = await openState(db, name, options);
+  const key = toRequestKey(name, keys ? 'repair' : 'resync');
+  await bucket.set(key, keys ?? 'copy', options);
+  const deadline = Date.now() + MAX_FAILING_MS;
+  let acceptedAt: number | undefined;
+  for (;;) {
+    if (!(await bucket.has(key, { consistency: 'linearizable', ...options }))) acceptedAt ??= Date.now();
+    const { state, updatedAt, lastError } = await getConnector(db, name, options);
+    if (acceptedAt !== undefined && (keys || (state === 'streaming' && updatedAt > acceptedAt))) return;
+    if (state === 'paused' || state === 'stopped' || (lastError && Date.now() > deadline))
+      throw new RumeurError('INVALID_STATE', `connector '${name}' is ${state}, so the repair is pending`, {
+        hint: 'the runner makes the repair when it continues; see "connector status"',
+      });
+    await sleep(POLL_MS, undefined, options);
+  }
+}
