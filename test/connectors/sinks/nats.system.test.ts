@@ -22,11 +22,16 @@ const readMessages = (): Promise<StoredMsg[]> =>
 
 async function readState(): Promise<Map<string, unknown>> {
   const state = new Map<string, unknown>();
+  const stale = new Set<string>();
   for (const message of await readMessages()) {
     const name = decodeURIComponent(message.subject.split('.').slice(1).join(':'));
     const event = message.header.get('Rumeur-Event');
     if (event === 'set') state.set(name, message.json());
     if (event === 'delete') state.delete(name);
+    stale.delete(name);
+    const keys = [...state.keys()].filter((key) => key.split(':')[0] === name.split(':')[0]);
+    if (event === 'copyStarted') for (const key of keys) stale.add(key);
+    if (event === 'copyFinished') for (const key of keys) if (stale.has(key)) state.delete(key);
   }
   return state;
 }

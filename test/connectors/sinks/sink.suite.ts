@@ -5,6 +5,12 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectorDefinition, parseConnector } from '../../../src/connectors/definition.js';
+import {
+  getConnector,
+  resyncConnector,
+  runConnector,
+  verifyConnector,
+} from '../../../src/connectors/index.js';
 import { loadSink } from '../../../src/connectors/load-sink.js';
 import type { RecordKey, Sink, SinkBatch, SinkRecord, SinkSession } from '../../../src/connectors/sink.js';
 import type { Json } from '../../../src/contract/types/options.js';
@@ -135,6 +141,7 @@ export function describeSink(name: string, harness: SinkHarness): void {
     const fixture = new SinkFixture(harness);
     testWrites(fixture, harness);
     testFailures(fixture, harness);
+    testDelivery(fixture, harness);
     if (harness.storesCheckpoint) testFencing(fixture);
     if (harness.canScan) testScans(fixture);
   });
@@ -219,6 +226,43 @@ function testFailures(fixture: SinkFixture, harness: SinkHarness): void {
       return ((await sink.write(batch)) ?? []).length === 0;
     });
     await fixture.expectState({ 'suite-a:a': 1, 'suite-a:b': 2 });
+  }, 90_000);
+}
+
+function testDelivery(fixture: SinkFixture, harness: SinkHarness): void {
+  test('follows the source through a runner, across a restart and a resync', async () => {
+    const { source, connector, target } = fixture;
+    const [a, b] = [source.bucket('suite-a'), source.bucket('suite-b')];
+    const definition = { from: { bucket: 'suite-*' }, to: target.to } as ConnectorDefinition;
+    const waitForState = (state: Record<string, unknown>): Promise<unknown> =>
+      eventually('the target equals the source', () => fixture.expectState(state).then(() => true), {
+        everyMs: 50,
+      });
+    const whileRunning = async (work: () => Promise<unknown>): Promise<void> => {
+      const stop = new AbortController();
+      const running = runConnector(source, connector, definition, { signal: stop.signal });
+      await work().finally(() => {
+        stop.abort();
+        return running;
+      });
+    };
+    await Promise.all([a.set('kept', 1), a.set('deleted', 2), b.set('expired', 3)]);
+    await whileRunning(() => waitForState({ 'suite-a:kept': 1, 'suite-a:deleted': 2, 'suite-b:expired': 3 }));
+
+    await Promise.all([a.delete('deleted'), b.set('expired', 4, { ttlMs: 1 }), b.set('new', 5)]);
+    await whileRunning(async () => {
+      await waitForState({ 'suite-a:kept': 1, 'suite-b:new': 5 });
+      const requestedAt = Date.now();
+      await resyncConnector(source, connector);
+      await eventually('the runner has copied again', async () => {
+        const { copies, state, updatedAt } = await getConnector(source, connector);
+        return updatedAt > requestedAt && copies >= 2 && state === 'streaming';
+      });
+      await a.set('last', 6);
+      await waitForState({ 'suite-a:kept': 1, 'suite-b:new': 5, 'suite-a:last': 6 });
+    });
+    if (harness.canScan)
+      expect(await verifyConnector(source, connector, definition)).toMatchObject({ differenceCount: 0 });
   }, 90_000);
 }
 
