@@ -124,6 +124,12 @@ export const COMMANDS = {
     summary: 'restores keys from a backup into the running cluster',
     load: () => import('./commands/restore.js'),
   },
+  connector: {
+    group: 'streams',
+    aliases: [],
+    summary: 'shows, controls and runs the connectors that replicate into other stores',
+    load: () => import('./commands/connector.js'),
+  },
   invite: { group: 'security', aliases: [], load: loadBasic('invite') },
   join: { group: 'security', aliases: [], load: loadBasic('join') },
   fingerprint: {

@@ -3,6 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { RumeurError } from '../src/model/base/errors.js';
 import type { Config } from '../src/config/config.js';
 import type { Connection } from '../src/client/connection.js';
+import type { Database } from '../src/contract/database.js';
 import type { Reply } from '../src/contract/operation.js';
 import {
   findConfig,
@@ -11,6 +12,7 @@ import {
   resolveUrlTarget,
   type TargetPeer,
 } from './target-peer.js';
+import type { CliEndpoint } from './connection.js';
 import type { Failover, ReconnectListener } from './failover.js';
 import { PROGRAM_NAME } from './program-name.js';
 import { needsTls, type CredentialOptions, resolveCredentials } from './security/credentials.js';
@@ -128,14 +130,36 @@ export class CliSession {
     const target = await this.target();
     try {
       this.#failover?.close();
-      this.#failover = await this.#createFailover(target, hasSecret);
+      const { Failover } = await import('./failover.js');
+      this.#failover = new Failover(await this.#listEndpoints(target, hasSecret), this.options.timeoutMs);
       return await this.#failover.open(onlyUrl);
     } catch (error) {
       throw await this.#addHint(error, target);
     }
   }
 
-  async #createFailover(target: TargetPeer, hasSecret: boolean): Promise<Failover> {
+  /**
+   * Connects with the library's client, which fails over between the endpoints. The caller must close it.
+   * @throws the errors of `connect` and `buildSecureAccess`
+   */
+  async openDatabase(): Promise<Database> {
+    const target = await this.target();
+    const { connect } = await import('../src/client/connect.js');
+    try {
+      const endpoints = await this.#listEndpoints(target, false);
+      const access = endpoints[0]?.access;
+      return await connect({
+        endpoints: endpoints.map(({ url }) => url),
+        discover: false,
+        timeoutMs: this.options.timeoutMs,
+        ...(access && { token: access.token, tls: { agent: access.agent } }),
+      });
+    } catch (error) {
+      throw await this.#addHint(error, target);
+    }
+  }
+
+  async #listEndpoints(target: TargetPeer, hasSecret: boolean): Promise<CliEndpoint[]> {
     const { timeoutMs } = this.options;
     const targets = [target, ...this.#urls.slice(1).map(resolveUrlTarget)];
     const credentials = resolveCredentials(target, this.options);
@@ -146,11 +170,7 @@ export class CliSession {
         : undefined;
     // Peers are listed with `http://` URLs, but a secure peer serves both protocols on the same port.
     const urls = new Set(targets.map(({ url }) => (access ? url.replace(/^http:/, 'https:') : url)));
-    const { Failover } = await import('./failover.js');
-    return new Failover(
-      [...urls].map((url) => ({ url, access })),
-      timeoutMs,
-    );
+    return [...urls].map((url) => ({ url, access }));
   }
 
   /** Replaces the connection from `connect` whenever it is lost, until the command ends. */

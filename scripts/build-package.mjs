@@ -79,6 +79,18 @@ const shareErrors = {
   },
 };
 
+/** The CommonJS bundles replace `import()` with `require`, which cannot load a user's module by its URL. */
+const IMPORT_URL = 'function importUrl(url) { return import(url); }';
+const keepUrlImports = {
+  name: 'keep-url-imports',
+  setup(bundler) {
+    bundler.onLoad({ filter: /[\\/]src[\\/]connectors[\\/].*\.ts$/ }, ({ path }) => ({
+      contents: readFileSync(path, 'utf8').replaceAll('import(pathToFileURL(', 'importUrl(pathToFileURL('),
+      loader: 'ts',
+    }));
+  },
+};
+
 /**
  * Bundles each entry point into one CommonJS file, for hosts such as Jest that cannot require an ES module.
  * @param external the packages that stay outside the bundle
@@ -96,7 +108,8 @@ export async function bundleCommonJs(external) {
     format: 'cjs',
     platform: 'node',
     external,
-    plugins: [shareErrors],
+    plugins: [shareErrors, keepUrlImports],
+    footer: { js: IMPORT_URL },
     metafile: true,
     logLevel: 'warning',
   });

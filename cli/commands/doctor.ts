@@ -8,9 +8,9 @@ export const command: CommandModule = {
   usage: {
     arguments: [],
     details: `Checks the config, reachability in both directions, DNS, clocks, disk space and flush time,
-      certificates, versions, voters, replication and backups. Each problem has a code and a fix. If the peer
-      is stopped, checks its config, port, data directory and configured peers. A check that cannot run is
-      reported as skipped. Exits with code 4 if there is an error or a warning, and with 0 otherwise.`,
+      certificates, versions, voters, replication, backups and connectors. Each problem has a code and a fix.
+      If the peer is stopped, checks its config, port, data directory and configured peers. A check that cannot
+      run is reported as skipped. Exits with code 4 if there is an error or a warning, and with 0 otherwise.`,
     examples: ['config1 doctor', '--url localhost:3001 doctor --json'],
   },
 

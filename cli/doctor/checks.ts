@@ -1,6 +1,7 @@
 /** The checks of `doctor`. Each is a pure function from facts to findings. */
 import { formatList } from '../../console/base/format.js';
 import { listBucketWarnings } from '../../console/network/bucket-checks.js';
+import { listConnectorProblems } from '../../console/network/connector-checks.js';
 import { type HealthCode, runHealthCheck } from '../../console/network/health-checks.js';
 import { listNames, listRespondingPeers } from '../../console/network/peer-conditions.js';
 import { allowsUnauthenticated } from '../../src/config/security-mode.js';
@@ -50,6 +51,7 @@ const WARNING_CODES: Partial<Record<BucketWarning['code'], ProblemCode>> = {
 export function diagnose(facts: Facts): Finding[] {
   const { running, command, now } = facts;
   const findings = [...checkConfig(facts), ...(running ? checkRunning(running, now) : checkStopped(facts))];
+  if (running) findings.push(...checkConnectors(running.cluster, facts));
   return CHECKS.flatMap((name) => findings.filter(({ check }) => check === name)).map((finding) =>
     finding.fix ? { ...finding, fix: finding.fix.replaceAll('rumeur <config>', () => command) } : finding,
   );
@@ -188,6 +190,23 @@ function* checkBackups({ backup, uptimeMs }: Status, now: number): Iterable<Find
       : `the last good backup is ${formatDuration(now - lastSuccessAt)} old`;
   if (isBackupOverdue(backup, now, uptimeMs)) yield report('BACKUP_OVERDUE', age, fix);
   else if (lastSuccessAt === null) yield skip('backups', age);
+}
+
+function* checkConnectors(cluster: ClusterStatus, { local }: Facts): Iterable<Finding> {
+  const { connectors = [] } = cluster;
+  if (connectors === null) {
+    yield skip('connectors', 'the peer cannot read the bucket "connectors"');
+    return;
+  }
+  for (const { code, sentence, detail, hint } of listConnectorProblems(cluster))
+    yield report(code, `${sentence}. ${detail}`, hint);
+  for (const name of Object.keys(local?.config.connectors ?? {}))
+    if (!connectors.some((status) => status.name === name))
+      yield report(
+        'CONNECTOR_STOPPED',
+        `Connector ${name} is in the config, but has never run.`,
+        'restart the peer if you have changed its config; otherwise read the `connector` events in its log',
+      );
 }
 
 function* checkNetwork({ peers, self }: ClusterStatus): Iterable<Finding> {

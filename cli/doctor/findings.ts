@@ -12,6 +12,7 @@ export const CHECKS = [
   'voters',
   'replication',
   'backups',
+  'connectors',
 ] as const;
 export type CheckName = (typeof CHECKS)[number];
 
@@ -52,6 +53,11 @@ export const CODES = {
   MEMBER_REPLACED: ['replication', 'warning'],
   BACKUP_FAILED: ['backups', 'error'],
   BACKUP_OVERDUE: ['backups', 'error'],
+  CONNECTOR_FAILING: ['connectors', 'error'],
+  CONNECTOR_STOPPED: ['connectors', 'error'],
+  CONNECTOR_PAUSED: ['connectors', 'warning'],
+  CONNECTOR_LAGGING: ['connectors', 'warning'],
+  CONNECTOR_DEAD_LETTERS: ['connectors', 'warning'],
 } as const satisfies Record<string, readonly [CheckName, 'error' | 'warning']>;
 export type ProblemCode = keyof typeof CODES;
 

@@ -5,6 +5,7 @@ import { describeProgress } from '../base/placement.js';
 import type { HealthState } from '../base/health-state.js';
 import { formatDuration, formatNumber, formatElapsed, formatList, pluralize, sum } from '../base/format.js';
 import { listBucketWarnings, listOwnBuckets } from './bucket-checks.js';
+import { listConnectorProblems } from './connector-checks.js';
 import {
   type RespondingPeer,
   listRespondingPeers,
@@ -248,6 +249,11 @@ const checkBackups: Check = ({ up }) => {
   return undefined;
 };
 
+const checkConnectors: Check = ({ clusterStatus }) => {
+  const problem = listConnectorProblems(clusterStatus).find(({ code }) => code !== 'CONNECTOR_PAUSED');
+  return problem && { ...problem, state: problem.code === 'CONNECTOR_LAGGING' ? 'behind' : 'fault' };
+};
+
 const checkRefusedBuckets: Check = ({ up }) => {
   const refusals = (peer: RespondingPeer): [string, string][] =>
     peer.status.links.flatMap((link) => Object.entries(link.refused ?? {}));
@@ -422,6 +428,7 @@ const CHECKS = {
   PEER_BEHIND: checkLag,
   BUCKET_PLACEMENT: checkBucketWarnings(false),
   BACKUP_FAILING: checkBackups,
+  CONNECTOR_FAILING: checkConnectors,
   MEMBER_REPLACED: checkReplacedMembers,
   KEY_CONFLICTS: checkConflicts,
 } satisfies Record<string, Check>;

@@ -19,6 +19,7 @@ import {
   sortByZone,
 } from './peer-conditions.js';
 import { isKnownTarget } from './bucket-checks.js';
+import { ConnectorList } from './connector-list.js';
 import { DemoChecklist } from './demo-checklist.js';
 import { type HealthFinding, runHealthChecks, type Remedy } from './health-checks.js';
 import { LeaderStatus } from './leader-status.js';
@@ -90,6 +91,7 @@ export function NetworkPage(props: PageProps): VNode {
           {leaderBuckets.map((leaderBucket) => (
             <LeaderStatus key={leaderBucket.bucket} leaderBucket={leaderBucket} />
           ))}
+          {clusterStatus.connectors && <ConnectorList connectors={clusterStatus.connectors} />}
         </div>
         <div class="side">
           <PeerList {...props} {...{ peers, links, arrivals, injectFault, isExpected }} open={open?.id} />

@@ -10,7 +10,7 @@ const PAGE = /^((docs|deploy)\/.+|[^/]+)\.md$/;
 const ORDER = {
   docs: 'index getting-started tour tour.fr consistency glossary',
   'docs/guides':
-    'without-redis embed client failover sessions cluster kubernetes sidecar buckets placement regions sharding policies caching changes pubsub presence socket-io locks security monitoring replace-peer upgrade troubleshooting',
+    'without-redis embed client failover sessions cluster kubernetes sidecar buckets placement regions sharding policies caching changes connectors connector-postgres connector-redis connector-nats connector-webhook connector-rumeur existing-database pubsub presence socket-io locks security monitoring replace-peer upgrade troubleshooting',
   'docs/reference': 'cli config library http events errors status metrics logs limits permissions',
   'docs/internals':
     'architecture invariants replication gossip consensus security storage log-format backup-format performance protocol',

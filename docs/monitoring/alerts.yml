@@ -181,6 +181,33 @@ groups:
           action: Delete keys, or restart the peers one by one with a larger --max-old-space-size.
           runbook: docs/reference/limits.md#when-the-heap-is-full
 
+      - alert: RumeurConnectorFailing
+        expr: min by (job, connector) (sum by (job, instance, connector) (rumeur_connector_state{state=~"retrying|waiting|stopped"})) == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: Connector {{ $labels.connector }} does not deliver
+          action: Run `rumeur <config> connector status {{ $labels.connector }}`, which prints the error and a fix.
+          runbook: docs/guides/connectors.md#fix-a-connector
+
+      - alert: RumeurConnectorLagging
+        expr: min by (job, connector) (rumeur_connector_lag_seconds) > 300 and max by (job, connector) (rumeur_connector_state{state="streaming"}) == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Connector {{ $labels.connector }} is {{ $value | humanizeDuration }} behind
+          action: Check the load of the target, or raise batch.maxRecords.
+          runbook: docs/guides/connectors.md#fix-a-connector
+
+      - alert: RumeurConnectorDeadLetters
+        expr: max by (job, connector) (rumeur_connector_dead_letters) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Connector {{ $labels.connector }} could not deliver {{ $value }} keys
+          action: Run `rumeur <config> connector status {{ $labels.connector }}`, correct the cause, then run `connector retry`.
+          runbook: docs/guides/connectors.md#fix-a-connector
+
       - alert: RumeurBackupFailing
         expr: max by (job) (rumeur_backup_failing) == 1
         for: 15m

@@ -55,6 +55,8 @@ export function toProblems(issues: readonly z.core.$ZodIssue[], schema: z.ZodTyp
     if (issue.code === 'custom' && issue.params?.[WHOLE_SENTENCE] === true) {
       return [{ path: issue.path, text: issue.message }];
     }
+    // The definition of a connector may contain a password.
+    if (issue.path[0] === 'connectors') return [{ path: issue.path, text: `expected ${issue.message}` }];
     const found = issue.input === undefined ? 'missing' : `found ${formatValue(issue.input)}`;
     return [{ path: issue.path, text: `${found}, expected ${issue.message}` }];
   });

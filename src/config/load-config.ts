@@ -1,5 +1,6 @@
 import { readFile, stat } from 'node:fs/promises';
 import { basename, dirname, resolve, sep } from 'node:path';
+import type { ConnectorDefinition } from '../connectors/definition.js';
 import { RumeurError } from '../model/base/errors.js';
 import { parseConfig, type Config, type ConfigInput } from './config.js';
 import { EnvironmentOverrides, type EnvironmentVariables } from './environment.js';
@@ -62,21 +63,49 @@ function applyEphemeralDefault(config: ConfigInput): ConfigInput {
  */
 const isInstalled = (path: string): boolean => path.split(sep).includes('node_modules');
 
-function resolvePaths(config: Config, base: string): Config {
-  const files = <T extends object>(section: T): T =>
-    Object.fromEntries(
-      Object.entries(section).map(([name, value]: [string, unknown]) => [
-        name,
-        name.endsWith('File') && typeof value === 'string' ? resolve(base, value) : value,
-      ]),
-    ) as T;
-  const { backup } = config;
+/**
+ * Loads only the `connectors` of a config file, for a runner that is not a peer.
+ * @throws RumeurError `CONFIG_INVALID`
+ */
+export async function loadConnectors(file: string): Promise<Config['connectors']> {
+  const path = resolve(file);
+  const { connectors } = Object(await parseJson(await readText(path), file)) as { connectors?: unknown };
+  return (await resolvePaths(parseConfig({ port: 0, connectors }, file), dirname(path))).connectors;
+}
+
+/** Resolves the fields of a section that hold a path: `transform`, `module` and those that end in `File`. */
+const resolveFiles = <T extends object>(section: T, base: string): T => {
+  const paths = Object.entries(section).flatMap(([name, value]: [string, unknown]) =>
+    /File$|^(transform|module)$/.test(name) && typeof value === 'string'
+      ? [[name, resolve(base, value)]]
+      : [],
+  );
+  return paths.length === 0 ? section : ({ ...section, ...Object.fromEntries(paths) } as T);
+};
+
+/** Validates the definitions, and resolves their paths. */
+async function resolveConnectors(
+  connectors: NonNullable<Config['connectors']>,
+  base: string,
+): Promise<NonNullable<Config['connectors']>> {
+  const { parseConnector } = await import('../connectors/definition.js');
+  return Object.fromEntries(
+    Object.entries(connectors).map(([name, definition]) => {
+      parseConnector(name, definition as ConnectorDefinition);
+      return [name, { ...resolveFiles(definition, base), to: resolveFiles(definition.to, base) }];
+    }),
+  );
+}
+
+async function resolvePaths(config: Config, base: string): Promise<Config> {
+  const { backup, connectors } = config;
   return {
     ...config,
     dataDir: resolve(base, config.dataDir),
     ...(backup && !backup.to.startsWith('s3://') && { backup: { ...backup, to: resolve(base, backup.to) } }),
-    cluster: files(config.cluster),
-    tls: files(config.tls),
+    ...(connectors && { connectors: await resolveConnectors(connectors, base) }),
+    cluster: resolveFiles(config.cluster, base),
+    tls: resolveFiles(config.tls, base),
   };
 }
 

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import type { connectorDefinition } from '../connectors/definition.js';
 import { isHost, isWebOrigin, findUrlProblem } from '../model/base/address-checks.js';
 import {
   enumField,
@@ -281,6 +282,17 @@ const backup = section(
   'Scheduled backups. The peers that have this setting take each backup at one of them.',
 );
 
+/** `loadConfig` validates each definition, so that only a peer with connectors loads their schema. */
+const connector = z.looseObject({}, { error: 'an object' }) as z.ZodType as z.ZodType<
+  z.input<typeof connectorDefinition>,
+  z.input<typeof connectorDefinition>
+>;
+const connectors = z
+  .record(z.string(), connector, { error: 'an object of connector names' })
+  .describe(
+    'The connectors by name. Each replicates buckets into another store, and runs at one of the peers that have it in their config. docs/guides/connectors.md lists the fields.',
+  );
+
 const log = section(
   {
     level: enumField(LOG_LEVELS, 'The lowest level that is logged.').default('info'),
@@ -348,6 +360,7 @@ export const configSchema = z
       labels: labels.optional(),
       buckets: buckets.default({ default: { policy: 'lww' } }),
       backup: backup.optional(),
+      connectors: connectors.optional(),
       gossip: gossip.prefault({}),
       leader: leader.prefault({}),
       limits: limits.prefault({}),

@@ -11,7 +11,13 @@ import {
 } from '../contract/schemas/connectors.js';
 import type { AbortOption } from '../contract/types/options.js';
 import { RumeurError } from '../model/base/errors.js';
-import { findStateBucket, toDeadLetterPrefix, toRequestKey, toStatusKey } from './state-bucket.js';
+import {
+  findStateBucket,
+  toCheckpointKey,
+  toDeadLetterPrefix,
+  toRequestKey,
+  toStatusKey,
+} from './state-bucket.js';
 
 /** A runner whose status is older than this is reported as stopped. */
 const MAX_STATUS_AGE_MS = 30_000;
@@ -85,4 +91,21 @@ export async function resyncConnector(db: Database, name: string, options: Abort
 /** Requests that the current value of each dead letter is delivered. @throws `NOT_FOUND`, the errors of `set` */
 export async function retryDeadLetters(db: Database, name: string, options: AbortOption = {}): Promise<void> {
   await (await openState(db, name, options)).set(toRequestKey(name, 'retry'), true, options);
+}
+
+/**
+ * Deletes the status, requests, dead letters and stored checkpoint of a connector. The target is unchanged.
+ * @throws `NOT_FOUND`; `INVALID_STATE` unless the connector is stopped
+ */
+export async function removeConnector(db: Database, name: string, options: AbortOption = {}): Promise<void> {
+  const { state, runner } = await getConnector(db, name, options);
+  if (state !== 'stopped')
+    throw new RumeurError('INVALID_STATE', `connector ${name} is still running at ${runner}`, {
+      hint: 'remove it from every config, and restart those peers',
+    });
+  const bucket = await openState(db, name, options);
+  await bucket.delete(toCheckpointKey(name), options);
+  for (const prefix of [toRequestKey(name, ''), toDeadLetterPrefix(name)])
+    await bucket.clear({ prefix, ...options });
+  await bucket.delete(toStatusKey(name), options);
 }

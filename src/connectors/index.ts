@@ -5,6 +5,7 @@ export {
   listConnectors,
   listDeadLetters,
   pauseConnector,
+  removeConnector,
   resumeConnector,
   resyncConnector,
   retryDeadLetters,

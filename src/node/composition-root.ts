@@ -25,6 +25,7 @@ import type { BackupScheduler } from '../services/backup/schedule/backup-schedul
 import { type DecommissionStage, readDecommissionStage } from '../services/lifecycle/decommission-state.js';
 import { registerInstance } from './double-open-guard.js';
 import type { FaultInjector } from '../services/diagnostics/demo-fault-interface.js';
+import type { ConnectorHost } from './connector-host.js';
 import type { DnsDiscovery } from './dns-discovery.js';
 import type { SecurityModule } from './security-module.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';
@@ -80,6 +81,7 @@ export class PeerNode {
   readonly #socketIo: SocketIoServer;
   readonly #prepareHttp: () => Promise<void>;
   #backupScheduler: BackupScheduler | undefined;
+  #connectorHost: ConnectorHost | undefined;
   #closed: Promise<void> | undefined;
   /**
    * Unregisters this peer from the list of peers that are open in this process, so that the process can open
@@ -121,7 +123,7 @@ export class PeerNode {
       dns,
       decommissionStage,
       faultInjector,
-      getCaller: () => this.dispatcher.defaultCaller,
+      getDispatcher: () => this.dispatcher,
     });
     dns?.start(engine);
     security?.keyring.onChange(() => engine.enqueue({ kind: 'wake' }));
@@ -176,7 +178,9 @@ export class PeerNode {
     const { server, restoreFrom } = environment;
     // Preload the HTTP module if this peer can become a leader. Loading the module on the first request can
     // block the event loop long enough for the peer to lose its leadership.
-    const mayLead = Object.values(config.buckets).some(({ policy }) => getPolicy(policy).usesConsensus);
+    const mayLead =
+      config.connectors !== undefined ||
+      Object.values(config.buckets).some(({ policy }) => getPolicy(policy).usesConsensus);
     if (mayLead) await import('../server/http/app.js');
     const logger = await createLogger(config.name, config.log);
     const onLog = (event: LogEvent): void => writeLogEvent(logger, event);
@@ -229,6 +233,7 @@ export class PeerNode {
       if (refusal) logger.warn({ event: 'decommissioned', hint: refusal.hint }, refusal.message);
       if (mayLead) await node.#prepareHttp();
       if (config.backup) await node.#scheduleBackups(config.backup);
+      if (config.connectors) await node.#hostConnectors();
       return node;
     } catch (error) {
       await Promise.all([http.close(), security?.close()]);
@@ -249,6 +254,13 @@ export class PeerNode {
     });
   }
 
+  async #hostConnectors(): Promise<void> {
+    const { ConnectorHost } = await import('./connector-host.js');
+    const { config, dispatcher, logger } = this;
+    const isRestricted = (): boolean => this.#security?.keyring.trustStore.state.isRestricted === true;
+    this.#connectorHost = new ConnectorHost({ config, dispatcher, logger, isRestricted });
+  }
+
   /**
    * Finishes pending requests, leaves the cluster, flushes, and releases the port and the store.
    * @throws RumeurError `QUORUM_NOT_REACHED` afterwards, if the handover of a temporary peer failed
@@ -261,6 +273,7 @@ export class PeerNode {
   async #close(): Promise<void> {
     this.ownAddress.remember();
     this.services.status.markStopping();
+    if (this.#connectorHost) await this.#connectorHost.close();
     if (this.#backupScheduler) await this.#backupScheduler.close();
     await Promise.all([this.#socketIo.close(500), this.#router.drain()]);
     await this.services.ephemeral.close();

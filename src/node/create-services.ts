@@ -1,4 +1,5 @@
 import type { Config } from '../config/config.js';
+import { CONNECTORS_BUCKET } from '../model/base/ids.js';
 import type { TableRegistry } from '../model/base/table-size-metrics.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';
 import type { Engine } from '../runtime/replica-engine-interface.js';
@@ -14,7 +15,7 @@ import { ReadContext } from '../services/kv/reads/reader-provider.js';
 import { type DecommissionStage, DecommissionState } from '../services/lifecycle/decommission-state.js';
 import { PlacementService } from '../services/placement/placement-service.js';
 import { PubSubService } from '../services/pubsub/pubsub-service.js';
-import type { Caller } from '../services/define-operation.js';
+import type { Dispatcher } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
 import { SessionService } from '../services/sessions/session-service.js';
 import { LatencyTracker } from '../services/status/write-latency-tracker.js';
@@ -38,15 +39,15 @@ export interface ServiceEnvironment {
   readonly dns: DnsDiscovery | undefined;
   /** Absent unless the data directory belongs to a peer whose decommission has started. */
   readonly decommissionStage: DecommissionStage | undefined;
-  /** Returns this peer's own caller, which has all permissions. It exists only after the services do. */
-  readonly getCaller: () => Caller;
+  /** The dispatcher exists only after the services do. */
+  readonly getDispatcher: () => Dispatcher;
   /** Present only in a demo cluster. */
   readonly faultInjector: FaultInjector | undefined;
 }
 
 /** Creates the services of a peer, and subscribes them to the engine's events. */
 export function createServices(environment: ServiceEnvironment): Services {
-  const { engine, config, wallClock, tables, security } = environment;
+  const { engine, config, wallClock, tables, security, getDispatcher } = environment;
   const ttl = new TtlTracker(engine);
   const ephemeral = new EphemeralService(engine, ttl, tables, config.gossip.evictAfterMs);
   const reads = new ReadContext(engine, ephemeral.clock, () => ttl.load());
@@ -69,7 +70,7 @@ export function createServices(environment: ServiceEnvironment): Services {
   });
   const getTrustStore = () => requireSecurity(security).keyring.trustStore;
   const createParts = async () =>
-    new (await import('../services/backup/fetch-parts.js')).PartFetcher(environment.getCaller());
+    new (await import('../services/backup/fetch-parts.js')).PartFetcher(getDispatcher().defaultCaller);
   const backupStreams = new BackupStreams({ ...shared, status, diagnostics, getTrustStore, createParts });
 
   // The watch service is added last, because it runs callbacks that expect the other services to be up to
@@ -104,5 +105,14 @@ export function createServices(environment: ServiceEnvironment): Services {
     decommission,
     tokens,
     restore,
+    readConnectors: () => readConnectors(placement, getDispatcher()),
   };
 }
+
+const readConnectors = async (
+  placement: PlacementService,
+  dispatcher: Dispatcher,
+): ReturnType<Services['readConnectors']> =>
+  placement.find(CONNECTORS_BUCKET).length === 0
+    ? []
+    : (await import('./connector-host.js')).readConnectors(dispatcher);

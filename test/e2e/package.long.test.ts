@@ -255,6 +255,7 @@ describe('the package', () => {
     const links = frameworks.map((name) => join(project, 'node_modules', name));
     beforeAll(() => {
       expect(links.filter((link) => existsSync(link))).toEqual([]);
+      for (const link of links) mkdirSync(dirname(link), { recursive: true });
       frameworks.forEach((name, i) =>
         symlinkSync(join(ROOT, 'node_modules', name), links[i] ?? '', 'junction'),
       );

@@ -19,7 +19,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   protocol: ['model'],
   replica: ['model', 'protocol'],
   storage: ['model', 'protocol', 'replica'],
-  config: ['model', 'protocol'],
+  config: ['model', 'protocol', 'connectors/definition'],
   net: ['model', 'protocol', 'config'],
   security: [
     'model',
@@ -34,6 +34,8 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   contract: ['model'],
   client: ['model', 'contract'],
   integrations: ['model', 'contract'],
+  // The `rumeur` sink uses the public client as its driver.
+  connectors: ['model', 'contract', 'client/connect', 'tls'],
   backup: ['model', 'protocol', 'contract'],
   services: [
     ...['model', 'protocol', 'config', 'net', 'security', 'contract', 'backup'],
@@ -55,7 +57,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'storage/log/file-system',
   ],
   server: ['model', 'net', 'contract', 'services/dispatcher', 'services/auth'],
-  node: [...ENGINE_LAYERS, 'contract', 'backup', 'client', 'services', 'server'],
+  node: [...ENGINE_LAYERS, 'contract', 'backup', 'client', 'connectors', 'services', 'server'],
 };
 const MAX_FILES_PER_FOLDER = 20;
 /** The pure layers, which must not use I/O, timers, promises, clocks, randomness or the environment. */

@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Peer } from '../../src/index.js';
+import { publishStatus } from '../connectors/surface/publish-status.js';
 import { eventually } from '../tools/eventually.js';
 import { ROOT } from '../tools/markdown.js';
 
@@ -115,6 +116,7 @@ test('the alerts and the dashboard use only metrics that peers export', async ()
   await eventually('both have pinged each other', async () =>
     (await Promise.all(peers.map(async (peer) => (await peer.getPeers())[0]?.rttMs))).every(Boolean),
   );
+  await publishStatus(one, { name: 'orders' });
   const samples = await scrape();
   expect(expressions.flatMap((expression) => findMissing(expression, samples))).toEqual([]);
   expect(findMissing({ text: 'rumeur_peers{state="gone"}', shown: ['key'] }, samples)).toHaveLength(2);

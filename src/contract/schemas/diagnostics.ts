@@ -11,6 +11,7 @@ import { isStoredName } from '../../model/placement/stored-names.js';
 import { isDotText } from '../../model/vector/dot.js';
 import { MAX_LISTED_PEERS } from '../limits.js';
 import { namedBucketWarning, placementSummary } from './buckets.js';
+import { connectorStatus } from './connectors.js';
 import {
   backupStatus,
   code,
@@ -261,6 +262,8 @@ export const clusterStatus = z.object({
    * omits the shards of which no holder responded.
    */
   placement: z.record(text, placementSummary.extend({ keys: count })).exactOptional(),
+  /** Absent if no connector has run; `null` if the peer cannot read their state bucket. */
+  connectors: z.array(connectorStatus).nullable().exactOptional(),
   /** Present only in a demo cluster. */
   demo: demo.exactOptional().describe('only in a demo'),
 });

@@ -17,6 +17,7 @@ import {
   changesTrust,
   type Permission,
   PERMISSION_RULES,
+  protectConnectors,
   type AccessRequest,
 } from './required-permissions.js';
 
@@ -97,7 +98,9 @@ export class Authorizer implements AuthContext {
    * @throws `UNAUTHENTICATED`, `FORBIDDEN`
    */
   check(request: AccessRequest, service: Services): readonly Permission[] {
-    const permissions = PERMISSION_RULES[request.operation.resource].permissions(request, service);
+    const permissions = PERMISSION_RULES[request.operation.resource]
+      .permissions(request, service)
+      .map(protectConnectors);
     const missing = permissions.find((permission) => !this.isAllowed(...permission));
     const rejection = this.#findRejection(request, missing);
     if (rejection) throw this.reject(toAuditEvent(request, missing ? [missing] : permissions), rejection);

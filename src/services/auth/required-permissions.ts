@@ -7,6 +7,8 @@ import {
   SOME_KEY,
   TOPICS,
 } from '../../model/security/grant.js';
+import { CONNECTORS_BUCKET } from '../../model/base/ids.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 import { parseList } from '../../contract/key-value-validation.js';
 import type { Action, Resource } from '../../contract/operation.js';
 import { getBucket, type Options } from '../../contract/shared-options.js';
@@ -140,6 +142,14 @@ export const PERMISSION_RULES: Readonly<Record<Resource, Rule>> = {
   trust: wholeBucketRule(EVERYWHERE),
   own: { on: 'nothing', permissions: () => [] },
 };
+
+/** A write to the state bucket can pause a connector or make it skip records, so it requires `admin`. */
+export function protectConnectors(permission: Permission): Permission {
+  const [access, bucket, keys] = permission;
+  return access === 'write' && toUserName(bucket) === CONNECTORS_BUCKET
+    ? ['admin', bucket, keys]
+    : permission;
+}
 
 /**
  * Whether the request changes which peers or clients are trusted. Such a request needs a token even in

@@ -57,9 +57,13 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'everything',
     http: { method: 'GET', path: '/cluster-status' },
-    handler: async ({ service }, _args, { checkup }) => ({
-      value: await service.diagnostics.monitor.clusterStatus(checkup),
-    }),
+    handler: async ({ service }, _args, { checkup }) => {
+      const [status, connectors] = await Promise.all([
+        service.diagnostics.monitor.clusterStatus(checkup),
+        service.readConnectors(),
+      ]);
+      return { value: connectors?.length === 0 ? status : { ...status, connectors } };
+    },
   }),
   defineOperation({
     name: 'nodeSummary',

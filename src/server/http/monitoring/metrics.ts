@@ -6,6 +6,7 @@ import type { Leadership } from '../../../model/consensus/leadership.js';
 import { MEMORY_STATES } from '../../../model/heap-pressure-levels.js';
 import type { Dispatcher, Services } from '../../../services/dispatcher.js';
 import { bucketWarning } from '../../../contract/schemas/buckets.js';
+import { type ConnectorStatus, connectorStatus } from '../../../contract/schemas/connectors.js';
 import { toWriteError } from '../../../contract/types/health.js';
 import type { PeerInfo, PeerSync, Status, Percentiles } from '../../../contract/schemas/status.js';
 
@@ -26,6 +27,7 @@ interface Scrape extends Status {
   /** The most recently measured disk space. It is absent if the peer does not store data on disk. */
   readonly diskSpace: DiskSpace | undefined;
   readonly tables: readonly TableUsage[];
+  readonly connectors: readonly ConnectorStatus[];
 }
 
 /** A value and its label values. */
@@ -216,6 +218,40 @@ export const GAUGES: readonly (readonly [
     ({ backup }) => (backup ? [[Number(backup.lastError !== null)]] : []),
   ],
   [
+    'connector_state',
+    '1 for the current state of a connector, and 0 for the other states.',
+    ({ connectors }) =>
+      connectors.flatMap(({ name, state }) =>
+        connectorStatus.shape.state.options.map((one): Sample => [Number(one === state), name, one]),
+      ),
+    'connector',
+    'state',
+  ],
+  [
+    'connector_lag_seconds',
+    "For how long a connector's target has been behind its source.",
+    (scrape) => byConnector(scrape, ({ lagMs }) => lagMs / 1000),
+    'connector',
+  ],
+  [
+    'connector_records_per_second',
+    'Records that a connector delivered per second in the last minute.',
+    (scrape) => byConnector(scrape, ({ recordsPerSecond }) => recordsPerSecond),
+    'connector',
+  ],
+  [
+    'connector_success_ratio',
+    "Fraction of a connector's attempts in the last minute that succeeded.",
+    (scrape) => byConnector(scrape, ({ successRate }) => successRate),
+    'connector',
+  ],
+  [
+    'connector_dead_letters',
+    'Keys that a connector could not deliver.',
+    (scrape) => byConnector(scrape, ({ deadLetters }) => deadLetters),
+    'connector',
+  ],
+  [
     'table_size',
     'Size of an in-memory table: entries, or bytes if its name ends in _bytes.',
     ({ tables }) => tables.map(({ name, size }) => [size, name]),
@@ -261,6 +297,12 @@ const percentiles = (times: Percentiles | undefined): Sample[] =>
 
 const byBucket = ({ buckets }: Scrape, read: (bucket: Status['buckets'][string]) => number): Sample[] =>
   Object.entries(buckets).map(([bucket, status]) => [read(status), bucket]);
+
+const byConnector = ({ connectors }: Scrape, read: (status: ConnectorStatus) => number | null): Sample[] =>
+  connectors.flatMap((status) => {
+    const value = read(status);
+    return value === null ? [] : [[value, status.name]];
+  });
 
 /** Covers the buckets for which this peer forwards writes too. */
 function sampleWritable({ buckets, placement, bucketWarnings = [] }: Scrape): Sample[] {
@@ -310,9 +352,14 @@ const countBy = <T>(
 export function addMetrics(app: FastifyInstance, service: Services, options: MetricsOptions): void {
   let registry: Registry | undefined;
   const diskSpace = new DiskSpaceCache(options.diskSpace);
+  let connectors: Scrape['connectors'] | null;
   app.get('/metrics', async (_request, reply) => {
-    await diskSpace.refresh();
-    registry ??= openRegistry(service, options, diskSpace);
+    [connectors] = await Promise.all([service.readConnectors(), diskSpace.refresh()]);
+    registry ??= openRegistry(options, () => ({
+      ...collect(service, diskSpace),
+      connectors: connectors ?? [],
+      tables: options.readTables(),
+    }));
     const texts = await Promise.all([registry, getProcessRegistry()].map((item) => item.metrics()));
     return reply.header('content-type', registry.contentType).send(texts.join('\n'));
   });
@@ -362,18 +409,14 @@ function getProcessRegistry(): Registry {
   return sharedRegistry;
 }
 
-function openRegistry(
-  service: Services,
-  { meter, readTables }: MetricsOptions,
-  diskSpace: DiskSpaceCache,
-): Registry {
+function openRegistry({ meter }: MetricsOptions, readScrape: () => Scrape): Registry {
   const registry = new Registry();
   const registers = [registry];
   // All metrics of one scrape share one snapshot of the status.
   let scrape: Scrape | undefined;
   const refresh = (): Scrape => {
     if (!scrape) setImmediate(() => (scrape = undefined));
-    return (scrape ??= { ...collect(service, diskSpace), tables: readTables() });
+    return (scrape ??= readScrape());
   };
   for (const [name, help, read, ...labelNames] of GAUGES) {
     const gauge = new Gauge({
@@ -416,7 +459,7 @@ function openRegistry(
   return registry;
 }
 
-function collect(service: Services, { latest }: DiskSpaceCache): Omit<Scrape, 'tables'> {
+function collect(service: Services, { latest }: DiskSpaceCache): Omit<Scrape, 'tables' | 'connectors'> {
   const { store, sync } = service.status.health();
   const isReady = store === undefined && sync === undefined;
   return { ...service.status.status(), isReady, knownPeers: service.cluster.getPeers(), diskSpace: latest };

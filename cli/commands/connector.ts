@@ -1,0 +1,51 @@
+import { type CommandModule, getArgument, getTextOption, usageError } from '../command.js';
+
+const ACTIONS = ['list', 'status', 'pause', 'resume', 'resync', 'retry', 'remove', 'verify', 'run'] as const;
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [
+      ['<action>', ACTIONS.join(', ')],
+      ['[name]', 'the connector; optional for status and run'],
+    ],
+    options: [
+      ['--file <path>', 'verify, run: a JSON file with "connectors" (default: the config)'],
+      ['--repair', 'verify: correct the differences'],
+    ],
+    details: `status also prints the last error and the dead letters. pause lasts until resume, also across
+      restarts. resync copies everything again, and deletes the keys that the source lacks. retry delivers the
+      current value of each dead letter. The runner performs these requests in the background. remove forgets a
+      stopped connector, and leaves its target unchanged. verify compares the source with the target, and exits
+      with code 4 if differences remain. run runs connectors in this process until Ctrl-C. list and status need
+      the grant "read *:*", and the other actions need "admin *:*".`,
+    examples: [
+      'config1 connector list',
+      'config1 connector status orders-to-pg',
+      'config1 connector verify orders-to-pg --repair',
+      '--url localhost:3001,localhost:3002 connector run --file connectors.json',
+    ],
+  },
+
+  async run(context) {
+    const { session } = context;
+    const action = ACTIONS.find((one) => one === getArgument(context, 0));
+    const [name, file] = [context.arguments[1], getTextOption(context, 'file')];
+    const repair = context.options['repair'] === true;
+    if (!action) throw usageError('connector', `expected one of ${ACTIONS.join(', ')}`);
+    if (repair && action !== 'verify') throw usageError('connector', '--repair applies only to verify');
+    if (file !== undefined && action !== 'verify' && action !== 'run')
+      throw usageError('connector', '--file applies only to verify and run');
+    if (session.options.bucket !== undefined)
+      throw usageError(
+        'connector',
+        '--bucket does not apply: the definition of a connector names its source',
+      );
+    const actions = await import('../connector/actions.js');
+    if (action === 'run') await actions.run(session, name, file);
+    else if (action === 'list' || action === 'status') await actions.show(session, name, action === 'status');
+    else if (name === undefined) throw usageError('connector', `${action} needs the name of a connector`);
+    else if (action === 'verify') return actions.verify(session, name, file, repair);
+    else await actions.request(session, name, action);
+    return undefined;
+  },
+};

@@ -1,0 +1,154 @@
+/** The actions of the `connector` command. They use `rumeur/connectors` through the library's client. */
+import { hostname } from 'node:os';
+import { pluralize } from '../../console/base/format.js';
+import { CONNECTOR_COLUMNS } from '../../console/network/connector-checks.js';
+import { loadConnectors } from '../../src/config/load-config.js';
+import * as connectors from '../../src/connectors/index.js';
+import type { Database } from '../../src/contract/database.js';
+import { formatWriteError } from '../../src/contract/types/health.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import { usageError } from '../command.js';
+import { EXIT } from '../exit-codes.js';
+import { formatTable } from '../format/table.js';
+import { TerminalLine } from '../import-export/progress.js';
+import { escapeControlCharacters, formatName, print, printDiagnostic } from '../output.js';
+import type { CliSession } from '../session.js';
+import { waitForShutdown } from '../shutdown.js';
+
+/** Without `--json`, `status` prints at most this many dead letters of each connector. */
+const MAX_PRINTED_DEAD_LETTERS = 20;
+
+const REQUESTS = {
+  pause: connectors.pauseConnector,
+  resume: connectors.resumeConnector,
+  resync: connectors.resyncConnector,
+  retry: connectors.retryDeadLetters,
+  remove: connectors.removeConnector,
+};
+
+async function withDatabase<T>(session: CliSession, use: (db: Database) => Promise<T>): Promise<T> {
+  const db = await session.openDatabase();
+  return use(db).finally(() => db.close());
+}
+
+export async function request(
+  session: CliSession,
+  name: string,
+  action: keyof typeof REQUESTS,
+): Promise<void> {
+  await withDatabase(session, (db) => REQUESTS[action](db, name));
+  await print(session.json ? `${JSON.stringify({ name, action })}\n` : 'OK\n');
+}
+
+type ShownConnector = connectors.ConnectorStatus & { readonly deadLetterList?: connectors.DeadLetter[] };
+
+export async function show(
+  session: CliSession,
+  name: string | undefined,
+  isDetailed: boolean,
+): Promise<void> {
+  const all = await withDatabase(session, async (db): Promise<ShownConnector[]> => {
+    const found =
+      name === undefined ? await connectors.listConnectors(db) : [await connectors.getConnector(db, name)];
+    if (!isDetailed) return found;
+    return Promise.all(
+      found.map(async (one) => ({ ...one, deadLetterList: await connectors.listDeadLetters(db, one.name) })),
+    );
+  });
+  if (session.json) return print(`${JSON.stringify(name === undefined ? all : all[0])}\n`);
+  if (all.length === 0)
+    return printDiagnostic('no connector has run in this cluster; see docs/guides/connectors.md');
+  const table = formatTable(
+    Object.keys(CONNECTOR_COLUMNS).map((title) => title.toLowerCase()),
+    all.map((status) => Object.values(CONNECTOR_COLUMNS).map((format) => format(status))),
+  );
+  await print(table + (isDetailed ? all.map(formatErrors).join('') : ''));
+}
+
+function formatErrors({ name, lastError, deadLetterList = [] }: ShownConnector): string {
+  const lines = deadLetterList
+    .slice(0, MAX_PRINTED_DEAD_LETTERS)
+    .map(({ bucket, key, error }) => `dead letter ${bucket} ${formatName(key)}: ${formatWriteError(error)}`);
+  if (deadLetterList.length > lines.length)
+    lines.push(`--json lists all ${deadLetterList.length} dead letters`);
+  if (lastError) lines.unshift(formatWriteError(lastError));
+  return escapeControlCharacters(lines.map((line) => `${name}: ${line}\n`).join(''));
+}
+
+type NamedDefinition = readonly [name: string, definition: connectors.ConnectorDefinition];
+
+/** The cluster stores no definitions, because they contain credentials and name local files. */
+async function loadDefinitions(
+  session: CliSession,
+  name: string | undefined,
+  file: string | undefined,
+): Promise<[NamedDefinition, ...NamedDefinition[]]> {
+  if (file === undefined && !(await session.target()).isFromConfig)
+    throw usageError('connector', 'with a URL instead of a config, pass the definitions with --file');
+  const all = file === undefined ? (await session.config()).connectors : await loadConnectors(file);
+  const [first, ...others] = (Object.entries(all ?? {}) as NamedDefinition[]).filter(
+    ([one]) => one === (name ?? one),
+  );
+  if (first) return [first, ...others];
+  const wanted = name === undefined ? 'connectors' : `connector named ${JSON.stringify(name)}`;
+  throw new RumeurError('NOT_FOUND', `${file ?? 'the config'} defines no ${wanted}`, {
+    hint: 'pass a file with the definition in "connectors" as --file',
+  });
+}
+
+export async function verify(
+  session: CliSession,
+  name: string,
+  file: string | undefined,
+  repair: boolean,
+): Promise<number> {
+  const [[, definition]] = await loadDefinitions(session, name, file);
+  const progress = new TerminalLine('verify');
+  const onProgress = (checked: number): void => progress.show(() => `checked ${pluralize(checked, 'key')}`);
+  const result = await withDatabase(session, (db) =>
+    connectors.verifyConnector(db, name, definition, { repair, onProgress }),
+  ).finally(() => progress.end());
+  const { checked, differences, differenceCount, isRepaired } = result;
+  const rows = differences.map(({ kind, bucket, key }) => [kind, bucket, key]);
+  const table = rows.length > 0 ? formatTable(['difference', 'bucket', 'key'], rows) : '';
+  const notes = [
+    `checked ${pluralize(checked, 'key')}`,
+    differenceCount === 0 ? 'no differences' : pluralize(differenceCount, 'difference'),
+    ...(rows.length < differenceCount ? [`the first ${rows.length} are listed`] : []),
+    ...(isRepaired && differenceCount > 0 ? ['repaired'] : []),
+  ];
+  await print(session.json ? `${JSON.stringify(result)}\n` : `${table}${notes.join(', ')}\n`);
+  return differenceCount === 0 || isRepaired ? EXIT.done : EXIT.refused;
+}
+
+export async function run(
+  session: CliSession,
+  name: string | undefined,
+  file: string | undefined,
+): Promise<void> {
+  const stopping = new AbortController();
+  void waitForShutdown().then(() => stopping.abort());
+  const definitions = await loadDefinitions(session, name, file);
+  const runnerName = `${hostname()}:${process.pid}`;
+  await withDatabase(session, async (db) => {
+    const names = definitions.map(([one]) => one);
+    await print(
+      session.json
+        ? `${JSON.stringify({ ready: true, runner: runnerName, connectors: names })}\n`
+        : `ready ${runnerName} ${names.join(' ')}\n`,
+    );
+    const runs = definitions.map(([connector, definition]) =>
+      connectors.runConnector(db, connector, definition, {
+        signal: stopping.signal,
+        runnerName,
+        onLog: (level, message) =>
+          printDiagnostic(
+            session.json
+              ? JSON.stringify({ time: Date.now(), level, connector, message })
+              : escapeControlCharacters(`${new Date().toISOString()} ${level} ${message}`),
+          ),
+      }),
+    );
+    await Promise.all(runs).finally(() => stopping.abort());
+  });
+}

@@ -1,0 +1,89 @@
+/** Runs the connectors of a peer's config, and reads the status of all connectors. It is loaded on demand. */
+import type { Logger } from 'pino';
+import { CallGuard, Lifetime } from '../client/close-and-abort-guard.js';
+import { createDatabase } from '../client/create-database.js';
+import type { Config } from '../config/config.js';
+import { type ConnectorDefinition, listConnectors, runConnector } from '../connectors/index.js';
+import { unlessAborted, waitAtMost } from '../contract/abort.js';
+import type { Database } from '../contract/database.js';
+import type { Invoker } from '../contract/invoker.js';
+import type { ConnectorStatus } from '../contract/schemas/connectors.js';
+import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import type { Dispatcher } from '../services/dispatcher.js';
+import { createLocalInvoker } from './local-invoker.js';
+
+/** A scrape or a cluster status waits this long for a state bucket that another peer holds. */
+const MAX_READ_MS = 1000;
+/** A stopping peer waits this long for its runners to release their locks. Otherwise the locks expire. */
+const MAX_STOP_MS = 500;
+
+const createInvoker = (dispatcher: Dispatcher): Invoker =>
+  createLocalInvoker(dispatcher, () => Promise.resolve());
+
+/** Returns `null` if the state bucket cannot be read in time. The bucket's own warnings give the reason. */
+export function readConnectors(dispatcher: Dispatcher): Promise<ConnectorStatus[] | null> {
+  const db = createDatabase(new CallGuard(createInvoker(dispatcher), new Lifetime()));
+  return listConnectors(db, { signal: AbortSignal.timeout(MAX_READ_MS) }).catch(() => null);
+}
+
+export interface ConnectorHostDependencies {
+  readonly config: Config;
+  readonly dispatcher: Dispatcher;
+  readonly logger: Logger;
+  /** Whether this peer has the role `member`. That can change while it runs, through `join`. */
+  readonly isRestricted: () => boolean;
+}
+
+/** A failure of a connector is logged, and never reaches the peer. */
+export class ConnectorHost {
+  readonly #dependencies: ConnectorHostDependencies;
+  readonly #stopping = new AbortController();
+  readonly #db: Database;
+  readonly #runs: readonly Promise<void>[];
+
+  constructor(dependencies: ConnectorHostDependencies) {
+    this.#dependencies = dependencies;
+    const invoker = createInvoker(dependencies.dispatcher);
+    const call: Invoker['call'] = (...args) => {
+      this.#checkRole();
+      return invoker.call(...args);
+    };
+    this.#db = createDatabase(new CallGuard({ ...invoker, call }, new Lifetime()));
+    this.#runs = Object.entries(dependencies.config.connectors ?? {}).map(([name, definition]) =>
+      this.#run(name, definition as ConnectorDefinition),
+    );
+  }
+
+  async close(): Promise<void> {
+    this.#stopping.abort();
+    await waitAtMost(Promise.all(this.#runs), MAX_STOP_MS);
+    await this.#db.close();
+  }
+
+  async #run(name: string, definition: ConnectorDefinition): Promise<void> {
+    const { config, dispatcher, logger } = this.#dependencies;
+    const { signal } = this.#stopping;
+    const fields = { event: 'connector', connector: name };
+    try {
+      // A peer that has not caught up could create a second state bucket, or sweep keys that it lacks.
+      await unlessAborted(signal, () => dispatcher.defaultCaller.service.status.whenReady(Infinity));
+      this.#checkRole();
+      await runConnector(this.#db, name, definition, {
+        signal,
+        runnerName: config.name,
+        onLog: (level, message) => logger[level](fields, message),
+      });
+    } catch (thrown) {
+      if (signal.aborted) return;
+      const { code, message, hint } = toRumeurError(thrown);
+      logger.error({ ...fields, code, hint }, `connector ${name} does not run at this peer: ${message}`);
+    }
+  }
+
+  #checkRole(): void {
+    if (this.#dependencies.isRestricted())
+      throw new RumeurError('FORBIDDEN', 'a peer with the role "member" cannot run connectors', {
+        hint: 'move "connectors" to the config of a peer with the role "admin"',
+      });
+  }
+}
