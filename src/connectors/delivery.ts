@@ -42,15 +42,21 @@ export class Delivery {
     try {
       for (;;) {
         feeds.signal.throwIfAborted();
-        const phases = new Set(
-          [...feeds.readable].map((bucket) => this.#checkpoint.positions.get(bucket)?.phase),
+        const [committed, queued] = [this.#checkpoint, feeds].map(({ positions }) =>
+          [...feeds.readable].map((bucket) => positions.get(bucket)?.phase),
         );
-        const isCopying = phases.has('copy') || phases.has('recopy');
+        const isCopying = [committed, queued].flat().some((phase) => phase === 'copy' || phase === 'recopy');
+        const isSweepDue = committed?.includes('sweep') === true;
         if (feeds.hasStarted) {
-          monitor.state = isCopying || phases.has('sweep') ? 'copying' : 'streaming';
-          if (isProbe || (phases.has('sweep') && !isCopying)) return feeds.readable;
-          if (feeds.isEmpty && !isCopying) monitor.behindSince = undefined;
+          monitor.state = isCopying || isSweepDue ? 'copying' : 'streaming';
+          if (isProbe || (isSweepDue && !isCopying)) return feeds.readable;
+          if (feeds.isEmpty && !isCopying) {
+            monitor.behindSince = undefined;
+            monitor.recordRecovery();
+          }
         }
+        // A full queue would keep the remaining buckets from starting.
+        if (isProbe) feeds.take();
         const delayMs = feeds.isFull ? 0 : takenAt + connector.batch.maxDelayMs - Date.now();
         if (isProbe || feeds.isEmpty) await feeds.whenChanged();
         else if (delayMs > 0 && delayMs <= connector.batch.maxDelayMs)
@@ -116,8 +122,7 @@ export class Delivery {
       [...latest.values()],
       pages.some(({ hasReads }) => hasReads),
     );
-    if (latest.size > 0 || pages.every(({ position }) => position?.phase === undefined))
-      monitor.recordRecovery();
+    if (latest.size > 0) monitor.recordRecovery();
     for (const { bucket } of pages) this.#renewRetention(bucket);
   }
 
@@ -127,7 +132,7 @@ export class Delivery {
    */
   async commit(records: readonly PreparedRecord[], hasReads = false): Promise<void> {
     const { sink, source, state, connector, monitor } = this.#context;
-    if (hasReads) this.#checkpoint.session = source.sessionToken();
+    if (hasReads || this.#checkpoint.session !== undefined) this.#checkpoint.session = source.sessionToken();
     const checkpoint = formatCheckpoint(this.#checkpoint);
     const failed = records.filter(({ error }) => error);
     await this.#reject(failed.map((record) => ({ record, error: toRumeurError(record.error) })));

@@ -60,10 +60,10 @@ export async function retainCursor(
 export class SourceFeeds {
   /** The buckets whose feed has responded. The peer therefore has every write that their cursors cover. */
   readonly readable = new Set<string>();
+  /** The positions after the queued pages. */
+  readonly positions: Map<string, SourcePosition>;
   readonly #context: SourceContext;
   readonly #ending: AbortController;
-  /** The position after the queued pages. */
-  readonly #positions: Map<string, SourcePosition>;
   readonly #firstPhase: 'copy' | 'recopy';
   readonly #followed = new Set<string>();
   #hasListed = false;
@@ -74,7 +74,7 @@ export class SourceFeeds {
 
   constructor(context: SourceContext, { positions, hasResynced }: ConnectorCheckpoint) {
     this.#context = context;
-    this.#positions = new Map(positions);
+    this.positions = new Map(positions);
     this.#firstPhase = hasResynced ? 'recopy' : 'copy';
     this.#ending = createChildController(context.signal);
     whenAborted(this.signal, () => this.#notify());
@@ -109,10 +109,10 @@ export class SourceFeeds {
     return (this.#change ??= new Promise((resolve) => (this.#resolveChange = resolve)));
   }
 
-  /** Removes the pages of the next batch. Only the first can have a marker. */
+  /** Removes the pages of the next batch. A marker is a batch of its own, so no record precedes its repeat. */
   take(): SourcePage[] {
-    const end = this.#pages.findIndex(({ marker }, i) => marker && i > 0);
-    const [all, count] = [this.#pages, end < 0 ? Infinity : end];
+    const markerAt = this.#pages.findIndex(({ marker }) => marker);
+    const [all, count] = [this.#pages, markerAt < 0 ? Infinity : Math.max(1, markerAt)];
     [this.#pages, this.#queued] = [[], { pages: 0, records: 0 }];
     for (const page of all.slice(count)) this.#enqueue(page);
     this.#notify();
@@ -137,8 +137,8 @@ export class SourceFeeds {
   async #push(page: SourcePage): Promise<void> {
     while (this.isFull && !this.signal.aborted) await this.whenChanged();
     this.signal.throwIfAborted();
-    if (page.position) this.#positions.set(page.bucket, page.position);
-    else this.#positions.delete(page.bucket);
+    if (page.position) this.positions.set(page.bucket, page.position);
+    else this.positions.delete(page.bucket);
     this.#context.monitor.behindSince ??= Date.now();
     this.#enqueue(page);
     this.#notify();
@@ -163,7 +163,7 @@ export class SourceFeeds {
     const { signal } = this;
     for (;;) {
       const names = await listSourceBuckets(source, from.bucket, signal);
-      const buckets = new Set([...names, ...this.#positions.keys()]);
+      const buckets = new Set([...names, ...this.positions.keys()]);
       for (const bucket of monitor.waiting.keys()) if (!buckets.has(bucket)) monitor.waiting.delete(bucket);
       for (const bucket of buckets) if (!this.#followed.has(bucket)) void this.#follow(bucket);
       this.#hasListed = true;
@@ -174,8 +174,11 @@ export class SourceFeeds {
 
   /** Reads a bucket until that fails. The next discovery starts it again. */
   async #follow(bucket: string): Promise<void> {
+    // A deleted bucket is readable without a feed. It needs none until its sweep is done.
+    if (this.readable.has(bucket) && this.positions.has(bucket)) return;
+    this.readable.delete(bucket);
     this.#followed.add(bucket);
-    let position = this.#positions.get(bucket) ?? createCopy(this.#firstPhase);
+    let position = this.positions.get(bucket) ?? createCopy(this.#firstPhase);
     for (;;) {
       const error = await this.#read(bucket, position).then(() => undefined, toRumeurError);
       if (this.signal.aborted) return;
@@ -194,7 +197,7 @@ export class SourceFeeds {
   /** Decides between a new full copy and waiting. A peer that is behind must not replace newer data. */
   #needsCopy(bucket: string, error: RumeurError): boolean {
     const { monitor, connector, source, sink } = this.#context;
-    const position = this.#positions.get(bucket);
+    const position = this.positions.get(bucket);
     const isUnknown = error.code === 'BUCKET_UNKNOWN' && position !== undefined;
     const isDeleted = isUnknown && (monitor.seenBuckets.has(bucket) || position.cursor === undefined);
     const isSessionLost = error.code.startsWith('SESSION_');
@@ -256,16 +259,14 @@ export class SourceFeeds {
         if (!item.upToDate) changes.push(item);
         const { cursor } = item;
         if (cursor === undefined) continue;
+        const hasReads = changes.some(({ member }) => member !== undefined);
+        const records = await builder.build(hasReads ? await readSets(source, changes) : changes, () => copy);
+        changes = [];
         if (!this.readable.has(bucket)) this.#markReadable(bucket);
         if (item.upToDate && (phase === 'copy' || phase === 'recopy')) {
           phase = phase === 'recopy' && sink.scan ? 'sweep' : undefined;
           await this.#pushMarker('copyFinished', bucket, copy, { copy, cursor, phase });
-          continue;
-        }
-        const hasReads = changes.some(({ member }) => member !== undefined);
-        const records = await builder.build(hasReads ? await readSets(source, changes) : changes, () => copy);
-        changes = [];
-        await this.#push({ bucket, records, position: { copy, cursor, phase }, hasReads });
+        } else await this.#push({ bucket, records, position: { copy, cursor, phase }, hasReads });
       }
     } finally {
       cancel();

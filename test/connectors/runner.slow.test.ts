@@ -14,7 +14,8 @@ import {
   type SinkRecord,
   verifyConnector,
 } from '../../src/connectors/index.js';
-import { Peer } from '../../src/index.js';
+import { connect } from '../../src/client/connect.js';
+import { type Database, Peer } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 import { MemoryTarget } from './memory-target.js';
 
@@ -37,7 +38,7 @@ afterEach(async () => {
 function start(
   definition: Partial<ConnectorDefinition> = {},
   runnerName = 'one',
-  db = peer,
+  db: Database = peer,
 ): () => Promise<void> {
   const ending = new AbortController();
   const options = {
@@ -55,7 +56,10 @@ const until = (what: string, check: () => unknown): Promise<unknown> =>
   eventually(what, async () => (await check(), true));
 const untilTarget = (content: Record<string, unknown>): Promise<unknown> =>
   until('the target matches', () => expect(target.content).toEqual(content));
-const untilStatus = (status: Partial<Record<keyof ConnectorStatus, unknown>>, db = peer): Promise<unknown> =>
+const untilStatus = (
+  status: Partial<Record<keyof ConnectorStatus, unknown>>,
+  db: Database = peer,
+): Promise<unknown> =>
   until('the status matches', async () => expect(await getConnector(db, 'c')).toMatchObject(status));
 
 test('copies, then streams writes, deletes and expiries through a prefix and a transform', async () => {
@@ -100,6 +104,7 @@ test('follows the buckets of a pattern as they are created and deleted, and deli
   await peer.createBucket('later', { shards: 2, replicas: 1 });
   await peer.set('k', 1, { bucket: 'later' });
   await untilTarget({ 'tags/t': ['x', 'y'], 'later/k': 1 });
+  expect(target.checkpoint).toContain('"session"');
   await peer.deleteBucket('later');
   await peer.srem('t', 'x', { bucket: 'tags' });
   await untilTarget({ 'tags/t': ['y'] });
@@ -304,3 +309,39 @@ test('names an invalid definition and a missing module, and ends when the databa
   await peer.close();
   await running;
 });
+
+test('finishes a copy while writes continue', async () => {
+  const writes = setInterval(() => void peer.set('hot', 1), 1);
+  stops.push(() => Promise.resolve(clearInterval(writes)));
+  start();
+  await untilStatus({ state: 'streaming' });
+});
+
+test('a retry completes while many buckets start their copies', async () => {
+  await using many = await Peer.open({
+    ...CONFIG,
+    buckets: Object.fromEntries(Array.from({ length: 40 }, (_, i) => [`b${i}`, { policy: 'lww' }])),
+  });
+  await many.set('k', 1, { bucket: 'b39' });
+  await many.createBucket('connectors', { policy: 'leader' });
+  await many.set('request/c/retry', true, { bucket: 'connectors' });
+  start({ from: { bucket: 'b*' } }, 'one', many);
+  await untilTarget({ 'b39/k': 1 });
+});
+
+test('runners at three peers share one state bucket, and a remote runner takes over', async () => {
+  await using second = await Peer.open({ ...CONFIG, peers: [peer.port] });
+  await using third = await Peer.open({ ...CONFIG, peers: [peer.port] });
+  await Promise.all([second.whenSynced(), third.whenSynced()]);
+  const stopAll = [peer, second, third].map((db) => start({}, 'embedded', db));
+  await third.set('a', 1);
+  await untilTarget({ 'default/a': 1 });
+  await using client = await connect(second.url);
+  const stopRemote = start({}, 'remote', client);
+  await Promise.all(stopAll.map((stop) => stop()));
+  await peer.delete('a');
+  await peer.set('b', 2);
+  await untilTarget({ 'default/b': 2 });
+  await untilStatus({ state: 'streaming', runner: 'remote' });
+  await stopRemote();
+}, 60_000);
