@@ -14,6 +14,10 @@ export async function loadSink({ to }: ParsedConnector): Promise<Sink> {
       return new (await import('./sinks/redis.js')).RedisSink(to);
     case 'nats':
       return (await import('./sinks/nats.js')).createNatsSink(to);
+    case 'webhook':
+      return new (await import('./sinks/webhook.js')).WebhookSink(to);
+    case 'rumeur':
+      return new (await import('./sinks/rumeur.js')).RumeurSink(to);
     case 'module':
       return loadUserSink(to.module, to.options);
   }

@@ -55,9 +55,45 @@ const natsOptions = z
   .check(oneUrl);
 export type NatsSinkOptions = z.output<typeof natsOptions>;
 
+const webhookOptions = z
+  .strictObject({
+    type: z.literal('webhook'),
+    ...serverUrl,
+    secretFile: z.string().min(1).describe('A file with the signing secrets ("whsec_..."), one per line.'),
+    concurrency: z.int().min(1).max(256).default(8).describe('The maximum number of requests in flight.'),
+    requestTimeoutMs: z.int().min(1).max(3_600_000).default(15_000).describe('The time limit of a request.'),
+  })
+  .check(oneUrl);
+export type WebhookSinkOptions = z.output<typeof webhookOptions>;
+
+const rumeurOptions = z
+  .strictObject({
+    type: z.literal('rumeur'),
+    endpoints: z.array(z.string()).min(1).optional().describe('Peers of the target. Default: this cluster.'),
+    bucket: z.string().min(1).describe('The target bucket, with the policy lww or leader.'),
+    keyPrefix: z.string().default('').describe('Text to put before each key.'),
+    acks: z
+      .literal([1, 'majority', 'all'])
+      .default('majority')
+      .describe('How many holders of the target bucket must store a batch.'),
+    tokenFile: z.string().min(1).optional().describe('A file with a client token for a secure target.'),
+    fingerprint: z
+      .string()
+      .min(1)
+      .optional()
+      .describe('The output of `fingerprint --cluster` at the target.'),
+    caFile: z.string().min(1).optional().describe("A file with the CA of the target's certificates."),
+  })
+  .refine(({ fingerprint, caFile }) => fingerprint === undefined || caFile === undefined, {
+    error: 'at most one of fingerprint and caFile',
+  });
+export type RumeurSinkOptions = z.output<typeof rumeurOptions>;
+
 export const sinkOptions = z.discriminatedUnion('type', [
   postgresOptions,
   redisOptions,
   natsOptions,
+  webhookOptions,
+  rumeurOptions,
   moduleOptions,
 ]);

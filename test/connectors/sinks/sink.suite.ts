@@ -30,6 +30,8 @@ export interface SinkTestTarget {
   readonly toWithWrongSecret?: object;
   /** A value of less than 1 MiB that this target rejects. */
   readonly rejectedValue?: Json;
+  /** The longest key that the target accepts, if that is less than the source's limit. */
+  readonly maxKeyBytes?: number;
 }
 
 /** Adapts a target to the suite. The test file starts and stops the server. */
@@ -45,7 +47,7 @@ export interface SinkHarness {
 
 export const WRONG_SECRET = 'wr0ngs3cr3t0';
 
-const KEYS = [
+const listKeys = ({ maxKeyBytes = 1024 }: SinkTestTarget): string[] => [
   'a:b',
   'a.b',
   'a/b',
@@ -56,7 +58,7 @@ const KEYS = [
   '$copyStarted',
   `'"\\`,
   'é😀',
-  'é'.repeat(512),
+  'é'.repeat(maxKeyBytes / 2),
 ];
 const VALUES: Json[] = [null, false, 0, -1.5, '', 'delete', `'"\\\n😀`, [], [1, [null]], { a: { b: 'c' } }];
 
@@ -174,7 +176,7 @@ function testWrites(fixture: SinkFixture, harness: SinkHarness): void {
   test('preserves unusual keys and every type of JSON value', async () => {
     const { sink } = await fixture.open();
     const records = [
-      ...KEYS.map((key, i) => createRecord(key, i)),
+      ...listKeys(fixture.target).map((key, i) => createRecord(key, i)),
       ...VALUES.map((value, i) => createRecord(`value${i}`, value)),
     ];
     expect((await sink.write(toBatch('1', ...records))) ?? []).toEqual([]);
@@ -305,7 +307,7 @@ function testScans(fixture: SinkFixture): void {
   test('lists every key over several pages, without disturbing the runner', async () => {
     const { sink } = await fixture.open();
     const many = Array.from({ length: 2500 }, (_, i) => createRecord(`k${i}`, i, { bucket: 'suite-b' }));
-    const records = [...KEYS.map((key) => createRecord(key, 1)), ...many];
+    const records = [...listKeys(fixture.target).map((key) => createRecord(key, 1)), ...many];
     const size = sink.maxBatchRecords ?? 1000;
     for (let i = 0; i < records.length; i += size)
       await sink.write(toBatch('1', ...records.slice(i, i + size)));

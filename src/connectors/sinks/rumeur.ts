@@ -1,0 +1,197 @@
+/**
+ * Writes to a bucket of another cluster, or to another bucket of the source's cluster.
+ *
+ * Each value carries its path as tags, one for each hop: `via:<hop>:<connector>:<bucket>:<holder>`. The holder
+ * is the id of a peer with that source bucket, because cluster names and bucket names are not unique. The path
+ * reveals a loop before the sink writes. Its last hop shows which keys of the target the connector may delete.
+ */
+import { bytesToJson, isByteArray } from '../../contract/bytes-value.js';
+import type { Database } from '../../contract/database.js';
+import type { Json, KeyChange, KeyValue } from '../../contract/types/options.js';
+import { assert, type ErrorCode, RumeurError, toRumeurError } from '../../model/base/errors.js';
+import type { RecordKey, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
+import type { RumeurSinkOptions } from './options.js';
+
+/** A value has at most this many tags. */
+const MAX_HOPS = 16;
+const HOP_TAG = /^via:(\d+):([^:]+):([^:]+):([^:]+)$/;
+/** The errors that blame a record. */
+const REJECTIONS = /^(KEY_|VALUE_|ARGUMENT_INVALID)/;
+const INVALID_TARGET = /^(UNAUTHENTICATED|FORBIDDEN|PEER_REFUSED|BUCKET_UNKNOWN|UNSUPPORTED_BY_POLICY)$/;
+/** The errors after which the records of a batch can still be written one at a time. */
+const BATCH_ERRORS: readonly ErrorCode[] = ['CROSS_SHARD', 'BATCH_TOO_LARGE'];
+
+interface OpenTarget {
+  readonly db: Database;
+  readonly session: SinkSession;
+  /** The ids of the peers that hold the target bucket. */
+  readonly holders: readonly string[];
+}
+
+export class RumeurSink implements Sink {
+  /** An anonymous client may have this many pending requests. */
+  readonly maxBatchRecords = 100;
+  readonly #options: RumeurSinkOptions;
+  #client: Database | undefined;
+  #opened: OpenTarget | undefined;
+
+  constructor(options: RumeurSinkOptions) {
+    this.#options = options;
+  }
+
+  async open(session: SinkSession): Promise<undefined> {
+    const client = await connectTarget(this.#options, session).catch(throwTargetError);
+    // The runner may have given up on this call, and closed the sink already.
+    if (session.signal.aborted) await client?.close();
+    session.signal.throwIfAborted();
+    this.#client = client;
+    const db = client ?? session.source;
+    const holders = await listHolders(db, this.#options.bucket).catch(throwTargetError);
+    this.#opened = { db, session, holders };
+  }
+
+  async write({ records }: SinkBatch): Promise<RejectedRecord[]> {
+    const { db, session } = this.#state;
+    const { bucket, acks } = this.#options;
+    const sourceHolders = new Map<string, string | undefined>();
+    for (const name of new Set(records.filter(({ value }) => value !== undefined).map((one) => one.bucket)))
+      sourceHolders.set(name, (await listHolders(session.source, name))[0]);
+    const toChange = async (record: SinkRecord): Promise<KeyChange<Json | Uint8Array>[]> => {
+      const [key, { value, expiresAt }] = [this.#toKey(record), record];
+      if (value === undefined) return (await this.#readOwn(record)) ? [{ key, deleted: true }] : [];
+      return [{ key, value, expiresAt, tags: this.#extendPath(record, sourceHolders.get(record.bucket)) }];
+    };
+    const apply = async (some: readonly SinkRecord[]): Promise<RejectedRecord[]> => {
+      try {
+        const changes = (await Promise.all(some.map(toChange))).flat();
+        if (changes.length > 0) await db.batch(changes, { bucket, acks, signal: session.signal });
+        return [];
+      } catch (thrown) {
+        const { code, message, hint } = toRumeurError(thrown);
+        if (!REJECTIONS.test(code) && !BATCH_ERRORS.includes(code)) throwTargetError(thrown);
+        if (some.length > 1) return (await Promise.all(some.map((record) => apply([record])))).flat();
+        const error = new RumeurError('RECORD_REJECTED', `the target bucket rejects the record: ${message}`, {
+          hint: hint ?? 'correct the value or the transform, then run `connector retry`',
+        });
+        return some.map((record) => ({ record, error }));
+      }
+    };
+    return apply(records);
+  }
+
+  async *scan(): AsyncIterable<RecordKey[]> {
+    const { db, session } = this.#state;
+    const { bucket, keyPrefix } = this.#options;
+    const range = { bucket, prefix: keyPrefix, limit: this.maxBatchRecords, signal: session.signal };
+    for (let after: string | undefined; ;) {
+      const entries = await db
+        .entries({ ...range, after })
+        .toArray()
+        .catch(throwTargetError);
+      if (entries.length === 0) return;
+      after = entries.at(-1)?.key;
+      yield entries.flatMap((entry) => {
+        const source = this.#findSourceBucket(entry);
+        if (source === undefined) return [];
+        const prefix = this.#toKey({ bucket: source, key: '' });
+        return entry.key.startsWith(prefix) ? [{ bucket: source, key: entry.key.slice(prefix.length) }] : [];
+      });
+    }
+  }
+
+  async compare(records: readonly SinkRecord[]): Promise<{ record: SinkRecord; isMissing: boolean }[]> {
+    const entries = await Promise.all(records.map((record) => this.#readOwn(record))).catch(throwTargetError);
+    return records.flatMap((record, i) => {
+      const entry = entries[i];
+      return describeState(entry) === describeState(record) ? [] : [{ record, isMissing: !entry }];
+    });
+  }
+
+  async close(): Promise<void> {
+    await this.#client?.close();
+  }
+
+  get #state(): OpenTarget {
+    assert(this.#opened !== undefined, 'the sink is open');
+    return this.#opened;
+  }
+
+  #toKey({ bucket, key }: RecordKey): string {
+    return `${this.#options.keyPrefix}${this.#state.session.hasSeveralBuckets ? `${bucket}/` : ''}${key}`;
+  }
+
+  /** Returns the source bucket of a value that this connector has written. */
+  #findSourceBucket({ tags }: KeyValue): string | undefined {
+    const last = parsePath(tags).at(-1);
+    return last?.connector === this.#state.session.connector ? last.bucket : undefined;
+  }
+
+  /** Returns the target's entry for a record, if this connector has written it. */
+  async #readOwn(record: RecordKey): Promise<KeyValue | undefined> {
+    const { db, session } = this.#state;
+    const options = { bucket: this.#options.bucket, signal: session.signal };
+    const entry = await db.entry(this.#toKey(record), options).catch((thrown: unknown) => {
+      // The target cannot have a key that is too long for it.
+      if (toRumeurError(thrown).code !== 'KEY_TOO_LONG') throw thrown;
+    });
+    return entry && this.#findSourceBucket(entry) === record.bucket ? entry : undefined;
+  }
+
+  /** Returns the tags for the target. @throws `CONNECTOR_LOOP` */
+  #extendPath({ bucket, key, tags }: SinkRecord, holder = 'unknown'): string[] {
+    const { session, holders } = this.#state;
+    const path = [...parsePath(tags), { connector: session.connector, bucket, holder }];
+    const isLoop = path.some((hop) => hop.bucket === this.#options.bucket && holders.includes(hop.holder));
+    if (!isLoop && path.length <= MAX_HOPS)
+      return path.map((hop, i) => `via:${i}:${hop.connector}:${hop.bucket}:${hop.holder}`);
+    const problem = isLoop ? 'would return to a bucket that it came from' : `would exceed ${MAX_HOPS} hops`;
+    const route = `${path.map((hop) => `${hop.bucket} -(${hop.connector})-> `).join('')}${this.#options.bucket}`;
+    throw new RumeurError('CONNECTOR_LOOP', `the key ${JSON.stringify(key)} ${problem}: ${route}`, {
+      hint: 'remove one of these connectors, or exclude the copied keys from its source with a prefix',
+    });
+  }
+}
+
+async function connectTarget(
+  { endpoints, tokenFile, caFile, fingerprint }: RumeurSinkOptions,
+  { readSecret }: SinkSession,
+): Promise<Database | undefined> {
+  if (endpoints === undefined) return undefined;
+  const { connect } = await import('../../client/connect.js');
+  const token = tokenFile === undefined ? undefined : await readSecret(tokenFile);
+  const ca = caFile === undefined ? undefined : { ca: await readSecret(caFile) };
+  const tls = fingerprint === undefined ? ca : (await import('../../tls.js')).trustFingerprint(fingerprint);
+  return connect({ endpoints, token, tls });
+}
+
+/** Gives an error of the target its own code, so that it cannot pass for an error of the source. */
+function throwTargetError(cause: unknown): never {
+  const { code, message, hint = 'check that the target is reachable' } = toRumeurError(cause);
+  if (/^(CONNECTOR|TARGET|CONFIG)_/.test(code)) throw cause;
+  const isInvalid = INVALID_TARGET.test(code);
+  throw new RumeurError(
+    isInvalid ? 'TARGET_INVALID' : 'TARGET_FAILED',
+    `the target failed with ${code}: ${message}`,
+    {
+      hint: code === 'UNSUPPORTED_BY_POLICY' ? 'use a target bucket with the policy lww or leader' : hint,
+      cause,
+    },
+  );
+}
+
+async function listHolders(db: Database, bucket: string): Promise<string[]> {
+  const { placement } = await db.showBucket(bucket);
+  return placement.flatMap(({ holders }) => holders.map(({ id }) => id));
+}
+
+const parsePath = (tags: readonly string[] = []): { connector: string; bucket: string; holder: string }[] =>
+  tags
+    .map((tag) => HOP_TAG.exec(tag))
+    .filter((match) => match !== null)
+    .sort((a, b) => Number(a[1]) - Number(b[1]))
+    .map(([, , connector = '', bucket = '', holder = '']) => ({ connector, bucket, holder }));
+
+function describeState({ value, expiresAt }: Partial<SinkRecord> = {}): string {
+  if (value === undefined) return '';
+  return `${expiresAt ?? ''} ${isByteArray(value) ? bytesToJson(value) : JSON.stringify(value)}`;
+}
