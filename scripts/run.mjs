@@ -16,6 +16,7 @@ const PROGRAMS = {
     sessions: ['dist/bench/sessions/main.js', 'session reads, compared with connect-redis'],
     backup: ['dist/bench/backup/main.js', 'backup and restore, compared with the join of a fresh peer'],
     sharding: ['dist/bench/sharding/main.js', 'a sharded bucket, compared with full replication'],
+    connectors: ['dist/bench/connectors/main.js', 'the PostgreSQL sink, compared with hand-written upserts'],
     zones: ['dist/bench/zones/main.js', 'copies of a write that cross between 3 simulated zones of 10 peers'],
     'past-writers': ['dist/bench/past-writers/main.js', '10 past writers, compared with 10,000'],
     console: ['dist/bench/console/main.js', 'size, load time, frame rate and memory of the console'],

@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { eventually } from '../tools/eventually.js';
 import { parseCodeBlocks, readPage, readPages } from '../tools/markdown.js';
 import { Clipboard, matchesDocumentedOutput, type DocStep, parseSteps } from '../tools/doc-steps.js';
+import { Postgres } from '../tools/postgres.js';
 import { requireProgram } from '../tools/programs.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -53,6 +54,7 @@ const PORTS = [3001, 3002, 3003, 3004, 3005, 3006, 3011, 3021, 3022, 3023, 3024,
 /** A copy of the checkout. The commands run here so that they do not modify the developer's data. */
 const clone = mkdtempSync(join(tmpdir(), 'rumeur-readme-'));
 const clipboard = new Clipboard();
+const postgres = new Postgres();
 const running: ChildProcess[] = [];
 /** The running commands that wait for Ctrl-C. */
 const terminals = new Map<string, ChildProcess>();
@@ -70,6 +72,8 @@ env['PATH'] = `${dirname(NODE)}${delimiter}${process.env['PATH'] ?? ''}`;
 
 beforeAll(async () => {
   requireProgram('curl');
+  requireProgram('psql');
+  await postgres.start();
   for (const port of PORTS) await assertFree(port);
   const isLeftOut = (path: string): boolean =>
     /(^|[/\\])(\.git|\.rumeur|rumeur\.json|web\.token|node_modules|coverage|api)$/.test(
@@ -80,8 +84,9 @@ beforeAll(async () => {
   pristine = readdirSync(clone);
 }, 60_000);
 
-afterAll(() => {
+afterAll(async () => {
   for (const child of running) signal(child, 'SIGKILL');
+  await postgres.stop();
   rmSync(clone, { recursive: true, force: true, maxRetries: 3 });
 });
 
@@ -212,6 +217,10 @@ describe.each(PAGES)('$path', (page) => {
     kind === 'program' ? runsPrograms : runsCommands,
   );
   beforeAll(resetClone);
+  if (page.text.includes('DATABASE_URL'))
+    beforeAll(async () => {
+      env['DATABASE_URL'] = await postgres.createDatabase();
+    });
 
   test('has no untested code block', () => {
     const blocks = parseCodeBlocks(page);
