@@ -269,9 +269,11 @@ export class FeedReader {
    * Converts a write to the resulting change of its key. Returns `undefined` if the reader does not need it.
    */
   #toChange({ view, bucket, now }: FeedState, entry: Entry): RowChange | undefined {
-    const cell = view.get(bucket.name, entry.key);
-    const newest = this.#findNewestUnreported(cell);
+    const stored = view.get(bucket.name, entry.key);
+    const newest = this.#findNewestUnreported(stored);
     if (!newest || !isSameDot(newest, entry)) return undefined;
+    // The scan has loaded the frame of `entry`, whereas the value in `stored` needs another disk read.
+    const cell = stored.length === 1 ? [entry] : stored;
     const row = toRowChange(bucket.policy, { bucket: bucket.name, entry, cell }, now, this.#scope.prefix);
     if (!row) return undefined;
     const isRemoval = row.member ? !row.member.added : row.value === null;
