@@ -312,7 +312,7 @@ export interface RetainOptions extends FeedOptions {
 export interface RetainResult {
   /** The same position as `since`, for a durable consumer. Pass it to `changes`. */
   readonly cursor: string;
-  /** When the hold ends, in milliseconds since 1970. It is in the past if the cursor is older than `ttlMs`. */
+  /** When the hold ends, in milliseconds since 1970. It is past if the cursor is older than `ttlMs`. */
   readonly expiresAt: number;
 }
 

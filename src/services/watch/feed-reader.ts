@@ -211,7 +211,7 @@ export class FeedReader {
     const dot = dotFromText(expiration.version);
     const latest = withoutShadowed(view.get(bucket.name, expiration.key)).at(-1);
     const { covered, initial } = this.#position;
-    // A compact cursor can omit a value that the reader has received, and the scan skips expiries in `initial`.
+    // A compact cursor can omit a received value, and the scan skips expiries in `initial`.
     const mayHaveValue = covered.covers(dot) || (this.isDurable && initial.covers(dot));
     return mayHaveValue && (!latest || isSameDot(latest, dot));
   }

@@ -107,7 +107,8 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
     options: {
       ...pickOptions('bucket', 'prefix', 'since'),
       ttlMs: integerOption(
-        'for how many milliseconds the consumer may be absent or behind; 0 releases the hold; default: one day',
+        'for how many milliseconds the consumer may be absent or behind; ' +
+          '0 releases the hold; default: one day',
         0,
         MAX_TTL_MS,
       ),
