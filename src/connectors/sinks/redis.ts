@@ -20,7 +20,9 @@ const CHECK_FENCE = `
 local scope, token, session, checkpoint =
   unpack(redis.call('HMGET', KEYS[1], 'scope', 'token', 'session', 'checkpoint'))
 if scope and scope ~= ARGV[1] and not isTakeover then return redis.error_reply('OTHERSCOPE refused') end
-if scope == ARGV[1] and tonumber(token) > tonumber(ARGV[2]) then return redis.error_reply('FENCED refused') end`;
+if scope == ARGV[1] and tonumber(token) > tonumber(ARGV[2]) then
+  return redis.error_reply('FENCED refused')
+end`;
 
 const OPEN = `local isTakeover = ARGV[4] == 'true' ${CHECK_FENCE}
 redis.call('HSET', KEYS[1], 'scope', ARGV[1], 'token', ARGV[2], 'session', ARGV[3])
@@ -179,7 +181,7 @@ function throwRedisError(cause: unknown): never {
     });
   if (/^(WRONGPASS|NOAUTH|NOPERM|WRONGTYPE|CROSSSLOT|MOVED|ERR (AUTH|DB|unknown|The user))/.test(message))
     throw new RumeurError('TARGET_INVALID', `Redis refused the connector: ${message}`, {
-      hint: 'check the URL and the permissions of its user; the server must be Redis 7 or later, not a cluster',
+      hint: "check the URL and its user's permissions; the server must be Redis 7 or later, not a cluster",
       cause,
     });
   throw new RumeurError('TARGET_FAILED', `the request to Redis failed: ${message}`, {

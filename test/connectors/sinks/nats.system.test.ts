@@ -79,6 +79,18 @@ describe('in JetStream', () => {
     ]);
   });
 
+  test('a rejected record is not dropped as a duplicate when it is retried', async () => {
+    const { sink } = await fixture.open();
+    const value = 'x'.repeat(10_000);
+    const batch = { checkpoint: '1', records: [createRecord('large', value)] };
+    expect(await sink.write(batch)).toHaveLength(1);
+    await nats.withConnection(async (connection) =>
+      (await jetstreamManager(connection)).streams.update('SHOP', { max_msg_size: -1 }),
+    );
+    expect(await sink.write(batch)).toEqual([]);
+    await fixture.expectState({ 'suite-a:large': value });
+  });
+
   test('a subject without a stream is a named error', async () => {
     const { sink } = await fixture.open({}, { ...fixture.target.to, subject: 'other' });
     await expect(sink.write({ checkpoint: '1', records: [createRecord('a', 1)] })).rejects.toMatchObject({

@@ -1,4 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { type ConnectorDefinition, runConnector } from '../../../src/connectors/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { readPage } from '../../tools/markdown.js';
 import { RedisServer } from '../../tools/redis-server.js';
 import { createRecord, describeSink, SinkFixture, type SinkHarness, WRONG_SECRET } from './sink.suite.js';
 
@@ -62,6 +65,26 @@ describe('in Redis', () => {
     });
     expect((await fixture.open()).checkpoint).toBeUndefined();
   });
+
+  test('a runner with the permissions from the guide copies again after the loss of all data', async () => {
+    const [line = ''] = /The Redis user needs.*/.exec(readPage('docs/guides/connector-redis.md').text) ?? [];
+    const commands = [...line.matchAll(/`(\w+)`/g)].map(([, name = '']) => `+${name}`);
+    await redis.command('ACL', 'SETUSER', 'narrow', 'on', `>${redis.password}`, '~*', ...commands);
+    const to = { type: 'redis', url: redis.url.replace('//', '//narrow'), keyPrefix } as const;
+    const definition: ConnectorDefinition = { from: { bucket: 'suite-a' }, to };
+    const stop = new AbortController();
+    const running = runConnector(fixture.source, fixture.connector, definition, { signal: stop.signal });
+    try {
+      for (const [i, key] of ['before', 'after'].entries()) {
+        await redis.command('FLUSHALL');
+        await fixture.source.bucket('suite-a').set(key, 1);
+        await eventually('Redis has every key', async () => (await fixture.target.read()).size === i + 1);
+      }
+    } finally {
+      stop.abort();
+      await running;
+    }
+  }, 60_000);
 
   test('an oversized value is rejected, and its batch writes nothing', async () => {
     await redis.command('CONFIG', 'SET', 'proto-max-bulk-len', '1mb');
