@@ -1,8 +1,8 @@
 import { connect, type NatsConnection } from '@nats-io/transport-node';
-import { ServerProcess } from './server-process.js';
+import { RestartableServer } from './restartable-server.js';
 
 /** A NATS server with JetStream on loopback that requires a password. */
-export class NatsServer extends ServerProcess {
+export class NatsServer extends RestartableServer {
   readonly password = 'nats-s3cr3t';
   protected readonly program = 'nats-server';
 

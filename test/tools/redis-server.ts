@@ -1,8 +1,8 @@
 import { createClient } from 'redis';
-import { ServerProcess } from './server-process.js';
+import { RestartableServer } from './restartable-server.js';
 
 /** A Redis server on loopback that requires a password. It flushes each write before it replies. */
-export class RedisServer extends ServerProcess {
+export class RedisServer extends RestartableServer {
   readonly password = 'redis-s3cr3t';
 
   get url(): string {

@@ -8,7 +8,7 @@ import { findFreePorts } from './ports.js';
 import { type PACKAGES, requireProgram } from './programs.js';
 
 /** A server that runs as one process. It keeps its port and its data from one `start` to the next. */
-export abstract class ServerProcess {
+export abstract class RestartableServer {
   protected readonly folder = mkdtempSync(join(tmpdir(), 'rumeur-server-'));
   protected port = 0;
   #child: ChildProcess | undefined;
