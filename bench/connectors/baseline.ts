@@ -10,10 +10,13 @@ export interface UpsertRow {
 
 type Upsert = (rows: readonly UpsertRow[]) => { source: string; values: unknown[] };
 
+const listParameters = (before: number): string =>
+  `($${before + 1},$${before + 2},$${before + 3},$${before + 4})`;
+
 /** The usual ways to send a batch. The benchmark compares the connector with the fastest. */
 export const UPSERTS = {
   values: (rows) => ({
-    source: `VALUES ${rows.map((_, i) => `($${4 * i + 1},$${4 * i + 2},$${4 * i + 3},$${4 * i + 4})`).join()}`,
+    source: `VALUES ${rows.map((_, i) => listParameters(4 * i)).join()}`,
     values: rows.flatMap(({ bucket, key, value, version }) => [bucket, key, JSON.stringify(value), version]),
   }),
   unnest: (rows) => ({

@@ -11,7 +11,7 @@ import { requireProgram } from './programs.js';
 
 const run = promisify(execFile);
 
-/** PostgreSQL refuses to run as root, so root runs it as `nobody`. */
+/** PostgreSQL refuses to run as root, so root runs it under an unprivileged user id. */
 const OWNER = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined;
 
 /** A PostgreSQL server on loopback that requires a password. It keeps its port and data until `stop`. */
