@@ -16,6 +16,7 @@ import {
 } from '../../src/connectors/index.js';
 import { connect } from '../../src/client/connect.js';
 import { type Database, Peer } from '../../src/index.js';
+import { OVERFLOW_TOKEN } from '../../src/model/base/session-token.js';
 import { eventually } from '../tools/eventually.js';
 import { MemoryTarget } from './memory-target.js';
 
@@ -311,9 +312,9 @@ test('names an invalid definition and a missing module, and ends when the databa
 });
 
 test('finishes a copy while writes continue', async () => {
-  const writes = setInterval(() => void peer.set('hot', 1), 1);
-  stops.push(() => Promise.resolve(clearInterval(writes)));
-  start();
+  await peer.set('hot', 1);
+  // Each page of the feed causes a write, so no read of the feed is empty.
+  start({ transform: async (record) => (await peer.set('hot', 1), record) });
   await untilStatus({ state: 'streaming' });
 });
 
@@ -345,3 +346,11 @@ test('runners at three peers share one state bucket, and a remote runner takes o
   await untilStatus({ state: 'streaming', runner: 'remote' });
   await stopRemote();
 }, 60_000);
+
+test('resumes from a checkpoint whose session token has overflowed', async () => {
+  const session = OVERFLOW_TOKEN;
+  target.checkpoint = JSON.stringify({ prefix: '', positions: [], hasResynced: false, session });
+  await peer.set('a', 1);
+  start();
+  await untilTarget({ 'default/a': 1 });
+});
