@@ -205,7 +205,7 @@ class Runner {
       });
       const committed = sink.storesCheckpoint === true ? atTarget : state.record.checkpoint;
       const checkpoint = parseCheckpoint(committed, connector, resync !== undefined);
-      const source = this.#db.session(checkpoint.session);
+      const source = this.#resumeSession(checkpoint.session);
       const context = { source, connector, sink, records, monitor, signal, target, state, checkLock };
       const delivery = new Delivery(context, checkpoint, committed);
       if (resync) {
@@ -225,6 +225,16 @@ class Runner {
       for (;;) await delivery.sweep(await delivery.stream(false));
     } finally {
       await target.close();
+    }
+  }
+
+  /** A token that has overflowed names no writes. The cursors alone then decide which peer is recent enough. */
+  #resumeSession(token: string | undefined): Database {
+    try {
+      return this.#db.session(token);
+    } catch (thrown) {
+      this.#monitor.report('starts a new session', toRumeurError(thrown));
+      return this.#db.session();
     }
   }
 

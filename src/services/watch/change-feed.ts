@@ -79,15 +79,17 @@ async function* streamPages(
     }
     aheadSince = undefined;
     const isDone = read?.isLast === true && read.rows.length === 0;
-    const isQuiet = isDone && (isBehind || now - sentAt >= HEARTBEAT_MS);
-    if (isQuiet || (read && read.rows.length > 0)) {
+    // Under continuous writes no read is empty, but a durable consumer must learn that its copy is complete.
+    const hasCaughtUp = isBehind && (reader.isDurable ? read?.isLast === true : isDone);
+    const isUpToDate = hasCaughtUp || (isDone && now - sentAt >= HEARTBEAT_MS);
+    if (isUpToDate || (read && read.rows.length > 0)) {
       // A crash must not undo a write that a durable consumer has received.
       if (reader.isDurable) await source.whenFlushed?.();
       // The cursor may refer to new writer tables. Wait until those tables are stored, because other peers
       // need them to decode the cursor.
       if (reader.storing) await reader.storing;
-      yield { rows: read.rows, cursor: reader.cursor, isUpToDate: isQuiet };
-      if (isQuiet) isBehind = false;
+      yield { rows: read.rows, cursor: reader.cursor, isUpToDate };
+      if (isUpToDate) isBehind = false;
       sentAt = performance.now();
     } else if (!read || isDone) {
       // No change can be missed, because there is no `await` between the read and the start of this wait.
