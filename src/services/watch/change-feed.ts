@@ -82,7 +82,7 @@ async function* streamPages(
     // Under continuous writes no read is empty, but a durable consumer must learn that its copy is complete.
     const hasCaughtUp = isBehind && (reader.isDurable ? read?.isLast === true : isDone);
     const isUpToDate = hasCaughtUp || (isDone && now - sentAt >= HEARTBEAT_MS);
-    if (isUpToDate || (read && read.rows.length > 0)) {
+    if (read && (isUpToDate || read.rows.length > 0)) {
       // A crash must not undo a write that a durable consumer has received.
       if (reader.isDurable) await source.whenFlushed?.();
       // The cursor may refer to new writer tables. Wait until those tables are stored, because other peers
