@@ -88,7 +88,7 @@ export async function resyncConnector(db: Database, name: string, options: Abort
   await (await openState(db, name, options)).set(toRequestKey(name, 'resync'), 'takeover', options);
 }
 
-/** Requests that the current value of each dead letter is delivered. @throws `NOT_FOUND`, the errors of `set` */
+/** Requests another delivery of each dead letter's key. @throws `NOT_FOUND`, the errors of `set` */
 export async function retryDeadLetters(db: Database, name: string, options: AbortOption = {}): Promise<void> {
   await (await openState(db, name, options)).set(toRequestKey(name, 'retry'), true, options);
 }

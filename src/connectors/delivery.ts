@@ -89,7 +89,7 @@ export class Delivery {
     await this.commit([]);
   }
 
-  /** Delivers the current state of keys. The feeds are stopped meanwhile, because they may hold older states. */
+  /** Delivers the current state of keys. The feeds stop meanwhile, because they may hold older states. */
   async refresh(given: readonly RecordKey[]): Promise<void> {
     const readable = await this.stream(true);
     const { waiting } = this.#context.monitor;

@@ -133,6 +133,6 @@ async function applyTransform(transform: ConnectorTransform, state: SourceState)
 const failTransform = (state: SourceState, reason: string): SourceState => ({
   ...state,
   error: new RumeurError('TRANSFORM_FAILED', `the transform failed: ${reason}`, {
-    hint: 'return { ...record, value } or nothing. Correct the transform or the value, then run "connector retry"',
+    hint: 'return { ...record, value } or nothing. Correct the cause, then run "connector retry"',
   }),
 });

@@ -20,6 +20,7 @@ import {
   type ConnectorRequestKind,
   ensureStateBucket,
   findStateBucket,
+  removeRivalClaims,
   toRequestKey,
   toStatusKey,
 } from './state-bucket.js';
@@ -85,7 +86,7 @@ export async function runConnector(
 const pause = (ms: number, signal: AbortSignal): Promise<void> =>
   sleep(ms, undefined, { signal }).catch(() => undefined);
 
-/** One holder of the lock. It makes attempts, each of which opens the sink and resumes from the checkpoint. */
+/** One holder of the lock. Each of its attempts opens the sink and resumes from the checkpoint. */
 class Runner {
   readonly #db: Database;
   readonly #bucket: Bucket<unknown>;
@@ -181,7 +182,10 @@ class Runner {
     const rows = await this.#bucket.entries({ prefix, consistency: 'linearizable', signal }).toArray();
     const requests = new Map(rows.map((row) => [row.key.slice(prefix.length) as ConnectorRequestKind, row]));
     const resync = requests.get('resync');
-    const isTakeover = resync?.value === 'takeover' && monitor.failure?.code === 'CONNECTOR_FENCED';
+    const isTakeover =
+      monitor.failure?.code === 'CONNECTOR_FENCED' &&
+      (resync?.value === 'takeover' ||
+        (await removeRivalClaims(this.#db, this.#bucket, connector.name, signal)));
     const state = new ClaimedState(this.#bucket, connector, signal);
     await state.claim(isTakeover);
     monitor.counts.deadLetters = state.deadLetters.size;
@@ -228,7 +232,7 @@ class Runner {
     }
   }
 
-  /** A token that has overflowed names no writes. The cursors alone then decide which peer is recent enough. */
+  /** An overflowed token names no writes. Only the cursors then decide whether the peer is behind. */
   #resumeSession(token: string | undefined): Database {
     try {
       return this.#db.session(token);

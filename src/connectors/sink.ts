@@ -18,8 +18,8 @@ export interface RecordKey {
 /** The latest state of a key, after the transform. */
 export interface SinkRecord extends RecordKey {
   /**
-   * Identifies this state of this key, in base64url. A repeated delivery has the same id, except in a new full
-   * copy. It is empty for a sink with `storesCheckpoint`, which needs no deduplication.
+   * Identifies this state of this key, in base64url. A repeated delivery has the same id, except in a new
+   * full copy. It is empty for a sink with `storesCheckpoint`, which needs no deduplication.
    */
   readonly id: string;
   /** `undefined` if the target must delete the key: it was deleted, has expired or no longer matches. */
@@ -115,7 +115,7 @@ export interface Sink {
    * compares, because only it knows how the target represents a value.
    */
   compare?(records: readonly SinkRecord[]): Promise<readonly { record: SinkRecord; isMissing: boolean }[]>;
-  /** Passes a marker to a target without `scan`, so that its consumers can sweep the keys that a copy lacks. */
+  /** Passes a marker to a target without `scan`, so that its consumers can delete what a copy lacks. */
   mark?(marker: CopyMarker): Promise<void>;
   /** Releases the connection. The runner also calls it after a failed `open`. */
   close?(): Promise<void>;

@@ -109,7 +109,7 @@ export class SourceFeeds {
     return (this.#change ??= new Promise((resolve) => (this.#resolveChange = resolve)));
   }
 
-  /** Removes the pages of the next batch. A marker is a batch of its own, so no record precedes its repeat. */
+  /** Removes the pages of the next batch. A marker is committed alone, before any later record. */
   take(): SourcePage[] {
     const markerAt = this.#pages.findIndex(({ marker }) => marker);
     const [all, count] = [this.#pages, markerAt < 0 ? Infinity : Math.max(1, markerAt)];
@@ -226,7 +226,7 @@ export class SourceFeeds {
     this.#notify();
   }
 
-  /** Queues the start of a copy if it is due. Its id and its cursor are committed before its marker is sent. */
+  /** Queues the start of a copy if it is due. Its id and cursor are committed before its marker. */
   async #startCopy(bucket: string, given: SourcePosition): Promise<SourcePosition> {
     let position = given;
     if (position.cursor === undefined) {

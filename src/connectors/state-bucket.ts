@@ -55,3 +55,21 @@ export async function ensureStateBucket(db: Database, signal: AbortSignal): Prom
     await sleep(POLL_MS, undefined, { signal });
   }
 }
+
+/**
+ * Removes a connector's claims in the newer definitions of the state bucket, and returns whether it had any.
+ * The fence at the target may then be from this cluster, although it has another scope.
+ */
+export async function removeRivalClaims(
+  db: Database,
+  own: Bucket<unknown>,
+  name: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const oldest = await db.showBucket(CONNECTORS_BUCKET, { signal });
+  if (toQualifiedName(oldest) !== own.name) return false;
+  const removals = oldest.conflicts.map((rival) =>
+    db.delete(toCheckpointKey(name), { bucket: toQualifiedName(rival), signal }),
+  );
+  return (await Promise.all(removals)).some(({ found }) => found);
+}

@@ -21,7 +21,7 @@ export function createChildController(...parents: readonly AbortSignal[]): Abort
   return child;
 }
 
-/** One session of a sink, from `open` to `close`. Each call has a time limit, and fails with a named error. */
+/** One session of a sink, from `open` to `close`. Each call has a time limit and a named error. */
 export class TargetSession {
   readonly sink: Sink;
   readonly #connector: ParsedConnector;

@@ -354,3 +354,16 @@ test('resumes from a checkpoint whose session token has overflowed', async () =>
   start();
   await untilTarget({ 'default/a': 1 });
 });
+
+test('moves to the oldest state bucket if two were created, and keeps its target', async () => {
+  await using other = await Peer.open(CONFIG);
+  const { createdAt } = await other.createBucket('connectors', { policy: 'leader', voters: 1 });
+  await eventually('the clock advances', () => Date.now() > (createdAt ?? 0) + 10);
+  start();
+  await untilStatus({ state: 'streaming' });
+  const { scope } = target.fence;
+  await peer.addPeer(other.url);
+  await eventually('the runner takes over', () => target.fence.scope !== scope, { withinMs: 40_000 });
+  await peer.set('a', 1);
+  await untilTarget({ 'default/a': 1 });
+}, 60_000);
