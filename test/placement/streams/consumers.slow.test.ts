@@ -14,7 +14,7 @@ async function start(fixture: PlacementFixture, aheadMs = 0): Promise<Peer> {
     buckets: { other: {} },
     gossip,
   });
-  return fixture.track(await Peer.open(config, { clock: () => Date.now() + aheadMs }));
+  return fixture.track(await Peer.open({ port: 0, ...config }, { clock: () => Date.now() + aheadMs }));
 }
 
 /** Reads a feed until it is up to date, or to the first cursor. A deleted key has a leading `-`. */
