@@ -16,6 +16,12 @@ const ENTRIES = Object.values(JSON.parse(readFileSync(join(ROOT, 'package.json')
   }));
 const ERRORS = { source: 'model/base/errors', name: 'errors' };
 
+/**
+ * Removes comments and indentation from the two further copies of the engine, for CommonJS and for the CLI.
+ * Names stay, so that stack traces are readable. The ES modules in dist/lib keep their formatting.
+ */
+export const COMPACT = { minifyWhitespace: true, lineLimit: 200 };
+
 const toEntryPoint = ({ source, name }) => ({ in: `src/${source}.ts`, out: name });
 
 /** An ES module cannot call `require`, so a CommonJS source is copied next to the bundle. */
@@ -110,6 +116,7 @@ export async function bundleCommonJs(external) {
     external,
     plugins: [shareErrors, keepUrlImports],
     footer: { js: IMPORT_URL },
+    ...COMPACT,
     metafile: true,
     logLevel: 'warning',
   });

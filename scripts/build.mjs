@@ -24,6 +24,7 @@ const COMMONJS_CLIENT = 'src/net/socket-io-client.cjs';
 /** Bundles the code that cli.js runs, because Node.js loads a few chunks faster than hundreds of modules. */
 async function bundleCommands() {
   const { build } = await import('esbuild');
+  const { COMPACT } = await import('./build-package.mjs');
   const { metafile } = await build({
     absWorkingDir: ROOT,
     entryPoints: {
@@ -41,6 +42,7 @@ async function bundleCommands() {
     },
     external: EXTERNAL_PACKAGES,
     plugins: [mergeChunks(ROOT, [[/^cli\//, 'cli/main.ts'], PEER_RULE])],
+    ...COMPACT,
     // Enough for stack traces.
     sourcemap: true,
     sourcesContent: false,
