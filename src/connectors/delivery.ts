@@ -19,7 +19,7 @@ export interface DeliveryContext extends SourceContext {
 }
 
 /** Writes to an open sink, one batch at a time. After an error, the caller must discard this object. */
-export class Delivery {
+export class SinkDelivery {
   readonly #context: DeliveryContext;
   readonly #checkpoint: ConnectorCheckpoint;
   readonly #retainedAt = new Map<string, number>();

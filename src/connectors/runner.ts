@@ -11,7 +11,7 @@ import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { parseCheckpoint } from './checkpoint.js';
 import { ClaimedState } from './claimed-state.js';
 import { type ConnectorDefinition, parseConnector, type ParsedConnector } from './definition.js';
-import { Delivery } from './delivery.js';
+import { SinkDelivery } from './delivery.js';
 import { loadSink, loadTransform } from './load-sink.js';
 import { ConnectorMonitor } from './monitor.js';
 import { RecordBuilder } from './records.js';
@@ -211,7 +211,7 @@ class Runner {
       const checkpoint = parseCheckpoint(committed, connector, resync !== undefined);
       const source = this.#resumeSession(checkpoint.session);
       const context = { source, connector, sink, records, monitor, signal, target, state, checkLock };
-      const delivery = new Delivery(context, checkpoint, committed);
+      const delivery = new SinkDelivery(context, checkpoint, committed);
       if (resync) {
         await delivery.commit([]);
         await state.removeDeadLetters([...state.deadLetters.values()]);
