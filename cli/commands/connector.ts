@@ -12,12 +12,13 @@ export const command: CommandModule = {
       ['--file <path>', 'verify, run: a JSON file with "connectors" (default: the config)'],
       ['--repair', 'verify: correct the differences'],
     ],
-    details: `status also prints the last error and the dead letters. pause lasts until resume, also across
-      restarts. resync copies everything again, and deletes the keys that the source lacks. retry delivers the
-      current value of each dead letter. The runner performs these requests in the background. remove forgets a
-      stopped connector, and leaves its target unchanged. verify compares the source with the target, and exits
-      with code 4 if differences remain. run runs connectors in this process until Ctrl-C. list and status need
-      the grant "read *:*", and the other actions need "admin *:*".`,
+    details: `"list" shows the state of each connector, and "status" adds its last error and its dead letters
+      (the keys that it could not deliver). "retry" delivers those keys again. "pause" suspends delivery until
+      "resume", also across restarts. "resync" copies everything again, and deletes the target's keys that the
+      source lacks. The connector handles these requests in the background. "verify" compares the
+      source with the target, and exits with code 4 if differences remain. "remove" forgets a stopped
+      connector, and leaves its target unchanged. "run" runs connectors in this process until Ctrl-C. "list"
+      and "status" need the grant "read *:*", and the other actions need "admin *:*".`,
     examples: [
       'config1 connector list',
       'config1 connector status orders-to-pg',

@@ -36,7 +36,13 @@ export async function request(
   name: string,
   action: keyof typeof REQUESTS,
 ): Promise<void> {
-  await withDatabase(session, (db) => REQUESTS[action](db, name));
+  await withDatabase(session, async (db) => {
+    await REQUESTS[action](db, name);
+    if (session.json || (action !== 'retry' && action !== 'resync')) return;
+    const { state } = await connectors.getConnector(db, name);
+    if (state === 'paused' || state === 'stopped')
+      printDiagnostic(`connector '${name}' is ${state}; the ${action} starts when it runs again`);
+  });
   await print(session.json ? `${JSON.stringify({ name, action })}\n` : 'OK\n');
 }
 
@@ -67,6 +73,7 @@ export async function show(
 
 function formatErrors({ name, lastError, deadLetterList = [] }: ShownConnector): string {
   const lines = deadLetterList
+    .toSorted((a, b) => a.bucket.localeCompare(b.bucket) || a.key.localeCompare(b.key))
     .slice(0, MAX_PRINTED_DEAD_LETTERS)
     .map(({ bucket, key, error }) => `dead letter ${bucket} ${formatName(key)}: ${formatWriteError(error)}`);
   if (deadLetterList.length > lines.length)

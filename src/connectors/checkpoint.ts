@@ -33,7 +33,7 @@ export const formatCheckpoint = ({ positions, ...rest }: ConnectorCheckpoint): s
 export const createCopy = (phase: 'copy' | 'recopy'): SourcePosition => ({ copy: randomUUID(), phase });
 
 /**
- * Returns the checkpoint from which a runner resumes. A resync or another prefix discards all cursors.
+ * Returns the checkpoint from which a runner resumes. A resync or a changed prefix discards all cursors.
  * @throws `TARGET_INVALID` for a damaged checkpoint, unless `isResync` is set
  */
 export function parseCheckpoint(

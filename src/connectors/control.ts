@@ -100,7 +100,7 @@ export async function retryDeadLetters(db: Database, name: string, options: Abor
 export async function removeConnector(db: Database, name: string, options: AbortOption = {}): Promise<void> {
   const { state, runner } = await getConnector(db, name, options);
   if (state !== 'stopped')
-    throw new RumeurError('INVALID_STATE', `connector ${name} is still running at ${runner}`, {
+    throw new RumeurError('INVALID_STATE', `connector '${name}' is still running at ${runner}`, {
       hint: 'remove it from every config, and restart those peers',
     });
   const bucket = await openState(db, name, options);

@@ -20,7 +20,7 @@ export const connectorDefinition = z.strictObject({
     bucket: z
       .string({ error: 'a bucket name' })
       .regex(/^[a-z0-9_*-]{1,64}$/, { error: 'a bucket name, or a pattern with *' })
-      .refine((name) => name !== CONNECTORS_BUCKET, { error: 'another bucket than that of the connectors' })
+      .refine((name) => name !== CONNECTORS_BUCKET, { error: 'a bucket other than "connectors"' })
       .describe('The source bucket, or a pattern in which * matches any characters.'),
     prefix: z.string({ error: 'a string' }).default('').describe('Only keys that start with this text.'),
   }),

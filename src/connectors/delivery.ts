@@ -1,4 +1,5 @@
 import { waitAtMost } from '../contract/abort.js';
+import { formatWriteError } from '../contract/types/health.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { type ConnectorCheckpoint, formatCheckpoint } from './checkpoint.js';
 import type { ClaimedState } from './claimed-state.js';
@@ -42,11 +43,13 @@ export class SinkDelivery {
     try {
       for (;;) {
         feeds.signal.throwIfAborted();
-        const [committed, queued] = [this.#checkpoint, feeds].map(({ positions }) =>
+        const [committedPhases, queuedPhases] = [this.#checkpoint, feeds].map(({ positions }) =>
           [...feeds.readable].map((bucket) => positions.get(bucket)?.phase),
         );
-        const isCopying = [committed, queued].flat().some((phase) => phase === 'copy' || phase === 'recopy');
-        const isSweepDue = committed?.includes('sweep') === true;
+        const isCopying = [committedPhases, queuedPhases]
+          .flat()
+          .some((phase) => phase === 'copy' || phase === 'recopy');
+        const isSweepDue = committedPhases?.includes('sweep') === true;
         if (feeds.hasStarted) {
           monitor.state = isCopying || isSweepDue ? 'copying' : 'streaming';
           if (isProbe || (isSweepDue && !isCopying)) return feeds.readable;
@@ -55,17 +58,17 @@ export class SinkDelivery {
             monitor.recordRecovery();
           }
         }
-        // A full queue would keep the remaining buckets from starting.
+        // A probe discards its pages, because a full queue would block the feeds that have not started.
         if (isProbe) feeds.take();
         const delayMs = feeds.isFull ? 0 : takenAt + connector.batch.maxDelayMs - Date.now();
         if (isProbe || feeds.isEmpty) await feeds.whenChanged();
         else if (delayMs > 0 && delayMs <= connector.batch.maxDelayMs)
           await waitAtMost(feeds.whenChanged(), delayMs);
         else {
-          const isComplete = !feeds.isFull && !isCopying;
+          const takesAllChanges = !feeds.isFull && !isCopying;
           takenAt = Date.now();
           await this.#deliver(feeds.take());
-          if (isComplete) monitor.behindSince = takenAt;
+          if (takesAllChanges) monitor.behindSince = takenAt;
         }
       }
     } finally {
@@ -73,7 +76,7 @@ export class SinkDelivery {
     }
   }
 
-  /** Deletes the keys that the source lacks, in those of the buckets that have been copied again. */
+  /** Deletes the target's keys that the source lacks, in each readable bucket whose sweep is due. */
   async sweep(readable: ReadonlySet<string>): Promise<void> {
     const { source, records, target } = this.#context;
     const { positions } = this.#checkpoint;
@@ -155,7 +158,7 @@ export class SinkDelivery {
     const result: unknown = await target.call(() => sink.write({ records, checkpoint }));
     const rejected = Array.isArray(result) ? (result as RejectedRecord[]) : [];
     if (rejected.length === 0) {
-      monitor.counts.successes++;
+      if (records.length > 0) monitor.counts.successes++;
       monitor.counts.delivered += records.length;
       return state.removeDeadLetters(records);
     }
@@ -177,11 +180,10 @@ export class SinkDelivery {
     });
     const [first] = letters;
     if (!first) return;
+    monitor.counts.failures++;
     await state.addDeadLetters(letters).finally(() => (monitor.counts.deadLetters = state.deadLetters.size));
-    monitor.log(
-      'warn',
-      `has stored ${letters.length} dead letters; the first: ${first.error.code}: ${first.error.message}`,
-    );
+    const what = letters.length === 1 ? 'a dead letter' : `${letters.length} dead letters, the first`;
+    monitor.log('warn', `stored ${what} in bucket '${first.bucket}': ${formatWriteError(first.error)}`);
   }
 
   /** Runs in the background. A failure only shortens the outage after which the cursor still works. */

@@ -7,7 +7,7 @@ const RATE_WINDOW_MS = 60_000;
 type TimedError = NonNullable<ConnectorStatus['lastError']>;
 export type ConnectorLog = (level: 'info' | 'warn', message: string) => void;
 
-/** What a runner remembers across its attempts, and the status and the log lines that result from it. */
+/** Keeps a runner's counters and errors across its attempts. It logs the errors, and builds the status. */
 export class ConnectorMonitor {
   readonly secrets: SecretFilter;
   readonly log: ConnectorLog;
@@ -19,7 +19,7 @@ export class ConnectorMonitor {
   state: 'starting' | 'copying' | 'streaming' | 'paused' | 'stopped' = 'starting';
   /** The error of the last attempt, until a later attempt makes progress. */
   failure: TimedError | undefined;
-  /** When the target last had everything that the feeds had returned. `undefined` while it still has. */
+  /** The time since which the target has lagged behind the feeds, or `undefined` if it is up to date. */
   behindSince: number | undefined = Date.now();
   readonly #connector: ParsedConnector;
   readonly #runner: string;

@@ -11,8 +11,10 @@ import type { ConnectorTransform, ParsedConnector, SourceRecord, TransformedReco
 import type { RecordKey, SinkRecord } from './sink.js';
 
 const MAX_CONCURRENT_READS = 64;
-/** The result of a transform must be a value that some peer could store. */
+/** The limits on the result of a transform, which do not depend on the config of the peer. */
 const RESULT_LIMITS = { keyBytes: 1024, valueBytes: 2 ** 23, valueDepth: 1024 };
+const RESULT_HINT = 'return { value }, or nothing to delete the key';
+const TIMEOUT_HINT = 'correct the transform or raise "transformTimeoutMs"';
 
 /** The state of a key at the source. It has no `value` if the key does not exist. */
 export interface SourceState extends Omit<SourceRecord, 'value'> {
@@ -96,7 +98,8 @@ export class RecordBuilder {
     const calls = states.map(async (state, i) => (results[i] = await applyTransform(transform, state)));
     await waitAtMost(Promise.all(calls), transformTimeoutMs);
     return states.map(
-      (state, i) => results[i] ?? failTransform(state, `no result within ${transformTimeoutMs} ms`),
+      (state, i) =>
+        results[i] ?? failTransform(state, `did not finish within ${transformTimeoutMs} ms`, TIMEOUT_HINT),
     );
   }
 }
@@ -117,22 +120,22 @@ async function applyTransform(transform: ConnectorTransform, state: SourceState)
     const result: unknown = await transform({ bucket, key, value, version, timestamp, expiresAt });
     if (result === undefined || result === null) return { bucket, key, version, timestamp, tags };
     const record = { bucket, key, expiresAt, ...(result as Partial<TransformedRecord>) };
-    if (record.value === undefined) return failTransform(state, 'the result has no field "value"');
+    if (record.value === undefined) return failTransform(state, 'returned no field "value"', RESULT_HINT);
     if (record.bucket !== bucket || record.key !== key)
-      return failTransform(state, 'the result has another bucket or key');
+      return failTransform(state, 'changed the bucket or the key', RESULT_HINT);
     if (!Number.isSafeInteger(record.expiresAt ?? 0))
-      return failTransform(state, '"expiresAt" is not an integer');
+      return failTransform(state, 'returned an "expiresAt" that is not an integer');
     // A value that is not JSON would otherwise fail the whole batch in the sink.
     const json = decodeValue(encodeValue(record.value, RESULT_LIMITS)) as SinkRecord['value'];
     return { bucket, key, value: json, version, timestamp, expiresAt: record.expiresAt ?? undefined, tags };
   } catch (thrown) {
-    return failTransform(state, toRumeurError(thrown).message);
+    return failTransform(state, `failed: ${toRumeurError(thrown).message}`);
   }
 }
 
-const failTransform = (state: SourceState, reason: string): SourceState => ({
+const failTransform = (state: SourceState, problem: string, fix = 'correct the transform'): SourceState => ({
   ...state,
-  error: new RumeurError('TRANSFORM_FAILED', `the transform failed: ${reason}`, {
-    hint: 'return { ...record, value } or nothing. Correct the cause, then run "connector retry"',
+  error: new RumeurError('TRANSFORM_FAILED', `the transform ${problem}`, {
+    hint: `${fix}, restart the runner, then run "connector retry"`,
   }),
 });

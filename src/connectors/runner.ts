@@ -33,7 +33,7 @@ const BACKOFF = new ExponentialBackoff({
 });
 const MAX_RETRY_AFTER_MS = 3_600_000;
 const LOCK_RETRY_MS = 1000;
-/** The runner publishes a new state after one tick, new counts after a second, and otherwise a heartbeat. */
+/** The intervals between status updates: if the state has changed, if only counts have, and otherwise. */
 const [STATUS_TICK_MS, STATUS_COUNTS_MS, STATUS_HEARTBEAT_MS] = [200, 1000, 5000];
 
 const recordKeys = z.array(z.object({ bucket: z.string(), key: z.string() }));
@@ -77,7 +77,7 @@ export async function runConnector(
     } catch (thrown) {
       const error = toRumeurError(thrown);
       if (isStopped() || error.code === 'CLOSED') return;
-      lastError = monitor.report('is not running here', error, lastError);
+      lastError = monitor.report('is not running here, and will retry', error, lastError);
       await pause(LOCK_RETRY_MS, signal);
     }
   }
@@ -86,7 +86,7 @@ export async function runConnector(
 const pause = (ms: number, signal: AbortSignal): Promise<void> =>
   sleep(ms, undefined, { signal }).catch(() => undefined);
 
-/** One holder of the lock. Each of its attempts opens the sink and resumes from the checkpoint. */
+/** Runs a connector until it loses the lock. Each attempt opens the sink and resumes from the checkpoint. */
 class Runner {
   readonly #db: Database;
   readonly #bucket: Bucket<unknown>;
@@ -113,9 +113,9 @@ class Runner {
     this.#ending = createChildController(signal, lock.signal);
   }
 
-  /** @throws the reason why it has ended */
+  /** Runs until the lock is lost, the caller aborts or a task fails. @throws that reason */
   async run(): Promise<void> {
-    this.#monitor.log('info', 'runs here');
+    this.#monitor.log('info', 'is now running here');
     const tasks = [this.#watchRequests(), this.#publishStatus(), this.#repeatAttempts()];
     await Promise.all(tasks.map((task) => task.catch((thrown: unknown) => this.#ending.abort(thrown))));
     this.#monitor.state = 'stopped';
@@ -151,7 +151,7 @@ class Runner {
     }
   }
 
-  /** A failure must not stop the delivery. A lasting outage of the state bucket ends the lock. */
+  /** Ignores errors, so that delivery continues. If the state bucket stays unavailable, the lock expires. */
   async #writeStatus(status: object, signal?: AbortSignal): Promise<void> {
     await this.#bucket.set(toStatusKey(this.#connector.name), status, { signal }).catch(() => undefined);
   }
@@ -232,7 +232,7 @@ class Runner {
     }
   }
 
-  /** An overflowed token names no writes. Only the cursors then decide whether the peer is behind. */
+  /** Starts a new session if the token has overflowed. Only the cursors then detect a lagging peer. */
   #resumeSession(token: string | undefined): Database {
     try {
       return this.#db.session(token);
@@ -242,7 +242,7 @@ class Runner {
     }
   }
 
-  /** If an operator has repeated the request, this fails, and the next attempt handles the new one. */
+  /** Deletes a handled request. It fails if an operator has sent it again, so the next attempt repeats it. */
   async #finishRequest({ key, version }: KeyValue<unknown>, signal: AbortSignal): Promise<void> {
     await this.#bucket.delete(key, { ifVersion: version, signal });
   }

@@ -115,7 +115,7 @@ export interface Sink {
    * compares, because only it knows how the target represents a value.
    */
   compare?(records: readonly SinkRecord[]): Promise<readonly { record: SinkRecord; isMissing: boolean }[]>;
-  /** Passes a marker to a target without `scan`, so that its consumers can delete what a copy lacks. */
+  /** Passes a marker to a target without `scan`, so that its consumers can sweep deleted keys. */
   mark?(marker: CopyMarker): Promise<void>;
   /** Releases the connection. The runner also calls it after a failed `open`. */
   close?(): Promise<void>;

@@ -25,7 +25,7 @@ const MAX_BATCH_PAGES = 32;
 export interface SourcePage {
   readonly bucket: string;
   readonly records: readonly PreparedRecord[];
-  /** The position after the records; `undefined` if the connector is done with a deleted bucket. */
+  /** The position after the records; `undefined` to remove a deleted bucket from the checkpoint. */
   readonly position: SourcePosition | undefined;
   /** The sink must receive it after all earlier pages are committed. */
   readonly marker?: CopyMarker | undefined;
@@ -43,7 +43,7 @@ export interface SourceContext {
   readonly signal: AbortSignal;
 }
 
-/** Keeps the deletes after `since` for the connector, and returns the cursor to read from. */
+/** Asks the peers to retain the deletes after `since`, and returns the cursor to read from. */
 export async function retainCursor(
   { source, connector, signal }: SourceContext,
   bucket: string,
@@ -86,7 +86,7 @@ export class SourceFeeds {
     return this.#ending.signal;
   }
 
-  /** Whether each bucket is known to be readable or not. */
+  /** Whether the feed of every source bucket has either responded or failed. */
   get hasStarted(): boolean {
     const { waiting } = this.#context.monitor;
     return (

@@ -6,7 +6,7 @@ import { toRumeurError } from '../model/base/errors.js';
 import { CONNECTORS_BUCKET } from '../model/base/ids.js';
 import { toQualifiedName } from '../model/placement/stored-names.js';
 
-/** How long a runner waits for each peer that may create the state bucket before it, and at most. */
+/** Before it creates the state bucket, a runner waits this long per peer with a lower id, up to a maximum. */
 const [CREATE_DELAY_MS, MAX_CREATE_DELAY_MS] = [2000, 10_000];
 const POLL_MS = 100;
 

@@ -46,8 +46,8 @@ export interface VerifyConnectorOptions extends AbortOption {
 }
 
 /**
- * Compares the transformed source with the target. It reports a key only if it differs in two passes without
- * a write in between. A runner that lags by more than a second can therefore cause differences.
+ * Compares the transformed source with the target. It reports a key only if the same version differs in two
+ * passes, one second apart. If the runner lags by more than that, undelivered writes appear as differences.
  * @throws `INVALID_STATE` if the sink cannot read its target, or if a repair has no working runner;
  *   `CONFIG_INVALID`, `DRIVER_MISSING`, `TARGET_FAILED`, `TARGET_INVALID`
  */
@@ -61,9 +61,13 @@ export async function verifyConnector(
   const connector = parseConnector(name, definition);
   const sink = await loadSink(connector);
   if (!sink.scan || !sink.compare)
-    throw new RumeurError('INVALID_STATE', `the sink of connector '${name}' cannot read its target`, {
-      hint: 'to deliver every key again, run "connector resync"',
-    });
+    throw new RumeurError(
+      'INVALID_STATE',
+      `cannot verify connector '${name}': its sink cannot read the target`,
+      {
+        hint: 'to deliver every key again, run "connector resync"',
+      },
+    );
   const secrets = new SecretFilter(connector.to);
   const target = new TargetSession(sink, connector, signal);
   let pass: Pass;
@@ -95,7 +99,7 @@ interface Pass {
   readonly found: Map<string, TargetDifference>;
 }
 
-/** @param previous only its differences count */
+/** @param previous an earlier pass. If it is given, only the differences that it also found are reported. */
 async function compareAll(
   db: Database,
   connector: ParsedConnector,

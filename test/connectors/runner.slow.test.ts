@@ -169,6 +169,13 @@ test('stores rejected records and failed transforms as dead letters, until a ret
   expect(target.rows.size).toBe(6);
 });
 
+test('counts a rejected batch against the success rate', async () => {
+  await peer.set('a', 1);
+  target.rejects = () => true;
+  start({});
+  await untilStatus({ state: 'streaming', deadLetters: 1, successRate: 0 });
+});
+
 test('stops instead of skipping when the dead letters are full', async () => {
   await peer.setMany([
     ['a', 1],

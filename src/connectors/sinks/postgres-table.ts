@@ -6,8 +6,6 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { SinkRecord } from '../sink.js';
 import type { PostgresSinkOptions } from './options.js';
 
-export const SHAPE_HINT =
-  'correct the table or the grants of the user; see docs/guides/connector-postgres.md';
 const OPTIONAL_COLUMNS = ['version', 'expires_at'];
 
 const quote = (name: string): string => `"${name.replaceAll('"', '""')}"`;
@@ -53,8 +51,9 @@ export async function readColumnTypes(
   const needed = ['bucket', 'key', ...columns];
   const written = rows.filter(({ name }) => needed.includes(name) || OPTIONAL_COLUMNS.includes(name));
   const types = new Map(written.map(({ name, type }) => [name, type]));
+  const missing = needed.filter((name) => !types.has(name));
   const problems = [
-    ...needed.filter((name) => !types.has(name)).map((name) => `it has no column "${name}"`),
+    ...(missing.length > 0 ? [`it has no column ${missing.map(quote).join(', ')}`] : []),
     ...['bucket', 'key']
       .filter((name) => (types.get(name) ?? 'text') !== 'text')
       .map((name) => `the column "${name}" must have the type text`),
@@ -63,8 +62,10 @@ export async function readColumnTypes(
       .map(({ name }) => `the column "${name}" needs a default, because the connector does not write it`),
   ];
   if (problems.length === 0) return types;
-  const message = `the table ${table} has the wrong shape: ${problems.join('; ')}`;
-  throw new RumeurError('TARGET_INVALID', message, { hint: SHAPE_HINT });
+  const message = `the table "${table}" has the wrong shape: ${problems.join('; ')}`;
+  throw new RumeurError('TARGET_INVALID', message, {
+    hint: 'alter the table, or list its columns in "to.columns"; see docs/guides/connector-postgres.md',
+  });
 }
 
 export type PostgresStatements = Record<'target' | 'fence' | 'write' | 'scan' | 'present' | 'equal', string>;

@@ -15,10 +15,9 @@ import {
   encodeRows,
   type PostgresStatements,
   readColumnTypes,
-  SHAPE_HINT,
 } from './postgres-table.js';
 
-/** Limits the round trips of one `write`. The runner repeats the batch, and the next call finds more. */
+/** Limits the round trips of one `write`. The runner repeats the batch, which finds the other rejections. */
 const MAX_REJECTED = 100;
 
 /** The SQLSTATE codes that a row causes: bad data, a constraint, a size limit or a trigger's exception. */
@@ -203,10 +202,12 @@ function explainError(error: unknown): RumeurError {
   const message = `PostgreSQL: ${describeError(error)}`;
   if (/^(28|3D|ERR_INVALID_URL)/.test(readCode(error)) || message.includes('SASL'))
     return new RumeurError('TARGET_INVALID', message, {
-      hint: 'correct the user, the password and the database in the URL',
+      hint: 'check the user, the password and the database in the URL',
     });
   if (/^(42|3F|0A)/.test(readCode(error)))
-    return new RumeurError('TARGET_INVALID', message, { hint: SHAPE_HINT });
+    return new RumeurError('TARGET_INVALID', message, {
+      hint: 'correct the table or the grants of the user; see docs/guides/connector-postgres.md',
+    });
   return new RumeurError('TARGET_FAILED', message, {
     hint: 'check that PostgreSQL is reachable and accepts writes; the connector retries by itself',
   });

@@ -15,8 +15,8 @@ import { readTargetUrl } from './target-url.js';
 const MAX_RETRY_AFTER_MS = 3_600_000;
 const MAX_REMEMBERED_KEYS = 20_000;
 const MIN_SECRET_BYTES = 24;
-/** The statuses that blame the record. Any other failure blames the receiver, and is retried. */
-const REJECTIONS = [413, 422];
+/** The statuses that make a record a dead letter. The runner retries after any other failure. */
+const REJECTION_STATUSES = [413, 422];
 /** The statuses that need an operator. */
 const STATUS_HINTS: readonly (readonly [status: RegExp, hint: string])[] = [
   [/^3/, 'redirects are not followed: configure the final URL'],
@@ -126,9 +126,9 @@ function describeRecord({ bucket, key, value, version, expiresAt }: SinkRecord):
 
 function toStatusError({ origin }: URL, { status, headers }: Response): RumeurError {
   const message = `${origin} responded with HTTP ${status}`;
-  if (REJECTIONS.includes(status))
+  if (REJECTION_STATUSES.includes(status))
     return new RumeurError('RECORD_REJECTED', message, {
-      hint: 'correct the value, the transform or the receiver, then run `connector retry`',
+      hint: 'correct the value, the transform or the receiver, then run "connector retry"',
     });
   // `Retry-After` is a number of seconds or a date.
   const header = headers.get('retry-after') ?? '';

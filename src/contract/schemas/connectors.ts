@@ -31,7 +31,10 @@ export const connectorStatus = z.object({
   copies: count,
   /** The average over the last minute. */
   recordsPerSecond: z.number(),
-  /** The share of the last minute's attempts that succeeded, from 0 to 1; `null` if there were none. */
+  /**
+   * The share of the last minute's attempts to deliver a batch that succeeded, from 0 to 1; `null` if there
+   * were none. An attempt that produces dead letters counts as a failure.
+   */
   successRate: z.number().nullable(),
   deadLetters: count,
   /** Why the connector is `waiting` or `retrying`; otherwise `null`. */

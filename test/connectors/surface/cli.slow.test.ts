@@ -87,6 +87,7 @@ test('a peer runs its connectors, and an operator sees and controls them', async
   await waitForStatus(peer, 'file', { deadLetters: 0 });
   await peer.cli('connector', 'pause', 'file');
   await waitForStatus(peer, 'file', { state: 'paused' });
+  expect((await peer.cli('connector', 'retry', 'file')).stderr).toContain('is paused');
   await peer.cli('connector', 'resume', 'file');
   await waitForStatus(peer, 'file', { state: 'streaming' });
 
