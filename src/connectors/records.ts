@@ -13,7 +13,7 @@ import type { RecordKey, SinkRecord } from './sink.js';
 const MAX_CONCURRENT_READS = 64;
 /** The limits on the result of a transform, which do not depend on the config of the peer. */
 const RESULT_LIMITS = { keyBytes: 1024, valueBytes: 2 ** 23, valueDepth: 1024 };
-const RESULT_HINT = 'return { value }, or nothing to delete the key';
+const RESULT_HINT = 'make it return { value } or nothing';
 const TIMEOUT_HINT = 'correct the transform or raise "transformTimeoutMs"';
 
 /** The state of a key at the source. It has no `value` if the key does not exist. */
