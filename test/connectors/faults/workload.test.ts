@@ -1,0 +1,32 @@
+import { expect, test } from '@jest/globals';
+import { findRegressions } from './workload.js';
+
+/** In timestamp order: a value, a delete, a value, a value with a TTL, and a value without a reply. */
+const writes = [false, true, false, true, false].map((canRemove, i) => ({
+  key: 'k',
+  canRemove,
+  timestamp: i < 4 ? String(i) : undefined,
+}));
+const REMOVAL = undefined;
+
+test.each([
+  [[0, 0, REMOVAL, 2, 3, REMOVAL, 4], []],
+  [[2, 0], ['change 1 of k: write 0 is older than the previous state']],
+  [[0, REMOVAL, 0], ['change 2 of k: write 0 has returned']],
+  [[4, 2, 4], ['change 2 of k: write 4 has returned']],
+  [[2, REMOVAL, 3, REMOVAL, 0], ['change 4 of k: write 0 is older than the previous state']],
+])('the check of the history %j reports %j', (history, expected) => {
+  expect(
+    findRegressions(
+      writes,
+      history.map((write) => ({ key: 'k', write })),
+    ),
+  ).toEqual(expected);
+});
+
+test('the check reports a removal that only an older delete could explain', () => {
+  const history = [{ key: 'k', write: 2 }, { key: 'k' }];
+  expect(findRegressions(writes.slice(0, 3), history)).toEqual([
+    'change 1 of k: no delete or expiry explains the removal',
+  ]);
+});
