@@ -19,6 +19,11 @@ export interface DeliveryContext extends SourceContext {
   readonly checkLock: () => void;
 }
 
+function isRejection(given: unknown): boolean {
+  const { record, error } = Object(given) as Partial<RejectedRecord>;
+  return typeof record?.key === 'string' && typeof error?.message === 'string';
+}
+
 /** Writes to an open sink, one batch at a time. After an error, the caller must discard this object. */
 export class SinkDelivery {
   readonly #context: DeliveryContext;
@@ -96,12 +101,16 @@ export class SinkDelivery {
   async refresh(given: readonly RecordKey[]): Promise<void> {
     const readable = await this.stream(true);
     const { waiting } = this.#context.monitor;
-    const isSource = createBucketFilter(this.#context.connector.from.bucket);
+    const { source, records, state, connector } = this.#context;
+    const isSourceBucket = createBucketFilter(connector.from.bucket);
+    const isSource = ({ bucket, key }: RecordKey): boolean =>
+      isSourceBucket(bucket) && key.startsWith(connector.from.prefix);
+    // A dead letter can be older than a narrower `from`.
+    await state.removeDeadLetters(given.filter((key) => !isSource(key)));
     // A source bucket that is neither readable nor waiting has been deleted.
     const keys = [...new Map(given.map((key) => [toKeyText(key), key])).values()].filter(
-      ({ bucket }) => readable.has(bucket) || (isSource(bucket) && !waiting.has(bucket)),
+      (key) => isSource(key) && (readable.has(key.bucket) || !waiting.has(key.bucket)),
     );
-    const { source, records } = this.#context;
     const findCopy = (bucket: string): string | undefined => this.#checkpoint.positions.get(bucket)?.copy;
     for (let i = 0; i < keys.length; i += MAX_REFRESHED_KEYS) {
       const states = await readStates(source, keys.slice(i, i + MAX_REFRESHED_KEYS));
@@ -162,10 +171,12 @@ export class SinkDelivery {
       monitor.counts.delivered += records.length;
       return state.removeDeadLetters(records);
     }
-    const keys = new Set(rejected.map(({ record }) => toKeyText(record)));
+    const keys = new Set(rejected.filter(isRejection).map(({ record }) => toKeyText(record)));
     const rest = records.filter((record) => !keys.has(toKeyText(record)));
-    if (rest.length === records.length)
-      throw new RumeurError('TARGET_FAILED', 'the sink rejected a record that is not in the batch');
+    if (records.length - rest.length !== keys.size || !rejected.every(isRejection))
+      throw new RumeurError('TARGET_FAILED', 'the sink returned a list that is not a rejection of records', {
+        hint: 'from "write", return nothing, or one { record, error } for each rejected record of the batch',
+      });
     await this.#reject(rejected);
     return this.#write(rest, checkpoint);
   }

@@ -27,7 +27,13 @@ export class ConnectorMonitor {
 
   constructor(connector: ParsedConnector, runner: string, log: ConnectorLog | undefined) {
     this.secrets = new SecretFilter(connector.to);
-    this.log = (level, message) => log?.(level, `connector '${connector.name}' ${message}`);
+    this.log = (level, message) => {
+      try {
+        log?.(level, `connector '${connector.name}' ${message}`);
+      } catch {
+        // Background tasks log too, so the error would end the process. The status still shows the failures.
+      }
+    };
     this.#connector = connector;
     this.#runner = runner;
   }

@@ -1,6 +1,6 @@
 /** Converts the state of source keys to the records that a sink receives. */
 import { hash } from 'node:crypto';
-import { waitAtMost } from '../contract/abort.js';
+import { waitAtMost, whenAborted } from '../contract/abort.js';
 import type { Database } from '../contract/database.js';
 import { decodeValue, encodeValue } from '../contract/key-value-validation.js';
 import { createMatcher } from '../contract/wildcard-pattern.js';
@@ -69,14 +69,21 @@ export class RecordBuilder {
   readonly #connector: ParsedConnector;
   readonly #transform: ConnectorTransform | undefined;
   readonly #hasIds: boolean;
+  readonly #signal: AbortSignal;
 
-  constructor(connector: ParsedConnector, transform: ConnectorTransform | undefined, hasIds: boolean) {
+  constructor(
+    connector: ParsedConnector,
+    transform: ConnectorTransform | undefined,
+    hasIds: boolean,
+    signal = new AbortController().signal,
+  ) {
     this.#connector = connector;
     this.#transform = transform;
     this.#hasIds = hasIds;
+    this.#signal = signal;
   }
 
-  /** Never rejects. @param findCopy returns the id of a bucket's latest full copy */
+  /** Rejects only if the signal is aborted. @param findCopy returns the id of a bucket's latest full copy */
   async build(
     given: readonly SourceState[],
     findCopy?: (bucket: string) => string | undefined,
@@ -95,8 +102,13 @@ export class RecordBuilder {
   async #transformAll(transform: ConnectorTransform, states: readonly SourceState[]): Promise<SourceState[]> {
     const { transformTimeoutMs } = this.#connector;
     const results = new Array<SourceState | undefined>(states.length);
+    this.#signal.throwIfAborted();
     const calls = states.map(async (state, i) => (results[i] = await applyTransform(transform, state)));
-    await waitAtMost(Promise.all(calls), transformTimeoutMs);
+    let cancel: (() => void) | undefined;
+    const aborted = new Promise<void>((resolve) => (cancel = whenAborted(this.#signal, resolve)));
+    await waitAtMost(Promise.race([Promise.allSettled(calls), aborted]), transformTimeoutMs);
+    cancel?.();
+    this.#signal.throwIfAborted();
     return states.map(
       (state, i) =>
         results[i] ?? failTransform(state, `did not finish within ${transformTimeoutMs} ms`, TIMEOUT_HINT),

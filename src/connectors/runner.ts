@@ -195,7 +195,7 @@ class Runner {
 
     const sink = (this.#sink ??= await unlessAborted(signal, () => loadSink(connector)));
     const transform = await unlessAborted(signal, () => loadTransform(connector));
-    const records = new RecordBuilder(connector, transform, sink.storesCheckpoint !== true);
+    const records = new RecordBuilder(connector, transform, sink.storesCheckpoint !== true, signal);
     const target = new TargetSession(sink, connector, signal);
     const checkLock = (): void => this.#lock.signal.throwIfAborted();
     try {

@@ -1,11 +1,17 @@
 import { readFile } from 'node:fs/promises';
 import { unescape as unescapePercent } from 'node:querystring';
 import type { WriteError } from '../contract/schemas/shared-reply-fields.js';
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import { ERROR_CODES, RumeurError, toRumeurError } from '../model/base/errors.js';
 
 const MAX_MESSAGE_CHARACTERS = 1000;
 /** A secret file that keeps changing must not grow the list without limit. */
 const MAX_SECRETS = 256;
+const MAX_OPTION_DEPTH = 8;
+
+const isPlainObject = (given: unknown): given is object =>
+  typeof given === 'object' &&
+  given !== null &&
+  Object.getPrototypeOf(Object.getPrototypeOf(given) ?? given) === null;
 
 /** Collects the credentials of a connector, and removes them from its errors. */
 export class SecretFilter {
@@ -13,9 +19,16 @@ export class SecretFilter {
 
   /** @param options the `to` field of the definition, which may contain credentials */
   constructor(options: object) {
-    const fields = Object.entries({ ...options, ...(options as { options?: object }).options });
-    for (const [name, value] of fields)
+    this.#collect(options, new Set(), MAX_OPTION_DEPTH);
+  }
+
+  /** It skips nested instances of classes, because a sink in code may refer to a large object graph. */
+  #collect(options: object, seen: Set<object>, depth: number): void {
+    if (depth === 0 || seen.has(options)) return;
+    seen.add(options);
+    for (const [name, value] of Object.entries(options) as [string, unknown][])
       if (typeof value === 'string' && /(url|secret|password|token|key)$/i.test(name)) this.#add(value);
+      else if (Array.isArray(value) || isPlainObject(value)) this.#collect(value, seen, depth - 1);
   }
 
   readonly read = async (path: string): Promise<string> => {
@@ -40,15 +53,21 @@ export class SecretFilter {
   /** Returns an error without credentials, and short enough for the state bucket. */
   describe(error: Error): WriteError {
     const { code, message, hint } = toRumeurError(error);
-    return { code, message: this.#redact(message), ...(hint !== undefined && { hint: this.#redact(hint) }) };
+    // Readers skip a status or a dead letter with an unknown code, which a sink in JavaScript can invent.
+    const isKnown = ERROR_CODES.includes(code);
+    return {
+      code: isKnown ? code : 'TARGET_FAILED',
+      message: this.#redact(isKnown ? message : `${code}: ${message}`),
+      ...(hint !== undefined && { hint: this.#redact(hint) }),
+    };
   }
 
   #redact(text: string): string {
     return this.#secrets
       .toSorted((a, b) => b.length - a.length)
       .reduce((rest, secret) => rest.replaceAll(secret, '***'), text)
-      .slice(0, MAX_MESSAGE_CHARACTERS)
       .replace(/:\/\/[^\s/]*@/g, '://***@')
+      .slice(0, MAX_MESSAGE_CHARACTERS)
       .toWellFormed();
   }
 }

@@ -107,7 +107,7 @@ async function compareAll(
   { signal, onProgress }: VerifyConnectorOptions,
   previous?: Pass,
 ): Promise<Pass> {
-  const builder = new RecordBuilder(connector, await loadTransform(connector), false);
+  const builder = new RecordBuilder(connector, await loadTransform(connector), false, signal);
   const pass: Pass = { checked: 0, count: 0, found: new Map() };
   const add = ({ bucket, key, version }: SinkRecord, kind: TargetDifference['kind']): void => {
     const id = `${version} ${toKeyText({ bucket, key })}`;
