@@ -70,13 +70,15 @@ export async function readColumnTypes(
 
 export type PostgresStatements = Record<'target' | 'fence' | 'write' | 'scan' | 'present' | 'equal', string>;
 
-/** Rows are sent as one JSON array, which PostgreSQL converts to the types of the columns. */
+/** Rows are sent as JSON Lines, which PostgreSQL converts to the types of the columns. */
 export function buildStatements(table: string, types: ReadonlyMap<string, string>): PostgresStatements {
   const { target, checkpoints } = quoteTables(table);
   const list = (format: (column: string) => string, ...except: string[]): string =>
     [...types.keys()].flatMap((name) => (except.includes(name) ? [] : format(quote(name)))).join();
   const definitions = [...types].map(([name, type]) => `${quote(name)} ${type}`).join();
-  const rows = `json_to_recordset($1::json) AS given (${definitions})`;
+  // PostgreSQL would parse one `json` array three times, and it limits one `jsonb` array to 256 MiB.
+  const rows = `unnest(string_to_array($1, chr(10))) AS lines (line)
+    CROSS JOIN jsonb_to_record(lines.line::jsonb) AS given (${definitions})`;
   // Some types, such as json, have no equality operator.
   const content = (alias: string): string =>
     `to_jsonb(ROW(${list((name) => `${alias}.${name}`, 'version')}))`;
@@ -94,7 +96,7 @@ export function buildStatements(table: string, types: ReadonlyMap<string, string
         DELETE FROM ${target} WHERE (bucket, key) IN (SELECT * FROM unnest($2::text[], $3::text[]))
         AND EXISTS (SELECT FROM fence) RETURNING 1
       ), upserted AS (
-        INSERT INTO ${target} (${list(String)}) SELECT * FROM ${rows}
+        INSERT INTO ${target} (${list(String)}) SELECT given.* FROM ${rows}
         WHERE EXISTS (SELECT FROM fence) AND (SELECT count(*) FROM deleted) >= 0
         ON CONFLICT (bucket, key)
         DO UPDATE SET ${list((name) => `${name} = excluded.${name}`, 'bucket', 'key')}
@@ -107,9 +109,12 @@ export function buildStatements(table: string, types: ReadonlyMap<string, string
   };
 }
 
-/** Returns the rows of the records that have a value, as JSON. @throws `RECORD_REJECTED` */
+/** Returns the rows of the records that have a value, as JSON Lines. @throws `RECORD_REJECTED` */
 export const encodeRows = (records: readonly SinkRecord[], columns: readonly string[] | undefined): string =>
-  JSON.stringify(records.filter(({ value }) => value !== undefined).map((record) => toRow(record, columns)));
+  records
+    .filter(({ value }) => value !== undefined)
+    .map((record) => JSON.stringify(toRow(record, columns)))
+    .join('\n');
 
 function toRow({ bucket, key, value, version, expiresAt }: SinkRecord, columns?: readonly string[]): object {
   const expires_at = expiresAt === undefined ? undefined : new Date(expiresAt);

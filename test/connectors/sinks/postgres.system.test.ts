@@ -91,6 +91,15 @@ describe('the default table', () => {
     expect(await write(record('\0'))).toBeUndefined();
   });
 
+  test('stores keys and values that contain line breaks', async () => {
+    const table = nameTable();
+    await (await open(table)).write(record('a\nb', 'c\r\nd'), record('e', '\n'));
+    expect(await server.query(`SELECT key, value FROM ${table} ORDER BY key`)).toEqual([
+      { key: 'a\nb', value: 'c\r\nd' },
+      { key: 'e', value: '\n' },
+    ]);
+  });
+
   test('has no checkpoint after it was dropped', async () => {
     const table = nameTable();
     await (await open(table)).write(record('a', 1));
