@@ -62,8 +62,10 @@ export async function show(
     );
   });
   if (session.json) return print(`${JSON.stringify(name === undefined ? all : all[0])}\n`);
-  if (all.length === 0)
-    return printDiagnostic('no connector has run in this cluster; see docs/guides/connectors.md');
+  if (all.length === 0) {
+    printDiagnostic('no connector has run in this cluster; see docs/guides/connectors.md');
+    return;
+  }
   const table = formatTable(
     Object.keys(CONNECTOR_COLUMNS).map((title) => title.toLowerCase()),
     all.map((status) => Object.values(CONNECTOR_COLUMNS).map((format) => format(status))),

@@ -61,17 +61,7 @@ export function NetworkPage(props: PageProps): VNode {
           <RecentWrites {...props} selected={trace} onWritten={show} />
         </div>
         <div class="main-column">
-          {clusterStatus.demo && (
-            <div class="tools">
-              <small>Demo: drag across links to cut them</small>
-              <button class="btn small" onClick={() => injectFault({ do: 'slow', delayMs: 100 })}>
-                Slow all by 100 ms
-              </button>
-              <button class="btn small" onClick={() => injectFault({ do: 'heal' })}>
-                Heal all
-              </button>
-            </div>
-          )}
+          {clusterStatus.demo && <DemoTools injectFault={injectFault} />}
           <PeerMap
             {...{ peers, links, arrivals, head: playhead }}
             open={open?.id}
@@ -99,6 +89,20 @@ export function NetworkPage(props: PageProps): VNode {
         </div>
       </div>
     </>
+  );
+}
+
+function DemoTools({ injectFault }: { readonly injectFault: (fault: Fault) => void }): VNode {
+  return (
+    <div class="tools">
+      <small>Demo: drag across links to cut them</small>
+      <button class="btn small" onClick={() => injectFault({ do: 'slow', delayMs: 100 })}>
+        Slow all by 100 ms
+      </button>
+      <button class="btn small" onClick={() => injectFault({ do: 'heal' })}>
+        Heal all
+      </button>
+    </div>
   );
 }
 

@@ -64,14 +64,7 @@ export function PeerActions({
       <ErrorMessage error={action.error} />
       {isEvicting && (
         <Dialog title={`Evict ${name}?`} onClose={() => setEvicting(false)}>
-          <p class="soft">
-            Tombstone collection will no longer wait for {name}. All peers will reject it until it is added
-            again with addPeer. In a secure cluster, its key is rejected permanently.
-          </p>
-          <p class="soft">
-            If {name} has the last copy of a bucket, that bucket stays unavailable until you run{' '}
-            <code>bucket update --recover</code> and restore a backup.
-          </p>
+          <EvictionEffects name={name} />
           <div class="actions">
             <button class="btn">Keep waiting</button>
             <button
@@ -83,6 +76,21 @@ export function PeerActions({
           </div>
         </Dialog>
       )}
+    </>
+  );
+}
+
+function EvictionEffects({ name }: { readonly name: string }): VNode {
+  return (
+    <>
+      <p class="soft">
+        Tombstone collection will no longer wait for {name}. All peers will reject it until it is added again
+        with addPeer. In a secure cluster, its key is rejected permanently.
+      </p>
+      <p class="soft">
+        If {name} has the last copy of a bucket, that bucket stays unavailable until you run{' '}
+        <code>bucket update --recover</code> and restore a backup.
+      </p>
     </>
   );
 }

@@ -75,7 +75,7 @@ export class RecordBuilder {
     connector: ParsedConnector,
     transform: ConnectorTransform | undefined,
     hasIds: boolean,
-    signal = new AbortController().signal,
+    signal: AbortSignal = new AbortController().signal,
   ) {
     this.#connector = connector;
     this.#transform = transform;

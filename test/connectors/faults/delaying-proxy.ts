@@ -54,8 +54,8 @@ export class DelayingProxy {
       // The `close` event follows.
       socket.on('error', () => undefined).on('close', () => this.#sockets.delete(socket));
     }
-    near.on('data', (bytes: Buffer) => void (this.#held?.push({ far, bytes }) ?? far.write(bytes)));
-    near.on('close', () => void (this.#held ?? far.end()));
+    near.on('data', (bytes: Buffer) => this.#held?.push({ far, bytes }) ?? far.write(bytes));
+    near.on('close', () => this.#held ?? far.end());
     far.on('data', (bytes: Buffer) => void near.write(bytes)).on('close', () => near.destroy());
   }
 }

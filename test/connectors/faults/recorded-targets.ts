@@ -36,7 +36,9 @@ export function createPostgresTarget(): RecordedTarget {
     name: 'postgres',
     server,
     to: { type: 'postgres', table: 'copy' },
-    prepare: async () => void (await server.query(SCHEMA)),
+    async prepare() {
+      await server.query(SCHEMA);
+    },
     async read() {
       const rows = await server.query<{ key: string; value: unknown }>('SELECT key, value FROM copy');
       return new Map(rows.map(({ key, value }) => [key, value]));

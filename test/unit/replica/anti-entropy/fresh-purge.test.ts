@@ -25,7 +25,8 @@ function serveDelta(subject: TestReplica, link: LinkId, covered: string, entry: 
 /** Answers a repair as a current holder. Every block differs, and every listed entry is gone. */
 function serveRepair(subject: TestReplica, link: LinkId): void {
   const start = { vector: vector(CURRENT), gcWatermark: vector(CURRENT) };
-  for (subject.advance(1); ; subject.advance(1)) {
+  for (;;) {
+    subject.advance(1);
     const [query] = [...subject.sent('compare', link), ...subject.sent('listing', link)];
     if (!query) return;
     const { request, n } = query;
