@@ -1,0 +1,38 @@
+/* The request and the reply of the operation `txn`. */
+
+interface ItemExpiry {
+  /** The TTL of the value in milliseconds. */
+  readonly ttlMs?: number | undefined;
+  /** When the value expires, in milliseconds since 1970. */
+  readonly expiresAt?: number | undefined;
+}
+
+/** One check or write of a transaction. A check of the version `null` requires that the key is absent. */
+export type TransactionItem = { readonly bucket?: string | undefined; readonly key: string } & (
+  | { readonly version: string | null }
+  | ({ readonly value: unknown; readonly tags?: readonly string[] | undefined } & ItemExpiry)
+  | { readonly deleted: true }
+  | ({ readonly incr: number } & ItemExpiry)
+);
+
+/** The result of one write of a committed transaction. */
+export interface TransactionWriteResult {
+  /** False if a delete found no value. */
+  readonly found: boolean;
+  /** The new value of a counter. */
+  readonly value?: number;
+  /** The version of the write. Like `timestamp`, it is absent if the transaction spans several buckets. */
+  readonly version?: string;
+  readonly timestamp?: string;
+}
+
+/** A key that did not have the expected version. */
+export interface FailedCheck {
+  readonly bucket: string;
+  readonly key: string;
+}
+
+/** Either one result for each write, in order, or all failed checks. If a check fails, nothing is written. */
+export type TransactionResult =
+  | { readonly ok: true; readonly results: readonly TransactionWriteResult[] }
+  | { readonly ok: false; readonly failed: readonly FailedCheck[] };
