@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import * as z from 'zod';
 import { ERROR_CODES, type ErrorBody } from '../model/base/errors.js';
-import { isId, type PeerId, MAX_KEY_BYTES } from '../model/base/ids.js';
+import { type BucketName, isId, type PeerId, MAX_KEY_BYTES } from '../model/base/ids.js';
 import { isJson } from '../model/base/is-json.js';
 import type {
   OpResultRow,
@@ -9,6 +9,14 @@ import type {
   LockMode,
   CommandResult,
 } from '../model/consensus/leader-command-types.js';
+import { isStoredName } from '../model/placement/stored-names.js';
+import {
+  MAX_TRANSACTION_BUCKETS,
+  MAX_TRANSACTION_ITEMS,
+  type TransactionCommand,
+  type TransactionHeader,
+  type TransactionVerdict,
+} from '../model/transactions/transaction-types.js';
 import { bytes, type Field, MalformedMessage } from './codec/fields.js';
 import { MAX_LOCK_ROWS, MAX_VOTERS } from './limits.js';
 
@@ -43,6 +51,55 @@ export function createResultRowsSchema(): z.ZodType<OpResultRow[]> {
   );
 }
 
+/** A stored value as JSON text, or `null` for a delete. */
+export const createStoredValueSchema = (): z.ZodType<string | null> =>
+  z
+    .string()
+    .refine((text) => text.isWellFormed() && isJson(text))
+    .nullable();
+
+export const createHeaderSchema = (): z.ZodType<TransactionHeader> =>
+  z.object({
+    id: z.string().max(MAX_KEY_BYTES),
+    startedAt: z.number(),
+    buckets: boundedList(z.custom<BucketName>(isStoredName), MAX_TRANSACTION_BUCKETS).refine(
+      ({ length }) => length > 1,
+    ),
+  });
+
+export const createVerdictSchema = (): z.ZodType<TransactionVerdict> =>
+  z.union([
+    z.object({ rows: createResultRowsSchema() }),
+    z.object({ failed: boundedList(z.int(), MAX_TRANSACTION_ITEMS) }),
+    z.object({ invalid: z.string() }),
+  ]);
+
+export function createTransactionCommandSchema(): z.ZodType<TransactionCommand> {
+  const id = z.string().max(MAX_KEY_BYTES);
+  const key = id.min(1);
+  const ms = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
+  const opFields = { key, expiresAt: ms.min(1).exactOptional(), ttlMs: ms.exactOptional() };
+  const op = z.union([
+    z.object({ ...opFields, value: createStoredValueSchema(), tags: boundedList(id, 16).exactOptional() }),
+    z.object({ ...opFields, increment: z.int() }),
+  ]);
+  const idempotency = z.object({ key: id, fingerprint: id }).exactOptional();
+  const part = {
+    checks: boundedList(z.object({ key, version: id.nullable() }), MAX_TRANSACTION_ITEMS),
+    ops: boundedList(op, MAX_TRANSACTION_ITEMS),
+    idempotency,
+  };
+  return z.discriminatedUnion('do', [
+    z.object({ do: z.literal('commit'), ...part }),
+    z.object({ do: z.literal('prepare'), header: createHeaderSchema(), ...part }),
+    z.object({ do: z.literal('decide'), id, verdict: createVerdictSchema(), idempotency }),
+    z.object({ do: z.literal('finish'), id, commit: z.boolean(), lazy: z.literal(true).exactOptional() }),
+    z.object({ do: z.literal('forget'), id }),
+    z.object({ do: z.literal('resolve'), id, startedAt: z.number() }),
+    z.object({ do: z.literal('inquire'), id }),
+  ]);
+}
+
 function createCommandSchema(): z.ZodType<LeaderCommand> {
   const shortString = z.string().max(MAX_KEY_BYTES);
   const ms = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
@@ -56,10 +113,7 @@ function createCommandSchema(): z.ZodType<LeaderCommand> {
   const op = z.union([
     z.object({
       ...commonFields,
-      value: z
-        .string()
-        .refine((text) => text.isWellFormed() && isJson(text))
-        .nullable(),
+      value: createStoredValueSchema(),
       ifVersion: shortString.nullable().exactOptional(),
       ifTag: shortString.exactOptional(),
       tags: boundedList(shortString, 16).exactOptional(),
@@ -71,9 +125,9 @@ function createCommandSchema(): z.ZodType<LeaderCommand> {
   ]);
   const lock = { name: shortString, id: shortString };
   const mode = createLockModeSchema();
-  return z.discriminatedUnion('do', [
+  const plain = z.discriminatedUnion('do', [
     z.object({ do: z.literal('write'), ops: boundedList(op, MAX_LIST_LENGTH), leaderOnlyAck: z.boolean() }),
-    z.object({ do: z.literal('read') }),
+    z.object({ do: z.literal('read'), keys: boundedList(shortString, MAX_LIST_LENGTH).exactOptional() }),
     z.object({
       do: z.literal('lock'),
       ...lock,
@@ -91,12 +145,13 @@ function createCommandSchema(): z.ZodType<LeaderCommand> {
     z.object({ do: z.literal('locks') }),
     z.object({ do: z.literal('voters'), peers: boundedList(z.custom<PeerId>(isId), MAX_VOTERS) }),
   ]);
+  return z.union([plain, z.lazy(createTransactionCommandSchema)]);
 }
 
 /** The result of a forwarded command, or its error. */
 export type CommandResponse = CommandResult & { readonly error?: ErrorBody };
 
-function createResponseSchema(): z.ZodType<CommandResponse> {
+export function createResponseSchema(): z.ZodType<CommandResponse> {
   const [text, number] = [z.string().exactOptional(), z.number().exactOptional()];
   const lock = z.object({
     name: z.string(),
@@ -111,6 +166,10 @@ function createResponseSchema(): z.ZodType<CommandResponse> {
     rows: createResultRowsSchema().exactOptional(),
     held: z.object({ fencingToken: z.number(), ttlMs: z.number() }).exactOptional(),
     locks: boundedList(lock, MAX_LOCK_ROWS).exactOptional(),
+    verdict: createVerdictSchema().exactOptional(),
+    replayOf: text,
+    isCommitted: z.boolean().exactOptional(),
+    isPrepared: z.boolean().exactOptional(),
     error: z.object({ code, message: z.string(), hint: text, details }).exactOptional(),
   });
 }

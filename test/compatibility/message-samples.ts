@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { toHex } from '../../src/model/base/bytes.js';
 import type { LeaderCommand } from '../../src/model/consensus/leader-command-types.js';
-import type { PeerId } from '../../src/model/base/ids.js';
+import type { BucketName, PeerId } from '../../src/model/base/ids.js';
 import { describeMessage, encodeDescribed } from '../unit/protocol/wire-json.js';
 import { REPOSITORY } from './golden-files.js';
 
@@ -27,6 +27,15 @@ const placedMember = {
   isVacating: true,
 };
 const lock = { name: 'report', id: 'holder-1' };
+const idempotency = { key: 'i', fingerprint: 'f' };
+const part = {
+  checks: [{ key: 'a', version: null }],
+  ops: [
+    { key: 'a', expiresAt: 9, ttlMs: 8, value: '1', tags: ['t'] },
+    { key: 'b', increment: 2 },
+  ],
+  idempotency,
+};
 
 /** A sample of each command. The compiler requires an entry for each. */
 const COMMANDS: Record<LeaderCommand['do'], LeaderCommand> = {
@@ -40,7 +49,18 @@ const COMMANDS: Record<LeaderCommand['do'], LeaderCommand> = {
     ],
     leaderOnlyAck: false,
   },
-  read: { do: 'read' },
+  read: { do: 'read', keys: ['a'] },
+  commit: { do: 'commit', ...part },
+  prepare: {
+    do: 'prepare',
+    header: { id: 't', startedAt: 7, buckets: ['eu', 'us'] as BucketName[] },
+    ...part,
+  },
+  decide: { do: 'decide', id: 't', verdict: { rows: [{ found: true, sum: 2 }] }, idempotency },
+  finish: { do: 'finish', id: 't', commit: true, lazy: true },
+  forget: { do: 'forget', id: 't' },
+  resolve: { do: 'resolve', id: 't', startedAt: 7 },
+  inquire: { do: 'inquire', id: 't' },
   lock: { do: 'lock', ...lock, mode: 'shared', ttlMs: 9, waitMs: 8, waitedMs: 7, by: 'one', requestId: 'r' },
   renew: { do: 'renew', ...lock },
   unlock: { do: 'unlock', ...lock },
@@ -75,6 +95,8 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
   statusRequest: [{ checkupFor: PEER }, { isRedacted: true }],
   forward: Object.values(COMMANDS).map((command) => ({ command })),
   forwardResult: [
+    { response: { verdict: { failed: [0] }, replayOf: 't' } },
+    { response: { verdict: { invalid: 'm' }, isCommitted: false, isPrepared: true } },
     { response: { error: { code: 'NOT_LEADER', message: 'm', hint: 'h', details: { term: 2 } } } },
   ],
 };

@@ -47,6 +47,8 @@ export const ERROR_CODES = [
   'SESSION_INVALID',
   'LOCKED',
   'LOCK_LOST',
+  'KEY_LOCKED',
+  'TRANSACTION_ABORTED',
   'TIMEOUT',
   'UNAUTHENTICATED',
   'FORBIDDEN',
@@ -82,6 +84,8 @@ const RETRYABLE: ReadonlySet<ErrorCode> = new Set([
   'CATCHING_UP',
   'SESSION_BEHIND',
   'BUCKET_UNAVAILABLE',
+  'KEY_LOCKED',
+  'TRANSACTION_ABORTED',
 ]);
 
 /** An error as it is sent to a remote client. `hint` suggests a fix. */
@@ -117,7 +121,8 @@ export class RumeurError extends Error {
   /**
    * Whether the same request may succeed later. True for `OVERLOADED`, `RATE_LIMITED`,
    * `IDEMPOTENCY_LIMIT`, `DISK_FULL`, `DISK_FAILED`, `MEMORY_FULL`, `IN_USE`, `NOT_LEADER`,
-   * `CONFIG_CHANGE_IN_PROGRESS`, `CATCHING_UP`, `SESSION_BEHIND`, `BUCKET_UNAVAILABLE`.
+   * `CONFIG_CHANGE_IN_PROGRESS`, `CATCHING_UP`, `SESSION_BEHIND`, `BUCKET_UNAVAILABLE`, `KEY_LOCKED`,
+   * `TRANSACTION_ABORTED`.
    */
   get retryable(): boolean {
     return RETRYABLE.has(this.code);

@@ -1,5 +1,9 @@
 import type { PeerId } from '../base/ids.js';
+import type { StepResult, TransactionCommand } from '../transactions/transaction-types.js';
 import type { IncrementOp, PutOp, TouchOp } from '../write-op.js';
+import type { OpResultRow } from './op-result-row.js';
+
+export type { OpResultRow };
 
 /** Adds members to a set if `areIn` is true, and removes them otherwise. The set is an array of strings. */
 export interface SetMembersOp {
@@ -63,25 +67,16 @@ export type LeaderCommand =
     }
   /**
    * A read barrier. Completes once this peer has all writes that were visible to any client before the
-   * request.
+   * request. It also waits for the prepared transactions that may write one of `keys` (default: any key).
    */
-  | { readonly do: 'read' }
+  | { readonly do: 'read'; readonly keys?: readonly string[] }
+  | TransactionCommand
   | ({ readonly do: 'lock' } & LockCommand)
   | { readonly do: 'renew' | 'unlock'; readonly name: string; readonly id: string }
   | { readonly do: 'cancelWait'; readonly name: string; readonly requestId: string }
   | { readonly do: 'forceUnlock'; readonly name: string }
   | { readonly do: 'locks' }
   | { readonly do: 'voters'; readonly peers: readonly PeerId[] };
-
-/** The result of one op. */
-export interface OpResultRow {
-  readonly found: boolean;
-  /** The version (`writerId.seq`) of the write. Absent, like `timestamp`, if nothing was written. */
-  readonly version?: string;
-  readonly timestamp?: string;
-  /** The new value of a counter, or the number of set members that were added or removed. */
-  readonly sum?: number;
-}
 
 /** One holder or waiter of a lock. A waiter has no fencing token. */
 export interface LockInfo {
@@ -92,7 +87,7 @@ export interface LockInfo {
 }
 
 /** The result of a `LeaderCommand`. Each kind of command sets its own fields. */
-export interface CommandResult {
+export interface CommandResult extends StepResult {
   /** For `write`: one row per op. */
   readonly rows?: readonly OpResultRow[];
   /**

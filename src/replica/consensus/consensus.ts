@@ -9,7 +9,13 @@ import { RaftGroup } from './raft-group.js';
 import { GroupPeers, type GroupContext, type ConsensusOptions } from './group-context.js';
 import { RaftLog } from './raft-log.js';
 import { findLargest } from '../../model/base/table-size-metrics.js';
-import { MAX_LOCKS, MAX_PENDING_REQUESTS, MAX_PENDING_BYTES } from './limits.js';
+import {
+  MAX_LOCKS,
+  MAX_PENDING_REQUESTS,
+  MAX_PENDING_BYTES,
+  MAX_PENDING_TRANSACTIONS,
+  MAX_PREPARED_BYTES,
+} from './limits.js';
 import { createNotServingError } from '../../model/placement/not-serving-error.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { BucketState } from '../core/bucket-state.js';
@@ -129,6 +135,16 @@ export class Consensus implements Component {
       'locks',
       MAX_LOCKS,
       largest(({ lockCount }) => lockCount),
+    );
+    tables.register(
+      'transactions',
+      MAX_PENDING_TRANSACTIONS,
+      largest(({ transactionUsage }) => transactionUsage.count),
+    );
+    tables.register(
+      'transaction_bytes',
+      MAX_PREPARED_BYTES,
+      largest(({ transactionUsage }) => transactionUsage.bytes),
     );
   }
 

@@ -20,6 +20,8 @@ const COMMIT_NOTICE_MS = 2;
  * keeps the rounds pipelined on a slow network or disk.
  */
 const MAX_ROUND_DELAY_MS = 10;
+/** A round for which no client waits starts this much later, so that the next request can share it. */
+const LAZY_ROUND_DELAY_MS = 2;
 
 /** The replication progress of one voter. */
 interface Progress {
@@ -54,6 +56,8 @@ export class Leader {
   readonly #uncommitted: Frame[];
   #progress = new Map<string, Progress>();
   #round = 0;
+  /** Whether all requests for the next round are lazy. */
+  #isRoundLazy = false;
   /** The time of the next round of appends. */
   dueAt = 0;
   readonly #confirmations: {
@@ -134,8 +138,11 @@ export class Leader {
    * a round of appends that started after this call. At that point, any result computed from the pending
    * state is final (rules "own commit index", "read barrier" and "confirmed rejection"). If this leader steps
    * down first, `then` is never called.
+   * @param isLazy Whether no client waits for the result.
    */
-  whenConfirmed(then: (turn: Turn) => void): void {
+  whenConfirmed(then: (turn: Turn) => void, isLazy = false): void {
+    this.#isRoundLazy =
+      isLazy && (this.#isRoundLazy || (this.#confirmations.at(-1)?.round ?? 0) <= this.#round);
     this.#confirmations.push({ upTo: this.pending.lastIndex, round: this.#round + 1, then });
   }
 
@@ -159,7 +166,8 @@ export class Leader {
   replicate(turn: Turn, isUrgent = false): void {
     const { log, core } = this.#context;
     if (this.pending.bytes > 0 || (this.#confirmations.at(-1)?.round ?? 0) > this.#round) {
-      const delayMs = isUrgent || this.#uncommitted.length === 0 ? 0 : MAX_ROUND_DELAY_MS;
+      const idleDelayMs = this.#isRoundLazy ? LAZY_ROUND_DELAY_MS : 0;
+      const delayMs = isUrgent ? 0 : this.#uncommitted.length === 0 ? idleDelayMs : MAX_ROUND_DELAY_MS;
       this.dueAt = Math.min(this.dueAt, turn.now + delayMs);
     }
     if (turn.now < this.dueAt) return;
@@ -187,6 +195,7 @@ export class Leader {
     } as const;
     let encoded: { readonly base: number; readonly bytes: Uint8Array } | undefined;
     this.dueAt = turn.now + options.heartbeatMs;
+    this.#isRoundLazy = false;
     for (const progress of this.#progress.values()) {
       if (peers.isSelf(progress.voter)) progress.round = round;
       const link = peers.findVoterLink(progress.voter);

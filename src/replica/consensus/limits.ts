@@ -25,6 +25,9 @@ export const MAX_PENDING_BYTES = 64 * 2 ** 20;
 export const MAX_LOCKS = 10_000;
 export const MAX_LOCK_HOLDERS = 256;
 export const MAX_LOCK_WAITERS = 1_000;
+/** Limits on the number and total size of the prepare records and decisions of one bucket. */
+export const MAX_PENDING_TRANSACTIONS = 1_000;
+export const MAX_PREPARED_BYTES = 32 * 2 ** 20;
 
 /** Rounds a deadline up to a multiple of 20 ms, so that nearby deadlines share one timer wake-up. */
 export const roundDeadline = (at: number): number => Math.ceil(at / 20) * 20;

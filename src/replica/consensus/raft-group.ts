@@ -22,6 +22,8 @@ import { isStillLeader } from './voter-health.js';
 import { awaitsVote, listAssigned } from './voter-maintenance.js';
 import { PinnedLinks } from './pinned-links.js';
 import { toUserName } from '../../model/placement/stored-names.js';
+import type { PendingTransaction } from '../../model/transactions/transaction-types.js';
+import { describeRecord, readRecords } from './transactions/records.js';
 
 /**
  * The largest term increase that this peer accepts in one message. No real peer misses this many elections.
@@ -81,6 +83,16 @@ export class RaftGroup {
   /** The number of held locks. Always 0 if this peer is not the leader. */
   get lockCount(): number {
     return this.#handler?.lockCount ?? 0;
+  }
+
+  /** The number and total size of the transaction records. Both are 0 if this peer is not the leader. */
+  get transactionUsage(): { readonly count: number; readonly bytes: number } {
+    return this.#handler?.participant.records.usage ?? { count: 0, bytes: 0 };
+  }
+
+  /** The transactions that have a record in the local store. */
+  get transactions(): PendingTransaction[] {
+    return readRecords(this.context).map(({ record }) => describeRecord(this.context, record));
   }
 
   get role(): Role {

@@ -32,7 +32,9 @@ export interface LockHolder extends Pick<LockCommand, 'id' | 'mode' | 'ttlMs' | 
  * Creates a parser for a system record. Records may come from other peers and cannot be trusted, so the
  * parser treats a record that does not match the schema as missing.
  */
-function createParser<T>(createSchema: () => z.ZodType<T>): (entry: Entry | undefined) => T | undefined {
+export function createParser<T>(
+  createSchema: () => z.ZodType<T>,
+): (entry: Entry | undefined) => T | undefined {
   let schema: z.ZodType<T> | undefined;
   return (entry) => {
     const value = entry?.value ?? null;

@@ -14,6 +14,7 @@ import type { PeerIdentity } from '../../protocol/authenticated-peer-identity.js
 import type { BucketChange, CopyChange } from '../../model/placement/placement-view.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
 import type { MemoryState } from '../../model/heap-pressure-levels.js';
+import type { PendingTransaction } from '../../model/transactions/transaction-types.js';
 
 /** One or more local operations in one commit. Either all of `ops` are applied or none. */
 export interface LocalWrite {
@@ -240,8 +241,14 @@ export interface RelayedBytes {
   readonly payload: Uint8Array | null;
 }
 
-/** A payload that the replica carries between peers without interpreting it. */
-export type Delivery = PublishedMessage | HostHeartbeat | RelayedBytes | StatusRequest | StatusResponse;
+/** Asks the caller to run `recover`. The leader repeats it until the transaction's record is gone. */
+export interface OverdueTransaction {
+  readonly overdue: PendingTransaction;
+}
+
+/** A payload for a service. The replica carries most of them between peers without interpreting them. */
+export type Delivery =
+  PublishedMessage | HostHeartbeat | RelayedBytes | StatusRequest | StatusResponse | OverdueTransaction;
 
 /**
  * The time at which a `ReplicaInput` is handled. Deadlines use the monotonic clock, so a jump of the wall

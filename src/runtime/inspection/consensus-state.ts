@@ -1,5 +1,6 @@
 import type { BucketName } from '../../model/base/ids.js';
 import type { Leadership, Role } from '../../model/consensus/leadership.js';
+import type { PendingTransaction } from '../../model/transactions/transaction-types.js';
 import type { Dot } from '../../model/vector/dot.js';
 import type { RaftGroup } from '../../replica/consensus/raft-group.js';
 import { countFailureTolerance } from '../../replica/consensus/voter-health.js';
@@ -44,6 +45,11 @@ export class ConsensusState {
 
   get isCatchingUp(): boolean {
     return !this.#hasFailed && this.#group.isCatchingUp;
+  }
+
+  /** The transactions that have a record in this peer's copy. Reads the store on every access. */
+  get transactions(): PendingTransaction[] {
+    return this.#hasFailed ? [] : this.#group.transactions;
   }
 
   /** Builds a new report on every access. */

@@ -8,6 +8,7 @@ import type { GroupContext } from '../group-context.js';
 import type { Leader } from '../leader.js';
 import { LockTable } from './client-lock-table.js';
 import { isMajority } from '../raft-log.js';
+import { Participant } from '../transactions/participant.js';
 import { isUpToDate, maintainVoters } from '../voter-maintenance.js';
 import type { PendingProposal } from './proposal-queue.js';
 import { executeTransaction } from './transaction.js';
@@ -18,6 +19,7 @@ import { executeTransaction } from './transaction.js';
  * after a quorum has confirmed that state.
  */
 export class ProposalHandler {
+  readonly participant: Participant;
   readonly #context: GroupContext;
   readonly #leader: Leader;
   readonly #locks: LockTable;
@@ -29,6 +31,7 @@ export class ProposalHandler {
     this.#context = context;
     this.#leader = leader;
     this.#locks = new LockTable(context, leader, turn);
+    this.participant = new Participant(context, leader.pending, turn);
   }
 
   get lockCount(): number {
@@ -36,7 +39,7 @@ export class ProposalHandler {
   }
 
   get dueAt(): number {
-    return this.#leader.hasCapacity ? this.#locks.dueAt : Infinity;
+    return Math.min(this.#leader.hasCapacity ? this.#locks.dueAt : Infinity, this.participant.records.dueAt);
   }
 
   /** Executes queued proposals while the leader has capacity, and replicates the resulting writes. */
@@ -44,6 +47,7 @@ export class ProposalHandler {
     const leader = this.#leader;
     const leaderOnlyAcks: ((turn: Turn) => void)[] = [];
     this.#locks.wake(turn);
+    this.participant.records.wake(turn);
     if (turn.now >= Math.max(leader.dueAt, this.#maintainAt)) {
       this.#maintainAt = turn.now + this.#context.options.heartbeatMs / 2;
       maintainVoters(this.#context, leader, turn);
@@ -52,7 +56,7 @@ export class ProposalHandler {
     // whereas a started proposal would time out with an unknown outcome.
     const canCommit = isMajority(leader.voterSets, this.#context.peers.isConnected);
     while (canCommit && leader.hasCapacity) {
-      const proposal = next();
+      const proposal = this.participant.records.takeResumed() ?? next();
       if (!proposal) break;
       const [{ command }, { lastIndex }] = [proposal, leader.pending];
       const outcome = this.#tryExecute(turn, proposal);
@@ -63,6 +67,7 @@ export class ProposalHandler {
       // committed.
       const hasWritten = leader.pending.lastIndex > lastIndex && !(outcome instanceof RumeurError);
       if (command.do === 'write' && command.leaderOnlyAck && hasWritten) leaderOnlyAcks.push(respond);
+      else if (command.do === 'forget' || 'lazy' in command) leader.whenConfirmed(respond, true);
       else leader.whenConfirmed(respond);
     }
     // A leader-only ack waits for the local flush, so its write must be in the log first.
@@ -79,12 +84,20 @@ export class ProposalHandler {
     }
   }
 
-  /** Returns the result. Returns `undefined` for a lock request, which the lock table answers later. */
+  /** Returns the result. Returns `undefined` for a lock request, and for a command that must wait. */
   #execute(turn: Turn, proposal: PendingProposal): CommandResult | undefined {
     const { command } = proposal;
     switch (command.do) {
       case 'read':
-        return {};
+        return this.participant.records.defer(proposal, command.keys) ? undefined : {};
+      case 'commit':
+      case 'prepare':
+      case 'decide':
+      case 'finish':
+      case 'forget':
+      case 'resolve':
+      case 'inquire':
+        return this.participant.execute(turn, command, proposal);
       case 'write':
         return {
           rows: executeTransaction(

@@ -225,8 +225,9 @@ export class ProposalQueue {
 
 /** Estimates the memory that a queued command or its response needs, in bytes. */
 function measureCommand(command: LeaderCommand): number {
-  if (command.do !== 'write') return command.do === 'locks' ? MAX_TRANSACTION_BYTES : 0;
-  let bytes = 0;
+  if (command.do === 'read') return command.keys?.reduce((sum, key) => sum + key.length, 0) ?? 0;
+  if (!('ops' in command)) return command.do === 'locks' ? MAX_TRANSACTION_BYTES : 0;
+  let bytes = 'checks' in command ? JSON.stringify(command.checks).length : 0;
   for (const op of command.ops) {
     const { value = null, ...options } = op as { readonly value?: string | null };
     bytes += weighWrite({ key: '', value }) + JSON.stringify(options).length;
@@ -237,14 +238,23 @@ function measureCommand(command: LeaderCommand): number {
 /**
  * Returns the queue length at which this kind of command is rejected. Lock requests may fill only half of the
  * queue, which leaves room for writes. Renewals and releases are accepted up to twice the normal queue limit,
- * so that a holder never loses its lock because the queue is full.
+ * so that a holder never loses its lock because the queue is full. So are the steps that unlock keys.
  */
 const getQueueLimit = (command: LeaderCommand): number =>
   MAX_PENDING_REQUESTS * (command.do === 'lock' ? 1 / 2 : PRIORITY_REQUESTS.includes(command.do) ? 2 : 1);
 
-const PRIORITY_REQUESTS: readonly LeaderCommand['do'][] = ['renew', 'unlock', 'cancelWait', 'forceUnlock'];
+const PRIORITY_REQUESTS: readonly LeaderCommand['do'][] = [
+  'renew',
+  'unlock',
+  'cancelWait',
+  'forceUnlock',
+  'decide',
+  'finish',
+  'resolve',
+];
 
-const isRead = ({ command }: QueuedProposal): boolean => command.do === 'read' || command.do === 'locks';
+const isRead = ({ command }: QueuedProposal): boolean =>
+  command.do === 'read' || command.do === 'locks' || command.do === 'inquire';
 
 const mayHaveChanged = (pending: QueuedProposal): boolean =>
   !isRead(pending) && pending.command.do !== 'renew';
@@ -265,5 +275,5 @@ const createOverloadedError = (): RumeurError =>
 
 const createTimeoutError = (): RumeurError =>
   new RumeurError('TIMEOUT', 'a majority of the voters did not respond in time', {
-    hint: 'try again; `rumeur <config> voters` shows which voters are missing',
+    hint: 'try again; `rumeur <config> voters` shows which voters are missing. A read also waits for prepared transactions, which `status` lists',
   });

@@ -34,7 +34,7 @@ interface KeyChange extends Partial<Pick<Entry, 'value' | 'meta'>> {
  * If the request has an idempotency key, its outcome is recorded in the same transaction, even when the
  * outcome is a no-op or a rejection. A retry then gets the same outcome from any later leader.
  * @throws RumeurError `PRECONDITION_FAILED`, `KEY_INVALID`, `VALUE_INVALID`, `VALUE_TOO_LARGE`,
- *   `ARGUMENT_INVALID`, `IDEMPOTENCY_LIMIT`
+ *   `ARGUMENT_INVALID`, `IDEMPOTENCY_LIMIT`, `KEY_LOCKED`
  */
 export function executeTransaction(
   turn: Turn,
@@ -54,6 +54,7 @@ export function executeTransaction(
   if (recorded && recorded.fingerprint !== fingerprint) throw createKeyReusedError();
   if (recorded?.outcome instanceof RumeurError) throw recorded.outcome;
   if (recorded) return recorded.outcome;
+  pending.locks.checkWritable(key);
   const rejection = table.checkCapacity(key);
   if (rejection) throw rejection;
   const commit = (entries: readonly Entry[], outcome: RecordedOutcome): void =>
@@ -79,12 +80,13 @@ interface DryRun {
 }
 
 /** Evaluates the ops in order without changing the pending state. Each op sees the writes of earlier ops. */
-function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp[], now: WallClock): DryRun {
+export function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp[], now: WallClock): DryRun {
   const entries: Entry[] = [];
   const written = new Map<string, Entry>();
   let bytesRead = 0;
   const outcomes = ops.map((op) => {
     if (op.key < FIRST_USER_KEY) throw createReservedKeyError();
+    pending.locks.checkWritable(op.key);
     const own = written.get(op.key);
     const cell = own ? [own] : pending.get(turn, op.key);
     const visible = filterVisible(cell, now);
@@ -155,7 +157,7 @@ function changeMembers({ key, members, areIn }: SetMembersOp, current: Entry | u
   return { value: JSON.stringify([...set].sort(compareUtf8)), meta: current?.meta, sum };
 }
 
-const createReservedKeyError = (): RumeurError =>
+export const createReservedKeyError = (): RumeurError =>
   new RumeurError('KEY_INVALID', 'key must not start with U+0000 in a leader bucket', {
     hint: 'this prefix is reserved: start the key with any other character',
   });

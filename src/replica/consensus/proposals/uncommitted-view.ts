@@ -17,6 +17,7 @@ import {
   weighWrite,
 } from '../limits.js';
 import type { RaftLog } from '../raft-log.js';
+import { KeyLocks } from '../transactions/key-locks.js';
 
 /** The leader's view of a bucket, with its uncommitted writes applied. */
 export class PendingState {
@@ -24,6 +25,8 @@ export class PendingState {
   lastIndex: number;
   /** The total size of the writes appended since the last `takeFrames` call. */
   bytes = 0;
+  /** The keys that prepared transactions lock. */
+  readonly locks = new KeyLocks();
   readonly #log: RaftLog;
   readonly #core: Pick<ReplicaCore, 'memory'>;
   readonly #uncommitted = new Map<string, Entry>();
@@ -104,7 +107,7 @@ export class PendingState {
  * Validates an entry and returns its estimated size. An invalid entry must not reach the log, because the
  * voters would refuse it and no later entry could commit.
  */
-function checkAndWeigh(entry: Entry): number {
+export function checkAndWeigh(entry: Entry): number {
   const { key, value } = entry;
   const [keyBytes, valueBytes] = [Buffer.byteLength(key), Buffer.byteLength(value ?? '')];
   if (keyBytes > MAX_KEY_BYTES || !key.isWellFormed())

@@ -29,6 +29,8 @@ describe('errors', () => {
       'CONFIG_CHANGE_IN_PROGRESS',
       'CATCHING_UP',
       'SESSION_BEHIND',
+      'KEY_LOCKED',
+      'TRANSACTION_ABORTED',
       'IN_USE',
     ]);
   });

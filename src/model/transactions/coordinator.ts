@@ -1,0 +1,196 @@
+/* The coordinator of two-phase commit. The rules in comments are those of docs/internals/transactions.md. */
+import { RumeurError } from '../base/errors.js';
+import type { BucketName } from '../base/ids.js';
+import { hashText } from '../idempotency-record-keys.js';
+import { toUserName } from '../placement/stored-names.js';
+import {
+  type InBucket,
+  MAX_TRANSACTION_BUCKETS,
+  MAX_TRANSACTION_ITEMS,
+  type StepMachine,
+  type StepReply,
+  type StepResult,
+  type StepRound,
+  toSteps,
+  type TransactionOutcome,
+  type TransactionPart,
+  type TransactionPlan,
+} from './transaction-types.js';
+
+/** How often the coordinator sends its decision before it leaves the transaction to recovery. */
+const MAX_DECIDE_ATTEMPTS = 3;
+
+type Phase<T> = Generator<StepRound, T, readonly StepReply[]>;
+type Idempotent = Pick<TransactionPart, 'idempotency'>;
+
+/** Runs one attempt to commit. Exactly one of the rounds has an `outcome`. */
+export function* coordinate(plan: TransactionPlan): StepMachine {
+  const { checks, ops } = plan;
+  const buckets = [...new Set([...checks, ...ops].map(({ bucket }) => bucket))].sort();
+  const [decider] = buckets;
+  if (decider === undefined) yield { steps: [], outcome: { rows: [] } };
+  else if (
+    buckets.length > MAX_TRANSACTION_BUCKETS ||
+    Math.max(checks.length, ops.length) > MAX_TRANSACTION_ITEMS
+  )
+    yield { steps: [], outcome: createTooLargeError() };
+  else if (buckets.length > 1) yield* commitInTwoPhases(plan, decider, buckets);
+  else {
+    const command = { do: 'commit', ...selectPart(plan, decider), ...describeIdempotency(plan) } as const;
+    const [reply] = yield { steps: [{ bucket: decider, command }] };
+    yield { steps: [], outcome: toOutcome(toResult(reply, decider)) };
+  }
+}
+
+function* commitInTwoPhases(plan: TransactionPlan, decider: BucketName, buckets: BucketName[]): StepMachine {
+  const { id, startedAt } = plan;
+  const [header, idempotent] = [{ id, startedAt, buckets }, describeIdempotency(plan)];
+  const replies = yield {
+    steps: buckets.map((bucket) => ({
+      bucket,
+      command: { do: 'prepare', header, ...selectPart(plan, bucket), ...(bucket === decider && idempotent) },
+    })),
+  };
+  const votes = buckets.map((bucket, i) => toVote(toResult(replies[i], bucket)));
+  const result = yield* decide(id, decider, combineVotes(plan, buckets, votes), idempotent);
+  // Rule "unknown outcome": the participants stay prepared until recovery has asked the decider.
+  if (result === undefined) yield { steps: [], outcome: createUnknownError() };
+  else yield* finish(plan, buckets, result);
+}
+
+/** Returns the result of the whole transaction if the decider agrees (rule "unanimous prepare"). */
+function combineVotes(
+  { checks, ops }: TransactionPlan,
+  buckets: readonly BucketName[],
+  votes: readonly (StepResult | RumeurError)[],
+): StepResult | RumeurError {
+  const [first] = votes;
+  // The other participants may have refused only because the recorded attempt has changed their keys.
+  if (!(first instanceof RumeurError) && first?.replayOf !== undefined) return first;
+  const errors = votes.filter((vote) => vote instanceof RumeurError);
+  const error = errors.find(({ retryable }) => !retryable) ?? errors[0];
+  if (error) return error;
+  const verdicts = votes.map((vote) => (vote as Required<StepResult>).verdict);
+  const failed = verdicts.flatMap((verdict, i) => {
+    const indexes = checks.flatMap(({ bucket }, index) => (bucket === buckets[i] ? index : []));
+    return 'failed' in verdict ? indexes.filter((_, at) => verdict.failed.includes(at)) : [];
+  });
+  if (failed.length > 0) return { verdict: { failed: failed.sort((a, b) => a - b) } };
+  const refusal = verdicts.find((verdict) => !('rows' in verdict));
+  if (refusal) return { verdict: refusal };
+  const rows = verdicts.map((verdict) => ('rows' in verdict ? [...verdict.rows] : []));
+  return { verdict: { rows: ops.flatMap(({ bucket }) => rows[buckets.indexOf(bucket)]?.shift() ?? []) } };
+}
+
+/** Logs the decision if it needs a record. Returns `undefined` if the transaction may have committed. */
+function* decide(
+  id: string,
+  bucket: BucketName,
+  proposed: StepResult | RumeurError,
+  idempotent: Idempotent,
+): Phase<StepResult | RumeurError | undefined> {
+  if (proposed instanceof RumeurError || !proposed.verdict || proposed.replayOf !== undefined)
+    return proposed;
+  const { verdict } = proposed;
+  const steps = toSteps([bucket], { do: 'decide', id, verdict, ...idempotent });
+  // Only this coordinator can propose a commit, so an abort needs no record, except to answer a retry.
+  if (!('rows' in verdict))
+    return idempotent.idempotency ? toVote(toResult((yield { steps })[0], bucket)) : proposed;
+  for (let attempt = 0; attempt < MAX_DECIDE_ATTEMPTS; attempt++) {
+    const result = toResult((yield { steps })[0], bucket);
+    if (result instanceof RumeurError) continue;
+    if (result.verdict) return result;
+    // Rule "unknown outcome": an earlier `decide` may have committed, and recovery may have deleted its record.
+    return attempt === 0 ? createAbortedError('it stayed prepared for too long') : createUnknownError();
+  }
+  return undefined;
+}
+
+/** Unlocks the keys, replies, and deletes the decision. */
+function* finish(
+  { id, repliesEarly }: TransactionPlan,
+  buckets: readonly BucketName[],
+  result: StepResult | RumeurError,
+): StepMachine {
+  const outcome = toOutcome(result);
+  // After a replay, an earlier attempt has committed. Its coordinator may have died before it finished.
+  const committed = 'rows' in outcome ? ((result as StepResult).replayOf ?? id) : undefined;
+  const command = { do: 'finish', ...(repliesEarly && { lazy: true as const }) } as const;
+  const steps = [
+    ...(committed === id ? [] : toSteps(buckets, { ...command, id, commit: false })),
+    ...(committed === undefined
+      ? []
+      : toSteps(buckets.slice(1), { ...command, id: committed, commit: true })),
+  ];
+  const replies = yield { steps, ...(repliesEarly && { outcome }) };
+  // Rule "forget last".
+  const mayForget = committed !== undefined && !replies.some((reply) => reply instanceof RumeurError);
+  yield {
+    steps: mayForget ? toSteps(buckets.slice(0, 1), { do: 'forget', id: committed }) : [],
+    ...(!repliesEarly && { outcome }),
+  };
+}
+
+function selectPart({ checks, ops }: TransactionPlan, bucket: BucketName): TransactionPart {
+  const select = <T>(items: readonly InBucket<T>[]): T[] =>
+    items.flatMap(({ bucket: name, ...item }) => (name === bucket ? [item as T] : []));
+  return { checks: select(checks), ops: select(ops) };
+}
+
+function describeIdempotency({ idempotencyKey: key, checks, ops }: TransactionPlan): Idempotent {
+  if (key === undefined) return {};
+  const fields = [
+    checks.map((check) => [check.bucket, check.key, check.version]),
+    ops.map((op) => [
+      op.bucket,
+      op.key,
+      'increment' in op ? op.increment : [op.value, op.tags],
+      op.ttlMs ?? [op.expiresAt],
+    ]),
+  ];
+  return { idempotency: { key, fingerprint: hashText(JSON.stringify(fields)) } };
+}
+
+const toResult = (reply: StepReply | undefined, bucket: BucketName): StepResult | RumeurError =>
+  reply === 'deleted'
+    ? new RumeurError('BUCKET_UNKNOWN', `bucket '${toUserName(bucket)}' was deleted`)
+    : (reply ?? createUnknownError());
+
+/** Interprets the reply to a step that cannot commit. If its outcome is unknown, the coordinator aborts. */
+function toVote(result: StepResult | RumeurError): StepResult | RumeurError {
+  if (!(result instanceof RumeurError))
+    return result.verdict ? result : createAbortedError('a vote is missing');
+  const isUnknown = result.code === 'OUTCOME_UNKNOWN' || result.code === 'TIMEOUT';
+  return isUnknown ? createAbortedError('one of its buckets did not respond') : result;
+}
+
+function toOutcome(result: StepResult | RumeurError): TransactionOutcome | RumeurError {
+  if (result instanceof RumeurError) return result;
+  const { verdict } = result;
+  if (!verdict) return createUnknownError();
+  if (!('invalid' in verdict)) return verdict;
+  return new RumeurError('VALUE_INVALID', verdict.invalid, {
+    hint: 'set the key to an integer, or delete it',
+  });
+}
+
+const createAbortedError = (reason: string): RumeurError =>
+  new RumeurError('TRANSACTION_ABORTED', `the transaction was aborted, because ${reason}`, {
+    hint: 'this attempt wrote nothing: try again',
+  });
+
+const createUnknownError = (): RumeurError =>
+  new RumeurError(
+    'OUTCOME_UNKNOWN',
+    'the outcome of the transaction is unknown: its decision was not confirmed',
+    {
+      hint: 'it commits in all buckets or in none: retry with the same `idempotencyKey`, or read one of its keys',
+    },
+  );
+
+const createTooLargeError = (): RumeurError =>
+  new RumeurError(
+    'BATCH_TOO_LARGE',
+    `a transaction may have at most ${MAX_TRANSACTION_ITEMS} checks, ${MAX_TRANSACTION_ITEMS} writes and ${MAX_TRANSACTION_BUCKETS} buckets`,
+    { hint: 'nothing was written: split the transaction' },
+  );

@@ -1,0 +1,23 @@
+import { RumeurError } from '../base/errors.js';
+import { type PendingTransaction, type StepMachine, type StepReply, toSteps } from './transaction-types.js';
+
+/**
+ * Tries once to remove an overdue record from its bucket (rule "recovery" in docs/internals/transactions.md).
+ * It is safe at any time, even while the coordinator is running. It never tells another bucket to commit.
+ */
+export function* recover({ id, startedAt, bucket, buckets, state }: PendingTransaction): StepMachine {
+  if (state === 'committed') {
+    const replies = yield { steps: toSteps(buckets.slice(1), { do: 'inquire', id }) };
+    // Rule "forget last".
+    if (replies.every(hasFinished)) yield { steps: toSteps([bucket], { do: 'forget', id }) };
+    return;
+  }
+  const [reply] = yield { steps: toSteps(buckets.slice(0, 1), { do: 'resolve', id, startedAt }) };
+  if (reply === undefined || reply instanceof RumeurError || bucket === buckets[0]) return;
+  // A deleted decider has taken its decision with it. Aborting is the only way to unlock the keys.
+  const commit = reply !== 'deleted' && reply.isCommitted === true;
+  yield { steps: toSteps([bucket], { do: 'finish', id, commit }) };
+}
+
+const hasFinished = (reply: StepReply): boolean =>
+  reply === 'deleted' || (!(reply instanceof RumeurError) && reply.isPrepared === false);

@@ -1,0 +1,49 @@
+import { RumeurError } from '../../../model/base/errors.js';
+import type { Entry } from '../../../model/entry.js';
+import { FIRST_USER_KEY } from '../../../model/policies/leader.js';
+import type { TransactionPart, TransactionVerdict } from '../../../model/transactions/transaction-types.js';
+import { filterVisible, getExpiry, type WallClock } from '../../../model/ttl.js';
+import { dotToText } from '../../../model/vector/dot.js';
+import type { Turn } from '../../core/turn-context.js';
+import { createReservedKeyError, dryRun } from '../proposals/transaction.js';
+import type { PendingState } from '../proposals/uncommitted-view.js';
+
+export interface EvaluatedPart {
+  readonly verdict: TransactionVerdict;
+  /** The writes. Empty unless the verdict has rows. */
+  readonly entries: readonly Entry[];
+  /** The checked keys whose values have a TTL. */
+  readonly expiring: readonly string[];
+}
+
+/**
+ * Evaluates checks and ops against the pending state, without changing it. All checks precede the ops.
+ * @throws RumeurError `KEY_LOCKED`, `KEY_INVALID`, `VALUE_TOO_LARGE`, `MEMORY_FULL`
+ */
+export function evaluatePart(
+  turn: Turn,
+  pending: PendingState,
+  { checks, ops, idempotency }: TransactionPart,
+  now: WallClock,
+): EvaluatedPart {
+  const [failed, expiring]: [number[], string[]] = [[], []];
+  for (const [index, { key, version }] of checks.entries()) {
+    if (key < FIRST_USER_KEY) throw createReservedKeyError();
+    pending.locks.checkReadable(key);
+    const [current] = filterVisible(pending.get(turn, key), now);
+    if ((current ? dotToText(current) : null) !== version) failed.push(index);
+    if (current && getExpiry(current) < Infinity) expiring.push(key);
+  }
+  if (failed.length > 0) return { verdict: { failed }, entries: [], expiring };
+  try {
+    const { entries, rowsUpTo } = dryRun(turn, pending, ops, now);
+    // With an idempotency key, the last write is the idempotency record.
+    const rows = rowsUpTo(idempotency ? Infinity : pending.lastIndex + entries.length);
+    return { verdict: { rows }, entries, expiring };
+  } catch (error) {
+    // This error depends on the stored data, like a failed check, so a retry must get it too.
+    if (error instanceof RumeurError && error.code === 'VALUE_INVALID')
+      return { verdict: { invalid: error.message }, entries: [], expiring };
+    throw error;
+  }
+}

@@ -1,0 +1,56 @@
+import { RumeurError } from '../../../model/base/errors.js';
+import { isIdempotencyRecordKey } from '../../../model/idempotency-record-keys.js';
+
+/** The keys that one transaction locks in a bucket. No key occurs twice. */
+export interface LockedKeys {
+  readonly exclusive: readonly string[];
+  readonly shared: readonly string[];
+}
+
+/** The leader's index of the keys that prepared transactions lock. A conflict never waits, so none deadlocks. */
+export class KeyLocks {
+  /** The log index at which each key was locked, in ascending order. */
+  readonly #exclusive = new Map<string, number>();
+  /** The number of transactions that lock each key. */
+  readonly #shared = new Map<string, number>();
+
+  /** Rule "exclusive locks" in docs/internals/transactions.md. @throws RumeurError `KEY_LOCKED` */
+  checkReadable(key: string): void {
+    if (this.#exclusive.size > 0 && this.#exclusive.has(key)) throw createLockedError(key);
+  }
+
+  /** Rule "shared locks". @throws RumeurError `KEY_LOCKED` */
+  checkWritable(key: string): void {
+    this.checkReadable(key);
+    if (this.#shared.size > 0 && this.#shared.has(key)) throw createLockedError(key);
+  }
+
+  /** Whether one of `keys` (default: any key) has had an exclusive lock since the log index `upTo`. */
+  isLockedSince(upTo: number, keys: readonly string[] | undefined): boolean {
+    if (this.#exclusive.size === 0) return false;
+    if (keys) return keys.some((key) => (this.#exclusive.get(key) ?? Infinity) <= upTo);
+    const [oldest = Infinity] = this.#exclusive.values();
+    return oldest <= upTo;
+  }
+
+  acquire({ exclusive, shared }: LockedKeys, index: number): void {
+    for (const key of exclusive) this.#exclusive.set(key, index);
+    for (const key of shared) this.#shared.set(key, (this.#shared.get(key) ?? 0) + 1);
+  }
+
+  release({ exclusive, shared }: LockedKeys): void {
+    for (const key of exclusive) this.#exclusive.delete(key);
+    for (const key of shared) {
+      const others = (this.#shared.get(key) ?? 0) - 1;
+      if (others > 0) this.#shared.set(key, others);
+      else this.#shared.delete(key);
+    }
+  }
+}
+
+function createLockedError(key: string): RumeurError {
+  const subject = isIdempotencyRecordKey(key) ? 'the idempotency key' : `'${key}'`;
+  return new RumeurError('KEY_LOCKED', `a prepared transaction locks ${subject}; nothing was written`, {
+    hint: 'try again in a moment. If this persists, `rumeur <config> status` shows the pending transactions',
+  });
+}

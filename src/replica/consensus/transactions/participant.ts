@@ -1,0 +1,210 @@
+import { RumeurError } from '../../../model/base/errors.js';
+import type { Entry } from '../../../model/entry.js';
+import { buildMeta } from '../../../model/entry-metadata.js';
+import { RECORD_TTL_MS, toRecordId } from '../../../model/idempotency-record-keys.js';
+import type {
+  StepResult,
+  TransactionCommand,
+  TransactionHeader,
+  TransactionIdempotency,
+  TransactionPart,
+  TransactionVerdict,
+} from '../../../model/transactions/transaction-types.js';
+import { getClockOffset } from '../../core/clock-offset.js';
+import type { Turn } from '../../core/turn-context.js';
+import { createKeyReusedError } from '../../state/idempotency-record.js';
+import type { GroupContext } from '../group-context.js';
+import type { PendingProposal } from '../proposals/proposal-queue.js';
+import { checkAndWeigh, type PendingState } from '../proposals/uncommitted-view.js';
+import { evaluatePart } from './evaluate-part.js';
+import { RecordTable } from './record-table.js';
+import {
+  extendFence,
+  FENCE_KEY,
+  isFenced,
+  parseFence,
+  parseReceipt,
+  type TransactionFence,
+  type TransactionReceipt,
+  type TransactionRecord,
+} from './records.js';
+
+type CommandOf<K> = Extract<TransactionCommand, { do: K }>;
+
+/**
+ * Executes the commands of transactions at a leader. Like every command, each one is evaluated against the
+ * pending state, and the caller responds once a majority has confirmed that state. The rules in comments are
+ * those of docs/internals/transactions.md.
+ */
+export class Participant {
+  readonly records: RecordTable;
+  readonly #context: GroupContext;
+  readonly #pending: PendingState;
+
+  /** The store must contain all committed writes. */
+  constructor(context: GroupContext, pending: PendingState, turn: Turn) {
+    this.#context = context;
+    this.#pending = pending;
+    this.records = new RecordTable(context, pending, turn);
+  }
+
+  /** Returns `undefined` if the command must wait. `RecordTable.takeResumed` then returns it later. */
+  execute(turn: Turn, command: TransactionCommand, proposal: PendingProposal): StepResult | undefined {
+    if ('idempotency' in command) {
+      const recorded = this.#findOutcome(turn, command.idempotency);
+      if (recorded) return recorded;
+      // A prepared attempt has already locked the idempotency key, and has passed the capacity check.
+      if (command.do !== 'decide' || !this.records.get(command.id)) {
+        const key = toRecordId(command.idempotency.key);
+        if (this.records.defer(proposal, [key])) return undefined;
+        this.#checkRecordable(key);
+      }
+    }
+    switch (command.do) {
+      case 'commit':
+        return this.#commit(turn, command);
+      case 'prepare':
+        return this.#prepare(turn, command);
+      case 'decide':
+        return this.#decide(turn, command);
+      case 'resolve':
+        return { isCommitted: this.#resolve(turn, command) };
+      case 'inquire':
+        return { isPrepared: this.records.get(command.id)?.state === 'prepared' };
+      case 'forget':
+        if (this.records.get(command.id)?.state === 'committed') this.records.remove(command.id, []);
+        return {};
+      case 'finish': {
+        const record = this.records.get(command.id);
+        if (record?.state === 'prepared')
+          this.records.remove(command.id, command.commit ? this.#createEntries(record) : []);
+        return {};
+      }
+    }
+  }
+
+  #commit(turn: Turn, part: TransactionPart): StepResult {
+    const { verdict, entries } = evaluatePart(turn, this.#pending, part, () => this.#readClock(turn));
+    this.#pending.appendTransaction(this.#addReceipt(turn, entries, { ...part, id: '', verdict }));
+    return { verdict };
+  }
+
+  #prepare(turn: Turn, command: CommandOf<'prepare'>): StepResult {
+    const { header, checks, ops, idempotency } = command;
+    this.#checkAttempt(turn, header);
+    const { verdict, entries, expiring } = evaluatePart(turn, this.#pending, command, () =>
+      this.#readClock(turn),
+    );
+    if (!('rows' in verdict)) return { verdict };
+    for (const entry of entries) checkAndWeigh(entry);
+    // Rule "expiring checks": an expiry changes the key, so no reader may observe it before the decision.
+    const exclusive = new Set([...ops.map(({ key }) => key), ...expiring]);
+    if (idempotency) exclusive.add(toRecordId(idempotency.key));
+    for (const key of expiring) this.#pending.locks.checkWritable(key);
+    const shared = new Set(checks.flatMap(({ key }) => (exclusive.has(key) ? [] : key)));
+    const writes = entries.map(({ key, value, meta }) => ({
+      key,
+      value,
+      expiresAt: meta?.expiresAt,
+      tags: meta?.tags,
+    }));
+    this.records.add(turn, {
+      header,
+      state: 'prepared',
+      exclusive: [...exclusive],
+      shared: [...shared],
+      writes,
+    });
+    // The writes get their versions only when they are applied.
+    return {
+      verdict: { rows: verdict.rows.map(({ found, sum }) => ({ found, ...(sum !== undefined && { sum }) })) },
+    };
+  }
+
+  /** @throws RumeurError `TRANSACTION_ABORTED`, `CLOCK_DRIFT` */
+  #checkAttempt(turn: Turn, header: TransactionHeader): void {
+    if (this.records.get(header.id) || isFenced(this.#readFence(turn), header))
+      throw new RumeurError(
+        'TRANSACTION_ABORTED',
+        'the transaction was aborted, because it arrived too late',
+        {
+          hint: "this attempt wrote nothing: try again. If this persists, check this peer's clock",
+        },
+      );
+    // A start time in the future could become the watermark, which would refuse all transactions until then.
+    if (header.startedAt > this.#readClock(turn) + this.#context.core.options.maxClockDriftMs)
+      throw new RumeurError('CLOCK_DRIFT', "this peer's clock is too far ahead of the leader's clock", {
+        hint: 'nothing was written: correct the clock (NTP) and try again',
+      });
+  }
+
+  #decide(turn: Turn, command: CommandOf<'decide'>): StepResult {
+    const { id, verdict } = command;
+    const record = this.records.get(id);
+    if (!('rows' in verdict)) this.#pending.appendTransaction(this.#addReceipt(turn, [], command));
+    // Rule "first decision": an abort has removed the prepare record.
+    else if (!record) return {};
+    else if (record.state === 'prepared')
+      this.records.markCommitted(turn, id, this.#addReceipt(turn, this.#createEntries(record), command));
+    return { verdict };
+  }
+
+  /** Returns whether the transaction has committed. If it has not, it never will. */
+  #resolve(turn: Turn, attempt: CommandOf<'resolve'>): boolean {
+    const record = this.records.get(attempt.id);
+    if (record?.state === 'committed') return true;
+    const fence = this.#readFence(turn);
+    if (record) this.records.remove(attempt.id, []);
+    else if (!isFenced(fence, attempt)) this.#pending.appendRecord(FENCE_KEY, extendFence(fence, attempt));
+    return false;
+  }
+
+  /** Rule "recorded outcome". @throws RumeurError `ARGUMENT_INVALID` */
+  #findOutcome(turn: Turn, { key, fingerprint }: TransactionIdempotency): StepResult | undefined {
+    const receipt = parseReceipt(this.#pending.get(turn, toRecordId(key))[0]);
+    if (!receipt) return undefined;
+    if (receipt.fingerprint !== fingerprint || !receipt.transaction) throw createKeyReusedError();
+    return { verdict: receipt.transaction.verdict, replayOf: receipt.transaction.id };
+  }
+
+  /** Rule "one attempt". @throws RumeurError `KEY_LOCKED`, `IDEMPOTENCY_LIMIT` */
+  #checkRecordable(recordId: string): void {
+    this.#pending.locks.checkWritable(recordId);
+    const rejection = this.#context.core.idempotency.checkCapacity(recordId);
+    if (rejection) throw rejection;
+  }
+
+  /** Returns the entries, followed by the idempotency record if there is an idempotency key. */
+  #addReceipt(
+    turn: Turn,
+    entries: readonly Entry[],
+    {
+      id,
+      verdict,
+      idempotency,
+    }: { id: string; verdict: TransactionVerdict; idempotency?: TransactionIdempotency },
+  ): readonly Entry[] {
+    if (!idempotency) return entries;
+    const { key, fingerprint } = idempotency;
+    const receipt: TransactionReceipt = { fingerprint, rows: [], transaction: { id, verdict } };
+    const content = {
+      value: JSON.stringify(receipt),
+      meta: buildMeta(this.#readClock(turn) + RECORD_TTL_MS),
+    };
+    return [...entries, this.#pending.createEntry(entries.length, toRecordId(key), content)];
+  }
+
+  #createEntries({ writes }: TransactionRecord): Entry[] {
+    return writes.map(({ key, value, expiresAt, tags }, offset) =>
+      this.#pending.createEntry(offset, key, { value, meta: buildMeta(expiresAt, tags) }),
+    );
+  }
+
+  #readFence(turn: Turn): TransactionFence {
+    return parseFence(this.#pending.get(turn, FENCE_KEY)[0]) ?? { attempts: [] };
+  }
+
+  #readClock(turn: Turn): number {
+    return turn.wall + getClockOffset(this.#context.core, turn);
+  }
+}

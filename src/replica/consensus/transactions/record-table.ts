@@ -1,0 +1,166 @@
+import { Buffer } from 'node:buffer';
+import { RumeurError } from '../../../model/base/errors.js';
+import type { Entry } from '../../../model/entry.js';
+import type { Turn } from '../../core/turn-context.js';
+import type { GroupContext } from '../group-context.js';
+import {
+  createTooLargeError,
+  MAX_CONSENSUS_VALUE_BYTES,
+  MAX_PENDING_TRANSACTIONS,
+  MAX_PREPARED_BYTES,
+  roundDeadline,
+} from '../limits.js';
+import type { PendingProposal } from '../proposals/proposal-queue.js';
+import type { PendingState } from '../proposals/uncommitted-view.js';
+import {
+  describeRecord,
+  readRecords,
+  SLOT_PREFIX,
+  type StoredTransaction,
+  type TransactionRecord,
+} from './records.js';
+
+/** The age at which a record is overdue, and the interval between reports, in election timeouts. */
+const OVERDUE_TIMEOUTS = 2;
+const REPORT_TIMEOUTS = 1 / 2;
+/** A record of an earlier leader has already waited for an election. */
+const INHERITED_TIMEOUTS = 1;
+
+interface DeferredProposal {
+  readonly proposal: PendingProposal;
+  readonly keys: readonly string[] | undefined;
+  /** The last log index when the command arrived. */
+  readonly upTo: number;
+}
+
+/**
+ * The leader's table of transaction records. It keeps the log and the key locks in step with the records,
+ * holds the commands that wait for them, and reports overdue records.
+ */
+export class RecordTable {
+  /** The earliest time at which a record may be overdue. */
+  dueAt = Infinity;
+  readonly #context: GroupContext;
+  readonly #pending: PendingState;
+  readonly #rows = new Map<string, StoredTransaction & { dueAt: number }>();
+  readonly #slots = new Set<string>();
+  #bytes = 0;
+  #deferred: DeferredProposal[] = [];
+  readonly #resumed: PendingProposal[] = [];
+  #lastResumed: PendingProposal | undefined;
+
+  /** Loads the records from the store (rule "durable locks" in docs/internals/transactions.md). */
+  constructor(context: GroupContext, pending: PendingState, turn: Turn) {
+    this.#context = context;
+    this.#pending = pending;
+    for (const stored of readRecords(context)) this.#insert(turn, stored, INHERITED_TIMEOUTS);
+  }
+
+  get usage(): { readonly count: number; readonly bytes: number } {
+    return { count: this.#rows.size, bytes: this.#bytes };
+  }
+
+  get(id: string): TransactionRecord | undefined {
+    return this.#rows.get(id)?.record;
+  }
+
+  /** Logs a prepare record and locks its keys. @throws RumeurError `VALUE_TOO_LARGE`, `OVERLOADED` */
+  add(turn: Turn, record: TransactionRecord): void {
+    const value = JSON.stringify(record);
+    const bytes = Buffer.byteLength(value);
+    if (bytes > MAX_CONSENSUS_VALUE_BYTES)
+      throw createTooLargeError('prepared part of the transaction', bytes, MAX_CONSENSUS_VALUE_BYTES);
+    if (this.#rows.size >= MAX_PENDING_TRANSACTIONS || this.#bytes + bytes > MAX_PREPARED_BYTES)
+      throw new RumeurError('OVERLOADED', 'too many transactions are pending; nothing was written', {
+        hint: 'try again. If this persists, check that each of their buckets has a leader',
+      });
+    let number = 0;
+    while (this.#slots.has(`${SLOT_PREFIX}${number}`)) number++;
+    const slot = `${SLOT_PREFIX}${number}`;
+    this.#append([], slot, value);
+    this.#insert(turn, { slot, bytes, record }, OVERDUE_TIMEOUTS);
+  }
+
+  /** Atomically logs `entries` and replaces the prepare record by the decision. Unlocks the keys. */
+  markCommitted(turn: Turn, id: string, entries: readonly Entry[]): void {
+    const { slot, record: prepared } = this.#rows.get(id) as StoredTransaction;
+    const record: TransactionRecord = {
+      ...prepared,
+      state: 'committed',
+      exclusive: [],
+      shared: [],
+      writes: [],
+    };
+    const value = JSON.stringify(record);
+    this.remove(id, entries, value);
+    this.#insert(turn, { slot, bytes: value.length, record }, OVERDUE_TIMEOUTS);
+  }
+
+  /** Atomically logs `entries` and deletes or overwrites the record. Unlocks the keys. */
+  remove(id: string, entries: readonly Entry[], replacement: string | null = null): void {
+    const { slot, bytes, record } = this.#rows.get(id) as StoredTransaction;
+    this.#append(entries, slot, replacement);
+    this.#rows.delete(id);
+    this.#slots.delete(slot);
+    this.#bytes -= bytes;
+    this.#pending.locks.release(record);
+    this.#resume();
+  }
+
+  /**
+   * Holds a command until the current exclusive locks on `keys` (default: on any key) are released. Later
+   * locks do not delay it, so it cannot starve (rule "reads wait"). Returns whether the command must wait.
+   */
+  defer(proposal: PendingProposal, keys: readonly string[] | undefined): boolean {
+    const { locks, lastIndex: upTo } = this.#pending;
+    if (proposal === this.#lastResumed || !locks.isLockedSince(upTo, keys)) return false;
+    this.#deferred.push({ proposal, keys, upTo });
+    return true;
+  }
+
+  /** Returns a deferred command that can run now. The caller must execute it at once. */
+  takeResumed(): PendingProposal | undefined {
+    return (this.#lastResumed = this.#resumed.shift());
+  }
+
+  /** Reports the overdue records (rule "recovery"). */
+  wake(turn: Turn): void {
+    if (turn.now < this.dueAt) return;
+    this.dueAt = Infinity;
+    for (const row of this.#rows.values()) {
+      if (row.dueAt <= turn.now) {
+        turn.deliver({ overdue: describeRecord(this.#context, row.record) });
+        row.dueAt = this.#toDeadline(turn, REPORT_TIMEOUTS);
+      }
+      this.dueAt = Math.min(this.dueAt, row.dueAt);
+    }
+    this.#resume();
+  }
+
+  /** Resumes the commands that need not wait any longer, and drops those that have timed out. */
+  #resume(): void {
+    this.#deferred = this.#deferred.filter(({ proposal, keys, upTo }) => {
+      if (!proposal.isPending()) return false;
+      if (this.#pending.locks.isLockedSince(upTo, keys)) return true;
+      this.#resumed.push(proposal);
+      return false;
+    });
+  }
+
+  #append(entries: readonly Entry[], slot: string, value: string | null): void {
+    this.#pending.appendTransaction([...entries, this.#pending.createEntry(entries.length, slot, { value })]);
+  }
+
+  #insert(turn: Turn, stored: StoredTransaction, timeouts: number): void {
+    const dueAt = this.#toDeadline(turn, timeouts);
+    this.#rows.set(stored.record.header.id, { ...stored, dueAt });
+    this.#slots.add(stored.slot);
+    this.#bytes += stored.bytes;
+    this.#pending.locks.acquire(stored.record, this.#pending.lastIndex);
+    this.dueAt = Math.min(this.dueAt, dueAt);
+  }
+
+  #toDeadline({ now }: Turn, timeouts: number): number {
+    return roundDeadline(now + timeouts * this.#context.options.electionTimeoutMs);
+  }
+}

@@ -1,0 +1,124 @@
+/* The records that transactions keep in a leader bucket. See docs/internals/transactions.md. */
+import * as z from 'zod';
+import { isIdempotencyRecordKey } from '../../../model/idempotency-record-keys.js';
+import { RESERVED_PREFIX } from '../../../model/policies/leader.js';
+import {
+  MAX_TRANSACTION_ITEMS,
+  type PendingTransaction,
+  type TransactionHeader,
+  type TransactionVerdict,
+} from '../../../model/transactions/transaction-types.js';
+import {
+  boundedList,
+  createHeaderSchema,
+  createStoredValueSchema,
+  createVerdictSchema,
+} from '../../../protocol/forwarded-command-codec.js';
+import type { GroupContext } from '../group-context.js';
+import { createParser } from '../system-keys.js';
+import type { LockedKeys } from './key-locks.js';
+
+/** A slot number follows the prefix. Slots are reused, so transactions leave a bounded number of tombstones. */
+export const SLOT_PREFIX = `${RESERVED_PREFIX}txn:`;
+export const FENCE_KEY = `${RESERVED_PREFIX}txn-fence`;
+const MAX_FENCED_IDS = 64;
+
+/** The result of an op. A commit only copies it into the log, and therefore cannot fail. */
+export interface PreparedWrite {
+  readonly key: string;
+  readonly value: string | null;
+  readonly expiresAt?: number | undefined;
+  readonly tags?: readonly string[] | undefined;
+}
+
+/** A prepare record. At the decider, the decision to commit replaces it, and has no keys. */
+export interface TransactionRecord extends LockedKeys {
+  readonly header: TransactionHeader;
+  readonly state: PendingTransaction['state'];
+  readonly writes: readonly PreparedWrite[];
+}
+
+export interface StoredTransaction {
+  /** The key of the record. */
+  readonly slot: string;
+  readonly bytes: number;
+  readonly record: TransactionRecord;
+}
+
+const parseRecord = createParser<TransactionRecord>(() => {
+  const keys = boundedList(z.string(), 2 * MAX_TRANSACTION_ITEMS + 1);
+  const write = z.object({
+    key: z.string(),
+    value: createStoredValueSchema(),
+    expiresAt: z.number().optional(),
+    tags: z.array(z.string()).optional(),
+  });
+  return z.object({
+    header: createHeaderSchema(),
+    state: z.enum(['prepared', 'committed']),
+    exclusive: keys,
+    shared: keys,
+    writes: boundedList(write, MAX_TRANSACTION_ITEMS),
+  });
+});
+
+/** Returns the committed records in the local store. */
+export const readRecords = ({ core, log }: GroupContext): StoredTransaction[] =>
+  [...core.view.cells(log.bucket.name, { prefix: SLOT_PREFIX })].flatMap(([entry]) => {
+    const record = parseRecord(entry);
+    return entry && record ? { slot: entry.key, bytes: entry.value?.length ?? 0, record } : [];
+  });
+
+export const describeRecord = (
+  { log }: GroupContext,
+  { header, state, exclusive, shared }: TransactionRecord,
+): PendingTransaction => ({
+  ...header,
+  bucket: log.bucket.name,
+  state,
+  lockedKeys: exclusive.filter((key) => !isIdempotencyRecordKey(key)).length + shared.length,
+});
+
+type FencedAttempt = Pick<TransactionHeader, 'id' | 'startedAt'>;
+
+/** The transactions that recovery aborted before the decider had prepared them (rule "fence"). */
+export interface TransactionFence {
+  readonly attempts: readonly FencedAttempt[];
+  /** The latest start time that was dropped from `attempts` (rule "watermark"). */
+  readonly watermark?: number;
+}
+
+export const parseFence = createParser<TransactionFence>(() =>
+  z.object({
+    attempts: boundedList(z.object({ id: z.string(), startedAt: z.number() }), MAX_FENCED_IDS),
+    watermark: z.number().exactOptional(),
+  }),
+);
+
+export const isFenced = (
+  { attempts, watermark }: TransactionFence,
+  { id, startedAt }: FencedAttempt,
+): boolean => startedAt <= (watermark ?? -Infinity) || attempts.some((attempt) => attempt.id === id);
+
+/** Adds an attempt that is not fenced yet. All listed attempts therefore start at or after the watermark. */
+export function extendFence(fence: TransactionFence, { id, startedAt }: FencedAttempt): TransactionFence {
+  const attempts = [...fence.attempts, { id, startedAt }].sort((a, b) => a.startedAt - b.startedAt);
+  const dropped = attempts.length > MAX_FENCED_IDS ? attempts.shift() : undefined;
+  return dropped ? { attempts, watermark: dropped.startedAt } : { ...fence, attempts };
+}
+
+/** The idempotency record of a transaction. */
+export interface TransactionReceipt {
+  readonly fingerprint: string;
+  /** Always empty. It makes the record valid for a plain write, which then detects the reuse of its key. */
+  readonly rows?: readonly never[];
+  /** Absent if the record belongs to a plain write. */
+  readonly transaction?: { readonly id: string; readonly verdict: TransactionVerdict };
+}
+
+export const parseReceipt = createParser<TransactionReceipt>(() =>
+  z.object({
+    fingerprint: z.string(),
+    transaction: z.object({ id: z.string(), verdict: createVerdictSchema() }).exactOptional(),
+  }),
+);
