@@ -11,6 +11,7 @@ const MAX_BYTES = 4 * 2 ** 20;
  */
 const TRANSIENT_ERRORS: ReadonlySet<ErrorCode> = new Set([
   'PRECONDITION_FAILED',
+  'KEY_LOCKED',
   'OVERLOADED',
   'RATE_LIMITED',
   'NOT_LEADER',

@@ -16,6 +16,8 @@ export type Resource =
   // For these kinds, the first argument identifies the resource. `content` means a write whose reply reveals
   // the stored value. `keyList` means a list of keys, `[key, value]` pairs or `{ key }` objects.
   | ('key' | 'content' | 'keyList' | 'topic' | 'topics' | 'lock')
+  // The first argument lists checks and writes, each with its own bucket and key.
+  | 'transaction'
   // For these kinds, the call's options identify the resource. `rangeContent` is `content` for a range.
   | ('range' | 'rangeContent' | 'consensusBucket')
   // `cluster` means the status of peers and buckets, but no keys. `everything` means all data. `trust` means
@@ -31,9 +33,13 @@ export interface Action {
   readonly resource: Resource;
 }
 
-/** Whether an action reads or writes keys of one bucket. Session guarantees apply to these actions. */
+/** Whether an action reads or writes keys of one bucket. */
 export const accessesKeys = ({ resource }: Action): boolean =>
   resource === 'key' || resource === 'content' || resource === 'keyList' || resource === 'range';
+
+/** Whether session guarantees apply to an action. */
+export const usesSession = (action: Action): boolean =>
+  accessesKeys(action) || action.resource === 'transaction';
 
 /** Whether an action needs a leader bucket. Its default bucket is not `default`. */
 export const accessesLeader = ({ resource }: Action): boolean =>

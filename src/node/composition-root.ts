@@ -36,6 +36,7 @@ import { LocalEngine } from '../runtime/local-engine.js';
 import { TableRegistry } from '../model/base/table-size-metrics.js';
 import { createServices } from './create-services.js';
 import { MAX_WRITE_BYTES } from '../runtime/loop-queues.js';
+import { recoverOverdueTransactions } from '../services/transactions/operations.js';
 import { connectRemoteKeys } from '../services/ephemeral/operations.js';
 
 /**
@@ -100,6 +101,7 @@ export class PeerNode {
     this.#http = http;
     this.ownAddress = ownAddress;
     this.#security = security;
+    const onLog = (event: LogEvent): void => writeLogEvent(logger, event);
     const engine = new LocalEngine(initialStore, {
       config,
       ownAddress: this.ownAddress,
@@ -109,7 +111,7 @@ export class PeerNode {
       wrapTransport,
       wallClock: clock,
       opener,
-      onLog: (event) => writeLogEvent(logger, event),
+      onLog,
     });
     this.#engine = engine;
     const tables = new TableRegistry();
@@ -140,6 +142,7 @@ export class PeerNode {
     this.#router = new BucketRouter(engine, () => this.dispatcher.defaultCaller);
     this.dispatcher = new Dispatcher(this.services, config.limits, this.#router);
     connectRemoteKeys(this.dispatcher.defaultCaller);
+    recoverOverdueTransactions(this.dispatcher.defaultCaller, config.leader.electionTimeoutMs, onLog);
     http.registerTables?.(tables);
     security?.registerTables(tables);
     if (security) http.mount('/membership/').on('request', security.serveMembershipProof);

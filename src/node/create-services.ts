@@ -102,6 +102,7 @@ export function createServices(environment: ServiceEnvironment): Services {
     status,
     diagnostics,
     backupStreams,
+    faultInjector: environment.faultInjector,
     decommission,
     tokens,
     restore,

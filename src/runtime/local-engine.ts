@@ -23,6 +23,9 @@ import { Supervisor, type SupervisorOptions } from './replica-supervisor.js';
 import { createNotServingError } from '../model/placement/not-serving-error.js';
 import { toUserName } from '../model/placement/stored-names.js';
 
+/** The commands that `writeRefusal` refuses. A transaction that has prepared may still finish. */
+const NEW_WRITES: readonly LeaderCommand['do'][] = ['write', 'lock', 'commit', 'prepare'];
+
 export type EngineOptions = Omit<SupervisorOptions, 'onChange' | 'onCopyChange' | 'onDelivery' | 'onLoss'>;
 
 /**
@@ -153,7 +156,7 @@ export class LocalEngine implements Engine {
   }
 
   propose(bucket: BucketName, command: LeaderCommand, timeoutMs: number): Promise<ReplyTo<'command'>> {
-    if (this.writeRefusal && (command.do === 'write' || command.do === 'lock')) throw this.writeRefusal;
+    if (this.writeRefusal && NEW_WRITES.includes(command.do)) throw this.writeRefusal;
     return this.#loop.command(bucket, command, timeoutMs);
   }
 

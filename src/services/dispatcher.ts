@@ -37,6 +37,7 @@ import { RESTORE_OPERATIONS } from './restore/operations.js';
 import type { Services } from './services.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import { STATUS_OPERATIONS } from './status/operations.js';
+import { TRANSACTION_OPERATIONS } from './transactions/operations.js';
 import { WATCH_OPERATIONS } from './watch/operations.js';
 
 export { findStart, openFeed, resolveStreamBucket } from './watch/routed-streams.js';
@@ -58,6 +59,7 @@ export const OPERATIONS: readonly Operation[] = [
   ...AUTH_OPERATIONS,
   ...DIAGNOSTICS_OPERATIONS,
   ...CONSENSUS_OPERATIONS,
+  ...TRANSACTION_OPERATIONS,
   ...RESTORE_OPERATIONS,
 ];
 

@@ -12,6 +12,7 @@ import type { ConnectorStatus } from '../contract/schemas/connectors.js';
 import type { BackupStreams } from './backup/backup-streams.js';
 import type { ClusterService } from './cluster/cluster-service.js';
 import type { ConsensusService } from './consensus/consensus-service.js';
+import type { FaultInjector } from './diagnostics/demo-fault-interface.js';
 import type { DiagnosticsService } from './diagnostics/diagnostics-service.js';
 import type { EphemeralService } from './ephemeral/ephemeral-service.js';
 import type { KvService } from './kv/kv-service.js';
@@ -34,6 +35,8 @@ export interface Services {
   readonly status: StatusService;
   readonly diagnostics: DiagnosticsService;
   readonly backupStreams: BackupStreams;
+  /** Present only in a demo cluster. */
+  readonly faultInjector?: FaultInjector | undefined;
   /** Returns the status of the cluster's connectors, or `null` if their state bucket cannot be read. */
   readonly readConnectors: () => Promise<readonly ConnectorStatus[] | null>;
   /** Performs the next step of a peer's decommission. See `lifecycle/decommission.ts`. */

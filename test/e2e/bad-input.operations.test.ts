@@ -80,6 +80,7 @@ function generateOptions(
     if ('mode' in options)
       return { timeoutMs: 1, ...('ttl' in schemas ? { ttl: 3600 } : { ttlMs: 3_600_000 }) };
     if (isLeaderBucket && 'acks' in schemas) return { timeoutMs: 5000, acks: 'majority' };
+    if (isLeaderBucket && 'timeoutMs' in schemas && 'idempotencyKey' in options) return { timeoutMs: 5000 };
     return 'acks' in record ? { timeoutMs: 1 } : {};
   };
   return fc

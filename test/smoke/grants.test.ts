@@ -27,6 +27,8 @@ const CALLERS = {
 };
 
 const [carts, hits, sets] = [{ bucket: 'carts' }, { bucket: 'hits' }, { bucket: 'sets' }];
+const locks = { bucket: 'locks' };
+const CHECK = { ...locks, key: 'me/1', version: null };
 const mine = { ...carts, prefix: 'me/' };
 const ALL = Object.keys(CALLERS).join('');
 const DOT = 'V1StGXR8_Z5jdHi6B-myT.1';
@@ -99,6 +101,12 @@ const MATRIX: readonly Row[] = [
   ['wbklW', ['renewLock', 'me/1', { id: 'x' }], 'PUT /locks/me/1?id=x'],
   ['wbklW', ['unlock', 'me/1', { id: 'x' }], 'DELETE /locks/me/1?id=x'],
   ['l', ['forceUnlock', 'me/1'], 'DELETE /lock-holders/me/1'],
+  ['wbklW', ['txn', [PUT], locks], 'POST /txn?bucket=locks', [PUT]],
+  ['lW', ['txn', [PUT, FOREIGN], locks], 'POST /txn?bucket=locks', [PUT, FOREIGN]],
+  ['W', ['txn', [PUT, { ...PUT, bucket: 'none' }], locks], 'POST /txn?bucket=locks', [PUT, { ...PUT, bucket: 'none' }]],
+  ['rbklR', ['txn', [CHECK]], 'POST /txn', [CHECK]],
+  ['bkl', ['txn', [CHECK, PUT], locks]],
+  ['bkl', ['txn', [{ key: 'me/1', incr: 1 }], locks]],
   ['lR', ['locks'], 'GET /locks'],
   ['lR', ['voters'], 'GET /voters'],
   ['l', ['setVoters', ['unknown']], 'PUT /voters', ['unknown']],

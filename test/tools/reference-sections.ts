@@ -177,6 +177,7 @@ const SCOPES: Readonly<Record<Resource, string>> = {
   key: 'the key',
   content: 'the key',
   keyList: 'every key in the list',
+  transaction: 'the bucket and key of every item. A check needs only `read`, and `incr` needs `read` too',
   range: 'the prefix; without one, the whole bucket',
   rangeContent: 'the prefix; without one, the whole bucket',
   topic: 'the topic, in `@topics`',

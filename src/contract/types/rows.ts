@@ -88,9 +88,10 @@ export interface Reads {
   readMany(bucket: string, keys: readonly string[]): MaybePromise<(string | undefined)[]>;
   /**
    * Resolves when local reads include every write that the bucket's leader has acknowledged so far.
+   * @param keys the keys whose prepared transactions must finish first. Default: all keys
    * @throws `UNSUPPORTED_BY_POLICY`, `NOT_LEADER`, `TIMEOUT`
    */
-  readBarrier(bucket: string): Promise<unknown>;
+  readBarrier(bucket: string, keys?: readonly string[]): Promise<unknown>;
   /** Lists the members of a set in UTF-8 byte order. */
   members(bucket: string, key: string, range: MemberRange): MaybePromise<Page<string>>;
   /**

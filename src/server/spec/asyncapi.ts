@@ -4,7 +4,7 @@ import { VERSION } from '../../model/base/package-version.js';
 import * as shared from '../../contract/schemas/index.js';
 import { type Components, buildComponents, refTo, securitySchemes } from './components.js';
 import { type ExampleBucket, exampleCall } from './examples.js';
-import { accessesKeys, type Signature } from '../../contract/operation.js';
+import { usesSession, type Signature } from '../../contract/operation.js';
 import { pickOptions } from '../../contract/shared-options.js';
 import { toJsonSchema } from '../../contract/parameter-builders.js';
 import { OPERATIONS, type WatchListener } from '../../services/dispatcher.js';
@@ -65,7 +65,7 @@ export function buildAsyncApi(url: string, exampleBucket: ExampleBucket): AsyncA
   for (const event of OPERATIONS) {
     const { name, summary, access } = event;
     const response = `${name}Response`;
-    const hasSession = accessesKeys(event);
+    const hasSession = usesSession(event);
     const options = { ...event.options, ...(hasSession && pickOptions('session')) };
     schemas[response] = z.strictObject({
       ok: z.literal(true),

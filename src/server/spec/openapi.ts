@@ -3,7 +3,7 @@ import { VERSION } from '../../model/base/package-version.js';
 import * as shared from '../../contract/schemas/index.js';
 import { type Components, buildComponents, refTo, securitySchemes } from './components.js';
 import { type ExampleBucket, exampleOptions } from './examples.js';
-import { accessesKeys, type OperationSpec, type StreamRoute } from '../../contract/operation.js';
+import { usesSession, type OperationSpec, type StreamRoute } from '../../contract/operation.js';
 import { OPTIONS } from '../../contract/shared-options.js';
 import { type JsonSchema, toJsonSchema } from '../../contract/parameter-builders.js';
 import { type Operation, OPERATIONS } from '../../services/dispatcher.js';
@@ -132,7 +132,7 @@ function describe(operation: Operation, exampleBucket: ExampleBucket): Described
     responses: {
       200: {
         description: 'success',
-        ...(accessesKeys(operation) && { headers: SESSION_HEADERS }),
+        ...(usesSession(operation) && { headers: SESSION_HEADERS }),
         content: json(refTo(getResponseName(operation))),
       },
       ...('acks' in options ? { 202: QUORUM_RESPONSE } : {}),
@@ -282,7 +282,7 @@ const SESSION = { description: OPTIONS.session.description, schema: { type: 'str
 const SESSION_HEADERS = { 'Rumeur-Session': { ...SESSION, description: 'the token for the next request' } };
 
 const describeSession = (operation: OperationSpec): OpenApiParameter[] =>
-  accessesKeys(operation) ? [{ name: 'Rumeur-Session', in: 'header', ...SESSION }] : [];
+  usesSession(operation) ? [{ name: 'Rumeur-Session', in: 'header', ...SESSION }] : [];
 
 const CONDITIONS = [
   [

@@ -73,6 +73,22 @@ function listPermissions(request: AccessRequest): Permission[] {
 }
 
 /**
+ * Returns the permissions for one item of a transaction. A check needs only `read`. An increment needs `read`
+ * too, because its result reveals the value.
+ */
+function transactionPermissions(item: unknown, options: Options): Permission[] {
+  const {
+    bucket = getBucket(options),
+    key,
+    version,
+    incr,
+  } = (item ?? {}) as Readonly<Record<string, unknown>>;
+  const accesses: Access[] =
+    version !== undefined ? ['read'] : incr !== undefined ? ['write', 'read'] : ['write'];
+  return accesses.map((access) => [access, typeof bucket === 'string' ? bucket : EVERYWHERE, toKeys(key)]);
+}
+
+/**
  * Returns the leader bucket that a request targets. Returns `EVERYWHERE` if the request names no bucket and
  * no default leader bucket exists. In that case, only a caller with a grant on all buckets passes
  * authorization, so only such a caller can learn that the bucket is missing.
@@ -112,6 +128,11 @@ export const PERMISSION_RULES: Readonly<Record<Resource, Rule>> = {
   keyList: {
     on: 'each of these keys of this bucket',
     permissions: listPermissions,
+  },
+  transaction: {
+    on: 'the bucket and key of each check and write',
+    permissions: ({ subject = [], options }) =>
+      parseList(subject, 'checks and writes').flatMap((item) => transactionPermissions(item, options)),
   },
   // A dry run also requires `read`. Otherwise a caller could discover the keys by repeating dry runs with
   // longer and longer prefixes.

@@ -2,13 +2,12 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-command-types.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
+import { waitAtMost } from '../../contract/abort.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { BucketLocks } from './bucket-locks.js';
 import type { ConsensusState, Engine } from '../../runtime/replica-engine-interface.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { findCopyError } from '../kv/reads/serving-copy.js';
-
-const READ_BARRIER: LeaderCommand = { do: 'read' };
 
 /**
  * Gives access to one leader bucket: this peer's Raft role, proposals and read barriers. The object stays
@@ -21,6 +20,8 @@ export class ConsensusBucket {
   readonly locks: BucketLocks;
   readonly state: ConsensusState;
   readonly #engine: Engine;
+  /** The latest unanswered step that applies a transaction whose caller may already have its reply. */
+  #finishing: Promise<unknown> | undefined;
 
   constructor(name: BucketName, engine: Engine, peerName: string, defaultTimeoutMs: number) {
     this.name = name;
@@ -40,12 +41,26 @@ export class ConsensusBucket {
    *   still commit
    */
   async propose(command: LeaderCommand, timeoutMs = this.defaultTimeoutMs): Promise<CommandResult> {
-    return (await this.#engine.propose(this.name, command, timeoutMs)).result;
+    const reply = this.#engine.propose(this.name, command, timeoutMs);
+    if (command.do === 'finish' && command.commit) this.#delayReads(reply);
+    return (await reply).result;
   }
 
-  /** Resolves when reads at this peer include every write that the leader has acknowledged so far. */
-  readBarrier(): Promise<unknown> {
-    return this.propose(READ_BARRIER);
+  /** The leader answers the steps in order, so reads wait only for the latest one. */
+  #delayReads(reply: Promise<unknown>): void {
+    const clear = (): void => {
+      if (this.#finishing === settled) this.#finishing = undefined;
+    };
+    const settled = reply.then(clear, clear);
+    this.#finishing = settled;
+  }
+
+  /**
+   * Resolves when reads at this peer include every write that the leader has acknowledged so far.
+   * @param keys the keys whose prepared transactions must finish first. Default: all keys
+   */
+  readBarrier(keys?: readonly string[]): Promise<unknown> {
+    return this.propose(keys ? { do: 'read', keys } : { do: 'read' });
   }
 
   /** Makes this peer the only voter. @throws `INVALID_STATE` while a majority is reachable, `CATCHING_UP` */
@@ -65,6 +80,11 @@ export class ConsensusBucket {
 
   /** Runs `read` when the bucket is consistent, which is usually at once. @throws `CATCHING_UP` */
   whenReadable<T>(read: () => MaybePromise<T>, timeoutMs = this.defaultTimeoutMs): MaybePromise<T> {
+    if (!this.#finishing) return this.#whenConsistent(read, timeoutMs);
+    return waitAtMost(this.#finishing, timeoutMs).then(() => this.#whenConsistent(read, timeoutMs));
+  }
+
+  #whenConsistent<T>(read: () => MaybePromise<T>, timeoutMs: number): MaybePromise<T> {
     const error = this.#engine.state.error;
     if (error) throw error;
     return this.state.isReadable ? read() : this.#readAfterCatchUp(read, performance.now() + timeoutMs);

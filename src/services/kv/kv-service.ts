@@ -140,8 +140,8 @@ export class KvService implements Reads, EngineListener {
     return this.#getBucketEngine(bucket).whenReadable(read);
   }
 
-  readBarrier(bucket: string): Promise<unknown> {
-    return this.#consensus.bucket(bucket).readBarrier();
+  readBarrier(bucket: string, keys?: readonly string[]): Promise<unknown> {
+    return this.#consensus.bucket(bucket).readBarrier(keys);
   }
 
   /** Takes a snapshot of all buckets. The caller must end it. @throws `OVERLOADED` */

@@ -78,7 +78,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'key',
     handler: (caller, [key], options) =>
-      readWithConsistency(caller.service.kv, options, () => readValue(caller, key, options)),
+      readWithConsistency(caller.service.kv, options, () => readValue(caller, key, options), [key]),
   }),
   defineOperation({
     name: 'set',
@@ -140,7 +140,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
       output: ({ row, nodeRole, siblings }) => z.union([row.extend({ nodeRole }), siblings]),
     },
     handler: (caller, [key], options) =>
-      readWithConsistency(caller.service.kv, options, () => readEntry(caller, key, options)),
+      readWithConsistency(caller.service.kv, options, () => readEntry(caller, key, options), [key]),
   }),
   defineOperation({
     name: 'getMany',
@@ -155,7 +155,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     route: routeKeyList,
     handler: ({ service: { kv }, codec }, [keys], options) =>
       andThen(
-        readWithConsistency(kv, options, () => kv.readMany(getBucket(options), keys)),
+        readWithConsistency(kv, options, () => kv.readMany(getBucket(options), keys), keys),
         (texts) => ({
           value: texts.map((text, i) => ({
             key: keys[i],
@@ -290,8 +290,11 @@ export const KV_OPERATIONS: readonly Operation[] = [
       const { after, limit = DEFAULT_PAGE_ROWS } = options;
       if (after !== undefined) checkMember(after);
       const range = after === undefined ? { limit } : { limit, after };
-      const page = readWithConsistency(service.kv, options, () =>
-        service.kv.members(getBucket(options), key, range),
+      const page = readWithConsistency(
+        service.kv,
+        options,
+        () => service.kv.members(getBucket(options), key, range),
+        [key],
       );
       return andThen(page, (found) => toPageReply(found, (member) => member));
     },

@@ -215,7 +215,7 @@ function chooseVoters(engine: Engine, group: ConsensusBucket, target: NamedPeer)
 }
 
 async function syncWithLeader(group: ConsensusBucket): Promise<void> {
-  await group.propose({ do: 'read' }, MAX_WAIT_MS);
+  await group.propose({ do: 'read', keys: [] }, MAX_WAIT_MS);
   await group.whenReadable(() => undefined, MAX_WAIT_MS);
 }
 

@@ -5,10 +5,12 @@ import type { BucketDetails, BucketIdentity } from '../../contract/schemas/bucke
 import type { CreateBucketOptions, UpdateBucketOptions } from '../../contract/types/buckets.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET, isBucketName, isSystemBucket } from '../../model/base/ids.js';
-import { toQualifiedName } from '../../model/placement/stored-names.js';
+import { toQualifiedName, toStoredName, toUserName } from '../../model/placement/stored-names.js';
 import { getPolicy } from '../../model/policies/registry.js';
+import type { ConsensusBucket } from '../consensus/consensus-bucket.js';
 import type { Caller, Operation } from '../define-operation.js';
 import { KV_OPERATIONS } from '../kv/operations.js';
+import type { Services } from '../services.js';
 import { identifyBucket, isAvailable } from './describe-bucket.js';
 import type { PlacementService } from './placement-service.js';
 
@@ -110,13 +112,41 @@ export async function updateBucket(
   return placement.show(toQualifiedName(change));
 }
 
-export async function deleteBucket(placement: PlacementService, given: string): Promise<BucketIdentity> {
+export async function deleteBucket(
+  { placement, consensus }: Services,
+  given: string,
+): Promise<BucketIdentity> {
   const bucket = placement.resolve(given);
   const { name, id } = bucket;
   if (name === DEFAULT_BUCKET)
     throw new RumeurError('INVALID_STATE', 'the bucket `default` cannot be deleted');
+  const copy = consensus.buckets.get(toStoredName(bucket));
+  if (copy) await waitForDecisions(copy);
   await placement.engine.request({ kind: 'changeBucket', change: { do: 'delete', name, id } });
   return identifyBucket(bucket);
+}
+
+/**
+ * Waits until the other buckets have applied the commits that this bucket has decided. Without the decision,
+ * they would abort. A bucket without a leader makes no progress, and must remain deletable.
+ * @throws `INVALID_STATE`
+ */
+async function waitForDecisions({ name, state, defaultTimeoutMs }: ConsensusBucket): Promise<void> {
+  const list = (): string[] => state.transactions.flatMap((one) => (one.state === 'committed' ? one.id : []));
+  const decided = new Set(list());
+  for (
+    let waitedMs = 0;
+    state.leaderName !== undefined && list().some((id) => decided.has(id));
+    waitedMs += POLL_MS
+  ) {
+    if (waitedMs >= defaultTimeoutMs)
+      throw new RumeurError(
+        'INVALID_STATE',
+        `bucket '${toUserName(name)}' has committed transactions that other buckets have not applied yet`,
+        { hint: '`status` lists them. Restore the majority of the other buckets, or delete those first' },
+      );
+    await sleep(POLL_MS);
+  }
 }
 
 const createExistsError = (name: string): RumeurError =>

@@ -87,7 +87,7 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
     output: ({ reply, bucketIdentity }) => reply(bucketIdentity),
     http: { method: 'DELETE', path: '/buckets/{name}' },
     handler: async ({ service }, [name]) => ({
-      value: await (await import('./change-bucket.js')).deleteBucket(service.placement, name),
+      value: await (await import('./change-bucket.js')).deleteBucket(service, name),
     }),
   }),
 ];

@@ -7,7 +7,7 @@ import type { Options } from '../../contract/shared-options.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { type Caller, type Definition, defineOperation, type Operation } from '../define-operation.js';
 
-/** The router may repeat the operation, so it must be idempotent. Add it to `PEER_OPERATIONS`. */
+/** Add the result to `PEER_OPERATIONS`. */
 export const definePeerOperation = <
   const A extends readonly Argument[] = readonly [],
   O extends OptionSet = Readonly<Record<string, never>>,
@@ -21,7 +21,10 @@ export const definePeerOperation = <
     ...definition,
   });
 
-/** Runs a peer operation at any serving copy. `options.bucket` is a stored name. */
+/**
+ * Runs a peer operation at any serving copy. `options.bucket` is a stored name. The router may repeat the
+ * operation, so it must be idempotent.
+ */
 export const callHolder = (
   operation: Operation,
   caller: Caller,

@@ -78,11 +78,20 @@ export async function gather(
     else throw outcome.reason;
   }
   const tokens = replies.flatMap(({ session }) => session ?? []);
-  if (tokens.length === 0) return [replies, {}];
-  if (tokens.includes(OVERFLOW_TOKEN)) return [replies, { session: OVERFLOW_TOKEN }];
+  return [replies, mergeSessions(caller, options, tokens)];
+}
+
+/** Merges the tokens that several holders have returned for the session in `options`. */
+export function mergeSessions(
+  caller: Caller,
+  options: Options,
+  tokens: readonly string[],
+): Pick<Reply, 'session'> {
+  if (tokens.length === 0) return {};
+  if (tokens.includes(OVERFLOW_TOKEN)) return { session: OVERFLOW_TOKEN };
   const sent = parseSession(options.session);
   const merged = tokens.reduce((session, token) => mergeReply(session, sent, parseSession(token)), sent);
-  return [replies, { session: caller.service.sessions.formatMerged(merged, caller) }];
+  return { session: caller.service.sessions.formatMerged(merged, caller) };
 }
 
 /** Routes `getMany`. Each shard answers from one consistent state of its own. */

@@ -47,7 +47,7 @@ export interface QuorumTarget {
 /** Determines which peers have stored a write. `KvService` implements this interface. */
 interface QuorumSource {
   policy(bucket: string): PolicyCapabilities;
-  readBarrier(bucket: string): Promise<unknown>;
+  readBarrier(bucket: string, keys: readonly string[]): Promise<unknown>;
   confirm(bucket: string, target: QuorumTarget, wanted: Quorum, withinMs: number): Promise<QuorumOutcome>;
 }
 
@@ -89,7 +89,7 @@ export async function awaitBatchQuorum<W extends Versioned>(
   // In a leader bucket, the leader's reply already satisfies `acks: 1` and `acks: 'majority'`, so no further
   // confirmation is needed.
   if ((acks === 1 || acks === 'majority') && policy.usesConsensus) {
-    if (ops.length === 0) await source.readBarrier(bucket);
+    if (ops.length === 0) await source.readBarrier(bucket, []);
     return written;
   }
   const dots = written.flatMap(({ version }) => version ?? []);

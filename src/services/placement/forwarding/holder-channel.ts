@@ -13,13 +13,20 @@ import { MARKING_CODEC } from './marked-values.js';
 import type { PacketOf, RelayStream } from './relay-stream.js';
 import { LocalOwner } from '../../ephemeral/local-owner.js';
 import { CHECK_CLAIMS } from '../../ephemeral/operations.js';
+import { TRANSACTION_STEP } from '../../transactions/operations.js';
 import { FIND_CURSOR, PULL_FEED } from '../../watch/routed-streams.js';
 
 /** A link with more unread bytes gets no further replies to reads. */
 const MAX_LINK_BACKLOG_BYTES = 32 * 2 ** 20;
 
 /** The operations that only peers call. */
-const PEER_OPERATIONS: readonly Operation[] = [COUNT_KEYS, FIND_CURSOR, PULL_FEED, CHECK_CLAIMS];
+const PEER_OPERATIONS: readonly Operation[] = [
+  COUNT_KEYS,
+  FIND_CURSOR,
+  PULL_FEED,
+  CHECK_CLAIMS,
+  TRANSACTION_STEP,
+];
 
 /** Whether a call fetches a part of the forwarding peer's backup. It never includes the trust records. */
 const isBackupCall = (name: string, options: object): boolean =>

@@ -1,0 +1,179 @@
+/** Drives the coordinator of a transaction. See docs/internals/transactions.md. */
+import { nanoid } from 'nanoid';
+import type { Reply } from '../../contract/operation.js';
+import { resolveExpiry } from '../../contract/shared-arguments.js';
+import { getBucket, type Options } from '../../contract/shared-options.js';
+import type { TransactionResult } from '../../contract/types/transactions.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import { toUserName } from '../../model/placement/stored-names.js';
+import { coordinate } from '../../model/transactions/coordinator.js';
+import {
+  type InBucket,
+  MAX_TRANSACTION_BUCKETS,
+  type StepReply,
+  type TransactionOp,
+  type TransactionOutcome,
+  type TransactionPlan,
+  type TransactionStep,
+  type VersionCheck,
+} from '../../model/transactions/transaction-types.js';
+import { estimateOpSize } from '../../model/write-op.js';
+import type { Caller } from '../define-operation.js';
+import { findOperation } from '../dispatcher.js';
+import { mergeSessions } from '../placement/route-call.js';
+import type { ParsedItem } from './parse-items.js';
+import { findMemberError, sendStep } from './send-step.js';
+
+/** Runs an authorized transaction. The last steps may continue after the reply. */
+export function commitTransaction(
+  caller: Caller,
+  items: readonly ParsedItem[],
+  options: Options,
+): Promise<Reply> {
+  const plan = buildPlan(caller, items, options);
+  const bytes = [...plan.checks, ...plan.ops].reduce(
+    (sum, item) => sum + ('version' in item ? item.key.length : estimateOpSize(item)),
+    0,
+  );
+  return caller.trackWrite(bytes, async () => {
+    const run = new CoordinatorRun(caller, options);
+    const outcome = await run.start(plan);
+    const value = toResult(outcome, items, options);
+    return plan.repliesEarly ? { value } : { value, ...(await run.extendSession(value.ok)) };
+  });
+}
+
+function buildPlan(caller: Caller, items: readonly ParsedItem[], options: Options): TransactionPlan {
+  const { engine } = caller.service.placement;
+  const now = Math.floor(engine.now());
+  const stored = resolveBuckets(caller, new Set(items.map(({ bucket }) => bucket ?? getBucket(options))));
+  const checks: InBucket<VersionCheck>[] = [];
+  const ops: InBucket<TransactionOp>[] = [];
+  for (const item of items) {
+    const bucket = stored.get(item.bucket ?? getBucket(options)) as BucketName;
+    if ('version' in item) checks.push({ ...item, bucket });
+    else {
+      const expiresAt = resolveExpiry(item, now);
+      ops.push({ ...item, bucket, ...(expiresAt !== undefined && { expiresAt }) });
+    }
+  }
+  // A session token must cover the writes, which the participants make only in the last round.
+  const repliesEarly = options.session === undefined;
+  return { id: nanoid(), startedAt: now, checks, ops, idempotencyKey: options.idempotencyKey, repliesEarly };
+}
+
+/** Maps the user's names to stored names. @throws `BUCKET_UNKNOWN`, `UNSUPPORTED_BY_POLICY`, `FORBIDDEN` */
+function resolveBuckets({ service }: Caller, names: ReadonlySet<string>): Map<string, BucketName> {
+  const { placement } = service;
+  const stored = new Map<string, BucketName>();
+  for (const name of names) {
+    const { policy } = placement.resolve(name);
+    if (!policy.usesConsensus)
+      throw new RumeurError(
+        'UNSUPPORTED_BY_POLICY',
+        `a transaction requires leader buckets, but '${name}' has the policy "${policy.name}"`,
+        { hint: 'create a bucket with `bucket create <name> --policy leader`, or write with `batch`' },
+      );
+    if (placement.isPlain(name)) placement.checkPlainWrite(name);
+    stored.set(name, placement.resolveOne(name));
+  }
+  // The coordinator refuses more buckets than this.
+  const buckets = [...new Set(stored.values())].slice(0, MAX_TRANSACTION_BUCKETS);
+  for (const from of buckets)
+    for (const to of buckets) {
+      const error = from !== to && findMemberError(placement.engine.placement, from, to);
+      if (error) throw error;
+    }
+  return stored;
+}
+
+function toResult(
+  outcome: TransactionOutcome,
+  items: readonly ParsedItem[],
+  options: Options,
+): TransactionResult {
+  if ('rows' in outcome)
+    return {
+      ok: true,
+      results: outcome.rows.map(({ sum, ...row }) => (sum === undefined ? row : { ...row, value: sum })),
+    };
+  const indexes = new Set(outcome.failed);
+  const failed = items.filter((item) => 'version' in item).filter((_, i) => indexes.has(i));
+  return { ok: false, failed: failed.map(({ bucket = getBucket(options), key }) => ({ bucket, key })) };
+}
+
+/** Sends the steps of one transaction, and collects their session tokens. */
+class CoordinatorRun {
+  readonly #caller: Caller;
+  readonly #options: Options;
+  readonly #tokens: string[] = [];
+  /** The buckets that have not confirmed the commit. */
+  readonly #unfinished: BucketName[] = [];
+
+  constructor({ service, router, auth, limits, codec }: Caller, options: Options) {
+    // This caller has no connection, because the steps must continue if the client disconnects.
+    const write: Caller['write'] = (...args) => service.kv.write(...args);
+    this.#caller = { service, router, auth, limits, codec, write, trackWrite: (_bytes, run) => run() };
+    this.#options = options;
+  }
+
+  start(plan: TransactionPlan): Promise<TransactionOutcome> {
+    return new Promise((resolve, reject) => {
+      this.#drive(plan, (outcome) =>
+        outcome instanceof RumeurError ? reject(outcome) : resolve(outcome),
+      ).catch(reject);
+    });
+  }
+
+  async #drive(
+    plan: TransactionPlan,
+    reply: (outcome: TransactionOutcome | RumeurError) => void,
+  ): Promise<void> {
+    const { faultInjector } = this.#caller.service;
+    const machine = coordinate(plan);
+    for (let next = machine.next(); !next.done;) {
+      const { steps, outcome } = next.value;
+      if (faultInjector && steps[0]?.command.do === 'decide') await faultInjector.beforeDecision?.();
+      const replies = Promise.all(steps.map((step) => this.#send(step)));
+      if (outcome) reply(outcome);
+      next = machine.next(await replies);
+    }
+  }
+
+  async #send(step: TransactionStep): Promise<StepReply> {
+    const { bucket, command } = step;
+    const { session, timeoutMs } = this.#options;
+    // A short timeout must not leave keys locked until recovery, so it applies only before the decision.
+    const isFirst = command.do === 'commit' || command.do === 'prepare';
+    const sent = await sendStep(this.#caller, step, {
+      ...(session !== undefined && command.do !== 'forget' && { session }),
+      ...(timeoutMs !== undefined && isFirst && { timeoutMs }),
+    });
+    if (sent.session !== undefined) this.#tokens.push(sent.session);
+    if (command.do === 'finish' && sent.reply instanceof RumeurError) this.#unfinished.push(bucket);
+    return sent.reply;
+  }
+
+  /** Returns a token that covers all writes. @throws `OUTCOME_UNKNOWN` if a bucket cannot confirm them */
+  async extendSession(isCommitted: boolean): Promise<Pick<Reply, 'session'>> {
+    if (isCommitted) await Promise.all(this.#unfinished.map((bucket) => this.#waitForRecovery(bucket)));
+    return mergeSessions(this.#caller, this.#options, this.#tokens);
+  }
+
+  /** A linearizable scan waits until recovery has finished the transaction in this bucket. */
+  async #waitForRecovery(bucket: BucketName): Promise<void> {
+    const { session = '' } = this.#options;
+    const options = { bucket, session, limit: 1, consistency: 'linearizable' } as const;
+    try {
+      const reply = await this.#caller.router.run(findOperation('keys'), this.#caller, [], options);
+      if (reply.session !== undefined) this.#tokens.push(reply.session);
+    } catch (thrown) {
+      throw new RumeurError(
+        'OUTCOME_UNKNOWN',
+        `the transaction is committed, but bucket '${toUserName(bucket)}' has not confirmed its writes, so the session may not see them yet`,
+        { hint: 'retry with the same idempotency key, and never without one', cause: toRumeurError(thrown) },
+      );
+    }
+  }
+}

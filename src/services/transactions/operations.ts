@@ -1,0 +1,99 @@
+/** The entry points of transactions. The code that drives them is loaded on first use. */
+import * as z from 'zod';
+import type { Reply } from '../../contract/operation.js';
+import { defineArgument } from '../../contract/parameter-builders.js';
+import { type Options, pickOptions } from '../../contract/shared-options.js';
+import type { LeaderCommand } from '../../model/consensus/leader-command-types.js';
+import { createTransactionCommandSchema } from '../../protocol/forwarded-command-codec.js';
+import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
+import { toRumeurError } from '../../model/base/errors.js';
+import { type Caller, defineOperation, type Operation } from '../define-operation.js';
+import { definePeerOperation } from '../placement/peer-operation.js';
+import { ITEMS } from './parse-items.js';
+import type * as Drivers from './drivers.js';
+
+let drivers: typeof Drivers | undefined;
+
+const loadDrivers = async (): Promise<typeof Drivers> => (drivers = await import('./drivers.js'));
+
+export const TRANSACTION_OPERATIONS: readonly Operation[] = [
+  defineOperation({
+    name: 'txn',
+    summary: 'checks and writes keys of up to 16 leader buckets atomically; a failed check is not an error',
+    args: [ITEMS],
+    options: pickOptions('bucket', 'raw', 'idempotencyKey', 'timeoutMs'),
+    output: ({ reply, changed }) =>
+      reply(
+        z.strictObject({
+          ok: z.boolean().describe('whether all checks have passed, and the writes are committed'),
+          results: z
+            .array(z.strictObject({ ...changed, value: z.int().exactOptional() }))
+            .exactOptional()
+            .describe('if `ok`: one result for each write. It has no version if several buckets take part'),
+          failed: z
+            .array(z.strictObject({ bucket: z.string(), key: z.string() }))
+            .exactOptional()
+            .describe('if not `ok`: the failed checks'),
+        }),
+      ),
+    access: 'write',
+    resource: 'transaction',
+    policies: ['leader'],
+    http: { method: 'POST', path: '/txn' },
+    handler: (caller, [items], options) =>
+      // Later calls start synchronously, so that a caller's next write cannot overtake its transaction.
+      drivers?.commitTransaction(caller, items, options) ??
+      loadDrivers().then(({ commitTransaction }) => commitTransaction(caller, items, options)),
+  }),
+];
+
+/** Submits a step to the leader of a bucket that this peer serves. */
+export const proposeStep = async (
+  { service }: Caller,
+  [command]: readonly unknown[],
+  { bucket, timeoutMs }: Options,
+): Promise<Reply> => ({
+  value: await service.consensus.bucket(bucket).propose(command as LeaderCommand, timeoutMs),
+});
+
+/** Runs a step for a peer that does not serve the bucket. */
+export const TRANSACTION_STEP = definePeerOperation({
+  name: 'transactionStep',
+  args: [
+    defineArgument({
+      name: 'command',
+      description: 'a step of a transaction',
+      schema: () => createTransactionCommandSchema(),
+      expected: 'a step of a transaction',
+    }),
+  ],
+  options: pickOptions('bucket', 'timeoutMs'),
+  access: 'write',
+  handler: (caller, args, options) => proposeStep(caller, args, options),
+});
+
+/** Recovers the transactions that a leader on this peer reports as overdue. */
+export function recoverOverdueTransactions(
+  caller: Caller,
+  electionTimeoutMs: number,
+  onLog: (event: LogEvent) => void,
+): void {
+  let recovery: Promise<Drivers.TransactionRecovery> | undefined;
+  caller.service.placement.engine.addListener({
+    onDelivery(delivery) {
+      if (!('overdue' in delivery)) return;
+      recovery ??= loadDrivers().then(
+        ({ TransactionRecovery }) => new TransactionRecovery(caller, electionTimeoutMs, onLog),
+      );
+      recovery
+        .then((loaded) => loaded.run(delivery.overdue))
+        .catch((thrown: unknown) =>
+          onLog({
+            level: 'error',
+            event: 'transaction-recovery-failed',
+            message: toRumeurError(thrown).message,
+          }),
+        );
+    },
+  });
+}

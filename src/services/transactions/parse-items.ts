@@ -1,0 +1,89 @@
+/** The argument of `txn`. It is one flat list, so that the transports carry its values as those of a batch. */
+import * as z from 'zod';
+import { quote } from '../../contract/did-you-mean.js';
+import { checkItem, parseList } from '../../contract/key-value-validation.js';
+import { MAX_LIST } from '../../contract/limits.js';
+import {
+  type Argument,
+  checkOption,
+  defineOption,
+  flagOption,
+  type InferOptions,
+  invalidArgument,
+  type ParseContext,
+  textOption,
+} from '../../contract/parameter-builders.js';
+import { isDot, KEY, NEW_KEY, parseWriteOptions, VALUE } from '../../contract/shared-arguments.js';
+import { pickOptions } from '../../contract/shared-options.js';
+import type { RawOption } from '../../contract/value-codec.js';
+import type { TransactionOp, VersionCheck } from '../../model/transactions/transaction-types.js';
+
+/** A validated check or write. `bucket` is the user's name. */
+export type ParsedItem = (VersionCheck | TransactionOp) & { readonly bucket: string | undefined };
+
+const FIELDS = {
+  bucket: textOption('a leader bucket; default: the option `bucket`'),
+  version: defineOption('checks that the key has this version, or is absent if it is null', () =>
+    z.string().nullable(),
+  ),
+  deleted: flagOption('set to true to delete the key'),
+  incr: defineOption('adds this integer to a counter', () => z.int()),
+  ...pickOptions('ttlMs', 'expiresAt', 'tags'),
+};
+
+/** An item has exactly one of these fields. Each is listed with the optional fields that it allows. */
+const KINDS: Readonly<Record<string, readonly string[]>> = {
+  version: ['bucket'],
+  value: ['bucket', 'ttlMs', 'expiresAt', 'tags'],
+  deleted: ['bucket'],
+  incr: ['bucket', 'ttlMs', 'expiresAt'],
+};
+
+export const ITEMS: Argument<ParsedItem[]> = {
+  name: '[{ bucket, key, version or value }, ...]',
+  description: `at most ${MAX_LIST} checks and writes. Each has a \`key\`, and one of \`version\`, \`value\`, \`deleted\` and \`incr\`. All checks see the state before the writes`,
+  example: [
+    { key: 'frozen', version: null },
+    { key: 'alice', incr: -50 },
+    { key: 'bob', incr: 50 },
+  ],
+  schema: () => {
+    const fields = Object.entries(FIELDS).map(
+      ([name, { schema, description }]) => [name, schema().optional().describe(description)] as const,
+    );
+    const item = { key: KEY.schema(), value: VALUE.schema().optional(), ...Object.fromEntries(fields) };
+    return z.array(z.strictObject(item)).max(MAX_LIST);
+  },
+  httpBody: 'changes',
+  parse: (given, context, options) =>
+    parseList(given, 'checks and writes').map((item, index) =>
+      checkItem('item', index, () => parseItem(item, context, options)),
+    ),
+};
+
+function parseItem(given: unknown, context: ParseContext, options: RawOption): ParsedItem {
+  const { key, ...fields } = (typeof given === 'object' ? (given ?? {}) : {}) as Record<string, unknown>;
+  const names = Object.keys(fields).filter((name) => fields[name] !== undefined);
+  const kind = names.find((name) => Object.hasOwn(KINDS, name));
+  if (kind === undefined || fields['deleted'] === false)
+    throw invalidArgument('expected a key with one of "version", "value", "deleted: true" and "incr"');
+  for (const name of names) {
+    if (name !== kind && !KINDS[kind]?.includes(name))
+      throw invalidArgument(`the field ${quote(name)} is not valid together with "${kind}"`);
+    if (name !== 'value') checkOption(FIELDS, name, fields[name]);
+  }
+  const { bucket, version, incr, ttlMs, expiresAt, tags } = fields as InferOptions<typeof FIELDS>;
+  if (typeof version === 'string' && !isDot(version))
+    throw invalidArgument(
+      `"version" must be the version of a write or null, not ${quote(version)}`,
+      'use the version that entry() returns',
+    );
+  if (version !== undefined) return { bucket, key: KEY.parse(key, context, options), version };
+  if (kind === 'deleted') return { bucket, key: KEY.parse(key, context, options), value: null };
+  return {
+    bucket,
+    key: NEW_KEY.parse(key, context, options),
+    ...(incr === undefined ? { value: VALUE.parse(fields['value'], context, options) } : { increment: incr }),
+    ...parseWriteOptions({ ttlMs, expiresAt, tags }),
+  };
+}

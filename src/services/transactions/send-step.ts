@@ -1,0 +1,72 @@
+/** Carries the steps of the coordinator and of recovery to their buckets. */
+import type { Reply } from '../../contract/operation.js';
+import type { Options } from '../../contract/shared-options.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import type { CommandResult } from '../../model/consensus/leader-command-types.js';
+import type { PlacementView } from '../../model/placement/placement-view.js';
+import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
+import type { StepReply, TransactionStep } from '../../model/transactions/transaction-types.js';
+import { createResponseSchema } from '../../protocol/forwarded-command-codec.js';
+import type { Caller, RoutedCall } from '../define-operation.js';
+import { proposeStep, TRANSACTION_STEP } from './operations.js';
+
+const RESPONSE = createResponseSchema();
+
+export interface SentStep {
+  readonly reply: StepReply;
+  /** The token that covers the step, if the options had a session and the step extended it. */
+  readonly session?: string | undefined;
+}
+
+/**
+ * Submits a step before it returns, and never rejects. It sends a `commit`, `prepare` or `decide` again only
+ * if the first copy had no effect.
+ */
+export async function sendStep(
+  caller: Caller,
+  { bucket, command }: TransactionStep,
+  given: Options,
+): Promise<SentStep> {
+  const { placement, sessions } = caller.service;
+  const [args, options] = [[command], { ...given, bucket }];
+  const call: RoutedCall = {
+    isWrite: command.do === 'commit' || command.do === 'prepare' || command.do === 'decide',
+    timeoutMs: options.timeoutMs,
+    measure: () => JSON.stringify(command).length,
+    runLocal: () =>
+      options.session === undefined
+        ? proposeStep(caller, args, options)
+        : sessions.run(TRANSACTION_STEP, caller, args, options, proposeStep),
+    runRemote: async (channel): Promise<Reply> => {
+      const reply = await channel.call(caller, TRANSACTION_STEP.name, args, options);
+      return { ...reply, value: RESPONSE.parse(reply.value) };
+    },
+  };
+  try {
+    const { value, session } = await caller.router.submit(caller, bucket, call);
+    return { reply: value as CommandResult, session };
+  } catch (thrown) {
+    const isDeleted = placement.engine.placement.catalog.isDeleted(parseStoredName(bucket));
+    return { reply: isDeleted ? 'deleted' : toRumeurError(thrown) };
+  }
+}
+
+/**
+ * Returns an error if a `member` may hold `from` but not `to`. As the leader of `from`, it could not recover a
+ * transaction. It could also forge a prepare record, and so make another leader write to `to`.
+ */
+export function findMemberError(
+  placement: PlacementView,
+  from: BucketName,
+  to: BucketName,
+): RumeurError | undefined {
+  const holders = [...placement.listAssigned(from), ...placement.listCopies(from).map(({ peer }) => peer)];
+  if (holders.every((peer) => placement.mayPeerHold(peer, to) || !placement.mayPeerHold(peer, from)))
+    return undefined;
+  return new RumeurError(
+    'FORBIDDEN',
+    `a transaction cannot span '${toUserName(from)}' and '${toUserName(to)}', because a peer with the role "member" may hold only the first`,
+    { hint: 'place both buckets on the same members with `bucket update`, or on admin peers only' },
+  );
+}

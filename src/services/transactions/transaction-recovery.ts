@@ -1,0 +1,71 @@
+/** Drives the recovery of overdue transactions. See docs/internals/transactions.md. */
+import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
+import { recover } from '../../model/transactions/recovery.js';
+import type {
+  PendingTransaction,
+  StepReply,
+  TransactionStep,
+} from '../../model/transactions/transaction-types.js';
+import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
+import { LogThrottle } from '../../replica/core/rate-limits.js';
+import type { Caller } from '../define-operation.js';
+import { findMemberError, sendStep } from './send-step.js';
+import { RumeurError } from '../../model/base/errors.js';
+
+export class TransactionRecovery {
+  readonly #caller: Caller;
+  readonly #timeoutMs: number;
+  readonly #onLog: (event: LogEvent) => void;
+  /** The passes in progress. The limit on the pending transactions of a bucket bounds their number. */
+  readonly #running = new Set<string>();
+  readonly #throttle = new LogThrottle();
+
+  /** @param caller a caller without limits and without a connection */
+  constructor(caller: Caller, electionTimeoutMs: number, onLog: (event: LogEvent) => void) {
+    this.#caller = caller;
+    this.#timeoutMs = 2 * electionTimeoutMs;
+    this.#onLog = onLog;
+  }
+
+  /** Runs one pass, unless one is running. The leader reports the transaction again if the pass fails. */
+  async run(pending: PendingTransaction): Promise<void> {
+    const name = `${pending.bucket} ${pending.id}`;
+    if (this.#running.has(name)) return;
+    this.#running.add(name);
+    try {
+      const machine = recover(pending);
+      for (let next = machine.next(); !next.done;)
+        next = machine.next(await Promise.all(next.value.steps.map((step) => this.#send(pending, step))));
+    } finally {
+      this.#running.delete(name);
+    }
+  }
+
+  async #send(pending: PendingTransaction, step: TransactionStep): Promise<StepReply> {
+    const { placement } = this.#caller.service.placement.engine;
+    const isResolve = step.command.do === 'resolve';
+    const reply = placement.catalog.isDeleted(parseStoredName(step.bucket))
+      ? 'deleted'
+      : ((isResolve ? findMemberError(placement, pending.bucket, step.bucket) : undefined) ??
+        (await sendStep(this.#caller, step, { timeoutMs: this.#timeoutMs })).reply);
+    if (isResolve) this.#warn(pending, toUserName(step.bucket), reply);
+    return reply;
+  }
+
+  #warn({ id, bucket }: PendingTransaction, decider: string, reply: StepReply): void {
+    const subject = `transaction ${id} in bucket '${toUserName(bucket)}'`;
+    if (reply === 'deleted')
+      this.#onLog({
+        level: 'warn',
+        event: 'transaction-decider-deleted',
+        message: `aborting ${subject}, because its decider '${decider}' was deleted; it may have committed in other buckets`,
+      });
+    else if (reply instanceof RumeurError)
+      this.#onLog({
+        level: this.#throttle.level(bucket, reply.code, performance.now()),
+        event: 'transaction-blocked',
+        message: `${subject} keeps its keys locked until its decider '${decider}' answers: ${reply.message}`,
+        fields: { hint: reply.hint },
+      });
+  }
+}

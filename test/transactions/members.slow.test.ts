@@ -1,0 +1,47 @@
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import type { Peer } from '../../src/index.js';
+import { waitForHolders } from '../placement/router/cluster.js';
+import { eventually } from '../tools/eventually.js';
+import { SecurePeers } from '../tools/secure-peers.js';
+import { connect } from '../tools/socket-client.js';
+import { commit, LINEARIZABLE } from './steps.js';
+
+const peers = new SecurePeers();
+let [hq, shop] = [] as unknown as [Peer, Peer];
+let token = '';
+
+beforeAll(async () => {
+  hq = await peers.open('hq', { labels: { role: 'hq' } });
+  shop = await peers.open('shop');
+  await shop.join((await hq.invite({ role: 'member', labels: { shop: 'lyon' } })).invitation);
+  ({ token } = await hq.createToken('till', { grants: ['read,write *:*'] }));
+  await hq.createBucket('ledger', { policy: 'leader', voters: 1, on: ['role=hq'] });
+  for (const name of ['stock', 'till']) {
+    await eventually('hq knows the shop', () =>
+      hq.createBucket(name, { policy: 'leader', voters: 1, on: ['shop=lyon'] }),
+    );
+    for (const peer of [hq, shop]) await waitForHolders(peer, name, ['shop']);
+  }
+}, 90_000);
+afterAll(() => peers.close());
+
+async function write(peer: Peer, key: string, ...buckets: string[]): ReturnType<typeof commit> {
+  const socket = await eventually('the token is known', () => connect(peer.url, { auth: { token } }));
+  const items = buckets.map((bucket) => ({ bucket, key, value: 1 }));
+  return commit(socket, items).finally(() => socket.close());
+}
+
+test('an admin and a member each commit across the buckets of that member', async () => {
+  for (const peer of [hq, shop]) {
+    expect((await write(peer, peer.name, 'stock', 'till')).value).toMatchObject({ ok: true });
+    expect(await hq.bucket('till').get(peer.name, LINEARIZABLE)).toBe(1);
+  }
+});
+
+test('no peer commits across a bucket of a member and a bucket that the member may not hold', async () => {
+  for (const peer of [hq, shop])
+    expect((await write(peer, 'mixed', 'stock', 'ledger')).error?.code).toBe('FORBIDDEN');
+  expect((await write(shop, 'mixed', 'ledger')).error?.code).toBe('FORBIDDEN');
+  for (const name of ['stock', 'ledger'])
+    expect(await hq.bucket(name).get('mixed', LINEARIZABLE)).toBeUndefined();
+});
