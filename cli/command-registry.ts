@@ -59,6 +59,12 @@ export const COMMANDS = {
     load: loadBasic('clear'),
   },
   invalidate: { group: 'keys', aliases: [], load: loadBasic('invalidate') },
+  txn: {
+    group: 'keys',
+    aliases: [],
+    summary: 'commits the checks and writes in a file as one transaction',
+    load: loadBasic('txn'),
+  },
   incr: { group: 'crdts', aliases: [], load: loadBasic('incr') },
   decr: { group: 'crdts', aliases: [], load: loadBasic('decr') },
   sadd: { group: 'crdts', aliases: [], load: loadBasic('sadd') },

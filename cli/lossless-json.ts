@@ -149,6 +149,22 @@ function findStringEnd(text: string, from: number): number {
   }
 }
 
+/** Returns the JSON text of each element. `compact` must be a valid JSON array without white space. */
+export function splitJsonArray(compact: string): string[] {
+  const elements: string[] = [];
+  for (let at = 0, from = 1, depth = 0; at < compact.length; at++) {
+    const character = compact.charAt(at);
+    if (character === '"') at = findStringEnd(compact, at) - 1;
+    else if ('[{'.includes(character)) depth++;
+    else if (']}'.includes(character)) depth--;
+    if (depth === 0 ? at > from : depth === 1 && character === ',') {
+      elements.push(compact.slice(from, at));
+      from = at + 1;
+    }
+  }
+  return elements;
+}
+
 /**
  * Returns `text` with the white space between JSON tokens removed. Returns `undefined` if `JSON.parse` cannot
  * read the text losslessly.

@@ -65,12 +65,15 @@ export type { BackupStatus, ReplacedMember, WriteError } from './contract/schema
 export type {
   LeaderInfo,
   Leadership,
+  PendingTransactionSummary,
   QuorumRecoveryResult,
   Role,
   VoterInfo,
   VoterState,
 } from './model/consensus/leadership.js';
 export type * from './contract/types/locks.js';
+export type * from './contract/types/transaction-builders.js';
+export type * from './contract/types/transactions.js';
 export { VERSION } from './model/base/package-version.js';
 export { type ErrorBody, type ErrorCode, RumeurError } from './model/base/errors.js';
 export type { PeerId } from './model/base/ids.js';

@@ -24,5 +24,6 @@ export { command as smembers } from '../commands/smembers.js';
 export { command as srem } from '../commands/srem.js';
 export { command as subscribe } from '../commands/subscribe.js';
 export { command as touch } from '../commands/touch.js';
+export { command as txn } from '../commands/txn.js';
 export { command as wait } from '../commands/wait.js';
 export { command as watch } from '../commands/watch.js';

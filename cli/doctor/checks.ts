@@ -33,6 +33,7 @@ const CLUSTER_FIXES = {
   MEMORY_LOW: MEMORY_HINT,
   NO_LEADER: 'run `rumeur <config> voters <bucket>`, and start the missing voters',
   VOTER_MISSING: 'run `rumeur <config> voters <bucket>`, and start the missing voters',
+  TRANSACTION_STUCK: 'give every leader bucket a majority of its voters, and connect their peers',
   BUCKET_MISMATCH: 'give all peers the same "buckets" setting, and restart the changed peer',
   DATA_DIFFERS: 'run `rumeur <config> verify`; if the difference remains, report a bug',
   CLOCK_OFFSET: 'run `timedatectl set-ntp true` on that machine',

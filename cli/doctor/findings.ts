@@ -48,6 +48,7 @@ export const CODES = {
   NO_LEADER: ['voters', 'error'],
   VOTER_MISSING: ['voters', 'warning'],
   VOTERS_UNSAFE: ['voters', 'warning'],
+  TRANSACTION_STUCK: ['voters', 'error'],
   DATA_DIFFERS: ['replication', 'error'],
   PEER_BEHIND: ['replication', 'warning'],
   MEMBER_REPLACED: ['replication', 'warning'],

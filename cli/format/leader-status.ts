@@ -1,9 +1,18 @@
-import type { Leadership, QuorumRecoveryResult, VoterInfo } from '../../src/model/consensus/leadership.js';
+import type {
+  Leadership,
+  PendingTransactionSummary,
+  QuorumRecoveryResult,
+  VoterInfo,
+} from '../../src/model/consensus/leadership.js';
 import { pc } from './colors.js';
 import { formatName } from '../output.js';
 import { formatTable } from './table.js';
+import { formatDuration } from './units.js';
 
 const formatNames = (names: readonly string[]): string => names.map(formatName).join(', ');
+
+const formatTransactions = ({ pending, lockedKeys, oldestMs }: PendingTransactionSummary): string =>
+  `pending transactions: ${pending}, locked keys: ${lockedKeys}; the oldest started ${formatDuration(oldestMs)} ago`;
 
 /** Formats one line about the leader, followed by any pending voter change or warning. */
 export function formatLeader({
@@ -14,6 +23,7 @@ export function formatLeader({
   nextVoters,
   uncommitted,
   failureTolerance,
+  transactions,
   warning,
 }: Leadership): string {
   const leaderName = leader ? `${formatName(leader.name)} leads` : pc.red('no leader');
@@ -22,6 +32,7 @@ export function formatLeader({
   return [
     `${leaderName} in term ${term}; this peer is ${role}, ${linked}, ${tolerance}${uncommitted > 0 ? `; uncommitted writes: ${uncommitted}` : ''}`,
     ...(nextVoters ? [`the voters are changing to ${formatNames(nextVoters.map(({ name }) => name))}`] : []),
+    ...(transactions ? [formatTransactions(transactions)] : []),
     ...(warning === undefined ? [] : [pc.yellow(formatName(warning))]),
   ].join('\n  ');
 }

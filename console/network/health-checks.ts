@@ -177,6 +177,23 @@ const checkVoters: Check = ({ clusterStatus, groups }) => {
   return undefined;
 };
 
+/** Recovery finishes a transaction within a few election timeouts, if all of its buckets have a leader. */
+const STUCK_TRANSACTION_MS = 60_000;
+
+/** Uses the leader's report, because a follower that is behind may store a finished transaction. */
+const checkTransactions: Check = ({ clusterStatus, groups }) => {
+  for (const { bucket, leader, views } of listLeaderBuckets(clusterStatus, groups)) {
+    const transactions = leader && views.get(leader.id)?.transactions;
+    if (!transactions || transactions.oldestMs < STUCK_TRANSACTION_MS) continue;
+    return {
+      state: 'fault',
+      sentence: `A transaction in the bucket ${bucket} has been pending for ${formatElapsed(transactions.oldestMs)}`,
+      detail: `The bucket has ${pluralize(transactions.lockedKeys, 'locked key')}. Its leader must reach the leaders of the transaction's other buckets.`,
+    };
+  }
+  return undefined;
+};
+
 /**
  * Reports a peer that rejects writes. Skips errors caused by the disk, by heap usage or by a missing leader,
  * because other checks report those.
@@ -420,6 +437,7 @@ const CHECKS = {
   BUCKET_UNUSABLE: checkBucketWarnings(true),
   NO_LEADER: checkLeaders,
   VOTER_MISSING: checkVoters,
+  TRANSACTION_STUCK: checkTransactions,
   BUCKET_MISMATCH: checkRefusedBuckets,
   DATA_DIFFERS: checkDivergence,
   CLOCK_OFFSET: checkClocks,

@@ -6,7 +6,7 @@ import type { LeaderBucketView } from './peer-conditions.js';
 /** Shows each voter's own view of a leader bucket, so that a stale leader is visible too. */
 export function LeaderStatus({ leaderBucket }: { readonly leaderBucket: LeaderBucketView }): VNode {
   const { bucket, leader, latest, views, needed, sides, spare } = leaderBucket;
-  const { voters, warning } = latest;
+  const { voters, warning, transactions } = latest;
   const term = views.get(leader?.id ?? '')?.term;
   return (
     <section class="leaders" aria-label={`Voters of ${bucket}`}>
@@ -26,6 +26,12 @@ export function LeaderStatus({ leaderBucket }: { readonly leaderBucket: LeaderBu
           </p>
         ))}
       {warning !== undefined && <p class="warning">{warning}</p>}
+      {transactions && (
+        <p class="soft">
+          {pluralize(transactions.pending, 'pending transaction')},{' '}
+          {pluralize(transactions.lockedKeys, 'locked key')}
+        </p>
+      )}
       <table>
         <thead>
           <tr>

@@ -17,6 +17,8 @@ export type { BalanceRule, ClusterDatabase, EndpointInfo, EndpointOptions } from
 export type * from '../contract/database.js';
 export type * from '../contract/types/options.js';
 export type * from '../contract/types/locks.js';
+export type * from '../contract/types/transaction-builders.js';
+export type * from '../contract/types/transactions.js';
 export type * from '../contract/types/buckets.js';
 
 const DEFAULT_TIMEOUT_MS = 10_000;
@@ -105,7 +107,7 @@ export async function connect(
   }
   const { endpoints, balance, discover, zone, ...options } = { ...given, ...target };
   const timeoutMs = checkOptions(options, 'endpoints, balance, discover, zone, ');
-  const { connectCluster } = await import('./cluster/connect-cluster.js');
+  const { connectCluster } = await import('./on-demand.js');
   return connectCluster(
     { endpoints, balance, discover, zone },
     {

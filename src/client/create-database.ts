@@ -9,6 +9,7 @@ import { CallGuard, Lifetime, LONG_READ, LONG_WRITE, READ, WRITE } from './close
 import { createKeyValueStore } from './key-value.js';
 import { createLocks } from './locks/locks.js';
 import { SessionInvoker } from './sessions/session-invoker.js';
+import { createAtomicOperation } from './transactions/atomic-operation.js';
 
 const PUBLISH: CallKind = { ...WRITE, isPinned: true };
 
@@ -25,6 +26,9 @@ export function createDatabase(guard: CallGuard): Database {
     ...createKeyValueStore(guard),
     ...createAdmin(guard),
     locks: createLocks(guard),
+    atomic: () => createAtomicOperation(guard),
+    transaction: async (callback, options) =>
+      (await import('./on-demand.js')).runTransaction(guard, callback, options),
     bucket<T>(name: string, { schema }: { readonly schema?: StandardSchema } = {}): Bucket<T> {
       checkString(name, 'the name of a bucket');
       if (schema !== undefined) checkSchema(schema);

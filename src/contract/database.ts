@@ -42,6 +42,7 @@ import type {
 } from './types/options.js';
 import type { InputOf, OutputOf, StandardSchema } from './types/standard-schema.js';
 import type { TokenOptions } from './types/tokens.js';
+import type { AtomicOperation, Transaction, TransactionOptions } from './types/transaction-builders.js';
 
 /**
  * A stream of items to read with `for await`. The stream ends when you exit the loop, or at the end of an
@@ -484,6 +485,22 @@ export interface Admin {
 export interface Database extends KeyValueStore, Admin {
   /** Cluster-wide locks: `await db.locks.request('backup', async (lock) => ...)`. */
   readonly locks: Locks;
+  /**
+   * Starts a transaction of checks and writes in one or more leader buckets. See docs/guides/transactions.md.
+   *
+   * ```ts
+   * await db.atomic().check('ada', version, eu).incr('ada', -5, eu).incr('bob', 5, us).commit();
+   * ```
+   */
+  atomic(): AtomicOperation;
+  /**
+   * Runs `callback` as a strictly serializable transaction over leader buckets, and returns its result. After
+   * a conflict, the callback runs again, so it must have no other effects. A run may see inconsistent values,
+   * but the result or error of such a run is discarded.
+   * @throws the error of `callback`, after which nothing is written; `TRANSACTION_ABORTED` if conflicts last
+   *   for `timeoutMs`; the other errors of {@link AtomicOperation.commit}, which are not retried
+   */
+  transaction<T>(callback: (tx: Transaction) => T | PromiseLike<T>, options?: TransactionOptions): Promise<T>;
   /**
    * Returns a bucket whose values are typed and validated by a Standard Schema, such as a Zod or Valibot
    * schema. If the bucket does not exist, its methods fail with `BUCKET_UNKNOWN`.

@@ -161,7 +161,7 @@ test('the browser bundle contains no engine code, loads the cluster client on de
     /^src\/(client|contract|model\/base)\/|node_modules\/(@socket\.io|socket\.io|engine\.io|cockatiel)[-/]/;
   expect(Object.keys(metafile.inputs).filter((path) => !allowed.test(path))).toEqual([]);
   const chunks = Object.entries(metafile.outputs).map(([path, { entryPoint, inputs }]) => ({
-    isLazy: entryPoint === 'src/client/cluster/connect-cluster.ts',
+    isLazy: entryPoint === 'src/client/on-demand.ts',
     inputs: Object.keys(inputs),
     bytes: gzipSync(outputFiles.find((file) => file.path.endsWith(basename(path)))?.contents ?? '').length,
   }));

@@ -300,7 +300,13 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Renderer>
     peer: () => renderModules('node/peer.ts'),
     client: () => renderModules('client/connect.ts'),
     database: () => renderModules('contract/database.ts'),
-    options: () => renderModules('contract/types/options.ts', 'contract/types/locks.ts'),
+    options: () =>
+      renderModules(
+        'contract/types/options.ts',
+        'contract/types/locks.ts',
+        'contract/types/transaction-builders.ts',
+        'contract/types/transactions.ts',
+      ),
   },
   'reference/http': { routes: () => renderCalls('HTTP'), parameters: () => renderParameters('HTTP') },
   'reference/events': { events: () => renderCalls('event'), parameters: () => renderParameters('event') },

@@ -37,6 +37,7 @@ export function describeCall(
   kind: CallKind,
 ): CallRoute {
   const options = isRecord(given) ? given : {};
+  if (name === 'txn') return describeTransaction(args[0], options, kind);
   const named = typeof options['bucket'] === 'string' ? options['bucket'] : undefined;
   const bucket = named ?? (LOCK_CALLS.has(name) ? undefined : 'default');
   const { isWrite, isLong } = kind;
@@ -48,6 +49,23 @@ export function describeCall(
     bucket,
     keys: listKeys(name, args[0], `${bucket} `),
     access: name === 'incr' ? 'increment' : isWrite ? 'write' : 'read',
+    options,
+  };
+}
+
+/** Routes a transaction to the leader of its first bucket by name, which records the decision. */
+function describeTransaction(items: unknown, options: CallRoute['options'], kind: CallKind): CallRoute {
+  const keys = (Array.isArray(items) ? items : [])
+    .filter(isRecord)
+    .map(({ bucket = options['bucket'] ?? 'default', key }) => `${String(bucket)} ${String(key)}`)
+    .sort();
+  return {
+    ...kind,
+    name: 'txn',
+    target: 'leader',
+    bucket: keys[0]?.split(' ')[0] ?? 'default',
+    keys: [...new Set(keys)],
+    access: kind.isWrite ? 'write' : 'read',
     options,
   };
 }

@@ -154,7 +154,7 @@ export class EndpointPool {
   }
 
   isLeaderBucket(route: CallRoute): boolean {
-    return this.#findLeader(route) !== undefined;
+    return route.name === 'txn' || this.#findLeader(route) !== undefined;
   }
 
   /** Returns the pinned endpoint, unless the connection that was pinned has closed. */

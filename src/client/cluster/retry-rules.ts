@@ -15,6 +15,8 @@ export type RetryVerdict = 'retry' | 'elsewhere' | 'unknown' | 'fail';
 /** The codes that prove that a peer did not execute a write, provided that the write has only one step. */
 const NOT_EXECUTED: Partial<Record<ErrorCode, RetryVerdict>> = {
   NOT_LEADER: 'retry',
+  KEY_LOCKED: 'retry',
+  TRANSACTION_ABORTED: 'retry',
   BUCKET_UNAVAILABLE: 'elsewhere',
   CATCHING_UP: 'elsewhere',
   OVERLOADED: 'elsewhere',

@@ -76,5 +76,6 @@ export const leadership = z.strictObject({
   election: z.strictObject({ preVote: z.boolean(), votes: z.array(z.string()) }).exactOptional(),
   commitIndex: count,
   uncommitted: count,
+  transactions: z.strictObject({ pending: count, lockedKeys: count, oldestMs: count }).exactOptional(),
   warning: z.string().exactOptional(),
 }) satisfies z.ZodType<Leadership>;

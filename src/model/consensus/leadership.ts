@@ -31,6 +31,14 @@ export interface VoterInfo extends LeaderInfo {
   readonly replaces?: string;
 }
 
+/** The transactions over several buckets that are prepared in one bucket, or that it has yet to forget. */
+export interface PendingTransactionSummary {
+  readonly pending: number;
+  readonly lockedKeys: number;
+  /** The age of the oldest one in milliseconds, by the wall clock. */
+  readonly oldestMs: number;
+}
+
 /** The state of a leader bucket, as one peer sees it. */
 export interface Leadership {
   readonly role: Role;
@@ -55,6 +63,8 @@ export interface Leadership {
   readonly commitIndex: number;
   /** The number of writes that are still waiting for a majority. */
   readonly uncommitted: number;
+  /** Present only in a status report, and only while transactions are pending. */
+  readonly transactions?: PendingTransactionSummary;
   /** A problem that needs the operator's attention, if there is one. */
   readonly warning?: string;
 }

@@ -16,6 +16,7 @@ import { nameReplication } from './bucket-names.js';
 import { HealthChecker, type Readiness, ReadinessWaiter } from './health.js';
 import { type PlacementReport, reportPlacement } from './placement-report.js';
 import { PeerReporter } from './peer-reporter.js';
+import { summarizeTransactions } from './pending-transactions.js';
 import { filterByBucket } from './single-bucket-status.js';
 import type { LatencyTracker } from './write-latency-tracker.js';
 
@@ -128,8 +129,12 @@ export class StatusService {
    * would get right now, if any.
    */
   checkBucket(name: string): Pick<BucketStatus, 'leadership' | 'writeError'> {
-    const { engine, consensus } = this.#dependencies;
-    const leadership = consensus.buckets.get(name)?.state.leadership;
+    const { engine, consensus, wallClock } = this.#dependencies;
+    const state = consensus.buckets.get(name)?.state;
+    const leadership = state && {
+      ...state.leadership,
+      ...summarizeTransactions(state.transactions, wallClock()),
+    };
     const writeError = engine.writeRefusal?.toBody() ?? engine.inspector.findWriteError(name, leadership);
     return { ...(leadership && { leadership }), ...(writeError && { writeError }) };
   }

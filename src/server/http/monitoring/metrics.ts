@@ -118,6 +118,18 @@ export const GAUGES: readonly (readonly [
     'bucket',
   ],
   [
+    'transactions_pending',
+    'Transactions over several buckets that have not finished in this bucket.',
+    (scrape) => byConsensusBucket(scrape, ({ transactions }) => transactions?.pending ?? 0),
+    'bucket',
+  ],
+  [
+    'transaction_oldest_seconds',
+    'The age of the oldest pending transaction, or 0 if there is none.',
+    (scrape) => byConsensusBucket(scrape, ({ transactions }) => (transactions?.oldestMs ?? 0) / 1000),
+    'bucket',
+  ],
+  [
     'dns_names_failing',
     'DNS entries of `peers` whose last resolution returned no addresses.',
     ({ dns = [] }) => [[dns.filter(({ error }) => error !== undefined).length]],

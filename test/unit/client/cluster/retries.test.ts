@@ -26,7 +26,7 @@ describe('the retry rules', () => {
 
   test('repeat a write only if it was certainly not executed', () => {
     expect(classifyAll(route('set'))).toEqual({
-      retry: 'NOT_LEADER',
+      retry: 'KEY_LOCKED NOT_LEADER TRANSACTION_ABORTED',
       elsewhere: 'BUCKET_UNAVAILABLE CATCHING_UP CLOCK_DRIFT MEMORY_FULL OVERLOADED READ_ONLY SESSION_BEHIND',
       unknown: 'OUTCOME_UNKNOWN PEER_UNREACHABLE',
     });
@@ -35,7 +35,7 @@ describe('the retry rules', () => {
 
   test('repeat a read after every failure of a peer', () => {
     expect(classifyAll(route('get', READ))).toEqual({
-      retry: 'NOT_LEADER OUTCOME_UNKNOWN PEER_UNREACHABLE TIMEOUT',
+      retry: 'KEY_LOCKED NOT_LEADER OUTCOME_UNKNOWN PEER_UNREACHABLE TIMEOUT TRANSACTION_ABORTED',
       elsewhere:
         'BUCKET_UNAVAILABLE CATCHING_UP CLOCK_DRIFT DISK_FAILED DISK_FULL INTERNAL IN_USE MEMORY_FULL OVERLOADED READ_ONLY SESSION_BEHIND',
       unknown: '',
@@ -93,6 +93,16 @@ test('a route has the target of its call, and each key once', () => {
   expect(
     describeCall('batch', [[{ key: 'a' }, { key: 'a' }, ['b', 1], 5]], { bucket: 'x' }, WRITE).keys,
   ).toEqual(['x a', 'x b']);
+});
+
+test('a transaction goes to the leader of its first bucket, and is ordered with the calls of all its keys', () => {
+  const items = [{ bucket: 'us', key: 'b' }, { bucket: 'eu', key: 'a' }, { bucket: 'eu', key: 'a' }, 5];
+  expect(describeCall('txn', [items], {}, WRITE)).toMatchObject({
+    target: 'leader',
+    bucket: 'eu',
+    keys: ['eu a', 'us b'],
+    access: 'write',
+  });
 });
 
 describe('the order of calls', () => {

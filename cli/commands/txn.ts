@@ -1,0 +1,50 @@
+import { readFile } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
+import { isRecord } from '../../src/client/connection-errors.js';
+import type { TransactionResult } from '../../src/contract/types/transactions.js';
+import { type CommandModule, COMMIT_FLAGS, getArgument, parseCommitFlags, usageError } from '../command.js';
+import { EXIT } from '../exit-codes.js';
+import { scanJson, splitJsonArray } from '../lossless-json.js';
+import { formatName, print, printDiagnostic } from '../output.js';
+
+export const command: CommandModule = {
+  usage: {
+    arguments: [['<file>', 'a JSON array of checks and writes, as for POST /txn; - reads it from stdin']],
+    options: [COMMIT_FLAGS[1]],
+    details: `Each item has a "key", an optional "bucket", and one of "version" (a check; null means absent),
+      "value", "deleted": true and "incr". The buckets must be leader buckets. Prints OK once all writes have
+      committed. If checks fail, the command writes nothing, lists their keys and exits with code 4.`,
+    examples: ['leader1 txn transfer.json', 'leader1 txn transfer.json --idempotency-key transfer-17'],
+  },
+
+  async run(context) {
+    const { session } = context;
+    const items = await readItems(getArgument(context, 0));
+    const client = await session.connect();
+    const { value } = await client.call('txn', items, session.rawOptions(parseCommitFlags(context)));
+    const result = value as TransactionResult;
+    if (session.json) await print(`${JSON.stringify(result)}\n`);
+    else if (result.ok) await print('OK\n');
+    if (result.ok) return EXIT.done;
+    const keys = result.failed.map(({ bucket, key }) => `${formatName(key)} in bucket ${bucket}`);
+    printDiagnostic(`nothing was written, because these checks failed: ${keys.join(', ')}`);
+    return EXIT.refused;
+  },
+};
+
+/** Returns the items with their values as JSON text, so that numbers keep their precision. */
+async function readItems(file: string): Promise<unknown[]> {
+  let json: string;
+  try {
+    const bytes = await (file === '-' ? buffer(process.stdin) : readFile(file));
+    json = scanJson(new TextDecoder('utf-8', { fatal: true }).decode(bytes)).compact;
+  } catch (error) {
+    throw usageError('txn', `cannot read the transaction: ${(error as Error).message}`);
+  }
+  if (!json.startsWith('[')) throw usageError('txn', 'the transaction must be a JSON array');
+  return splitJsonArray(json).map((text) => {
+    const item: unknown = JSON.parse(text);
+    const value = scanJson(text).members?.findLast(([name]) => name === 'value')?.[1];
+    return isRecord(item) && value !== undefined ? { ...item, value } : item;
+  });
+}

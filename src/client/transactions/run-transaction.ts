@@ -1,0 +1,91 @@
+/**
+ * Optimistic concurrency control (Kung and Robinson, 1981). The callback runs without locks, and the commit
+ * checks that nothing it has read has changed. See docs/guides/transactions.md.
+ */
+import { describeType } from '../../contract/json-validation.js';
+import type { Transaction } from '../../contract/types/transaction-builders.js';
+import type { TransactionResult } from '../../contract/types/transactions.js';
+import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
+import { type CallGuard, READ, WRITE } from '../close-and-abort-guard.js';
+import { discardLoads } from '../get-or-set.js';
+import { checkOptionNames, type RunItems, TransactionRun } from './transaction-run.js';
+
+const DEFAULT_TIMEOUT_MS = 10_000;
+/** The pause after a conflict is random. Its upper bound doubles with each run, between these limits. */
+const MIN_BACKOFF_MS = 5;
+const MAX_BACKOFF_MS = 250;
+const CONFLICT_CODES: readonly ErrorCode[] = ['KEY_LOCKED', 'TRANSACTION_ABORTED'];
+
+/** Implements `Database.transaction`. */
+export function runTransaction<T>(
+  guard: CallGuard,
+  callback: (transaction: Transaction) => T | PromiseLike<T>,
+  options: unknown,
+): Promise<T> {
+  return guard.run(options, async (signal) => {
+    const deadline = performance.now() + parseTimeout(options);
+    if (typeof callback !== 'function')
+      throw new RumeurError(
+        'ARGUMENT_INVALID',
+        `the callback of a transaction must be a function, not ${describeType(callback)}`,
+      );
+    for (let runs = 1; ; runs++) {
+      const run = new TransactionRun(guard, signal);
+      const [outcome] = await Promise.allSettled([(async () => callback(run.createTransaction()))()]);
+      const { checks, writes } = run.end();
+      // Inconsistent reads may have caused an error of the callback, so they are validated in that case too.
+      const items = { checks, writes: outcome.status === 'fulfilled' ? writes : [] };
+      const conflict = await commit(guard, items, signal);
+      if (conflict === undefined) {
+        if (outcome.status === 'rejected') throw outcome.reason;
+        return outcome.value;
+      }
+      const pauseMs = Math.random() * Math.min(MAX_BACKOFF_MS, MIN_BACKOFF_MS * 2 ** (runs - 1));
+      if (performance.now() + pauseMs >= deadline) throw createTimeoutError(runs, conflict);
+      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+      signal?.throwIfAborted();
+      guard.lifetime.check();
+    }
+  });
+}
+
+function parseTimeout(options: unknown): number {
+  const { timeoutMs = DEFAULT_TIMEOUT_MS } = checkOptionNames(options, ['timeoutMs', 'signal']);
+  if (typeof timeoutMs === 'number' && timeoutMs >= 0) return timeoutMs;
+  throw new RumeurError(
+    'ARGUMENT_INVALID',
+    'option "timeoutMs" must be a number of milliseconds, at least 0',
+  );
+}
+
+/** Returns `undefined` if the run has committed, and otherwise a description of its conflict. */
+async function commit(
+  guard: CallGuard,
+  { checks, writes }: RunItems,
+  signal: AbortSignal | undefined,
+): Promise<string | undefined> {
+  const isReadOnly = writes.length === 0;
+  // A single linearizable read is already strictly serializable.
+  if (isReadOnly && checks.length <= 1) return undefined;
+  for (const { bucket, key, deleted } of writes) if (deleted) discardLoads(guard, { bucket }, key);
+  try {
+    const args = [[...checks, ...writes]];
+    const result = await guard.call<TransactionResult>(isReadOnly ? READ : WRITE, 'txn', args, { signal });
+    if (result.ok) return undefined;
+    const [first] = result.failed;
+    return `the key ${JSON.stringify(first?.key)} in bucket '${first?.bucket}' changed after it was read`;
+  } catch (error) {
+    if (!(error instanceof RumeurError)) throw error;
+    // A run without writes is safe to repeat, whatever its outcome was.
+    if (CONFLICT_CODES.includes(error.code) || (isReadOnly && error.code === 'OUTCOME_UNKNOWN'))
+      return error.message;
+    throw error;
+  }
+}
+
+const createTimeoutError = (runs: number, conflict: string): RumeurError =>
+  new RumeurError(
+    'TRANSACTION_ABORTED',
+    `the transaction did not commit in time, and wrote nothing. In run ${runs}, ${conflict}`,
+    { hint: 'read fewer keys that others change, or raise the "timeoutMs" option' },
+  );

@@ -1,0 +1,61 @@
+import type { AbortOption, AsValue, BucketOption, CommitOptions, Json, WriteOptions } from './options.js';
+import type { TransactionResult } from './transactions.js';
+
+/** Selects the bucket of one key in a transaction. It must be a leader bucket. */
+export type TransactionKeyOptions = Pick<BucketOption, 'bucket'>;
+
+/** The options of a `set` in a transaction. */
+export type TransactionSetOptions = Pick<WriteOptions, 'bucket' | 'ttlMs' | 'tags'>;
+
+/**
+ * Collects checks and writes, which `commit` applies all together or not at all. It may have up to 1,000 of
+ * them, in up to 16 leader buckets. Every check sees the state before the writes. After `commit`, every
+ * method fails with `INVALID_STATE`.
+ */
+export interface AtomicOperation {
+  /** Requires that a key has this version, as returned by `entry`. `null` requires that the key is absent. */
+  check(key: string, version: string | null, options?: TransactionKeyOptions): this;
+  /** Writes a value: JSON or a `Uint8Array`. @throws `VALUE_INVALID`, `VALUE_TOO_LARGE` */
+  set<T>(key: string, value: T & AsValue<T>, options?: TransactionSetOptions): this;
+  /** Deletes a key, if it exists. */
+  delete(key: string, options?: TransactionKeyOptions): this;
+  /**
+   * Adds to a counter. `ttlMs` applies only if the increment creates the counter.
+   * @param by an integer, default 1; negative to decrement
+   */
+  incr(key: string, by?: number, options?: Omit<TransactionSetOptions, 'tags'>): this;
+  /**
+   * Commits the transaction. If checks fail, it writes nothing and resolves with their keys.
+   * @throws `KEY_LOCKED`, `TRANSACTION_ABORTED` (nothing was written: try again); `OUTCOME_UNKNOWN` (build
+   *   the same transaction again, and commit it with the same `idempotencyKey`); `UNSUPPORTED_BY_POLICY` for
+   *   a gossip bucket; `BATCH_TOO_LARGE` above 16 buckets; the errors of `set` and `incr`
+   */
+  commit(options?: AbortOption & Omit<CommitOptions, 'acks'>): Promise<TransactionResult>;
+}
+
+/**
+ * The reads and writes of one run of a `transaction` callback. A read returns the run's own write, if there
+ * is one, and otherwise the value that the run first read. Writes are buffered until the callback returns.
+ * Range reads fail with `ARGUMENT_INVALID`. After the run, every method fails with `INVALID_STATE`.
+ */
+export interface Transaction {
+  /** Returns the value of a key, or `undefined`. The commit checks that the key has not changed. */
+  get<T = Json>(key: string, options?: TransactionKeyOptions): Promise<T | undefined>;
+  /** Returns whether a key has a value. The commit checks that the key has not changed. */
+  has(key: string, options?: TransactionKeyOptions): Promise<boolean>;
+  /** Calls `get` for each key concurrently, and returns the values in the same order. */
+  getMany<T = Json>(keys: Iterable<string>, options?: TransactionKeyOptions): Promise<(T | undefined)[]>;
+  /** Buffers a value: JSON or a `Uint8Array`. @throws `VALUE_INVALID`, `VALUE_TOO_LARGE` */
+  set<T>(key: string, value: T & AsValue<T>, options?: TransactionSetOptions): void;
+  /** Buffers a delete. */
+  delete(key: string, options?: TransactionKeyOptions): void;
+}
+
+/** The options of `transaction`. */
+export interface TransactionOptions extends AbortOption {
+  /**
+   * For how many milliseconds conflicts are retried. A run that has started is not interrupted. With 0, the
+   * callback runs once. Default 10,000.
+   */
+  readonly timeoutMs?: number | undefined;
+}
