@@ -21,7 +21,7 @@ export const command: CommandModule = {
     const { session } = context;
     const items = await readItems(getArgument(context, 0));
     const client = await session.connect();
-    const { value } = await client.call('txn', items, session.rawOptions(parseCommitFlags(context)));
+    const { value } = await client.call('txn', items, session.rawOptions({ ...parseCommitFlags(context) }));
     const result = value as TransactionResult;
     if (session.json) await print(`${JSON.stringify(result)}\n`);
     else if (result.ok) await print('OK\n');

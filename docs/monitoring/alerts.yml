@@ -118,6 +118,15 @@ groups:
           action: Do not restart another voter. Run `rumeur <config> voters <bucket>`, which suggests a fix.
           runbook: docs/guides/replace-peer.md#replace-a-voter
 
+      - alert: RumeurTransactionStuck
+        expr: rumeur_transaction_oldest_seconds > 60 and rumeur_is_leader == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A transaction in the bucket {{ $labels.bucket }} cannot finish
+          action: Its keys may be locked. Run `rumeur <config> status --cluster`, and repair any bucket without a leader and any partition.
+          runbook: docs/guides/troubleshooting.md#a-transaction-is-stuck
+
       - alert: RumeurBucketConflict
         expr: max by (job) (rumeur_bucket_warnings{code="conflict"}) > 0
         for: 1m

@@ -109,6 +109,14 @@ const withLeaderBucket: Change = each(({ buckets, links }, n) => {
   return { buckets: { ...buckets, seats: { policy: 'leader', keys: 0, hash: 'a', leadership } } };
 });
 
+const pendingTransaction = (peer: number, oldestMs: number): Change =>
+  each(({ buckets }, n) => {
+    const seats = buckets['seats'];
+    if (n !== peer || !seats?.leadership) return {};
+    const leadership = { ...seats.leadership, transactions: { pending: 1, lockedKeys: 2, oldestMs } };
+    return { buckets: { ...buckets, seats: { ...seats, leadership } } };
+  });
+
 test.each<[string, Change, ...string[]]>([
   ['a healthy cluster', withLeaderBucket, 'All 8 peers hold the same data'],
   ['an empty cluster', carts(1, { keys: 0 }), '8 peers are running and have no data yet'],
@@ -172,6 +180,16 @@ test.each<[string, Change, ...string[]]>([
     all(down(3), withLeaderBucket),
     'peer3 is down, for 2 min',
     'The bucket seats is missing the voter peer3: no more may fail',
+  ],
+  [
+    'a transaction that is stuck at the leader',
+    all(withLeaderBucket, pendingTransaction(1, 120_000)),
+    'A transaction in the bucket seats has been pending for 2 min',
+  ],
+  [
+    'a recent transaction, and an old one that only a follower stores',
+    all(withLeaderBucket, pendingTransaction(1, 500), pendingTransaction(2, 120_000)),
+    'All 8 peers hold the same data',
   ],
   [
     'a peer that rejects writes',
