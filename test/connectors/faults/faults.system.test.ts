@@ -14,7 +14,7 @@ import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { DelayingProxy } from './delaying-proxy.js';
 import { createPostgresTarget, createRedisTarget, type RecordedTarget } from './recorded-targets.js';
-import { findRegressions, Workload } from './workload.js';
+import { findRegressions, SourceWorkload } from './workload.js';
 
 const OUTAGE_MS = 60_000;
 const STEP_TIMEOUT_MS = 180_000;
@@ -33,7 +33,7 @@ const targets = [createPostgresTarget(), createRedisTarget()];
 const hosts: Host[] = [];
 /** The connections between peers, which `from` and `to` identify by their ports. */
 const links: { readonly from: number; readonly to: number; readonly proxy: Proxy }[] = [];
-const workload = new Workload();
+const workload = new SourceWorkload();
 
 beforeAll(async () => {
   await Promise.all(targets.map((target) => target.server.start().then(() => target.prepare())));

@@ -22,7 +22,7 @@ const KEYS = 60;
 const PAUSE_MS = 25;
 
 /** All peers write the same keys. Each value is `{ write }`, where `write` is its index in `writes`. */
-export class Workload {
+export class SourceWorkload {
   readonly writes: SourceWrite[] = [];
   readonly #random = Random.fromNumber(33);
   #writers: Promise<void>[] = [];
