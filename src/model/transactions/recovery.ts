@@ -3,7 +3,7 @@ import { type PendingTransaction, type StepMachine, type StepReply, toSteps } fr
 
 /**
  * Tries once to remove an overdue record from its bucket (rule "recovery" in docs/internals/transactions.md).
- * It is safe at any time, even while the coordinator is running. It never tells another bucket to commit.
+ * It is safe at any time, even while the coordinator is running. It sends no commit to another bucket.
  */
 export function* recover({ id, startedAt, bucket, buckets, state }: PendingTransaction): StepMachine {
   if (state === 'committed') {

@@ -1,0 +1,107 @@
+import { expect, test } from '@jest/globals';
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { BUCKET } from '../../../simulator/world.js';
+import type { BucketName } from '../../../src/model/base/ids.js';
+import type { LeaderCommand } from '../../../src/model/consensus/leader-command-types.js';
+import type { TransactionPart } from '../../../src/model/transactions/transaction-types.js';
+import { getRaftGroup, LeaderCluster } from './cluster.js';
+
+const LOCKED = { code: 'KEY_LOCKED' };
+const ABORTED = { code: 'TRANSACTION_ABORTED' };
+const PREPARED = { verdict: { rows: expect.any(Array) } };
+
+const prepare = (id: string, part: Partial<TransactionPart>, startedAt = 1): LeaderCommand => ({
+  do: 'prepare',
+  header: { id, startedAt, buckets: [BUCKET, 'other' as BucketName] },
+  checks: [],
+  ops: [],
+  ...part,
+});
+const set = (key: string, value = '1'): Partial<TransactionPart> => ({ ops: [{ key, value }] });
+
+/** Starts one voter. */
+function start(): { cluster: LeaderCluster; peer: SimPeer; run: (command: LeaderCommand) => unknown } {
+  const cluster = new LeaderCluster(1);
+  const peer = cluster.add([0]);
+  cluster.within(2_000, () => cluster.leaders.length > 0);
+  return { cluster, peer, run: (command) => cluster.execute(peer, command) };
+}
+
+test('every kind of write fails on a locked key, even one that would change nothing', () => {
+  const { run } = start();
+  run(prepare('t', { ...set('written'), checks: [{ key: 'checked', version: null }] }));
+  const changes = [{ value: null }, { increment: 1 }, { touch: true }, { members: [], areIn: true }] as const;
+  for (const key of ['written', 'checked'])
+    for (const change of changes)
+      expect(run({ do: 'write', ops: [{ key, ...change }], leaderOnlyAck: false })).toMatchObject(LOCKED);
+  expect(run(prepare('u', { checks: [{ key: 'checked', version: null }] }))).toMatchObject(PREPARED);
+  run({ do: 'finish', id: 't', commit: false });
+  expect(run(prepare('v', set('checked')))).toMatchObject(LOCKED);
+  expect(run(prepare('v', set('written')))).toMatchObject(PREPARED);
+});
+
+test('a prepare refuses what a commit could not write, and locks nothing', () => {
+  const { run, peer } = start();
+  expect(run(prepare('t', set('\ud800')))).toMatchObject({ code: 'KEY_INVALID' });
+  const reserved = { checks: [{ key: '\0leader', version: null }] };
+  expect(run(prepare('t', reserved))).toMatchObject({ code: 'KEY_INVALID' });
+  const large = JSON.stringify('x'.repeat(2 ** 20 - 2));
+  expect(run(prepare('t', set('a', large)))).toMatchObject({ code: 'VALUE_TOO_LARGE' });
+  expect(run(prepare('t', set('a'), 2 ** 50))).toMatchObject({ code: 'CLOCK_DRIFT' });
+  expect(getRaftGroup(peer).transactions).toEqual([]);
+  expect(run(prepare('t', set('a')))).toMatchObject(PREPARED);
+});
+
+test('a read waits for the locks that it found, but not for later ones', () => {
+  const { cluster, peer, run } = start();
+  run(prepare('first', set('a')));
+  let result: unknown;
+  cluster.send(peer, { do: 'read' }, (outcome) => (result = outcome));
+  run(prepare('second', set('b')));
+  expect(run({ do: 'read', keys: ['c'] })).toEqual({});
+  expect(result).toBeUndefined();
+  run({ do: 'finish', id: 'first', commit: true });
+  cluster.within(100);
+  expect(result).toEqual({});
+});
+
+test('the decider refuses a late prepare, even after the fence has dropped its id', () => {
+  const { run } = start();
+  for (let i = 1; i <= 66; i++) run({ do: 'resolve', id: `t${i}`, startedAt: i });
+  for (const i of [1, 2, 3, 66]) expect(run(prepare(`t${i}`, set('a'), i))).toMatchObject(ABORTED);
+  expect(run(prepare('new', set('a'), 3))).toMatchObject(PREPARED);
+});
+
+test('a retry waits for the prepared attempt, and a plain write cannot reuse its idempotency key', () => {
+  const { cluster, peer, run } = start();
+  const idempotency = { key: 'once', fingerprint: 'f' };
+  const part = { ops: [{ key: 'n', increment: 5 }], idempotency };
+  const verdict = { rows: [{ found: false, sum: 5 }] };
+  const ops = [{ key: 'x', value: '1', idempotencyKey: 'once' }];
+  expect(run(prepare('first', part))).toEqual({ verdict });
+  let retried: unknown;
+  cluster.send(peer, prepare('second', part), (outcome) => (retried = outcome));
+  expect(run({ do: 'write', ops, leaderOnlyAck: false })).toMatchObject(LOCKED);
+  run({ do: 'decide', id: 'first', verdict, idempotency });
+  cluster.within(100);
+  expect(retried).toEqual({ verdict, replayOf: 'first' });
+  expect(run({ do: 'write', ops, leaderOnlyAck: false })).toMatchObject({ code: 'ARGUMENT_INVALID' });
+});
+
+test('a lazy finish shares its round with the next request', () => {
+  const { cluster, peer, run } = start();
+  run(prepare('t', set('a')));
+  cluster.within(20);
+  const { flushes } = peer.replica.core;
+  cluster.send(peer, { do: 'finish', id: 't', commit: true, lazy: true });
+  expect(run(prepare('u', set('a')))).toMatchObject(PREPARED);
+  expect(peer.replica.core.flushes - flushes).toBe(1);
+});
+
+test('a bucket holds at most 1,000 records', () => {
+  const { cluster, peer, run } = start();
+  for (let i = 0; i < 1_000; i++) cluster.send(peer, prepare(`t${i}`, set(`k${i}`)));
+  expect(run(prepare('extra', set('a')))).toMatchObject({ code: 'OVERLOADED' });
+  run({ do: 'finish', id: 't7', commit: false });
+  expect(run(prepare('extra', set('a')))).toMatchObject(PREPARED);
+});
