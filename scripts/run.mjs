@@ -11,6 +11,10 @@ const PROGRAMS = {
     core: ['dist/bench/main.js', 'writes, latency and catch-up, compared with a plain flooding peer'],
     gossip: ['dist/bench/gossip/main.js', 'broadcast among 1,000 and 10,000 simulated peers'],
     leader: ['dist/bench/leader/main.js', 'a leader bucket, compared with etcd'],
+    transactions: [
+      'dist/bench/transactions/main.js',
+      'a commit in two buckets, compared with a commit in one',
+    ],
     adapter: ['dist/bench/adapter/main.js', 'the Socket.IO adapter, compared with the Redis adapter'],
     security: ['dist/bench/security/main.js', 'a cluster with security on, compared with security off'],
     sessions: ['dist/bench/sessions/main.js', 'session reads, compared with connect-redis'],
@@ -35,6 +39,10 @@ const PROGRAMS = {
     leader: [
       'dist/test/torture/leader/main.js',
       'five real voters under faults, checked for linearizability',
+    ],
+    transactions: [
+      'dist/test/torture/transactions/main.js',
+      'bank transfers across three buckets, under faults',
     ],
     client: [
       'dist/test/torture/client/main.js',

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { join } from 'node:path';
 import { WebSocket } from 'ws';
 import type { ConfigInput } from '../../src/index.js';
 import { eventually } from '../../test/tools/eventually.js';
@@ -15,15 +16,26 @@ import {
 /** Socket.IO packet prefixes. */
 const [PING, PONG, CONNECT, EVENT, ACK] = ['2', '3', '40', '42', '43'];
 
+export interface RumeurConnection extends LeaderConnection {
+  /** Sends an event. `args` is the JSON of its name and its arguments, separated by commas. */
+  call(args: string): Promise<Buffer>;
+}
+
+export interface RumeurSystem extends SystemUnderTest {
+  connect(): Promise<RumeurConnection>;
+}
+
 /**
  * Starts three peers with default settings, with their data under `parent`.
  * @param profile A directory for CPU profiles.
+ * @param checkout The built checkout that the peers run. Default: this one.
  */
 export async function startRumeur(
   buckets: ConfigInput['buckets'],
   parent: string,
   profile?: string,
-): Promise<SystemUnderTest> {
+  checkout?: string,
+): Promise<RumeurSystem> {
   const cluster = new Cluster(parent);
   const ports = await findFreePorts(3);
   const peers = ports.map((port, i) =>
@@ -37,6 +49,7 @@ export async function startRumeur(
   try {
     if (profile !== undefined)
       for (const peer of peers) peer.flags = ['--cpu-prof', `--cpu-prof-dir=${profile}`];
+    if (checkout !== undefined) for (const peer of peers) peer.build = join(checkout, 'cli.js');
     await Promise.all(peers.map((peer) => peer.start()));
     await Promise.all(peers.map((peer) => peer.connected(2)));
     const port = await eventually('one peer leads all leader buckets', async () => {
@@ -55,7 +68,7 @@ export async function startRumeur(
 }
 
 /** Connects over Socket.IO. Packets are encoded by hand, like the gRPC frames for etcd. */
-async function connectTo(port: number): Promise<LeaderConnection> {
+async function connectTo(port: number): Promise<RumeurConnection> {
   const tcp = connect(port, '127.0.0.1');
   const socket = new WebSocket(`ws://127.0.0.1:${port}/socket.io/?EIO=4&transport=websocket`, {
     createConnection: () => tcp,
@@ -81,6 +94,7 @@ async function connectTo(port: number): Promise<LeaderConnection> {
     return new Promise((resolve, reject) => waiting.set(calls, { resolve, reject }));
   };
   return {
+    call,
     set: (key, json) => call(`"set","${key}",${json}`),
     get: (key) => call(`"get","${key}",{"consistency":"linearizable"}`),
     close: () => socket.terminate(),

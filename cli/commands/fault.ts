@@ -8,24 +8,26 @@ import { print } from '../output.js';
 import { LEADER_BUCKET } from '../demo/playground/topology.js';
 
 const LINK_FAULTS = ['cut', 'slow', 'heal'];
-const PEER_FAULTS = ['stop', 'kill', 'start'];
+const PEER_FAULTS = ['stop', 'kill', 'start', 'kill-in-commit'];
 
 export const command: CommandModule = {
   usage: {
     arguments: [
-      ['<action>', 'cut, slow or heal links; stop, kill or start a peer'],
+      ['<action>', 'cut, slow or heal links; stop, kill, kill-in-commit or start a peer'],
       ['[peer]', `a peer name, or "leader" for the current leader of the bucket ${LEADER_BUCKET}`],
       ['[other]', 'the other end of a link'],
     ],
     options: [['--by <time>', 'for slow: the delay added to each message, up to 2s (default: 100ms)']],
     details: `Name two peers to affect the link between them, one peer to affect all its links, or none to affect all
-      links. heal removes both cuts and delays. kill sends SIGKILL. Any peer of a demo accepts this command,
+      links. heal removes both cuts and delays. kill sends SIGKILL. kill-in-commit sends it between the two
+      phases of the next transaction that the peer coordinates across buckets. Any peer of a demo accepts this command,
       even a partitioned one. Peers outside a demo reject it. Prints the faults that are active afterwards.`,
     examples: [
       'config1 fault cut peer3',
       'config1 fault slow peer1 peer2 --by 500ms',
       'config1 fault heal',
       'config1 fault kill leader',
+      'config1 fault kill-in-commit peer2',
     ],
   },
 
@@ -99,7 +101,9 @@ function formatTopology({ peers, links }: DemoTopology): string {
   const faults = new Map<string, string[]>();
   const add = (fault: string, target: string): unknown =>
     faults.set(fault, [...(faults.get(fault) ?? []), target]);
-  for (const { name, state } of peers) if (state !== 'running') add(state, name);
+  for (const { name, state, killInCommit } of peers)
+    if (state !== 'running') add(state, name);
+    else if (killInCommit) add('kill in commit', name);
   for (const { ends, cut, delayMs } of links)
     if (cut || delayMs > 0) add(cut ? 'cut' : `${delayMs} ms slower`, ends.join('-'));
   return [...faults].map(([fault, all]) => `${fault}: ${all.join(', ')}`).join('; ') || 'no active faults';

@@ -13,7 +13,7 @@ function buildFaultSchema() {
   return z.discriminatedUnion('do', [
     z.strictObject({ do: z.enum(['cut', 'heal']), links }),
     z.strictObject({ do: z.enum(['slow']), links, delayMs: z.int().min(0).max(MAX_DELAY_MS) }),
-    z.strictObject({ do: z.enum(['stop', 'kill', 'start']), peer: z.string() }),
+    z.strictObject({ do: z.enum(['stop', 'kill', 'start', 'kill-in-commit']), peer: z.string() }),
   ]);
 }
 
@@ -23,9 +23,9 @@ export type Fault = Infer<ReturnType<typeof buildFaultSchema>>;
 export const FAULT = defineArgument({
   name: 'fault',
   description:
-    '`cut`, `heal` or `slow` (by `delayMs`) the given `links`, or all links by default; or `stop`, `kill` or `start` the given `peer`',
+    '`cut`, `heal` or `slow` (by `delayMs`) the given `links`, or all links by default; or `stop`, `kill` or `start` the given `peer`; or `kill-in-commit`, which kills it between the two phases of the next transaction that it coordinates',
   example: { do: 'cut', links: [['peer1', 'peer2']] },
   schema: buildFaultSchema,
   expected: 'a valid fault',
-  hint: `for a link fault, set "do" to "cut", "heal" or "slow", and optionally set "links", such as [["peer1", "peer2"]]. The "slow" fault also needs "delayMs" (at most ${MAX_DELAY_MS}). For a peer fault, set "do" to "stop", "kill" or "start", and set "peer"`,
+  hint: `for a link fault, set "do" to "cut", "heal" or "slow", and optionally set "links", such as [["peer1", "peer2"]]. The "slow" fault also needs "delayMs" (at most ${MAX_DELAY_MS}). For a peer fault, set "do" to "stop", "kill", "kill-in-commit" or "start", and set "peer"`,
 });

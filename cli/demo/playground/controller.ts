@@ -74,7 +74,7 @@ export class PlaygroundController {
   }
 
   get #topology(): DemoTopology {
-    return { peers: this.peers.map(({ name, url, state }) => ({ name, url, state })), links: this.#links };
+    return { peers: this.peers.map((peer) => peer.describe()), links: this.#links };
   }
 
   get #running(): ManagedPeer[] {
@@ -112,6 +112,7 @@ export class PlaygroundController {
           hint: 'start another peer first, or end the demo with Ctrl-C',
         },
       );
+    if (fault.do === 'kill-in-commit') return peer.killInCommit();
     const state = fault.do === 'kill' ? 'killed' : 'stopped';
     if (peer.name === receiver) {
       peer.state = state;

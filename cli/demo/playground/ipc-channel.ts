@@ -12,6 +12,8 @@ export const START_TIMEOUT_MS = 60_000;
 export interface PeerCalls {
   open(options: { config: ConfigInput; urls: readonly string[]; delays: LinkDelays }): Promise<void>;
   setDelays(delays: LinkDelays): void;
+  /** Makes the peer kill itself when it has prepared a transaction and has not yet sent the decision. */
+  killInCommit(nothing: null): void;
   report(traced: readonly TracedWrite[]): string | undefined;
 }
 

@@ -12,13 +12,14 @@ import type { LinkDelays } from './faulty-transport.js';
 const CALL_TIMEOUT_MS = 1000;
 
 /** The controller's handle to one playground peer. The peer keeps its port and data across restarts. */
-export class ManagedPeer implements DemoPeer {
+export class ManagedPeer {
   readonly name: string;
   readonly url: string;
   state: DemoPeer['state'] = 'stopped';
   readonly #config: PeerPlan['config'];
   readonly #controller: ControllerCalls;
   readonly #process: DemoProcess;
+  #diesInCommit = false;
   #channel: IpcChannel<ControllerCalls, PeerCalls> | undefined;
 
   constructor(
@@ -40,6 +41,7 @@ export class ManagedPeer implements DemoPeer {
         if (!line.includes('"event":"member-down"')) printDiagnostic(`${name} | ${formatLogLine(line)}`);
       },
       onExit: ({ code, description }, isExpected) => {
+        this.#diesInCommit = false;
         if (isExpected || this.state !== 'running') return;
         this.state = code === 0 ? 'stopped' : 'killed';
         printDiagnostic(`${name} ${description}`);
@@ -50,6 +52,11 @@ export class ManagedPeer implements DemoPeer {
 
   get pid(): number | undefined {
     return this.#process.child?.pid;
+  }
+
+  describe(): DemoPeer {
+    const { name, url, state } = this;
+    return { name, url, state, ...(this.#diesInCommit && { killInCommit: true }) };
   }
 
   /** @throws RumeurError if the peer cannot be opened */
@@ -74,6 +81,12 @@ export class ManagedPeer implements DemoPeer {
   async stop(state: 'stopped' | 'killed'): Promise<void> {
     this.state = state;
     await this.#process.stop(state === 'killed' ? 'SIGKILL' : 'SIGTERM');
+  }
+
+  /** Makes the running peer die between the two phases of its next transaction. A restart cancels this. */
+  async killInCommit(): Promise<void> {
+    this.#diesInCommit = true;
+    await this.#channel?.call('killInCommit', null, CALL_TIMEOUT_MS).catch(ignoreUnreachable);
   }
 
   /**

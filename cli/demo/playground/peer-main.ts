@@ -8,6 +8,7 @@ import { LinkFaults } from './faulty-transport.js';
 
 const faults = new LinkFaults();
 let node: PeerNode | undefined;
+let shouldDieInCommit = false;
 
 const channel: IpcChannel<PeerCalls, ControllerCalls> = new IpcChannel<PeerCalls, ControllerCalls>(
   process,
@@ -21,10 +22,17 @@ const channel: IpcChannel<PeerCalls, ControllerCalls> = new IpcChannel<PeerCalls
           urls,
           injectFault: (fault) => channel.call('injectFault', fault, START_TIMEOUT_MS),
           gather: (traced) => channel.call('gather', traced, START_TIMEOUT_MS),
+          beforeDecision() {
+            if (shouldDieInCommit) process.kill(process.pid, 'SIGKILL');
+            return undefined;
+          },
         },
       });
     },
     setDelays: (delays) => faults.set(delays),
+    killInCommit() {
+      shouldDieInCommit = true;
+    },
     report: (traced) => node?.services.diagnostics.monitor.nodeSummary({ traced }),
   },
 );

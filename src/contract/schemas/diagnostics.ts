@@ -178,6 +178,8 @@ const demoPeer = z.object({
   url: text,
   /** `stopped` is an orderly shutdown. `killed` is any other exit, such as `kill -9`. */
   state: z.enum(['starting', 'running', 'stopped', 'killed']),
+  /** Present if the peer will be killed between the two phases of the next transaction that it coordinates. */
+  killInCommit: z.literal(true).exactOptional(),
 });
 /** A peer process in a demo cluster. */
 export type DemoPeer = Infer<typeof demoPeer>;

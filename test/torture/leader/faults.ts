@@ -53,6 +53,7 @@ export class VoterFaultInjector {
   readonly #random: Random;
   readonly #record: (line: object) => void;
   #deck: string[] = [];
+  #injected = 0;
 
   constructor(voters: VoterCluster, random: Random, record: (line: object) => void) {
     this.#voters = voters;
@@ -71,25 +72,34 @@ export class VoterFaultInjector {
       await this.#heal();
       await this.#wait(CALM_MS);
     }
-    for (const { clock } of this.#voters.all) clock.set('+0');
+    for (const { clock } of this.#voters.all) clock?.set('+0');
   }
 
   async #inject(): Promise<void> {
     if (this.#deck.length === 0) this.#random.shuffle((this.#deck = [...DECK]));
     const kind = this.#deck.pop() as string;
-    // Before each fault, make the clock of one voter jump. That clock stays wrong until its next jump, so
-    // every fault happens while at least one clock is wrong.
-    const seconds = Math.round(DAY_S ** this.#random.float());
-    this.#pickVictim('clock jumped').clock.set(`${this.#random.pick(['+', '-'])}${seconds}`);
+    if (this.#voters.all.some(({ clock }) => clock)) this.#jumpClock();
     const victim = this.#pickVictim(kind);
     const others = this.#voters.all.filter((voter) => voter !== victim);
     this.#random.shuffle(others);
     await FAULTS[kind]?.(this.#voters, victim, others);
+    this.#injected++;
     await this.#wait(FAULT_MS);
   }
 
+  /**
+   * Makes the clock of one voter jump. That clock stays wrong until its next jump, so every fault happens
+   * while at least one clock is wrong.
+   */
+  #jumpClock(): void {
+    const seconds = Math.round(DAY_S ** this.#random.float());
+    this.#pickVictim('clock jumped').clock?.set(`${this.#random.pick(['+', '-'])}${seconds}`);
+  }
+
   #pickVictim(fault: string): VoterProcess {
-    const leader = this.#voters.elections.at(-1)?.voter;
+    const leaders = [...new Map(this.#voters.elections.map(({ bucket, voter }) => [bucket, voter])).values()];
+    // Aim at the leader of each bucket in turn.
+    const leader = leaders[this.#injected % leaders.length];
     const follower = this.#random.pick(this.#voters.all.filter((voter) => voter !== leader));
     const victim = (this.#random.float() < AT_LEADER ? leader : follower) as VoterProcess;
     this.kinds.add(fault);

@@ -1,20 +1,13 @@
-import { rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { Random } from '../../../src/model/base/random.js';
 import { LeaderClients, type KeyHistory, OUTCOMES } from './clients.js';
 import { VoterFaultInjector } from './faults.js';
 import { isLinearizable } from './linearizable.js';
 import { ANOMALIES } from './anomalies.js';
-import { VoterCluster } from './voters.js';
+import { checkLogs, keepEvidence, type ReportLine } from './report.js';
+import { VOTER_COUNT, VoterCluster } from './voters.js';
 
 /** The maximum number of keys into which each kind of anomaly is injected. */
 const MAX_ANOMALIES = 50;
-
-/** One line of the result. */
-export interface ReportLine {
-  readonly text: string;
-  readonly isWrong?: boolean;
-}
 
 /**
  * Runs the test on five voters. If the test fails, their data, logs and history are kept for debugging.
@@ -23,7 +16,10 @@ export interface ReportLine {
 export async function torture(minutes: number, seed: number, signal?: AbortSignal): Promise<ReportLine[]> {
   const history: string[] = [];
   const record = (line: object): unknown => history.push(JSON.stringify(line));
-  const voters = new VoterCluster();
+  const voters = new VoterCluster({
+    configure: (index) => ({ buckets: { default: { policy: 'leader', forward: index < VOTER_COUNT - 1 } } }),
+    hasFakeClocks: true,
+  });
   const faults = new VoterFaultInjector(voters, Random.fromNumber(2 * seed), record);
   const clients = new LeaderClients(Random.fromNumber(2 * seed + 1), record);
   const ending = await runLoad({ voters, faults, clients }, minutes, signal)
@@ -41,13 +37,7 @@ export async function torture(minutes: number, seed: number, signal?: AbortSigna
     ...checkHistory(clients.keys),
     ending,
   ];
-  const { folder, peers } = voters.cluster;
-  if (findings.some(({ isWrong }) => isWrong)) {
-    writeFileSync(join(folder, 'history.ndjson'), history.join('\n'));
-    for (const { name, log } of peers) writeFileSync(join(folder, `${name}.log`), log);
-    findings.push({ text: `history, logs and data are in ${folder}` });
-  } else rmSync(folder, { recursive: true });
-  return findings;
+  return [...findings, ...keepEvidence(voters, findings, history)];
 }
 
 async function runLoad(
@@ -73,18 +63,6 @@ async function runLoad(
   return {
     text: 'every key was read at every peer, all peers converged, and no link bypasses the proxies',
   };
-}
-
-function checkLogs({ elections, all }: VoterCluster): ReportLine[] {
-  const terms = new Set(elections.map(({ term }) => term)).size;
-  const errors = all.flatMap(({ peer }) => peer.log.match(/^\{"level":[56]0.*/gm) ?? []);
-  return [
-    {
-      text: `terms ${elections.at(-1)?.term ?? 0}: ${elections.length} leaders in ${terms} of them`,
-      isWrong: terms !== elections.length,
-    },
-    { text: `errors in the logs ${errors.length} ${errors[0] ?? ''}`.trim(), isWrong: errors.length > 0 },
-  ];
 }
 
 function checkHistory(keys: readonly KeyHistory[]): ReportLine[] {

@@ -8,7 +8,7 @@ import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { FakeClock } from '../clock/fake-clock.js';
 
-const COUNT = 5;
+export const VOTER_COUNT = 5;
 const MAX_BACKOFF_MS = 500;
 /** Short timeouts. They make links close during the longer partitions, and reopen quickly afterwards. */
 const GOSSIP: ConfigInput['gossip'] = {
@@ -21,19 +21,38 @@ const GOSSIP: ConfigInput['gossip'] = {
 
 export interface VoterProcess {
   readonly peer: TestPeer;
-  readonly clock: FakeClock;
+  /** Absent if the voter uses the real clock. */
+  readonly clock: FakeClock | undefined;
   readonly port: number;
   /** The proxies through which this voter dials the other voters, keyed by the port of the target voter. */
   readonly proxies: ReadonlyMap<number, Proxy>;
 }
 
-/** Five real voters. Each has its own clock, and its own proxy to each other voter. */
+export interface VoterOptions {
+  /** Returns the buckets and other settings of the voter with this index. */
+  readonly configure: (index: number) => ConfigInput;
+  /** Whether each voter has a wall clock that can jump. This needs faketime. */
+  readonly hasFakeClocks: boolean;
+}
+
+interface LoggedElection {
+  readonly voter: VoterProcess;
+  readonly bucket: string;
+  readonly term: number;
+}
+
+/** Five real voters. Each has its own proxy to each other voter. */
 export class VoterCluster {
   readonly cluster = new Cluster();
   readonly all: VoterProcess[] = [];
+  readonly #options: VoterOptions;
+
+  constructor(options: VoterOptions) {
+    this.#options = options;
+  }
 
   async open(): Promise<void> {
-    const ports = await findFreePorts(COUNT);
+    const ports = await findFreePorts(VOTER_COUNT);
     for (const [i, port] of ports.entries()) {
       const proxies = new Map<number, Proxy>();
       for (const other of ports) if (other !== port) proxies.set(other, await Proxy.to(other));
@@ -42,11 +61,13 @@ export class VoterCluster {
         // Voters also dial advertised addresses. Advertise a dead port, so that no link bypasses the proxies.
         advertise: `http://127.0.0.1:${i + 1}`,
         peers: [...proxies.values()].map((proxy) => proxy.port),
-        buckets: { default: { policy: 'leader', forward: i < COUNT - 1 } },
         gossip: GOSSIP,
+        ...this.#options.configure(i),
       });
-      const clock = new FakeClock(join(this.cluster.folder, `v${i}.clock`));
-      peer.env = clock.environment;
+      const clock = this.#options.hasFakeClocks
+        ? new FakeClock(join(this.cluster.folder, `v${i}.clock`))
+        : undefined;
+      if (clock) peer.env = clock.environment;
       this.all.push({ peer, clock, port, proxies });
     }
     await Promise.all(this.all.map((voter) => this.start(voter)));
@@ -56,19 +77,22 @@ export class VoterCluster {
   async start({ peer, clock, port }: VoterProcess): Promise<void> {
     await peer.start();
     peer.url = `http://127.0.0.1:${port}`;
-    clock.watch(peer.pid);
+    clock?.watch(peer.pid);
   }
 
   /**
    * The elections in term order. They are parsed from the logs, which also works for paused or dead peers.
    */
-  get elections(): { readonly voter: VoterProcess; readonly term: number }[] {
+  get elections(): LoggedElection[] {
     return this.all
       .flatMap((voter) =>
-        [...voter.peer.log.matchAll(/"elected".* in term (\d+)"/g)].map(([, term]) => ({
-          voter,
-          term: Number(term),
-        })),
+        [...voter.peer.log.matchAll(/"elected".* bucket '(.+)' in term (\d+)"/g)].map(
+          ([, bucket = '', term]) => ({
+            voter,
+            bucket,
+            term: Number(term),
+          }),
+        ),
       )
       .sort((a, b) => a.term - b.term);
   }
@@ -95,7 +119,7 @@ export class VoterCluster {
   }
 
   async waitUntilConnected(): Promise<void> {
-    for (const { peer } of this.all) await peer.connected(COUNT - 1);
+    for (const { peer } of this.all) await peer.connected(VOTER_COUNT - 1);
     for (const { peer } of this.all)
       await eventually(`${peer.name} reads at the leader`, () =>
         peer.value('keys', { consistency: 'linearizable', limit: 1 }),
@@ -117,7 +141,7 @@ export class VoterCluster {
   async close(): Promise<void> {
     for (const { peer, clock, proxies } of this.all) {
       await peer.kill();
-      clock.close();
+      clock?.close();
       for (const proxy of proxies.values()) await proxy.close();
     }
   }

@@ -1,0 +1,42 @@
+import { expect, test } from '@jest/globals';
+import { ACCOUNTS, type BankTransfer, checkLedger, OPENING_BALANCE, TOTAL } from './ledger.js';
+
+const [from, to] = [
+  { bucket: 'eu', key: 'eu-1' },
+  { bucket: 'us', key: 'us-1' },
+];
+
+/** Checks a run in which transfer `a` was correct, and transfer `b` was applied as often as given. */
+function isWrong(outcome: BankTransfer['outcome'], debits: number, credits: number, lost = 0, total = TOTAL) {
+  const values = new Map([
+    ...ACCOUNTS.map(({ key }) => [key, OPENING_BALANCE] as const),
+    ...Object.entries({ 'a:debit': 1, 'a:credit': 1, 'b:debit': debits, 'b:credit': credits }),
+    [from.key, OPENING_BALANCE - 5 - 7 * debits],
+    [to.key, OPENING_BALANCE + 5 + 7 * credits - lost],
+  ]);
+  const transfers: BankTransfer[] = [
+    { id: 'a', from, to, amount: 5, outcome: 'acknowledged' },
+    { id: 'b', from, to, amount: 7, outcome },
+  ];
+  return checkLedger({ transfers, totals: [TOTAL, total], values }).some((line) => line.isWrong);
+}
+
+test.each([
+  ['acknowledged', 1],
+  ['rejected', 0],
+  ['unknown', 0],
+  ['unknown', 1],
+] as const)('accepts a transfer that is %s and applied %d times', (outcome, count) => {
+  expect(isWrong(outcome, count, count)).toBe(false);
+});
+
+test.each<[string, Parameters<typeof isWrong>]>([
+  ['a lost transfer', ['acknowledged', 0, 0]],
+  ['a repeated transfer', ['acknowledged', 2, 2]],
+  ['a rejected transfer that was applied', ['rejected', 1, 1]],
+  ['half a transfer', ['unknown', 1, 0]],
+  ['a lost update of a balance', ['acknowledged', 1, 1, 5]],
+  ['a read with another total', ['acknowledged', 1, 1, 0, TOTAL - 7]],
+])('detects %s', (_, run) => {
+  expect(isWrong(...run)).toBe(true);
+});
