@@ -44,8 +44,8 @@ export class BankCluster extends VoterCluster {
         );
       await eventually(`${bucket} has all its voters`, hasAllVoters, WAIT);
       for (const { peer } of this.all) {
-        const read = async (): Promise<boolean> =>
-          (await peer.call('has', 'absent', { bucket, consistency: 'linearizable' })).ok;
+        const read = (): Promise<unknown> =>
+          peer.value('keys', { bucket, consistency: 'linearizable', limit: 1 });
         await eventually(`${peer.name} reads ${bucket}`, read, WAIT);
       }
     }
