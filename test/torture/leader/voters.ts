@@ -30,7 +30,7 @@ export interface VoterProcess {
 
 export interface VoterOptions {
   /** Returns the buckets and other settings of the voter with this index. */
-  readonly configure: (index: number) => ConfigInput;
+  readonly configure: (index: number) => Pick<ConfigInput, 'buckets' | 'labels' | 'leader'>;
   /** Whether each voter has a wall clock that can jump. This needs faketime. */
   readonly hasFakeClocks: boolean;
 }

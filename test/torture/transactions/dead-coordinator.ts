@@ -11,7 +11,7 @@ import { BUCKETS } from './ledger.js';
 
 /** Each key has its own stream of transactions, so one kill interrupts them at different steps. */
 const KEYS = ['probe-1', 'probe-2', 'probe-3', 'probe-4'];
-const LOAD_MS = [50, 250] as const;
+const LOAD_MS = [0, 100] as const;
 const POLL = { withinMs: 30_000, everyMs: 50 };
 
 export interface CoordinatorKill {
@@ -31,7 +31,9 @@ export async function killCoordinator(cluster: BankCluster, random: Random): Pro
   const victim = random.pick(cluster.all) as VoterProcess;
   const { peer: survivor } = random.pick(cluster.all.filter((voter) => voter !== victim)) as VoterProcess;
   const socket = await victim.peer.socket();
-  const streams = KEYS.map((key) => commitUntilClosed(socket, key));
+  let commits = 0;
+  const streams = KEYS.map((key) => commitUntilClosed(socket, key, () => commits++));
+  await eventually(`${victim.peer.name} commits`, () => commits >= KEYS.length, POLL);
   await setTimeout(random.integer(...LOAD_MS));
   const killedAt = performance.now();
   // Send the signal first, because `kill` would close the client's connection before it.
@@ -53,10 +55,13 @@ export async function killCoordinator(cluster: BankCluster, random: Random): Pro
   return { usableAfterMs, leftLocks };
 }
 
-async function commitUntilClosed(socket: Socket, key: string): Promise<void> {
+async function commitUntilClosed(socket: Socket, key: string, onCommit: () => void): Promise<void> {
   const items = BUCKETS.map((bucket) => ({ bucket, key, incr: 1 }));
-  // The call rejects when the connection closes.
-  while (socket.connected) await (socket.emitWithAck('txn', items) as Promise<Ack>).catch(() => undefined);
+  while (socket.connected) {
+    // The call rejects when the connection closes.
+    const ack = await (socket.emitWithAck('txn', items) as Promise<Ack>).catch(() => undefined);
+    if (ack?.ok) onCommit();
+  }
 }
 
 /**
