@@ -85,13 +85,22 @@ const shareErrors = {
   },
 };
 
-/** The CommonJS bundles replace `import()` with `require`, which cannot load a user's module by its URL. */
+/**
+ * The CommonJS bundles replace `import()` with `require`. That cannot load a user's module by its URL, and a
+ * user's bundler accepts a missing driver only if its `require` is inside a `try` block.
+ */
 const IMPORT_URL = 'function importUrl(url) { return import(url); }';
-const keepUrlImports = {
-  name: 'keep-url-imports',
+const DRIVER_IMPORT = /import\(('[^.'][^']*')\)(?=\s*\.catch)/g;
+const DRIVER_REQUIRE = `(async () => {
+  try { const driver = require($1); return { default: driver, ...driver }; } catch (error) { throw error; }
+})()`;
+const adaptConnectorImports = {
+  name: 'adapt-connector-imports',
   setup(bundler) {
     bundler.onLoad({ filter: /[\\/]src[\\/]connectors[\\/].*\.ts$/ }, ({ path }) => ({
-      contents: readFileSync(path, 'utf8').replaceAll('import(pathToFileURL(', 'importUrl(pathToFileURL('),
+      contents: readFileSync(path, 'utf8')
+        .replaceAll('import(pathToFileURL(', 'importUrl(pathToFileURL(')
+        .replace(DRIVER_IMPORT, DRIVER_REQUIRE),
       loader: 'ts',
     }));
   },
@@ -114,7 +123,7 @@ export async function bundleCommonJs(external) {
     format: 'cjs',
     platform: 'node',
     external,
-    plugins: [shareErrors, keepUrlImports],
+    plugins: [shareErrors, adaptConnectorImports],
     footer: { js: IMPORT_URL },
     ...COMPACT,
     metafile: true,

@@ -211,6 +211,11 @@ describe('the package', () => {
     }
   }, 60_000);
 
+  test('can be bundled from CommonJS without the optional drivers', async () => {
+    writeFileSync(join(project, 'required.cjs'), `require('rumeur'); require('rumeur/connectors');`);
+    await expect(bundle('required.cjs', join(folder, 'required.mjs'))).resolves.toBeDefined();
+  }, 60_000);
+
   test('forms a secure cluster, as a library and as a bundle', async () => {
     const [program, alone] = [join(project, 'secure.js'), join(folder, 'alone', 'secure.mjs')];
     writeFileSync(program, `import { Peer } from 'rumeur'; ${SECURE} console.log(await secure('imported'));`);

@@ -6,7 +6,7 @@ import { whenAborted } from '../../contract/abort.js';
 import { isByteArray } from '../../contract/bytes-value.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { RejectedRecord, Sink, SinkRecord, SinkSession } from '../sink.js';
-import { importDriver } from './import-driver.js';
+import { rejectMissingDriver } from './missing-driver.js';
 import type { NatsSinkOptions } from './options.js';
 import { readTargetUrl } from './target-url.js';
 
@@ -65,8 +65,8 @@ export function createNatsSink(options: NatsSinkOptions): Sink {
 }
 
 async function connectPublisher(options: NatsSinkOptions, session: SinkSession): Promise<NatsPublisher> {
-  const nats = await importDriver('@nats-io/transport-node', () => import('@nats-io/transport-node'));
-  const { jetstream } = await importDriver('@nats-io/jetstream', () => import('@nats-io/jetstream'));
+  const nats = await import('@nats-io/transport-node').catch(rejectMissingDriver('@nats-io/transport-node'));
+  const { jetstream } = await import('@nats-io/jetstream').catch(rejectMissingDriver('@nats-io/jetstream'));
   const url = await readTargetUrl(options, session, ['nats:', 'tls:']);
   const [user, pass] = [decodeURIComponent(url.username), decodeURIComponent(url.password)];
   const connection = await nats

@@ -7,7 +7,7 @@ import { addAbortListener } from 'node:events';
 import type { Client } from 'pg';
 import { assert, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { RecordKey, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
-import { importDriver } from './import-driver.js';
+import { rejectMissingDriver } from './missing-driver.js';
 import type { PostgresSinkOptions } from './options.js';
 import {
   buildStatements,
@@ -36,7 +36,7 @@ export class PostgresSink implements Sink {
 
   async open({ connector, fence, isTakeover, readSecret, signal }: SinkSession): Promise<string | undefined> {
     const { url, urlFile, table } = this.#options;
-    const { default: pg } = await importDriver('pg', () => import('pg'));
+    const { default: pg } = await import('pg').catch(rejectMissingDriver('pg'));
     const connectionString = urlFile === undefined ? url : await readSecret(urlFile);
     signal.throwIfAborted();
     try {

@@ -8,7 +8,7 @@ import { isByteArray } from '../../contract/bytes-value.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { isBucketName } from '../../model/base/ids.js';
 import type { RecordKey, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
-import { importDriver } from './import-driver.js';
+import { rejectMissingDriver } from './missing-driver.js';
 import type { RedisSinkOptions } from './options.js';
 import { readTargetUrl } from './target-url.js';
 
@@ -130,7 +130,7 @@ export class RedisSink implements Sink {
   }
 
   async #connect(session: SinkSession): Promise<void> {
-    const { createClient, RESP_TYPES } = await importDriver('redis', () => import('redis'));
+    const { createClient, RESP_TYPES } = await import('redis').catch(rejectMissingDriver('redis'));
     const url = await readTargetUrl(this.#options, session, ['redis:', 'rediss:']);
     session.signal.throwIfAborted();
     // The runner reconnects through `open`, because a restarted server may have an older checkpoint.
