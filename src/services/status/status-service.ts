@@ -129,14 +129,20 @@ export class StatusService {
    * would get right now, if any.
    */
   checkBucket(name: string): Pick<BucketStatus, 'leadership' | 'writeError'> {
-    const { engine, consensus, wallClock } = this.#dependencies;
+    const { consensus, wallClock } = this.#dependencies;
     const state = consensus.buckets.get(name)?.state;
     const leadership = state && {
       ...state.leadership,
       ...summarizeTransactions(state.transactions, wallClock()),
     };
-    const writeError = engine.writeRefusal?.toBody() ?? engine.inspector.findWriteError(name, leadership);
+    const writeError = this.#findWriteError(name);
     return { ...(leadership && { leadership }), ...(writeError && { writeError }) };
+  }
+
+  #findWriteError(name: string): BucketStatus['writeError'] {
+    const { engine, consensus } = this.#dependencies;
+    const leadership = consensus.buckets.get(name)?.state.leadership;
+    return engine.writeRefusal?.toBody() ?? engine.inspector.findWriteError(name, leadership);
   }
 
   /** Like `health`, without the check of each bucket, which is too slow for the path of a request. */
@@ -147,7 +153,7 @@ export class StatusService {
   health(): Health {
     const { engine } = this.#dependencies;
     const [writeError] = [
-      ...engine.buckets().flatMap(({ name }) => this.checkBucket(name).writeError ?? []),
+      ...engine.buckets().flatMap(({ name }) => this.#findWriteError(name) ?? []),
       ...(this.describePlacement().bucketWarnings ?? []).flatMap((warning) => toWriteError(warning) ?? []),
     ];
     return { ...this.#checker.check(), writes: writeError && formatWriteError(writeError) };
