@@ -1,9 +1,11 @@
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { connect } from '../../src/client/connect.js';
 import { type Database, Peer, type Transaction } from '../../src/index.js';
 import { TEST_CLUSTER } from '../tools/cluster-name.js';
+import { eventually } from '../tools/eventually.js';
 import { cli } from '../tools/peer-process.js';
 import { getOutcomeCode } from '../tools/voters.js';
+import { holdCommands } from './steps.js';
 
 const eu = { bucket: 'eu' };
 const us = { bucket: 'us' };
@@ -16,10 +18,19 @@ const readAccounts = (): Promise<unknown[]> =>
   ]);
 
 beforeAll(async () => {
-  peer = await Peer.open({ cluster: TEST_CLUSTER, port: 0, storage: 'memory', log: { level: 'silent' } });
+  // With a long election timeout, recovery does not abort the transactions of a stalled process.
+  const leader = { electionTimeoutMs: 5000 };
+  peer = await Peer.open({
+    cluster: TEST_CLUSTER,
+    port: 0,
+    storage: 'memory',
+    log: { level: 'silent' },
+    leader,
+  });
   for (const name of ['eu', 'us']) await peer.createBucket(name, { policy: 'leader' });
 }, 60_000);
 afterAll(() => peer.close());
+afterEach(() => void jest.restoreAllMocks());
 beforeEach(async () => {
   await readAccounts();
   await Promise.all([peer.set('ada', 100, eu), peer.set('bob', 100, us)]);
@@ -184,6 +195,22 @@ describe.each<[string, () => Promise<Database>]>([
     expect(await readAccounts()).toEqual([101, 100]);
   });
 });
+
+test('status and the metrics show a transaction until it has finished', async () => {
+  const readPending = async () => (await peer.status()).buckets['us']?.leadership?.transactions;
+  const { reached, release } = holdCommands('decide', 'resolve');
+  const committed = peer.transaction(transfer, { timeoutMs: 50_000 });
+  await reached;
+  expect(await readPending()).toMatchObject({ pending: 1, lockedKeys: 1 });
+  const metrics = await (await fetch(`${peer.url}/metrics`)).text();
+  expect(metrics).toContain('rumeur_transactions_pending{bucket="us"} 1');
+  expect((await cli(['--url', peer.url, 'status'])).stdout).toContain(
+    'pending transactions: 1, locked keys: 1',
+  );
+  release();
+  await committed;
+  await eventually('no transaction is pending', async () => (await readPending()) === undefined);
+}, 60_000);
 
 test('the txn command keeps exact numbers, and reports failed checks and bad files', async () => {
   const txn = (input: string, ...more: string[]) => cli(['--url', peer.url, 'txn', '-', ...more], { input });
