@@ -9,6 +9,7 @@ import { checkString } from '../contract/key-value-validation.js';
 import { RumeurError } from '../model/base/errors.js';
 import type { ClusterDatabase, EndpointOptions } from './cluster/options.js';
 import { isRecord } from './connection-errors.js';
+import type * as OnDemand from './on-demand.js';
 import { createConnection, toDatabase } from './remote-database.js';
 import { RemoteInvoker } from './remote-invoker.js';
 
@@ -24,6 +25,8 @@ export type * from '../contract/types/buckets.js';
 const DEFAULT_TIMEOUT_MS = 10_000;
 const TLS_FIELDS = ['ca', 'cert', 'key', 'agent'];
 const LOOPBACK = /^http:\/\/(localhost|127(\.\d+){3}|\[::1\]):/;
+
+const loadOnDemand = (): Promise<typeof OnDemand> => import('./on-demand.js');
 
 /** The options of `connect`. */
 export interface ConnectOptions {
@@ -103,11 +106,11 @@ export async function connect(
     );
     const invoker = new RemoteInvoker(connection, timeoutMs);
     await invoker.open();
-    return toDatabase(invoker);
+    return toDatabase(invoker, loadOnDemand);
   }
   const { endpoints, balance, discover, zone, ...options } = { ...given, ...target };
   const timeoutMs = checkOptions(options, 'endpoints, balance, discover, zone, ');
-  const { connectCluster } = await import('./on-demand.js');
+  const { connectCluster } = await loadOnDemand();
   return connectCluster(
     { endpoints, balance, discover, zone },
     {

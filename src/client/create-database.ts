@@ -10,12 +10,16 @@ import { createKeyValueStore } from './key-value.js';
 import { createLocks } from './locks/locks.js';
 import { SessionInvoker } from './sessions/session-invoker.js';
 import { createAtomicOperation } from './transactions/atomic-operation.js';
+import type { runTransaction } from './transactions/run-transaction.js';
 
 const PUBLISH: CallKind = { ...WRITE, isPinned: true };
 
 const toNothing = (): undefined => undefined;
 
-export function createDatabase(guard: CallGuard): Database {
+/** Loads the code of `Database.transaction`. The caller chooses the chunk that a bundler puts it in. */
+export type TransactionLoader = () => Promise<{ readonly runTransaction: typeof runTransaction }>;
+
+export function createDatabase(guard: CallGuard, loadTransactions: TransactionLoader): Database {
   const { invoker, lifetime } = guard;
   const session = invoker instanceof SessionInvoker ? invoker : undefined;
   const close = (): Promise<void> => {
@@ -28,7 +32,7 @@ export function createDatabase(guard: CallGuard): Database {
     locks: createLocks(guard),
     atomic: () => createAtomicOperation(guard),
     transaction: async (callback, options) =>
-      (await import('./on-demand.js')).runTransaction(guard, callback, options),
+      (await loadTransactions()).runTransaction(guard, callback, options),
     bucket<T>(name: string, { schema }: { readonly schema?: StandardSchema } = {}): Bucket<T> {
       checkString(name, 'the name of a bucket');
       if (schema !== undefined) checkSchema(schema);
@@ -50,7 +54,10 @@ export function createDatabase(guard: CallGuard): Database {
     // A `Peer` is not a session, and replaces this method.
     sessionToken: () => session?.token ?? '',
     session: (token) =>
-      createDatabase(new CallGuard(SessionInvoker.resume(invoker, token), new Lifetime(lifetime))),
+      createDatabase(
+        new CallGuard(SessionInvoker.resume(invoker, token), new Lifetime(lifetime)),
+        loadTransactions,
+      ),
     resetSession: () => session?.reset(),
     close,
     [Symbol.asyncDispose]: close,

@@ -8,7 +8,7 @@ import type { Database } from '../contract/database.js';
 import type { Invoker } from '../contract/invoker.js';
 import { CallGuard, Lifetime } from './close-and-abort-guard.js';
 import { Connection } from './connection.js';
-import { createDatabase } from './create-database.js';
+import { createDatabase, type TransactionLoader } from './create-database.js';
 import { EphemeralKeys } from './ephemeral-keys.js';
 import { SessionInvoker } from './sessions/session-invoker.js';
 
@@ -17,8 +17,11 @@ export interface ClientCredentials {
   readonly tls?: object | undefined;
 }
 
-export const toDatabase = (invoker: Invoker): Database =>
-  createDatabase(new CallGuard(new SessionInvoker(new EphemeralKeys(invoker)), new Lifetime()));
+export const toDatabase = (invoker: Invoker, loadTransactions: TransactionLoader): Database =>
+  createDatabase(
+    new CallGuard(new SessionInvoker(new EphemeralKeys(invoker)), new Lifetime()),
+    loadTransactions,
+  );
 
 /** Creates every connection of the library, to a single peer and to each endpoint of a cluster. */
 export function createConnection(

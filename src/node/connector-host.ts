@@ -1,7 +1,6 @@
 /** Runs the connectors of a peer's config, and reads the status of all connectors. It is loaded on demand. */
 import type { Logger } from 'pino';
 import { CallGuard, Lifetime } from '../client/close-and-abort-guard.js';
-import { createDatabase } from '../client/create-database.js';
 import type { Config } from '../config/config.js';
 import { type ConnectorDefinition, listConnectors, runConnector } from '../connectors/index.js';
 import { unlessAborted, waitAtMost } from '../contract/abort.js';
@@ -11,6 +10,7 @@ import type { ConnectorStatus } from '../contract/schemas/connectors.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { Dispatcher } from '../services/dispatcher.js';
 import { createLocalInvoker } from './local-invoker.js';
+import { createEmbeddedDatabase } from './embedded-database.js';
 
 /** A scrape or a cluster status waits this long for a state bucket that another peer holds. */
 const MAX_READ_MS = 1000;
@@ -22,7 +22,7 @@ const createInvoker = (dispatcher: Dispatcher): Invoker =>
 
 /** Returns `null` if the state bucket cannot be read in time. The bucket's own warnings give the reason. */
 export function readConnectors(dispatcher: Dispatcher): Promise<ConnectorStatus[] | null> {
-  const db = createDatabase(new CallGuard(createInvoker(dispatcher), new Lifetime()));
+  const db = createEmbeddedDatabase(new CallGuard(createInvoker(dispatcher), new Lifetime()));
   return listConnectors(db, { signal: AbortSignal.timeout(MAX_READ_MS) }).catch(() => null);
 }
 
@@ -48,7 +48,7 @@ export class ConnectorHost {
       this.#checkRole();
       return invoker.call(...args);
     };
-    this.#db = createDatabase(new CallGuard({ ...invoker, call }, new Lifetime()));
+    this.#db = createEmbeddedDatabase(new CallGuard({ ...invoker, call }, new Lifetime()));
     this.#runs = Object.entries(dependencies.config.connectors ?? {}).map(([name, definition]) =>
       this.#run(name, definition as ConnectorDefinition),
     );

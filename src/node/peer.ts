@@ -1,6 +1,5 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { CallGuard, Lifetime } from '../client/close-and-abort-guard.js';
-import { createDatabase } from '../client/create-database.js';
 import { createKeyReader } from '../client/key-value.js';
 import type { ConfigInput } from '../config/config.js';
 import { loadConfig } from '../config/load-config.js';
@@ -15,6 +14,7 @@ import { createLocalInvoker } from './local-invoker.js';
 import { PeerNode } from './composition-root.js';
 import type { AttachedServerConfig } from './attached-server-config.js';
 import { extractServer } from './split-open-options.js';
+import { createEmbeddedDatabase } from './embedded-database.js';
 
 /**
  * A peer in this process. It serves its port, gossips with other peers and stores its copy of the data.
@@ -117,7 +117,7 @@ function createPeer(node: PeerNode): Peer {
       return action().catch((thrown: unknown) => Promise.reject(toRumeurError(thrown)));
     });
   return {
-    ...createDatabase(guard),
+    ...createEmbeddedDatabase(guard),
     get id() {
       return services.cluster.peerId;
     },

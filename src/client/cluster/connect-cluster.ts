@@ -1,6 +1,7 @@
 /** The entry point of the cluster client. `connect` loads it only when it is given `endpoints`. */
 import { CLUSTER_HANDSHAKE } from '../../contract/client-handshake.js';
 import { createConnection, type ClientCredentials, toDatabase } from '../remote-database.js';
+import { runTransaction } from '../transactions/run-transaction.js';
 import { ClusterInvoker } from './cluster-invoker.js';
 import { EndpointPool, type PoolOptions } from './endpoint-pool.js';
 import {
@@ -24,6 +25,6 @@ export async function connectCluster(options: EndpointOptions, parts: ClientPart
     createConnection: (url) => createConnection(url, { ...credentials, timeoutMs }, CLUSTER_HANDSHAKE),
   });
   await pool.open();
-  const database = toDatabase(new ClusterInvoker(pool, timeoutMs));
+  const database = toDatabase(new ClusterInvoker(pool, timeoutMs), () => Promise.resolve({ runTransaction }));
   return { ...database, endpoints: () => Promise.resolve(pool.describe()) };
 }

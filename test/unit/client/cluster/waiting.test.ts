@@ -41,7 +41,10 @@ function openClient() {
   const limits = { keyBytes: 1e3, valueBytes: 1e3, valueDepth: 8, messageBytes: 1e6 };
   const pool = { limits, pinnedListeners: new Set(), select: () => endpoint, close: () => undefined };
   const invoker = new EphemeralKeys(new ClusterInvoker(pool as unknown as EndpointPool, 60_000));
-  const db = createDatabase(new CallGuard(new SessionInvoker(invoker), new Lifetime()));
+  const db = createDatabase(
+    new CallGuard(new SessionInvoker(invoker), new Lifetime()),
+    () => import('../../../../src/client/on-demand.js'),
+  );
   const finish = async (calls: Promise<unknown>[] = []): Promise<void> => {
     reply();
     for (const { push } of streams) push({ cursor: 'last' });
