@@ -35,7 +35,7 @@ async function measureRates(system: SystemUnderTest): Promise<number[]> {
   return rates;
 }
 
-/** Measures both sides in each round. `timeRatio` is the time per call of `subject`, divided by the baseline's. */
+/** Measures both sides in each round. `timeRatio` divides the subject's time per call by the baseline's. */
 async function compare(name: string, baseline: RateMeter, subject: RateMeter) {
   const sides = [baseline, subject].map((meter) => ({ meter, rates: [] as number[][] }));
   for (let round = 1, order = [...sides]; round <= rounds; round++, order.reverse()) {

@@ -8,8 +8,8 @@ const REGION_VOTERS = 3;
 const WAIT = { withinMs: 60_000, everyMs: 100 };
 
 /**
- * Five peers with three leader buckets. All peers vote in `default`. Only v0 to v2 hold `eu`, and only v2 to v4
- * hold `us`, so most coordinators and leaders must reach the other region through the router.
+ * Five peers with three leader buckets. All peers vote in `default`. Only v0 to v2 hold `eu`, and only v2 to
+ * v4 hold `us`, so most coordinators and leaders must reach the other region through the router.
  */
 export class BankCluster extends VoterCluster {
   constructor() {
