@@ -32,6 +32,10 @@ const PROGRAMS = {
       'dist/test/simulation/placement/main.js',
       'bucket placement under random faults, and its mutants',
     ],
+    transactions: [
+      'dist/test/simulation/transactions/main.js',
+      'transactions across leader buckets under faults, and their mutants',
+    ],
     fuzz: ['dist/test/simulation/security/main.js', 'corrupt frames before and after authentication'],
   },
   torture: {

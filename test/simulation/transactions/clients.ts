@@ -1,0 +1,119 @@
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import type { RumeurError } from '../../../src/model/base/errors.js';
+import type { BucketName } from '../../../src/model/base/ids.js';
+import type { Random } from '../../../src/model/base/random.js';
+import { coordinate } from '../../../src/model/transactions/coordinator.js';
+import type { TransactionOutcome } from '../../../src/model/transactions/transaction-types.js';
+import { filterVisible } from '../../../src/model/ttl.js';
+import { dotToText } from '../../../src/model/vector/dot.js';
+import { Violation } from '../violation.js';
+import { getGroup, type TransactionCluster, WITHIN_MS } from './cluster.js';
+import type { BucketKey, ClientRequest, KeyReading, TransactionHistory } from './history.js';
+import type { StepRouter } from './router.js';
+
+/** Sends transactions, reads and plain writes from random peers, and records what the callers see. */
+export class TransactionClients {
+  readonly #cluster: TransactionCluster;
+  readonly #router: StepRouter;
+  readonly #history: TransactionHistory;
+  readonly #random: Random;
+
+  constructor(cluster: TransactionCluster, router: StepRouter, history: TransactionHistory, random: Random) {
+    this.#cluster = cluster;
+    this.#router = router;
+    this.#history = history;
+    this.#random = random;
+  }
+
+  /** Commits a transaction. Some callers use an idempotency key and retry, even during the first attempt. */
+  commit(request: ClientRequest, onCommit?: () => void): void {
+    const [cluster, random] = [this.#cluster, this.#random];
+    const record = this.#history.begin(request);
+    const idempotencyKey = random.float() < 0.3 ? random.id() : undefined;
+    let first: string | undefined;
+    const onOutcome = (outcome: TransactionOutcome | RumeurError): void => {
+      record(outcome);
+      cluster.count(outcome instanceof Error ? outcome.code : 'rows' in outcome ? 'commits' : 'failed checks');
+      if (outcome instanceof Error) return;
+      const text = JSON.stringify('rows' in outcome ? outcome.rows.map((row) => [row.found, row.sum]) : outcome);
+      if (first !== undefined) cluster.count('replays');
+      else if ('rows' in outcome) this.#onCommitted(request, onCommit);
+      if (text !== (first ??= text)) throw new Violation('two outcomes', `${first}, and then ${text}`);
+    };
+    const attempt = (): void => {
+      const plan = {
+        id: random.id(),
+        // Safety must not depend on the coordinator's clock.
+        startedAt: Math.round(cluster.world.time) + random.integer(-200, 200),
+        checks: request.checks.map(({ bucket, key, version }) => ({ bucket, key, version })),
+        ops: request.ops,
+        idempotencyKey,
+        repliesEarly: random.float() < 0.5,
+      };
+      const peer = random.pick(cluster.world.running) ?? (cluster.world.peers[0] as SimPeer);
+      this.#router.drive(peer, coordinate(plan), onOutcome);
+    };
+    attempt();
+    if (idempotencyKey !== undefined) cluster.after(random.integer(0, random.pick([30, 150]) ?? 0), attempt);
+  }
+
+  #onCommitted({ checks, ops }: ClientRequest, onCommit: (() => void) | undefined): void {
+    const buckets = new Set([...checks, ...ops].map(({ bucket }) => bucket)).size;
+    this.#cluster.count(`commits in ${buckets}`);
+    const written = this.#random.pick(ops);
+    if (written && !onCommit) this.#cluster.after(0.01, () => this.read(written));
+    onCommit?.();
+  }
+
+  /** Sends a plain write, which knows nothing of transactions. */
+  write({ bucket, key }: BucketKey, value: string | null): void {
+    const record = this.#history.begin({ checks: [], ops: [{ bucket, key, value }] });
+    const command = { do: 'write', ops: [{ key, value }], leaderOnlyAck: false, forward: true } as const;
+    this.#cluster.propose(this.#pickVoter(bucket), bucket, command, (reply) => {
+      this.#cluster.count(reply instanceof Error ? `plain ${reply.code}` : 'plain writes');
+      record(reply instanceof Error ? reply : { rows: reply.rows ?? [] });
+    });
+  }
+
+  /** Performs a linearizable read in the same way as the library. */
+  read({ bucket, key }: BucketKey): void {
+    const [cluster, peer] = [this.#cluster, this.#pickVoter(bucket)];
+    const [begin, { incarnation }] = [cluster.world.now, peer];
+    const onReply = (reply: unknown): void => {
+      if (reply instanceof Error || peer.incarnation !== incarnation) return;
+      if (!getGroup(peer, bucket).readBarrier.isReady)
+        return cluster.request(
+          peer,
+          (request) => ({ kind: 'catchUp', request, bucket, withinMs: WITHIN_MS }),
+          onReply,
+        );
+      cluster.count('reads');
+      this.#history.addRead(begin, this.#readStore(peer, { bucket, key }));
+    };
+    cluster.propose(peer, bucket, { do: 'read', keys: [key] }, onReply);
+  }
+
+  /**
+   * Reads keys at random voters, so the values may be stale and need not belong together. Returns `undefined`
+   * if a voter is down, or is still behind the previous seed.
+   */
+  readLocally(keys: readonly BucketKey[]): KeyReading[] | undefined {
+    const readings = keys.flatMap((key) => {
+      const peer = this.#pickVoter(key.bucket);
+      const { commitIndex } = getGroup(peer, key.bucket).context.log;
+      const isUsable = peer.running && commitIndex >= this.#history.getStartIndex(key.bucket);
+      return isUsable ? this.#readStore(peer, key) : [];
+    });
+    return readings.length === keys.length ? readings : undefined;
+  }
+
+  #readStore(peer: SimPeer, { bucket, key }: BucketKey): KeyReading {
+    const [entry] = filterVisible(peer.view.get(bucket, key), () => this.#cluster.world.time);
+    return { bucket, key, version: entry ? dotToText(entry) : null, value: entry ? Number(entry.value) : null };
+  }
+
+  #pickVoter(bucket: BucketName): SimPeer {
+    const leader = this.#random.float() < 0.7 ? this.#cluster.findLeader(bucket) : undefined;
+    return leader ?? (this.#random.pick(this.#cluster.listVoters(bucket)) as SimPeer);
+  }
+}

@@ -1,0 +1,73 @@
+/* `npm run simulate -- transactions`: runs the transaction simulation for a range of seeds. */
+import { fileURLToPath } from 'node:url';
+import { Command } from 'commander';
+import { parseWholeNumber } from '../long/options.js';
+import { SeedProgress } from '../long/progress.js';
+import { importPatched } from '../source-patches.js';
+import { MUTANTS, type TransactionMutant } from './mutants.js';
+import { runTransactionSeeds } from './run-seeds.js';
+import { TransactionSummary } from './summary.js';
+
+/** The repository root, relative to the compiled file in `dist/`. */
+const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
+
+/** The run stops at this many failures, which usually have one cause. */
+const MAX_FAILURES = 12;
+
+const { seeds, from, mutants, trace } = new Command('npm run simulate -- transactions')
+  .description(
+    'Runs transactions over simulated leader buckets under faults, on one core. Exits with 1 if a seed fails.',
+  )
+  .option('--seeds <n>', 'number of seeds', parseWholeNumber, 1000)
+  .option('--from <n>', 'first seed', parseWholeNumber, 1)
+  .option('--trace', 'print each command, reply, fault and log event', false)
+  .option(
+    '--mutants [rule]',
+    'run every mutant, or those whose names start with one of these comma-separated prefixes; each must make a seed fail',
+  )
+  .parse()
+  .opts<{ seeds: number; from: number; mutants?: string | true; trace: boolean }>();
+
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
+
+function runSeeds(): void {
+  const [progress, summary] = [new SeedProgress(seeds), new TransactionSummary()];
+  let begin = performance.now();
+  for (const result of runTransactionSeeds(from, seeds, trace ? print : undefined)) {
+    summary.add(result);
+    if ('tally' in result)
+      progress.add(1, 0, (performance.now() - begin) / 1000, (result.tally.get('virtual ms') ?? 0) / 1000);
+    else {
+      print(`seed ${result.seed}: ${result.kind}, ${result.message}`);
+      progress.add(1, 1, 0, 0);
+    }
+    if (summary.failures.length >= MAX_FAILURES) break;
+    begin = performance.now();
+  }
+  progress.end();
+  const [idle, { user, system }] = [summary.listIdle(), process.cpuUsage()];
+  print(`${summary.format()}\n${((user + system) / 1e6).toFixed(1)} s of CPU`);
+  if (idle.length > 0) print(`too little activity: ${idle.join(', ')}`);
+  if (summary.failures.length + idle.length > 0) process.exitCode = 1;
+}
+
+const passes = (seed: number): boolean => [...runTransactionSeeds(seed, 1)].every((one) => 'tally' in one);
+
+async function runMutant({ name, patches, expected }: TransactionMutant): Promise<void> {
+  const patched = await importPatched<{ runTransactionSeeds: typeof runTransactionSeeds }>(
+    ROOT,
+    'test/simulation/transactions/run-seeds.ts',
+    patches,
+  );
+  for (const result of patched.runTransactionSeeds(from, seeds))
+    if ('kind' in result && expected.test(result.kind) && passes(result.seed))
+      return print(`| ${name} | ${result.kind} | ${result.seed} |`);
+  print(`| ${name} | NOT FOUND | |`);
+  process.exitCode = 1;
+}
+
+if (mutants === undefined) runSeeds();
+else
+  for (const mutant of MUTANTS)
+    if (mutants === true || mutants.split(',').some((prefix) => mutant.name.startsWith(prefix)))
+      await runMutant(mutant);

@@ -1,0 +1,41 @@
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { expect, test } from '@jest/globals';
+import { isLong, longTest } from '../../tools/long.js';
+import { patchSources } from '../source-patches.js';
+import { MUTANTS } from './mutants.js';
+import { runTransactionSeeds } from './run-seeds.js';
+import { TransactionSummary } from './summary.js';
+
+const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const MINUTES = 60_000;
+
+test(
+  'transactions are strictly serializable and release their keys under faults',
+  () => {
+    const summary = new TransactionSummary();
+    for (const result of runTransactionSeeds(1, isLong ? 2_000 : 200)) summary.add(result);
+    expect(summary.failures).toEqual([]);
+    expect(summary.listIdle()).toEqual([]);
+  },
+  10 * MINUTES,
+);
+
+test('a seed produces the same run in any range of seeds', () => {
+  expect([...runTransactionSeeds(3, 1)]).toEqual([...runTransactionSeeds(1, 3)].slice(2));
+});
+
+test.each(MUTANTS)('the patches of the mutant "$name" match the source', ({ patches }) => {
+  expect(patchSources(ROOT, patches).size).toBeGreaterThan(0);
+});
+
+longTest(
+  'every mutant is detected',
+  async () => {
+    const argv = ['dist/test/simulation/transactions/main.js', '--mutants', '--seeds', '20000'];
+    const { stdout } = await promisify(execFile)(process.execPath, argv, { cwd: ROOT });
+    expect(stdout.trim().split('\n')).toHaveLength(MUTANTS.length);
+  },
+  60 * MINUTES,
+);

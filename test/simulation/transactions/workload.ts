@@ -1,0 +1,113 @@
+import type { BucketName } from '../../../src/model/base/ids.js';
+import type { Random } from '../../../src/model/base/random.js';
+import { Violation } from '../violation.js';
+import type { TransactionClients } from './clients.js';
+import type { TransactionCluster } from './cluster.js';
+import type { BucketKey, KeyReading } from './history.js';
+
+/** The accounts of each bucket. The balances of all buckets add up to 0. */
+export const ACCOUNTS = ['a', 'b'];
+/** The keys of each bucket that are absent when a seed starts. */
+export const MARKERS = ['flag', 'lease'];
+const LEASE_MS = 50;
+
+const absent = (key: BucketKey): KeyReading => ({ ...key, version: null, value: null });
+
+/** Starts a few overlapping transactions on very few keys. */
+export class TransactionWorkload {
+  readonly #cluster: TransactionCluster;
+  readonly #clients: TransactionClients;
+  readonly #random: Random;
+  #amounts = 0;
+
+  constructor(cluster: TransactionCluster, clients: TransactionClients, random: Random) {
+    this.#cluster = cluster;
+    this.#clients = clients;
+    this.#random = random;
+  }
+
+  start(): void {
+    const random = this.#random;
+    const others = [
+      () => this.#transfer(),
+      () => this.#transfer(),
+      () => this.#skewWrites(),
+      () => this.#skewWrites(),
+      () => this.#readTotal(),
+      () => this.#useLease(),
+    ];
+    this.#cluster.after(random.integer(0, 30), () => this.#transfer());
+    this.#cluster.after(random.integer(0, 50), () => random.pick(others)?.());
+  }
+
+  /** Returns a new power of two. No balance can then repeat, and a balance shows which transfers applied. */
+  #nextAmount(): number {
+    return 2 ** this.#amounts++;
+  }
+
+  #shuffleBuckets(): [BucketName, BucketName, ...BucketName[]] {
+    const buckets = [...this.#cluster.buckets];
+    this.#random.shuffle(buckets);
+    return buckets as [BucketName, BucketName];
+  }
+
+  /** Pays from one account to the others, with increments or with checked writes. */
+  #transfer(): void {
+    const [random, buckets] = [this.#random, this.#shuffleBuckets()];
+    const accounts =
+      random.float() < 0.15
+        ? ACCOUNTS.map((key) => ({ bucket: buckets[0], key }))
+        : buckets.slice(0, random.integer(2, 3)).map((bucket) => ({ bucket, key: random.pick(ACCOUNTS) ?? '' }));
+    const amount = this.#nextAmount();
+    // The payer's amount may be doubled, so the next power of two is taken as well.
+    this.#nextAmount();
+    const getChange = (i: number): number => (i > 0 ? amount : -amount * (accounts.length - 1));
+    const checks = random.float() < 0.5 ? this.#clients.readLocally(accounts) : undefined;
+    const ops =
+      checks?.map(({ bucket, key, value }, i) => ({ bucket, key, value: String((value ?? 0) + getChange(i)) })) ??
+      accounts.map((account, i) => ({ ...account, increment: getChange(i) }));
+    this.#clients.commit({ checks: checks ?? [], ops });
+  }
+
+  /** Two callers each set a flag if the other flag is absent. Sometimes a plain write interferes. */
+  #skewWrites(): void {
+    const [random, [first, second]] = [this.#random, this.#shuffleBuckets()];
+    const [one, other] = [
+      { bucket: first, key: 'flag' },
+      { bucket: second, key: 'flag' },
+    ];
+    const claim = (own: BucketKey, checked: BucketKey): void =>
+      this.#clients.commit({ checks: [absent(checked)], ops: [{ ...own, value: String(this.#nextAmount()) }] });
+    claim(one, other);
+    this.#cluster.after(random.integer(0, 25), () => claim(other, one));
+    if (random.float() < 0.5)
+      this.#cluster.after(random.integer(0, 30), () => this.#clients.write(one, String(this.#nextAmount())));
+  }
+
+  /** Validates local reads of all accounts with a read-only transaction. */
+  #readTotal(): void {
+    const checks = this.#clients.readLocally(
+      this.#cluster.buckets.flatMap((bucket) => ACCOUNTS.map((key) => ({ bucket, key }))),
+    );
+    if (!checks) return;
+    this.#clients.commit({ checks, ops: [] }, () => {
+      this.#cluster.count('totals read');
+      const total = checks.reduce((sum, { value }) => sum + (value ?? 0), 0);
+      if (total !== 0) throw new Violation('total', `a read-only transaction saw ${total}`);
+    });
+  }
+
+  /** One caller writes while a value with a TTL exists, and another writes once it has expired. */
+  #useLease(): void {
+    const [cluster, clients, [first, second]] = [this.#cluster, this.#clients, this.#shuffleBuckets()];
+    const lease = { bucket: first, key: 'lease' };
+    const expiresAt = Math.round(cluster.world.time) + LEASE_MS;
+    const writeIf = (checks: KeyReading[] | undefined): void => {
+      const ops = [{ bucket: second, key: 'flag', increment: this.#nextAmount() }];
+      if (checks) clients.commit({ checks, ops });
+    };
+    const ops = [{ ...lease, value: String(this.#nextAmount()), expiresAt, ttlMs: LEASE_MS }];
+    cluster.after(LEASE_MS + 2, () => writeIf([absent(lease)]));
+    clients.commit({ checks: [], ops }, () => writeIf(clients.readLocally([lease])));
+  }
+}
