@@ -33,9 +33,13 @@ export class TransactionClients {
     let first: string | undefined;
     const onOutcome = (outcome: TransactionOutcome | RumeurError): void => {
       record(outcome);
-      cluster.count(outcome instanceof Error ? outcome.code : 'rows' in outcome ? 'commits' : 'failed checks');
+      cluster.count(
+        outcome instanceof Error ? outcome.code : 'rows' in outcome ? 'commits' : 'failed checks',
+      );
       if (outcome instanceof Error) return;
-      const text = JSON.stringify('rows' in outcome ? outcome.rows.map((row) => [row.found, row.sum]) : outcome);
+      const text = JSON.stringify(
+        'rows' in outcome ? outcome.rows.map((row) => [row.found, row.sum]) : outcome,
+      );
       if (first !== undefined) cluster.count('replays');
       else if ('rows' in outcome) this.#onCommitted(request, onCommit);
       if (text !== (first ??= text)) throw new Violation('two outcomes', `${first}, and then ${text}`);
@@ -109,7 +113,12 @@ export class TransactionClients {
 
   #readStore(peer: SimPeer, { bucket, key }: BucketKey): KeyReading {
     const [entry] = filterVisible(peer.view.get(bucket, key), () => this.#cluster.world.time);
-    return { bucket, key, version: entry ? dotToText(entry) : null, value: entry ? Number(entry.value) : null };
+    return {
+      bucket,
+      key,
+      version: entry ? dotToText(entry) : null,
+      value: entry ? Number(entry.value) : null,
+    };
   }
 
   #pickVoter(bucket: BucketName): SimPeer {

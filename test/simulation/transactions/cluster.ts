@@ -67,7 +67,7 @@ export class TransactionCluster {
     });
   }
 
-  #onHandled(peer: SimPeer, { replies, deliveries, logEvents }: Effects): void {
+  #onHandled(peer: SimPeer, { replies, deliveries = [], logEvents }: Effects): void {
     for (const { level, event, message, fields } of logEvents) {
       this.trace?.(`${peer.url}: ${message}`);
       if (event === 'elected') this.count('elections');

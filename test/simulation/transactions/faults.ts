@@ -7,10 +7,26 @@ import { ELECTION_MS, type TransactionCluster } from './cluster.js';
 
 export const STEP_KINDS = ['commit', 'prepare', 'decide', 'finish', 'forget', 'resolve', 'inquire'] as const;
 /** The sender of a step is the coordinator, or a leader that runs recovery. */
-export const FAULT_KINDS = ['sender crash', 'leader crash', 'leader pause', 'partition', 'delay', 'loss'] as const;
+export const FAULT_KINDS = [
+  'sender crash',
+  'leader crash',
+  'leader pause',
+  'partition',
+  'delay',
+  'loss',
+] as const;
 export const MOMENTS = ['before', 'during', 'after'] as const;
 
-const FIRST_STEPS = ['commit', 'prepare', 'prepare', 'prepare', 'decide', 'decide', 'finish', 'forget'] as const;
+const FIRST_STEPS = [
+  'commit',
+  'prepare',
+  'prepare',
+  'prepare',
+  'decide',
+  'decide',
+  'finish',
+  'forget',
+] as const;
 /** Recovery sends its steps only after an earlier fault. */
 const SECOND_STEPS = ['decide', 'finish', 'forget', 'resolve', 'resolve', 'inquire', 'inquire'] as const;
 

@@ -2,7 +2,10 @@ import type { World } from '../../../simulator/world.js';
 import type { RumeurError } from '../../../src/model/base/errors.js';
 import type { BucketName } from '../../../src/model/base/ids.js';
 import type { OpResultRow } from '../../../src/model/consensus/leader-command-types.js';
-import type { TransactionOutcome, TransactionPlan } from '../../../src/model/transactions/transaction-types.js';
+import type {
+  TransactionOutcome,
+  TransactionPlan,
+} from '../../../src/model/transactions/transaction-types.js';
 import { Violation } from '../violation.js';
 import {
   isStrictlySerializable,
@@ -78,7 +81,14 @@ export class TransactionHistory {
 
   addRead(begin: number, reading: KeyReading): void {
     const end = this.#world.now;
-    this.#requests.push({ begin, end, checks: [reading], ops: [], outcome: { rows: [] }, mayHaveCommitted: true });
+    this.#requests.push({
+      begin,
+      end,
+      checks: [reading],
+      ops: [],
+      outcome: { rows: [] },
+      mayHaveCommitted: true,
+    });
   }
 
   /** @throws Violation unless the history is strictly serializable */
@@ -91,7 +101,14 @@ export class TransactionHistory {
   }
 }
 
-function toModel({ begin, end, checks, ops, outcome, mayHaveCommitted }: RecordedRequest): ModelTransaction[] {
+function toModel({
+  begin,
+  end,
+  checks,
+  ops,
+  outcome,
+  mayHaveCommitted,
+}: RecordedRequest): ModelTransaction[] {
   if (outcome && 'failed' in outcome) {
     // Each bucket evaluates its checks at its own instant, and names all that fail.
     const buckets = new Set(outcome.failed.map((i) => checks[i]?.bucket));

@@ -31,7 +31,11 @@ const APPLIED_TWICE = /not serializable|two outcomes/;
 
 export const MUTANTS: readonly TransactionMutant[] = [
   mutant('exclusive locks: a write ignores them', ANOMALY, [LOCKS, 'this.checkReadable(key);', '']),
-  mutant('exclusive locks: a check ignores them', ANOMALY, [EVALUATE, 'pending.locks.checkReadable(key);', '']),
+  mutant('exclusive locks: a check ignores them', ANOMALY, [
+    EVALUATE,
+    'pending.locks.checkReadable(key);',
+    '',
+  ]),
   mutant('shared locks: a write ignores them', ANOMALY, [LOCKS, 'this.#shared.has(key)', 'false']),
   mutant('shared locks: they are never released', /locked/, [LOCKS, 'this.#shared.delete(key)', ';']),
   mutant('expiring checks: a value with a TTL gets a shared lock', ANOMALY, [
@@ -90,13 +94,21 @@ export const MUTANTS: readonly TransactionMutant[] = [
     'if (result instanceof RumeurError) continue;',
     'if (result instanceof RumeurError) return createUnknownError();',
   ]),
-  mutant('unknown outcome: reports a deleted decision as an abort', ANOMALY, [COORDINATOR, 'attempt === 0', 'true']),
+  mutant('unknown outcome: reports a deleted decision as an abort', ANOMALY, [
+    COORDINATOR,
+    'attempt === 0',
+    'true',
+  ]),
   mutant('reads wait: a read ignores prepared keys', ANOMALY, [
     'replica/consensus/proposals/proposal-handler',
     'this.participant.records.defer(proposal, command.keys)',
     'false',
   ]),
-  mutant('recorded outcome: a retry runs again', APPLIED_TWICE, [PARTICIPANT, 'if (recorded) return recorded;', '']),
+  mutant('recorded outcome: a retry runs again', APPLIED_TWICE, [
+    PARTICIPANT,
+    'if (recorded) return recorded;',
+    '',
+  ]),
   mutant('one attempt: the idempotency key is not locked', APPLIED_TWICE, [
     PARTICIPANT,
     'exclusive.add(toRecordId(idempotency.key));',

@@ -44,7 +44,11 @@ export class StepRouter {
    * Runs a state machine until it ends or its peer crashes.
    * @param then called once: with the outcome, or with `OUTCOME_UNKNOWN` if the machine ends without one
    */
-  drive(peer: SimPeer, machine: StepMachine, then: (outcome: TransactionOutcome | RumeurError) => void): void {
+  drive(
+    peer: SimPeer,
+    machine: StepMachine,
+    then: (outcome: TransactionOutcome | RumeurError) => void,
+  ): void {
     const { incarnation } = peer;
     let callback: typeof then | undefined = then;
     const advance = (replies: readonly StepReply[]): void => {

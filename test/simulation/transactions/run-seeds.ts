@@ -11,8 +11,7 @@ import { TransactionWorkload } from './workload.js';
 const SEEDS_PER_CLUSTER = 20;
 
 export type TransactionRunResult = { readonly seed: number } & (
-  | { readonly tally: ReadonlyMap<string, number> }
-  | { readonly kind: string; readonly message: string }
+  { readonly tally: ReadonlyMap<string, number> } | { readonly kind: string; readonly message: string }
 );
 
 /**

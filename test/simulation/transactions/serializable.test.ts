@@ -8,7 +8,8 @@ const during = (begin: number, end: number, ...accesses: ModelAccess[]): ModelTr
 });
 const read = (key: string, is: number): ModelAccess => ({ key, is });
 const set = (key: string, value: number): ModelAccess => ({ key, set: value });
-const transfer = (end: number): ModelTransaction => during(0, end, { key: 'a', add: -1 }, { key: 'b', add: 1 });
+const transfer = (end: number): ModelTransaction =>
+  during(0, end, { key: 'a', add: -1 }, { key: 'b', add: 1 });
 
 test.each([
   ['a concurrent read of the old state', true, [transfer(5), during(1, 2, read('a', 0), read('b', 0))]],

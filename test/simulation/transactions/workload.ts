@@ -57,15 +57,20 @@ export class TransactionWorkload {
     const accounts =
       random.float() < 0.15
         ? ACCOUNTS.map((key) => ({ bucket: buckets[0], key }))
-        : buckets.slice(0, random.integer(2, 3)).map((bucket) => ({ bucket, key: random.pick(ACCOUNTS) ?? '' }));
+        : buckets
+            .slice(0, random.integer(2, 3))
+            .map((bucket) => ({ bucket, key: random.pick(ACCOUNTS) ?? '' }));
     const amount = this.#nextAmount();
     // The payer's amount may be doubled, so the next power of two is taken as well.
     this.#nextAmount();
     const getChange = (i: number): number => (i > 0 ? amount : -amount * (accounts.length - 1));
     const checks = random.float() < 0.5 ? this.#clients.readLocally(accounts) : undefined;
     const ops =
-      checks?.map(({ bucket, key, value }, i) => ({ bucket, key, value: String((value ?? 0) + getChange(i)) })) ??
-      accounts.map((account, i) => ({ ...account, increment: getChange(i) }));
+      checks?.map(({ bucket, key, value }, i) => ({
+        bucket,
+        key,
+        value: String((value ?? 0) + getChange(i)),
+      })) ?? accounts.map((account, i) => ({ ...account, increment: getChange(i) }));
     this.#clients.commit({ checks: checks ?? [], ops });
   }
 
@@ -77,7 +82,10 @@ export class TransactionWorkload {
       { bucket: second, key: 'flag' },
     ];
     const claim = (own: BucketKey, checked: BucketKey): void =>
-      this.#clients.commit({ checks: [absent(checked)], ops: [{ ...own, value: String(this.#nextAmount()) }] });
+      this.#clients.commit({
+        checks: [absent(checked)],
+        ops: [{ ...own, value: String(this.#nextAmount()) }],
+      });
     claim(one, other);
     this.#cluster.after(random.integer(0, 25), () => claim(other, one));
     if (random.float() < 0.5)
