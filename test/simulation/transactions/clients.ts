@@ -3,7 +3,7 @@ import type { RumeurError } from '../../../src/model/base/errors.js';
 import type { BucketName } from '../../../src/model/base/ids.js';
 import type { Random } from '../../../src/model/base/random.js';
 import { coordinate } from '../../../src/model/transactions/coordinator.js';
-import type { TransactionOutcome } from '../../../src/model/transactions/transaction-types.js';
+import type { StepMachine, TransactionOutcome } from '../../../src/model/transactions/transaction-types.js';
 import { filterVisible } from '../../../src/model/ttl.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import { Violation } from '../violation.js';
@@ -44,21 +44,53 @@ export class TransactionClients {
       else if ('rows' in outcome) this.#onCommitted(request, onCommit);
       if (text !== (first ??= text)) throw new Violation('two outcomes', `${first}, and then ${text}`);
     };
-    const attempt = (): void => {
-      const plan = {
-        id: random.id(),
-        // Safety must not depend on the coordinator's clock.
-        startedAt: Math.round(cluster.world.time) + random.integer(-200, 200),
-        checks: request.checks.map(({ bucket, key, version }) => ({ bucket, key, version })),
-        ops: request.ops,
-        idempotencyKey,
-        repliesEarly: random.float() < 0.5,
-      };
-      const peer = random.pick(cluster.world.running) ?? (cluster.world.peers[0] as SimPeer);
-      this.#router.drive(peer, coordinate(plan), onOutcome);
+    const seen = { isPrepared: false, hasCommitted: false, wasRefused: false };
+    const checkRetry = (): void => {
+      if (seen.hasCommitted && seen.wasRefused)
+        throw new Violation(
+          'retry refused',
+          'a retry did not wait for the prepared attempt, which committed',
+        );
     };
-    attempt();
-    if (idempotencyKey !== undefined) cluster.after(random.integer(0, random.pick([30, 150]) ?? 0), attempt);
+    const firstAttempt = watchDecision(
+      this.#coordinate(request, idempotencyKey),
+      () => (seen.isPrepared = true),
+    );
+    this.#drive(firstAttempt, request, (outcome) => {
+      onOutcome(outcome);
+      seen.hasCommitted = 'rows' in outcome;
+      checkRetry();
+    });
+    if (idempotencyKey === undefined) return;
+    cluster.after(random.integer(0, random.pick([30, 150]) ?? 0), () => {
+      const { isPrepared } = seen;
+      this.#drive(this.#coordinate(request, idempotencyKey), request, (outcome) => {
+        onOutcome(outcome);
+        seen.wasRefused = isPrepared && outcome instanceof Error && outcome.code === 'KEY_LOCKED';
+        checkRetry();
+      });
+    });
+  }
+
+  #coordinate({ checks, ops }: ClientRequest, idempotencyKey: string | undefined): StepMachine {
+    return coordinate({
+      id: this.#random.id(),
+      // Safety must not depend on the coordinator's clock.
+      startedAt: Math.round(this.#cluster.world.time) + this.#random.integer(-200, 200),
+      checks: checks.map(({ bucket, key, version }) => ({ bucket, key, version })),
+      ops,
+      idempotencyKey,
+      repliesEarly: this.#random.float() < 0.5,
+    });
+  }
+
+  #drive(
+    machine: StepMachine,
+    { late }: ClientRequest,
+    then: (outcome: TransactionOutcome | RumeurError) => void,
+  ): void {
+    const { running, peers } = this.#cluster.world;
+    this.#router.drive(this.#random.pick(running) ?? (peers[0] as SimPeer), machine, then, late);
   }
 
   #onCommitted({ checks, ops }: ClientRequest, onCommit: (() => void) | undefined): void {
@@ -125,4 +157,10 @@ export class TransactionClients {
     const leader = this.#random.float() < 0.7 ? this.#cluster.findLeader(bucket) : undefined;
     return leader ?? (this.#random.pick(this.#cluster.listVoters(bucket)) as SimPeer);
   }
+}
+
+/** Calls `onDecide` when the coordinator sends its decision. */
+function* watchDecision(machine: StepMachine, onDecide: () => void): StepMachine {
+  for (let next = machine.next(); next.done !== true; next = machine.next(yield next.value))
+    if (next.value.steps[0]?.command.do === 'decide') onDecide();
 }

@@ -56,7 +56,7 @@ export class TransactionFaults {
     }));
   }
 
-  /** Returns the fault for this step, if any. The router applies `delay` and `loss`, and `inject` the rest. */
+  /** Returns the fault of this step. The router applies `delay` and `loss`, and `inject` the rest. */
   take({ command }: TransactionStep): StepFault | undefined {
     const index = this.#planned.findIndex(({ step }) => step === command.do);
     if (index < 0 || this.#random.float() < 0.2) return undefined;

@@ -29,6 +29,8 @@ export interface KeyReading extends BucketKey {
 export interface ClientRequest {
   readonly checks: readonly KeyReading[];
   readonly ops: TransactionPlan['ops'];
+  /** Delays the prepare step of one bucket, to widen a race that random delays rarely produce. */
+  readonly late?: { readonly bucket: BucketName; readonly ms: number } | undefined;
 }
 
 /** The state in which one seed leaves the cluster to the next. */

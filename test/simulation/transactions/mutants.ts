@@ -46,7 +46,7 @@ export const MUTANTS: readonly TransactionMutant[] = [
   mutant('unanimous prepare: commits although a participant refused', ANOMALY, [
     COORDINATOR,
     'if (error) return error;',
-    'if (error) return first instanceof RumeurError || !first.verdict.rows ? error : { verdict: { rows: [] } };',
+    'if (error) return first.verdict?.rows ? { verdict: { rows: [] } } : error;',
   ]),
   mutant('unanimous prepare: ignores a failed check', ANOMALY, [
     COORDINATOR,
@@ -109,7 +109,7 @@ export const MUTANTS: readonly TransactionMutant[] = [
     'if (recorded) return recorded;',
     '',
   ]),
-  mutant('one attempt: the idempotency key is not locked', APPLIED_TWICE, [
+  mutant('one attempt: the idempotency key is not locked', /retry refused/, [
     PARTICIPANT,
     'exclusive.add(toRecordId(idempotency.key));',
     ';',

@@ -11,6 +11,7 @@ import type {
 } from '../../../src/model/transactions/transaction-types.js';
 import { createUnknownError, ELECTION_MS, type TransactionCluster } from './cluster.js';
 import type { StepFault, TransactionFaults } from './faults.js';
+import type { ClientRequest } from './history.js';
 
 /** More ids than the fence of a decider holds. */
 const FENCE_OVERFLOW = 65;
@@ -48,6 +49,7 @@ export class StepRouter {
     peer: SimPeer,
     machine: StepMachine,
     then: (outcome: TransactionOutcome | RumeurError) => void,
+    late?: ClientRequest['late'],
   ): void {
     const { incarnation } = peer;
     let callback: typeof then | undefined = then;
@@ -59,10 +61,15 @@ export class StepRouter {
       const received: StepReply[] = [];
       let missing = steps.length;
       for (const [i, step] of steps.entries())
-        this.#send(peer, step, (reply) => {
-          received[i] = reply;
-          if (--missing === 0) advance(received);
-        });
+        this.#send(
+          peer,
+          step,
+          step.command.do === 'prepare' && step.bucket === late?.bucket ? late.ms : 0,
+          (reply) => {
+            received[i] = reply;
+            if (--missing === 0) advance(received);
+          },
+        );
       if (outcome && peer.incarnation === incarnation) {
         callback?.(outcome);
         callback = undefined;
@@ -72,7 +79,7 @@ export class StepRouter {
     advance([]);
   }
 
-  #send(sender: SimPeer, step: TransactionStep, then: (reply: StepReply) => void): void {
+  #send(sender: SimPeer, step: TransactionStep, extraMs: number, then: (reply: StepReply) => void): void {
     const [cluster, random, fault] = [this.#cluster, this.#random, this.#faults.take(step)];
     const injectAt = (moment: StepFault['moment']): void => {
       if (fault?.moment === moment) this.#faults.inject(fault, sender, step.bucket);
@@ -82,7 +89,8 @@ export class StepRouter {
     if (!sender.running || (isLost && fault.moment === 'before'))
       return cluster.after(1, () => then(createUnknownError()));
     const lateMs = fault?.kind === 'delay' ? random.integer(ELECTION_MS / 2, 3.5 * ELECTION_MS) : 0;
-    const [requestMs, replyMs] = fault?.moment === 'after' ? [0, lateMs] : [lateMs, 0];
+    const [requestMs, replyMs] =
+      fault?.moment === 'after' ? [extraMs, lateMs] : [Math.max(extraMs, lateMs), 0];
     if (requestMs > 2.5 * ELECTION_MS) this.#overflowFence(step, requestMs - 25);
     // The sender times out while its step is still on the way.
     const givesUp = fault?.moment === 'during' && (isLost || lateMs > 0);
@@ -106,7 +114,7 @@ export class StepRouter {
     return this.#random.float() * (this.#random.float() < 0.05 ? 60 : 3);
   }
 
-  /** Aborts many other transactions just before a late prepare arrives, so that the decider forgets its id. */
+  /** Aborts many transactions just before a late prepare arrives, so the decider forgets its id. */
   #overflowFence({ bucket, command }: TransactionStep, delayMs: number): void {
     const cluster = this.#cluster;
     if (command.do !== 'prepare' || command.header.buckets[0] !== bucket) return;

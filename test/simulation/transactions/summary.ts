@@ -52,8 +52,8 @@ export class TransactionSummary {
     return [
       `${this.passed} seeds passed, ${this.failures.length} failed`,
       events.map((name) => `${name}: ${this.#get(name).toLocaleString('en-US')}`).join(', '),
-      `${hits.reduce((sum, count) => sum + count)} faults at ${hits.filter(Boolean).length} of ${hits.length} ` +
-        `combinations of fault, moment and step, at least ${Math.min(...hits)} at each`,
+      `${hits.reduce((sum, count) => sum + count)} faults at ${hits.filter(Boolean).length} ` +
+        `of ${hits.length} combinations of fault, moment and step, at least ${Math.min(...hits)} at each`,
     ].join('\n');
   }
 }

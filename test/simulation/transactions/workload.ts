@@ -2,7 +2,7 @@ import type { BucketName } from '../../../src/model/base/ids.js';
 import type { Random } from '../../../src/model/base/random.js';
 import { Violation } from '../violation.js';
 import type { TransactionClients } from './clients.js';
-import type { TransactionCluster } from './cluster.js';
+import { ELECTION_MS, type TransactionCluster } from './cluster.js';
 import type { BucketKey, KeyReading } from './history.js';
 
 /** The accounts of each bucket. The balances of all buckets add up to 0. */
@@ -71,7 +71,10 @@ export class TransactionWorkload {
         key,
         value: String((value ?? 0) + getChange(i)),
       })) ?? accounts.map((account, i) => ({ ...account, increment: getChange(i) }));
-    this.#clients.commit({ checks: checks ?? [], ops });
+    // Recovery aborts the transaction before its prepare reaches the decider.
+    const [decider = buckets[0]] = accounts.map(({ bucket }) => bucket).sort();
+    const late = random.float() < 0.03 ? { bucket: decider, ms: 3 * ELECTION_MS } : undefined;
+    this.#clients.commit({ checks: checks ?? [], ops, late });
   }
 
   /** Two callers each set a flag if the other flag is absent. Sometimes a plain write interferes. */
@@ -85,6 +88,7 @@ export class TransactionWorkload {
       this.#clients.commit({
         checks: [absent(checked)],
         ops: [{ ...own, value: String(this.#nextAmount()) }],
+        late: random.float() < 0.3 ? { bucket: own.bucket, ms: ELECTION_MS / 2 } : undefined,
       });
     claim(one, other);
     this.#cluster.after(random.integer(0, 25), () => claim(other, one));
@@ -110,12 +114,14 @@ export class TransactionWorkload {
     const [cluster, clients, [first, second]] = [this.#cluster, this.#clients, this.#shuffleBuckets()];
     const lease = { bucket: first, key: 'lease' };
     const expiresAt = Math.round(cluster.world.time) + LEASE_MS;
-    const writeIf = (checks: KeyReading[] | undefined): void => {
+    const writeIf = (checks: KeyReading[] | undefined, ms: number): void => {
       const ops = [{ bucket: second, key: 'flag', increment: this.#nextAmount() }];
-      if (checks) clients.commit({ checks, ops });
+      if (checks) clients.commit({ checks, ops, late: { bucket: second, ms } });
     };
     const ops = [{ ...lease, value: String(this.#nextAmount()), expiresAt, ttlMs: LEASE_MS }];
-    cluster.after(LEASE_MS + 2, () => writeIf([absent(lease)]));
-    clients.commit({ checks: [], ops }, () => writeIf(clients.readLocally([lease])));
+    cluster.after(LEASE_MS + 2, () => writeIf([absent(lease)], 0));
+    clients.commit({ checks: [], ops }, () =>
+      writeIf(clients.readLocally([lease]), this.#random.integer(0, 3 * LEASE_MS)),
+    );
   }
 }
