@@ -11,6 +11,8 @@ import { getGroup, type TransactionCluster, WITHIN_MS } from './cluster.js';
 import type { BucketKey, ClientRequest, KeyReading, TransactionHistory } from './history.js';
 import type { StepRouter } from './router.js';
 
+type OutcomeCallback = (outcome: TransactionOutcome | RumeurError) => void;
+
 /** Sends transactions, reads and plain writes from random peers, and records what the callers see. */
 export class TransactionClients {
   readonly #cluster: TransactionCluster;
@@ -29,7 +31,6 @@ export class TransactionClients {
   commit(request: ClientRequest, onCommit?: () => void): void {
     const [cluster, random] = [this.#cluster, this.#random];
     const record = this.#history.begin(request);
-    const idempotencyKey = random.float() < 0.3 ? random.id() : undefined;
     let first: string | undefined;
     const onOutcome = (outcome: TransactionOutcome | RumeurError): void => {
       record(outcome);
@@ -44,7 +45,14 @@ export class TransactionClients {
       else if ('rows' in outcome) this.#onCommitted(request, onCommit);
       if (text !== (first ??= text)) throw new Violation('two outcomes', `${first}, and then ${text}`);
     };
-    const seen = { isPrepared: false, hasCommitted: false, wasRefused: false };
+    if (random.float() < 0.3) this.#driveTwice(request, onOutcome);
+    else this.#drive(this.#coordinate(request, undefined), request, onOutcome);
+  }
+
+  /** Retries with an idempotency key, after a random delay or just as the first attempt sends its decision. */
+  #driveTwice(request: ClientRequest, onOutcome: OutcomeCallback): void {
+    const idempotencyKey = this.#random.id();
+    const seen = { hasRetried: false, hasCommitted: false, wasRefused: false };
     const checkRetry = (): void => {
       if (seen.hasCommitted && seen.wasRefused)
         throw new Violation(
@@ -52,24 +60,22 @@ export class TransactionClients {
           'a retry did not wait for the prepared attempt, which committed',
         );
     };
-    const firstAttempt = watchDecision(
-      this.#coordinate(request, idempotencyKey),
-      () => (seen.isPrepared = true),
-    );
-    this.#drive(firstAttempt, request, (outcome) => {
-      onOutcome(outcome);
-      seen.hasCommitted = 'rows' in outcome;
-      checkRetry();
-    });
-    if (idempotencyKey === undefined) return;
-    cluster.after(random.integer(0, random.pick([30, 150]) ?? 0), () => {
-      const { isPrepared } = seen;
+    const retry = (isPrepared: boolean): void => {
+      if (seen.hasRetried) return;
+      seen.hasRetried = true;
       this.#drive(this.#coordinate(request, idempotencyKey), request, (outcome) => {
         onOutcome(outcome);
         seen.wasRefused = isPrepared && outcome instanceof Error && outcome.code === 'KEY_LOCKED';
         checkRetry();
       });
+    };
+    const onDecide = this.#random.float() < 0.5 ? () => retry(true) : () => undefined;
+    this.#drive(watchDecision(this.#coordinate(request, idempotencyKey), onDecide), request, (outcome) => {
+      onOutcome(outcome);
+      seen.hasCommitted = 'rows' in outcome;
+      checkRetry();
     });
+    this.#cluster.after(this.#random.integer(0, this.#random.pick([30, 150]) ?? 0), () => retry(false));
   }
 
   #coordinate({ checks, ops }: ClientRequest, idempotencyKey: string | undefined): StepMachine {
@@ -84,11 +90,7 @@ export class TransactionClients {
     });
   }
 
-  #drive(
-    machine: StepMachine,
-    { late }: ClientRequest,
-    then: (outcome: TransactionOutcome | RumeurError) => void,
-  ): void {
+  #drive(machine: StepMachine, { late }: ClientRequest, then: OutcomeCallback): void {
     const { running, peers } = this.#cluster.world;
     this.#router.drive(this.#random.pick(running) ?? (peers[0] as SimPeer), machine, then, late);
   }
