@@ -49,7 +49,7 @@ export class TransactionClients {
     else this.#drive(this.#coordinate(request, undefined), request, onOutcome);
   }
 
-  /** Retries with an idempotency key, after a random delay or just as the first attempt sends its decision. */
+  /** Retries with an idempotency key, after a delay or just as the first attempt decides. */
   #driveTwice(request: ClientRequest, onOutcome: OutcomeCallback): void {
     const idempotencyKey = this.#random.id();
     const seen = { hasRetried: false, hasCommitted: false, wasRefused: false };

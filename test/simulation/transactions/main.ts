@@ -16,14 +16,14 @@ const MAX_FAILURES = 12;
 
 const { seeds, from, mutants, trace } = new Command('npm run simulate -- transactions')
   .description(
-    'Runs transactions over simulated leader buckets under faults, on one core. Exits with 1 if a seed fails.',
+    'Runs transactions on simulated peers under faults, on one core. Exits with 1 if a seed fails.',
   )
   .option('--seeds <n>', 'number of seeds', parseWholeNumber, 1000)
   .option('--from <n>', 'first seed', parseWholeNumber, 1)
   .option('--trace', 'print each command, reply, fault and log event', false)
   .option(
     '--mutants [rule]',
-    'run every mutant, or those whose names start with one of these comma-separated prefixes; each must make a seed fail',
+    'run every mutant, or those with these comma-separated prefixes; each must make a seed fail',
   )
   .parse()
   .opts<{ seeds: number; from: number; mutants?: string | true; trace: boolean }>();

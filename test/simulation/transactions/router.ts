@@ -9,7 +9,7 @@ import type {
   TransactionOutcome,
   TransactionStep,
 } from '../../../src/model/transactions/transaction-types.js';
-import { createUnknownError, ELECTION_MS, type TransactionCluster } from './cluster.js';
+import { createUnknownError, ELECTION_MS, type TransactionCluster, WITHIN_MS } from './cluster.js';
 import type { StepFault, TransactionFaults } from './faults.js';
 import type { ClientRequest } from './history.js';
 
