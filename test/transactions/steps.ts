@@ -17,7 +17,7 @@ export function interceptCommands(intercept: (command: LeaderCommand) => Promise
   });
 }
 
-/** Holds back the commands of the given kinds until `release` is called. */
+/** Holds back the commands of the given kinds until `release` is called. `reached` awaits the first kind. */
 export function holdCommands(...kinds: LeaderCommand['do'][]): {
   reached: Promise<void>;
   release: () => void;
@@ -25,7 +25,10 @@ export function holdCommands(...kinds: LeaderCommand['do'][]): {
   let [reach, release] = [(): void => undefined, (): void => undefined];
   const reached = new Promise<void>((resolve) => (reach = resolve));
   const released = new Promise<void>((resolve) => (release = resolve));
-  interceptCommands((command) => (kinds.includes(command.do) ? (reach(), released) : undefined));
+  interceptCommands((command) => {
+    if (command.do === kinds[0]) reach();
+    return kinds.includes(command.do) ? released : undefined;
+  });
   return { reached, release };
 }
 
