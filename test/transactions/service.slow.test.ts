@@ -178,6 +178,33 @@ test('a client cannot send a step', async () => {
   expect(ack.error?.code).toBe('EVENT_UNKNOWN');
 });
 
+test('a quorum recovery of the decider unlocks the keys of all buckets', async () => {
+  const own = new BackupCluster();
+  try {
+    const peer = await own.open('survivor', { leader });
+    await peer.createBucket('us', { policy: 'leader', voters: 1 });
+    const lost = await own.open('lost', { leader, peers: [peer.url] });
+    await peer.createBucket('eu', { policy: 'leader', voters: 2 });
+    await eventually('both vote', () => peer.setVoters([peer.id, lost.id], { bucket: 'eu' }));
+    const { reached, release } = holdCommands('decide', 'resolve');
+    const socket = await connect(peer.url);
+    const late = eventually('it is decided', async () => {
+      const { error } = await call(socket, 'txn', transfer('k'), { idempotencyKey: 'k' });
+      return error === undefined;
+    });
+    await reached;
+    await lost.close();
+    await eventually('it recovers', () => peer.recoverQuorum({ bucket: 'eu', acceptDataLoss: true }));
+    release();
+    await late.finally(() => socket.close());
+    expect(await readBoth('k', peer)).toEqual([-5, 5]);
+    for (const name of ['eu', 'us'])
+      await eventually('the key is unlocked', () => peer.bucket(name).incr('k'));
+  } finally {
+    await own.close();
+  }
+}, 60_000);
+
 test('a rebuild from a backup drops a prepared transaction and its locks', async () => {
   const old = new BackupCluster();
   try {

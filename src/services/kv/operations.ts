@@ -320,6 +320,8 @@ export const KV_OPERATIONS: readonly Operation[] = [
   }),
 ];
 
+export const LIST_KEYS = KV_OPERATIONS.find(({ name }) => name === 'keys') as Operation;
+
 /** Socket.IO clients accept at most this many binary attachments in one message. */
 const MAX_ATTACHMENTS = 10;
 

@@ -8,8 +8,8 @@ import { DEFAULT_BUCKET, isBucketName, isSystemBucket } from '../../model/base/i
 import { toQualifiedName, toStoredName, toUserName } from '../../model/placement/stored-names.js';
 import { getPolicy } from '../../model/policies/registry.js';
 import type { ConsensusBucket } from '../consensus/consensus-bucket.js';
-import type { Caller, Operation } from '../define-operation.js';
-import { KV_OPERATIONS } from '../kv/operations.js';
+import type { Caller } from '../define-operation.js';
+import { LIST_KEYS } from '../kv/operations.js';
 import type { Services } from '../services.js';
 import { identifyBucket, isAvailable } from './describe-bucket.js';
 import type { PlacementService } from './placement-service.js';
@@ -20,8 +20,6 @@ const MAX_USABLE_WAIT_MS = 30_000;
 /** How long it also waits for the other reachable holders, so that a client can use any of them next. */
 const MAX_HOLDER_WAIT_MS = 2_000;
 const POLL_MS = 10;
-
-const LIST_KEYS = KV_OPERATIONS.find(({ name }) => name === 'keys') as Operation;
 
 export async function createBucket(
   caller: Caller,

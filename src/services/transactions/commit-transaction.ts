@@ -20,7 +20,7 @@ import {
 } from '../../model/transactions/transaction-types.js';
 import { estimateOpSize } from '../../model/write-op.js';
 import type { Caller } from '../define-operation.js';
-import { findOperation } from '../dispatcher.js';
+import { LIST_KEYS } from '../kv/operations.js';
 import { mergeSessions } from '../placement/route-call.js';
 import type { ParsedItem } from './parse-items.js';
 import { findMemberError, sendStep } from './send-step.js';
@@ -166,7 +166,7 @@ class CoordinatorRun {
     const { session = '' } = this.#options;
     const options = { bucket, session, limit: 1, consistency: 'linearizable' } as const;
     try {
-      const reply = await this.#caller.router.run(findOperation('keys'), this.#caller, [], options);
+      const reply = await this.#caller.router.run(LIST_KEYS, this.#caller, [], options);
       if (reply.session !== undefined) this.#tokens.push(reply.session);
     } catch (thrown) {
       throw new RumeurError(

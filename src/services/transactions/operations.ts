@@ -1,14 +1,9 @@
 /** The entry points of transactions. The code that drives them is loaded on first use. */
 import * as z from 'zod';
-import type { Reply } from '../../contract/operation.js';
-import { defineArgument } from '../../contract/parameter-builders.js';
-import { type Options, pickOptions } from '../../contract/shared-options.js';
-import type { LeaderCommand } from '../../model/consensus/leader-command-types.js';
-import { createTransactionCommandSchema } from '../../protocol/forwarded-command-codec.js';
+import { pickOptions } from '../../contract/shared-options.js';
 import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import { type Caller, defineOperation, type Operation } from '../define-operation.js';
-import { definePeerOperation } from '../placement/peer-operation.js';
 import { ITEMS } from './parse-items.js';
 import type * as Drivers from './drivers.js';
 
@@ -46,31 +41,6 @@ export const TRANSACTION_OPERATIONS: readonly Operation[] = [
       loadDrivers().then(({ commitTransaction }) => commitTransaction(caller, items, options)),
   }),
 ];
-
-/** Submits a step to the leader of a bucket that this peer serves. */
-export const proposeStep = async (
-  { service }: Caller,
-  [command]: readonly unknown[],
-  { bucket, timeoutMs }: Options,
-): Promise<Reply> => ({
-  value: await service.consensus.bucket(bucket).propose(command as LeaderCommand, timeoutMs),
-});
-
-/** Runs a step for a peer that does not serve the bucket. */
-export const TRANSACTION_STEP = definePeerOperation({
-  name: 'transactionStep',
-  args: [
-    defineArgument({
-      name: 'command',
-      description: 'a step of a transaction',
-      schema: () => createTransactionCommandSchema(),
-      expected: 'a step of a transaction',
-    }),
-  ],
-  options: pickOptions('bucket', 'timeoutMs'),
-  access: 'write',
-  handler: (caller, args, options) => proposeStep(caller, args, options),
-});
 
 /** Recovers the transactions that a leader on this peer reports as overdue. */
 export function recoverOverdueTransactions(

@@ -1,4 +1,4 @@
-/** The argument of `txn`. It is one flat list, so that the transports carry its values as those of a batch. */
+/** The argument of `txn`. It is one flat list, so that the transports treat it like a batch. */
 import * as z from 'zod';
 import { quote } from '../../contract/did-you-mean.js';
 import { checkItem, parseList } from '../../contract/key-value-validation.js';

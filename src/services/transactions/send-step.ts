@@ -9,7 +9,7 @@ import { parseStoredName, toUserName } from '../../model/placement/stored-names.
 import type { StepReply, TransactionStep } from '../../model/transactions/transaction-types.js';
 import { createResponseSchema } from '../../protocol/forwarded-command-codec.js';
 import type { Caller, RoutedCall } from '../define-operation.js';
-import { proposeStep, TRANSACTION_STEP } from './operations.js';
+import { proposeStep, TRANSACTION_STEP } from './step-operation.js';
 
 const RESPONSE = createResponseSchema();
 
@@ -53,8 +53,8 @@ export async function sendStep(
 }
 
 /**
- * Returns an error if a `member` may hold `from` but not `to`. As the leader of `from`, it could not recover a
- * transaction. It could also forge a prepare record, and so make another leader write to `to`.
+ * Returns an error if a `member` may hold `from` but not `to`. As the leader of `from`, it could not recover
+ * a transaction. It could also forge a prepare record, and so make another leader write to `to`.
  */
 export function findMemberError(
   placement: PlacementView,

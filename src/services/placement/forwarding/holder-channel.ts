@@ -13,7 +13,7 @@ import { MARKING_CODEC } from './marked-values.js';
 import type { PacketOf, RelayStream } from './relay-stream.js';
 import { LocalOwner } from '../../ephemeral/local-owner.js';
 import { CHECK_CLAIMS } from '../../ephemeral/operations.js';
-import { TRANSACTION_STEP } from '../../transactions/operations.js';
+import { TRANSACTION_STEP } from '../../transactions/step-operation.js';
 import { FIND_CURSOR, PULL_FEED } from '../../watch/routed-streams.js';
 
 /** A link with more unread bytes gets no further replies to reads. */

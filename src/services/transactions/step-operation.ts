@@ -1,0 +1,32 @@
+import type { Reply } from '../../contract/operation.js';
+import { defineArgument } from '../../contract/parameter-builders.js';
+import { type Options, pickOptions } from '../../contract/shared-options.js';
+import type { LeaderCommand } from '../../model/consensus/leader-command-types.js';
+import { createTransactionCommandSchema } from '../../protocol/forwarded-command-codec.js';
+import type { Caller } from '../define-operation.js';
+import { definePeerOperation } from '../placement/peer-operation.js';
+
+/** Submits a step to the leader of a bucket that this peer serves. */
+export const proposeStep = async (
+  { service }: Caller,
+  [command]: readonly unknown[],
+  { bucket, timeoutMs }: Options,
+): Promise<Reply> => ({
+  value: await service.consensus.bucket(bucket).propose(command as LeaderCommand, timeoutMs),
+});
+
+/** Runs a step for a peer that does not serve the bucket. */
+export const TRANSACTION_STEP = definePeerOperation({
+  name: 'transactionStep',
+  args: [
+    defineArgument({
+      name: 'command',
+      description: 'a step of a transaction',
+      schema: () => createTransactionCommandSchema(),
+      expected: 'a step of a transaction',
+    }),
+  ],
+  options: pickOptions('bucket', 'timeoutMs'),
+  access: 'write',
+  handler: (caller, args, options) => proposeStep(caller, args, options),
+});
