@@ -105,7 +105,11 @@ export class StepRouter {
       cluster.propose(target, step.bucket, step.command, (result) => {
         injectAt('after');
         const arrives = !isLost && this.#faults.canReach(target, sender);
-        cluster.after(replyMs + this.#drawDelay(), () => reply(arrives ? result : createUnknownError()));
+        // The sender notices a lost reply when its link closes, or only when it times out.
+        const timesOut = !arrives && (step.command.do === 'decide' || random.float() < 0.3);
+        cluster.after((timesOut ? WITHIN_MS : replyMs) + this.#drawDelay(), () =>
+          reply(arrives ? result : createUnknownError()),
+        );
       });
     });
   }
