@@ -8,7 +8,7 @@ import { filterVisible } from '../../../src/model/ttl.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import { Violation } from '../violation.js';
 import { getGroup, type TransactionCluster, WITHIN_MS } from './cluster.js';
-import type { BucketKey, ClientRequest, KeyReading, TransactionHistory } from './history.js';
+import type { TransactionKey, ClientRequest, KeyReading, TransactionHistory } from './history.js';
 import type { StepRouter } from './router.js';
 
 type OutcomeCallback = (outcome: TransactionOutcome | RumeurError) => void;
@@ -104,7 +104,7 @@ export class TransactionClients {
   }
 
   /** Sends a plain write, which knows nothing of transactions. */
-  write({ bucket, key }: BucketKey, value: string | null): void {
+  write({ bucket, key }: TransactionKey, value: string | null): void {
     const record = this.#history.begin({ checks: [], ops: [{ bucket, key, value }] });
     const command = { do: 'write', ops: [{ key, value }], leaderOnlyAck: false, forward: true } as const;
     this.#cluster.propose(this.#pickVoter(bucket), bucket, command, (reply) => {
@@ -114,7 +114,7 @@ export class TransactionClients {
   }
 
   /** Performs a linearizable read in the same way as the library. */
-  read({ bucket, key }: BucketKey): void {
+  read({ bucket, key }: TransactionKey): void {
     const [cluster, peer] = [this.#cluster, this.#pickVoter(bucket)];
     const [begin, { incarnation }] = [cluster.world.now, peer];
     const onReply = (reply: unknown): void => {
@@ -135,7 +135,7 @@ export class TransactionClients {
    * Reads keys at random voters, so the values may be stale and need not belong together. Returns `undefined`
    * if a voter is down, or is still behind the previous seed.
    */
-  readLocally(keys: readonly BucketKey[]): KeyReading[] | undefined {
+  readLocally(keys: readonly TransactionKey[]): KeyReading[] | undefined {
     const readings = keys.flatMap((key) => {
       const peer = this.#pickVoter(key.bucket);
       const { commitIndex } = getGroup(peer, key.bucket).context.log;
@@ -145,7 +145,7 @@ export class TransactionClients {
     return readings.length === keys.length ? readings : undefined;
   }
 
-  #readStore(peer: SimPeer, { bucket, key }: BucketKey): KeyReading {
+  #readStore(peer: SimPeer, { bucket, key }: TransactionKey): KeyReading {
     const [entry] = filterVisible(peer.view.get(bucket, key), () => this.#cluster.world.time);
     return {
       bucket,

@@ -15,13 +15,13 @@ import {
   type ModelValue,
 } from './serializable.js';
 
-export interface BucketKey {
+export interface TransactionKey {
   readonly bucket: BucketName;
   readonly key: string;
 }
 
 /** A key never has the same value twice during a seed, so the model compares values instead of versions. */
-export interface KeyReading extends BucketKey {
+export interface KeyReading extends TransactionKey {
   readonly version: string | null;
   readonly value: ModelValue;
 }
@@ -50,7 +50,7 @@ interface RecordedRequest extends ClientRequest {
 /** The errors that promise that an attempt wrote nothing. */
 const NO_EFFECT = ['KEY_LOCKED', 'TRANSACTION_ABORTED', 'NOT_LEADER', 'OVERLOADED', 'TIMEOUT'];
 
-export const formatKey = ({ bucket, key }: BucketKey): string => `${bucket}/${key}`;
+export const formatKey = ({ bucket, key }: TransactionKey): string => `${bucket}/${key}`;
 
 /** The requests of one seed, with the outcomes that their callers saw. */
 export class TransactionHistory {

@@ -3,7 +3,7 @@ import type { Random } from '../../../src/model/base/random.js';
 import { Violation } from '../violation.js';
 import type { TransactionClients } from './clients.js';
 import { ELECTION_MS, type TransactionCluster } from './cluster.js';
-import type { BucketKey, KeyReading } from './history.js';
+import type { TransactionKey, KeyReading } from './history.js';
 
 /** The accounts of each bucket. The balances of all buckets add up to 0. */
 export const ACCOUNTS = ['a', 'b'];
@@ -11,7 +11,7 @@ export const ACCOUNTS = ['a', 'b'];
 export const MARKERS = ['flag', 'lease'];
 const LEASE_MS = 50;
 
-const absent = (key: BucketKey): KeyReading => ({ ...key, version: null, value: null });
+const absent = (key: TransactionKey): KeyReading => ({ ...key, version: null, value: null });
 
 /** Starts a few overlapping transactions on very few keys. */
 export class TransactionWorkload {
@@ -84,7 +84,7 @@ export class TransactionWorkload {
       { bucket: first, key: 'flag' },
       { bucket: second, key: 'flag' },
     ];
-    const claim = (own: BucketKey, checked: BucketKey): void =>
+    const claim = (own: TransactionKey, checked: TransactionKey): void =>
       this.#clients.commit({
         checks: [absent(checked)],
         ops: [{ ...own, value: String(this.#nextAmount()) }],
