@@ -11,9 +11,11 @@ export const command: CommandModule = {
   usage: {
     arguments: [['<file>', 'a JSON array of checks and writes, as for POST /txn; - reads it from stdin']],
     options: [COMMIT_FLAGS[1]],
-    details: `Each item has a "key", an optional "bucket", and one of "version" (a check; null means absent),
-      "value", "deleted": true and "incr". The buckets must be leader buckets. Prints OK once all writes have
-      committed. If checks fail, the command writes nothing, lists their keys and exits with code 4.`,
+    details: `Each item has a "key", an optional "bucket", and one more field: "version" checks the key (null
+      means absent), "value" sets it, "deleted": true deletes it, and "incr" adds to it. A transfer is
+      [{"bucket":"eu","key":"alice","incr":-5}, {"bucket":"us","key":"bob","incr":5}]. The buckets must be
+      leader buckets. Prints OK once all writes have committed. If checks fail, the command writes nothing,
+      lists their keys and exits with code 4.`,
     examples: ['leader1 txn transfer.json', 'leader1 txn transfer.json --idempotency-key transfer-17'],
   },
 

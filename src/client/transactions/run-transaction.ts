@@ -33,7 +33,7 @@ export function runTransaction<T>(
       const run = new TransactionRun(guard, signal);
       const [outcome] = await Promise.allSettled([(async () => callback(run.createTransaction()))()]);
       const { checks, writes } = run.end();
-      // Inconsistent reads may have caused an error of the callback, so they are validated in that case too.
+      // The reads are validated even if the callback threw, because inconsistent reads may have caused that.
       const items = { checks, writes: outcome.status === 'fulfilled' ? writes : [] };
       const conflict = await commit(guard, items, signal);
       if (conflict === undefined) {

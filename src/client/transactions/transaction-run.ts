@@ -28,7 +28,7 @@ export class TransactionRun {
   readonly #signal: AbortSignal | undefined;
   /** The stored text of each key that the run has read or is reading, by `bucket/key`. */
   readonly #reads = new Map<string, Promise<string | undefined>>();
-  /** One check for each finished read. The callback cannot have seen the result of any other. */
+  /** One check for each finished read. The callback has not seen the result of an unfinished read. */
   readonly #checks: RunItems['checks'][number][] = [];
   readonly #writes = new Map<string, BufferedWrite>();
   #hasEnded = false;
@@ -61,7 +61,7 @@ export class TransactionRun {
     return transaction as Transaction;
   }
 
-  /** Ends the run, so that later calls of the transaction fail. */
+  /** Ends the run and returns its items. The callback's `tx` then rejects every call. */
   end(): RunItems {
     this.#hasEnded = true;
     return { checks: [...this.#checks], writes: [...this.#writes.values()] };

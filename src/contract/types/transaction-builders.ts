@@ -28,7 +28,8 @@ export interface AtomicOperation {
    * Commits the transaction. If checks fail, it writes nothing and resolves with their keys.
    * @throws `KEY_LOCKED`, `TRANSACTION_ABORTED` (nothing was written: try again); `OUTCOME_UNKNOWN` (build
    *   the same transaction again, and commit it with the same `idempotencyKey`); `UNSUPPORTED_BY_POLICY` for
-   *   a gossip bucket; `BATCH_TOO_LARGE` above 16 buckets; the errors of `set` and `incr`
+   *   a gossip bucket; `BATCH_TOO_LARGE` above 16 buckets; `ARGUMENT_INVALID` above 1,000 checks and writes;
+   *   the errors of `set` and `incr`
    */
   commit(options?: AbortOption & Omit<CommitOptions, 'acks'>): Promise<TransactionResult>;
 }

@@ -17,7 +17,7 @@ export type TransactionItem = { readonly bucket?: string | undefined; readonly k
 
 /** The result of one write of a committed transaction. */
 export interface TransactionWriteResult {
-  /** False if a delete found no value. */
+  /** Whether the key had a value before this write. */
   readonly found: boolean;
   /** The new value of a counter. */
   readonly value?: number;

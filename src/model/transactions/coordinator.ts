@@ -17,7 +17,7 @@ import {
   type TransactionPlan,
 } from './transaction-types.js';
 
-/** How often the coordinator sends its decision before it leaves the transaction to recovery. */
+/** How many times the coordinator sends its decision before it leaves the transaction to recovery. */
 const MAX_DECIDE_ATTEMPTS = 3;
 
 type Phase<T> = Generator<StepRound, T, readonly StepReply[]>;
@@ -58,14 +58,15 @@ function* commitInTwoPhases(plan: TransactionPlan, decider: BucketName, buckets:
   else yield* finish(plan, buckets, result);
 }
 
-/** Returns the result of the whole transaction if the decider agrees (rule "unanimous prepare"). */
+/** Returns the result to propose: a commit only if every bucket has prepared (rule "unanimous prepare"). */
 function combineVotes(
   { checks, ops }: TransactionPlan,
   buckets: readonly BucketName[],
   votes: readonly (StepResult | RumeurError)[],
 ): StepResult | RumeurError {
   const [first] = votes;
-  // The other participants may have refused only because the recorded attempt has changed their keys.
+  // An outcome that the decider has recorded overrides the other votes. Their checks may fail now, because
+  // the earlier attempt has changed the keys.
   if (!(first instanceof RumeurError) && first?.replayOf !== undefined) return first;
   const errors = votes.filter((vote) => vote instanceof RumeurError);
   const error = errors.find(({ retryable }) => !retryable) ?? errors[0];
@@ -82,7 +83,7 @@ function combineVotes(
   return { verdict: { rows: ops.flatMap(({ bucket }) => rows[buckets.indexOf(bucket)]?.shift() ?? []) } };
 }
 
-/** Logs the decision if it needs a record. Returns `undefined` if the transaction may have committed. */
+/** Sends the decision to the decider, if it needs a record. Returns `undefined` if the outcome is unknown. */
 function* decide(
   id: string,
   bucket: BucketName,
@@ -106,14 +107,15 @@ function* decide(
   return undefined;
 }
 
-/** Unlocks the keys, replies, and deletes the decision. */
+/** Applies or discards the prepared parts, replies to the client, and deletes the decision. */
 function* finish(
   { id, repliesEarly }: TransactionPlan,
   buckets: readonly BucketName[],
   result: StepResult | RumeurError,
 ): StepMachine {
   const outcome = toOutcome(result);
-  // After a replay, an earlier attempt has committed. Its coordinator may have died before it finished.
+  // The id of the attempt that has committed, if any. After a replay, that is an earlier attempt. Its
+  // coordinator may have died, so this coordinator finishes that attempt and aborts its own.
   const committed = 'rows' in outcome ? ((result as StepResult).replayOf ?? id) : undefined;
   const command = { do: 'finish', ...(repliesEarly && { lazy: true as const }) } as const;
   const steps = [
@@ -123,7 +125,7 @@ function* finish(
       : toSteps(buckets.slice(1), { ...command, id: committed, commit: true })),
   ];
   const replies = yield { steps, ...(repliesEarly && { outcome }) };
-  // Rule "forget last".
+  // Rule "forget last": a participant that has not finished still needs the decision.
   const mayForget = committed !== undefined && !replies.some((reply) => reply instanceof RumeurError);
   yield {
     steps: mayForget ? toSteps(buckets.slice(0, 1), { do: 'forget', id: committed }) : [],

@@ -3,18 +3,19 @@ import { type PendingTransaction, type StepMachine, type StepReply, toSteps } fr
 
 /**
  * Tries once to remove an overdue record from its bucket (rule "recovery" in docs/internals/transactions.md).
- * It is safe at any time, even while the coordinator is running. It sends no commit to another bucket.
+ * It is safe at any time, even while the coordinator is running. It sends `finish` only to its own bucket,
+ * because each participant recovers its own record.
  */
 export function* recover({ id, startedAt, bucket, buckets, state }: PendingTransaction): StepMachine {
   if (state === 'committed') {
     const replies = yield { steps: toSteps(buckets.slice(1), { do: 'inquire', id }) };
-    // Rule "forget last".
+    // Rule "forget last": a participant that is still prepared needs the decision.
     if (replies.every(hasFinished)) yield { steps: toSteps([bucket], { do: 'forget', id }) };
     return;
   }
   const [reply] = yield { steps: toSteps(buckets.slice(0, 1), { do: 'resolve', id, startedAt }) };
   if (reply === undefined || reply instanceof RumeurError || bucket === buckets[0]) return;
-  // A deleted decider has taken its decision with it. Aborting is the only way to unlock the keys.
+  // If the decider was deleted, the decision is lost. Aborting is then the only way to unlock the keys.
   const commit = reply !== 'deleted' && reply.isCommitted === true;
   yield { steps: toSteps([bucket], { do: 'finish', id, commit }) };
 }

@@ -3,7 +3,7 @@ import type { RumeurError } from '../base/errors.js';
 import type { BucketName } from '../base/ids.js';
 import type { OpResultRow } from '../consensus/op-result-row.js';
 
-/** The maximum number of checks in a transaction, and the maximum number of ops. */
+/** The protocol's limit on checks, and separately on ops. The `txn` operation also limits their sum. */
 export const MAX_TRANSACTION_ITEMS = 1000;
 export const MAX_TRANSACTION_BUCKETS = 16;
 
@@ -68,7 +68,7 @@ export interface TransactionPart {
   readonly idempotency?: TransactionIdempotency;
 }
 
-/** A transaction of which a bucket has a record. */
+/** A transaction that has a prepare record or a decision in `bucket`. */
 export interface PendingTransaction extends InBucket<TransactionHeader> {
   /** A `committed` record is a decision. The decider keeps it until all participants have finished. */
   readonly state: 'prepared' | 'committed';
@@ -101,7 +101,7 @@ export type TransactionCommand =
 export interface StepResult {
   /** For `commit`, `prepare` and `decide`. Absent if the decider has no record of the transaction. */
   readonly verdict?: TransactionVerdict;
-  /** Set if `verdict` is the recorded outcome for the idempotency key: the id of the attempt that decided. */
+  /** If `verdict` was recorded earlier for the same idempotency key, the id of that earlier attempt. */
   readonly replayOf?: string;
   /** For `resolve`. */
   readonly isCommitted?: boolean;

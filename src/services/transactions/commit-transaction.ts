@@ -78,7 +78,7 @@ function resolveBuckets({ service }: Caller, names: ReadonlySet<string>): Map<st
     if (placement.isPlain(name)) placement.checkPlainWrite(name);
     stored.set(name, placement.resolveOne(name));
   }
-  // The coordinator refuses more buckets than this.
+  // Bounds the quadratic loop below. The coordinator rejects a transaction with more buckets anyway.
   const buckets = [...new Set(stored.values())].slice(0, MAX_TRANSACTION_BUCKETS);
   for (const from of buckets)
     for (const to of buckets) {
@@ -144,11 +144,11 @@ class CoordinatorRun {
   async #send(step: TransactionStep): Promise<StepReply> {
     const { bucket, command } = step;
     const { session, timeoutMs } = this.#options;
-    // A short timeout must not leave keys locked until recovery, so it applies only before the decision.
-    const isFirst = command.do === 'commit' || command.do === 'prepare';
+    // A short timeout must not leave keys locked until recovery, so it applies only to the first round.
+    const isFirstRound = command.do === 'commit' || command.do === 'prepare';
     const sent = await sendStep(this.#caller, step, {
       ...(session !== undefined && command.do !== 'forget' && { session }),
-      ...(timeoutMs !== undefined && isFirst && { timeoutMs }),
+      ...(timeoutMs !== undefined && isFirstRound && { timeoutMs }),
     });
     if (sent.session !== undefined) this.#tokens.push(sent.session);
     if (command.do === 'finish' && sent.reply instanceof RumeurError) this.#unfinished.push(bucket);

@@ -66,7 +66,10 @@ function parseItem(given: unknown, context: ParseContext, options: RawOption): P
   const names = Object.keys(fields).filter((name) => fields[name] !== undefined);
   const kind = names.find((name) => Object.hasOwn(KINDS, name));
   if (kind === undefined || fields['deleted'] === false)
-    throw invalidArgument('expected a key with one of "version", "value", "deleted: true" and "incr"');
+    throw invalidArgument(
+      'expected one of the fields "version", "value", "deleted": true or "incr"',
+      'to check that a key is absent, pass null as the version',
+    );
   for (const name of names) {
     if (name !== kind && !KINDS[kind]?.includes(name))
       throw invalidArgument(`the field ${quote(name)} is not valid together with "${kind}"`);

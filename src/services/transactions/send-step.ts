@@ -1,4 +1,4 @@
-/** Carries the steps of the coordinator and of recovery to their buckets. */
+/** Sends the steps of the coordinator and of recovery to their buckets. */
 import type { Reply } from '../../contract/operation.js';
 import type { Options } from '../../contract/shared-options.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
@@ -20,8 +20,8 @@ export interface SentStep {
 }
 
 /**
- * Submits a step before it returns, and never rejects. It sends a `commit`, `prepare` or `decide` again only
- * if the first copy had no effect.
+ * Submits a step synchronously, so that a later write cannot overtake it. The promise never rejects: an error
+ * becomes the reply. A `commit`, `prepare` or `decide` is sent again only if the first copy had no effect.
  */
 export async function sendStep(
   caller: Caller,
@@ -53,8 +53,9 @@ export async function sendStep(
 }
 
 /**
- * Returns an error if a `member` may hold `from` but not `to`. As the leader of `from`, it could not recover
- * a transaction. It could also forge a prepare record, and so make another leader write to `to`.
+ * Returns an error if a `member` may hold `from` but not `to`. As the leader of `from`, that member would be
+ * unable to recover a transaction. It could also forge a prepare record, and so make another leader
+ * write to `to`.
  */
 export function findMemberError(
   placement: PlacementView,

@@ -1,4 +1,5 @@
 /** Drives the recovery of overdue transactions. See docs/internals/transactions.md. */
+import { RumeurError } from '../../model/base/errors.js';
 import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
 import { recover } from '../../model/transactions/recovery.js';
 import type {
@@ -10,13 +11,12 @@ import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
 import { LogThrottle } from '../../replica/core/rate-limits.js';
 import type { Caller } from '../define-operation.js';
 import { findMemberError, sendStep } from './send-step.js';
-import { RumeurError } from '../../model/base/errors.js';
 
 export class TransactionRecovery {
   readonly #caller: Caller;
   readonly #timeoutMs: number;
   readonly #onLog: (event: LogEvent) => void;
-  /** The passes in progress. The limit on the pending transactions of a bucket bounds their number. */
+  /** The records that are being recovered. `MAX_PENDING_TRANSACTIONS` bounds their number in each bucket. */
   readonly #running = new Set<string>();
   readonly #throttle = new LogThrottle();
 
@@ -27,7 +27,7 @@ export class TransactionRecovery {
     this.#onLog = onLog;
   }
 
-  /** Runs one pass, unless one is running. The leader reports the transaction again if the pass fails. */
+  /** Tries once to recover a record, unless that is in progress. If it fails, the leader reports again. */
   async run(pending: PendingTransaction): Promise<void> {
     const name = `${pending.bucket} ${pending.id}`;
     if (this.#running.has(name)) return;

@@ -7,7 +7,10 @@ export interface LockedKeys {
   readonly shared: readonly string[];
 }
 
-/** The leader's index of the keys that prepared transactions lock. A conflict never waits, so none deadlocks. */
+/**
+ * The leader's index of the keys that prepared transactions have locked. A conflicting check or write fails
+ * at once, so there are no deadlocks.
+ */
 export class KeyLocks {
   /** The log index at which each key was locked, in ascending order. */
   readonly #exclusive = new Map<string, number>();
@@ -25,7 +28,7 @@ export class KeyLocks {
     if (this.#shared.size > 0 && this.#shared.has(key)) throw createLockedError(key);
   }
 
-  /** Whether one of `keys` (default: any key) has had an exclusive lock since the log index `upTo`. */
+  /** Whether one of `keys` (default: any key) has an exclusive lock from the log index `upTo` or earlier. */
   isLockedSince(upTo: number, keys: readonly string[] | undefined): boolean {
     if (this.#exclusive.size === 0) return false;
     if (keys) return keys.some((key) => (this.#exclusive.get(key) ?? Infinity) <= upTo);

@@ -48,7 +48,7 @@ export class Participant {
     this.records = new RecordTable(context, pending, turn);
   }
 
-  /** Returns `undefined` if the command must wait. `RecordTable.takeResumed` then returns it later. */
+  /** Returns `undefined` if the command must wait. `RecordTable.takeResumed` later returns its proposal. */
   execute(turn: Turn, command: TransactionCommand, proposal: PendingProposal): StepResult | undefined {
     if ('idempotency' in command) {
       const recorded = this.#findOutcome(turn, command.idempotency);
@@ -97,7 +97,8 @@ export class Participant {
     );
     if (!('rows' in verdict)) return { verdict };
     for (const entry of entries) checkAndWeigh(entry);
-    // Rule "expiring checks": an expiry changes the key, so no reader may observe it before the decision.
+    // Rule "expiring checks": a checked value may expire before the decision. An exclusive lock keeps other
+    // transactions from seeing that expiry first.
     const exclusive = new Set([...ops.map(({ key }) => key), ...expiring]);
     if (idempotency) exclusive.add(toRecordId(idempotency.key));
     for (const key of expiring) this.#pending.locks.checkWritable(key);
@@ -149,7 +150,7 @@ export class Participant {
     return { verdict };
   }
 
-  /** Returns whether the transaction has committed. If it has not, it never will. */
+  /** Returns true if the transaction has committed. Otherwise aborts it, so that it can never commit. */
   #resolve(turn: Turn, attempt: CommandOf<'resolve'>): boolean {
     const record = this.records.get(attempt.id);
     if (record?.state === 'committed') return true;

@@ -23,7 +23,7 @@ import {
 /** The age at which a record is overdue, and the interval between reports, in election timeouts. */
 const OVERDUE_TIMEOUTS = 2;
 const REPORT_TIMEOUTS = 1 / 2;
-/** A record of an earlier leader has already waited for an election. */
+/** A record from an earlier leader is overdue sooner, because the election has already delayed it. */
 const INHERITED_TIMEOUTS = 1;
 
 interface DeferredProposal {
@@ -34,8 +34,8 @@ interface DeferredProposal {
 }
 
 /**
- * The leader's table of transaction records. It keeps the log and the key locks in step with the records,
- * holds the commands that wait for them, and reports overdue records.
+ * The leader's table of transaction records. It logs each change of a record and updates the key locks.
+ * It also queues the commands that wait for a lock, and reports overdue records.
  */
 export class RecordTable {
   /** The earliest time at which a record may be overdue. */

@@ -23,7 +23,7 @@ export const SLOT_PREFIX = `${RESERVED_PREFIX}txn:`;
 export const FENCE_KEY = `${RESERVED_PREFIX}txn-fence`;
 const MAX_FENCED_IDS = 64;
 
-/** The result of an op. A commit only copies it into the log, and therefore cannot fail. */
+/** The write that an op evaluated to. A commit only copies it into the log, and therefore cannot fail. */
 export interface PreparedWrite {
   readonly key: string;
   readonly value: string | null;
@@ -31,7 +31,7 @@ export interface PreparedWrite {
   readonly tags?: readonly string[] | undefined;
 }
 
-/** A prepare record. At the decider, the decision to commit replaces it, and has no keys. */
+/** A prepare record, or the decision to commit that replaces it at the decider. A decision locks no keys. */
 export interface TransactionRecord extends LockedKeys {
   readonly header: TransactionHeader;
   readonly state: PendingTransaction['state'];
@@ -110,7 +110,7 @@ export function extendFence(fence: TransactionFence, { id, startedAt }: FencedAt
 /** The idempotency record of a transaction. */
 export interface TransactionReceipt {
   readonly fingerprint: string;
-  /** Always empty. It makes the record valid for a plain write, which then detects the reuse of its key. */
+  /** Always empty. A plain write needs this field to parse the record and detect a reused idempotency key. */
   readonly rows?: readonly never[];
   /** Absent if the record belongs to a plain write. */
   readonly transaction?: { readonly id: string; readonly verdict: TransactionVerdict };
