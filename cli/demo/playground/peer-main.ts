@@ -22,9 +22,8 @@ const channel: IpcChannel<PeerCalls, ControllerCalls> = new IpcChannel<PeerCalls
           urls,
           injectFault: (fault) => channel.call('injectFault', fault, START_TIMEOUT_MS),
           gather: (traced) => channel.call('gather', traced, START_TIMEOUT_MS),
-          beforeDecision() {
+          afterDecision() {
             if (shouldDieInCommit) process.kill(process.pid, 'SIGKILL');
-            return undefined;
           },
         },
       });

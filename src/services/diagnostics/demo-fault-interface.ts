@@ -14,8 +14,8 @@ export interface FaultInjector {
    * @throws RumeurError `NOT_FOUND`, `ARGUMENT_INVALID`
    */
   injectFault(fault: Fault): Promise<DemoTopology>;
-  /** A coordinator awaits this between the two phases of a transaction, when all buckets have prepared. */
-  beforeDecision?(): Promise<void> | undefined;
+  /** A coordinator calls this once its decision to commit is logged, before it informs the other buckets. */
+  afterDecision?(): void;
   /** Collects the `nodeSummary` of each peer that responds within a second, even across a partition. */
   gather(
     traced: readonly TracedWrite[],

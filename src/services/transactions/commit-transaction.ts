@@ -134,7 +134,8 @@ class CoordinatorRun {
     const machine = coordinate(plan);
     for (let next = machine.next(); !next.done;) {
       const { steps, outcome } = next.value;
-      if (faultInjector && steps[0]?.command.do === 'decide') await faultInjector.beforeDecision?.();
+      if (steps.some(({ command }) => command.do === 'finish' && command.commit))
+        faultInjector?.afterDecision?.();
       const replies = Promise.all(steps.map((step) => this.#send(step)));
       if (outcome) reply(outcome);
       next = machine.next(await replies);
