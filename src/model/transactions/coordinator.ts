@@ -193,6 +193,6 @@ const createUnknownError = (): RumeurError =>
 const createTooLargeError = (): RumeurError =>
   new RumeurError(
     'BATCH_TOO_LARGE',
-    `a transaction may have at most ${MAX_TRANSACTION_ITEMS} checks, ${MAX_TRANSACTION_ITEMS} writes and ${MAX_TRANSACTION_BUCKETS} buckets`,
+    `a transaction may have at most ${MAX_TRANSACTION_ITEMS} checks and writes, in at most ${MAX_TRANSACTION_BUCKETS} buckets`,
     { hint: 'nothing was written: split the transaction' },
   );
