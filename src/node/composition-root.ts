@@ -279,6 +279,7 @@ export class PeerNode {
     if (this.#connectorHost) await this.#connectorHost.close();
     if (this.#backupScheduler) await this.#backupScheduler.close();
     await Promise.all([this.#socketIo.close(500), this.#router.drain()]);
+    await this.services.pendingFinishes.drain();
     await this.services.ephemeral.close();
     await this.services.cluster.handOverWrites();
     const handoverError = this.config.temporary ? await this.#handOver() : undefined;

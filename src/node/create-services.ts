@@ -20,6 +20,7 @@ import type { Services } from '../services/services.js';
 import { SessionService } from '../services/sessions/session-service.js';
 import { LatencyTracker } from '../services/status/write-latency-tracker.js';
 import { StatusService } from '../services/status/status-service.js';
+import { PendingFinishes } from '../services/transactions/pending-finishes.js';
 import { WatchService } from '../services/watch/watch-service.js';
 import type { DnsDiscovery } from './dns-discovery.js';
 import type { SecurityModule } from './security-module.js';
@@ -98,6 +99,7 @@ export function createServices(environment: ServiceEnvironment): Services {
     sessions,
     pubsub,
     consensus,
+    pendingFinishes: new PendingFinishes(),
     cluster,
     status,
     diagnostics,

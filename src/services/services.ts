@@ -21,6 +21,7 @@ import type { PubSubService } from './pubsub/pubsub-service.js';
 import type { RestoreService } from './restore/restore-service.js';
 import type { SessionService } from './sessions/session-service.js';
 import type { StatusService } from './status/status-service.js';
+import type { PendingFinishes } from './transactions/pending-finishes.js';
 import type { WatchService } from './watch/watch-service.js';
 
 export interface Services {
@@ -31,6 +32,7 @@ export interface Services {
   readonly sessions: SessionService;
   readonly pubsub: PubSubService;
   readonly consensus: ConsensusService;
+  readonly pendingFinishes: PendingFinishes;
   readonly cluster: ClusterService;
   readonly status: StatusService;
   readonly diagnostics: DiagnosticsService;

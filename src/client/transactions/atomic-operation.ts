@@ -4,10 +4,15 @@ import { RumeurError } from '../../model/base/errors.js';
 import { type CallGuard, WRITE } from '../close-and-abort-guard.js';
 import { discardLoads } from '../get-or-set.js';
 
+interface CollectedItem {
+  readonly key: string;
+  readonly deleted?: true;
+}
+
 /** Collects the items of one `txn` call. The operation validates their keys and options. */
 export function createAtomicOperation(guard: CallGuard): AtomicOperation {
-  let items: object[] | undefined = [];
-  const getItems = (): object[] => {
+  let items: CollectedItem[] | undefined = [];
+  const getItems = (): CollectedItem[] => {
     if (items) return items;
     throw new RumeurError('INVALID_STATE', 'commit was already called');
   };
@@ -18,15 +23,13 @@ export function createAtomicOperation(guard: CallGuard): AtomicOperation {
   const operation: AtomicOperation = {
     check: (key, version, options) => add(key, options, { version }),
     set: (key, value, options) => add(key, options, { value: encodeValue(value, guard.invoker.limits) }),
-    delete(key, options) {
-      discardLoads(guard, options, key);
-      return add(key, options, { deleted: true });
-    },
+    delete: (key, options) => add(key, options, { deleted: true }),
     incr: (key, incr = 1, options) => add(key, options, { incr }),
     async commit(options) {
-      const args = [getItems()];
+      const list = getItems();
       items = undefined;
-      return guard.call(WRITE, 'txn', args, options);
+      for (const item of list) if (item.deleted) discardLoads(guard, item, item.key);
+      return guard.call(WRITE, 'txn', [list], options);
     },
   };
   return operation;

@@ -42,7 +42,7 @@ export class ConsensusBucket {
    */
   async propose(command: LeaderCommand, timeoutMs = this.defaultTimeoutMs): Promise<CommandResult> {
     const reply = this.#engine.propose(this.name, command, timeoutMs);
-    if (command.do === 'finish' && command.commit) this.#delayReads(reply);
+    if (command.do === 'finish' && command.commit && command.lazy) this.#delayReads(reply);
     return (await reply).result;
   }
 

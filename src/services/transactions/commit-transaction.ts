@@ -60,7 +60,9 @@ function buildPlan(caller: Caller, items: readonly ParsedItem[], options: Option
   }
   // A session token must cover the writes, which the participants make only in the last round.
   const repliesEarly = options.session === undefined;
-  return { id: nanoid(), startedAt: now, checks, ops, idempotencyKey: options.idempotencyKey, repliesEarly };
+  // Checks alone are safe to repeat. They need only the `read` grant, so they must not store a record.
+  const idempotencyKey = ops.length > 0 ? options.idempotencyKey : undefined;
+  return { id: nanoid(), startedAt: now, checks, ops, idempotencyKey, repliesEarly };
 }
 
 /** Maps the user's names to stored names. @throws `BUCKET_UNKNOWN`, `UNSUPPORTED_BY_POLICY`, `FORBIDDEN` */
@@ -130,13 +132,14 @@ class CoordinatorRun {
     plan: TransactionPlan,
     reply: (outcome: TransactionOutcome | RumeurError) => void,
   ): Promise<void> {
-    const { faultInjector } = this.#caller.service;
+    const { faultInjector, pendingFinishes } = this.#caller.service;
     const machine = coordinate(plan);
     for (let next = machine.next(); !next.done;) {
       const { steps, outcome } = next.value;
       if (steps.some(({ command }) => command.do === 'finish' && command.commit))
         faultInjector?.afterDecision?.();
       const replies = Promise.all(steps.map((step) => this.#send(step)));
+      if (outcome && plan.repliesEarly && steps.length > 0) pendingFinishes.add(replies);
       if (outcome) reply(outcome);
       next = machine.next(await replies);
     }
