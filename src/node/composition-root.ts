@@ -129,14 +129,7 @@ export class PeerNode {
     });
     dns?.start(engine);
     security?.keyring.onChange(() => engine.enqueue({ kind: 'wake' }));
-    // Serve the node summary to authenticated cluster members. The node summary is the only thing that a
-    // member can request without opening a peer link.
-    security?.secureChannels.innerServer.on('request', ({ socket }, response) => {
-      response.setHeader('connection', 'close');
-      if (security.secureChannels.isMemberConnection(socket))
-        response.end(this.services.diagnostics.monitor.nodeSummary({ isRedacted: true }));
-      else response.writeHead(403).end();
-    });
+    if (security) serveNodeSummary(security, this.services);
     const report = (error: RumeurError, event: string): void =>
       logger.error({ event, err: error }, `'${event}' failed: ${error.message}`);
     this.#router = new BucketRouter(engine, () => this.dispatcher.defaultCaller);
@@ -306,6 +299,16 @@ export class PeerNode {
       return error;
     }
   }
+}
+
+/** The node summary is all that an authenticated member can request without opening a peer link. */
+function serveNodeSummary({ secureChannels }: SecurityModule, { diagnostics }: Services): void {
+  secureChannels.innerServer.on('request', ({ socket }, response) => {
+    response.setHeader('connection', 'close');
+    if (secureChannels.isMemberConnection(socket))
+      response.end(diagnostics.monitor.nodeSummary({ isRedacted: true }));
+    else response.writeHead(403).end();
+  });
 }
 
 const PROVENANCE_MESSAGES = {

@@ -60,8 +60,10 @@ async function runMutant({ name, patches, expected }: TransactionMutant): Promis
     patches,
   );
   for (const result of patched.runTransactionSeeds(from, seeds))
-    if ('kind' in result && expected.test(result.kind) && passes(result.seed))
-      return print(`| ${name} | ${result.kind} | ${result.seed} |`);
+    if ('kind' in result && expected.test(result.kind) && passes(result.seed)) {
+      print(`| ${name} | ${result.kind} | ${result.seed} |`);
+      return;
+    }
   print(`| ${name} | NOT FOUND | |`);
   process.exitCode = 1;
 }
