@@ -99,7 +99,7 @@ export class StepRouter {
     cluster.after(requestMs + this.#drawDelay(), () => {
       const voters = cluster.listVoters(step.bucket);
       const leader = random.float() < 0.85 ? cluster.findLeader(step.bucket) : undefined;
-      const target = leader ?? random.pick(voters);
+      const target = (leader ?? random.pick(voters)) as SimPeer;
       if (!this.#faults.canReach(sender, target)) return reply(new RumeurError('NOT_LEADER', 'unreachable'));
       if (fault) cluster.after(random.float() * 10, () => injectAt('during'));
       cluster.propose(target, step.bucket, step.command, (result) => {
