@@ -48,5 +48,5 @@ export function audit(cluster: TransactionCluster, history: TransactionHistory):
   }
   const total = Object.values(values).reduce((sum: number, value) => sum + (value ?? 0), 0);
   if (total !== 0) throw new Violation('total', `the balances add up to ${total}: ${JSON.stringify(values)}`);
-  return { values, indexes };
+  return { values, indexes, delayed: history.listUnknownWrites() };
 }

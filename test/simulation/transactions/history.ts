@@ -38,6 +38,8 @@ export interface AuditedState {
   readonly values: ModelState;
   /** The commit index of each bucket. */
   readonly indexes: ReadonlyMap<BucketName, number>;
+  /** The single writes whose outcome is unknown. A partition can delay one past the audit (seed 37,750). */
+  readonly delayed?: readonly ModelTransaction[];
 }
 
 interface RecordedRequest extends ClientRequest {
@@ -93,10 +95,17 @@ export class TransactionHistory {
     });
   }
 
+  /** See `AuditedState.delayed`. */
+  listUnknownWrites(): ModelTransaction[] {
+    return this.#requests
+      .filter(({ outcome, checks, ops }) => !outcome && checks.length === 0 && ops.length === 1)
+      .flatMap(toModel);
+  }
+
   /** @throws Violation unless the history is strictly serializable */
   check(): void {
-    const { values } = this.#start;
-    const history = this.#requests.flatMap(toModel);
+    const { values, delayed = [] } = this.#start;
+    const history = [...delayed, ...this.#requests.flatMap(toModel)];
     if (isStrictlySerializable(values, history)) return;
     const lines = [values, ...history].map((line) => JSON.stringify(line));
     throw new Violation('not serializable', lines.join('\n'));
