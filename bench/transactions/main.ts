@@ -1,7 +1,6 @@
 /** Compares a commit in two buckets with a commit in one, and plain writes with those of another build. */
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { parsePositive } from '../../test/tools/parse-positive.js';
 import { fill, measure } from '../leader/load.js';
@@ -11,8 +10,6 @@ import { BackgroundLoad, describeMachine } from '../machine-info.js';
 import { formatAlignedTable } from '../result-table.js';
 import { formatSummary, summarize } from '../stats.js';
 
-/** The repository root, relative to the compiled file in `dist/`. */
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const CLIENTS = [1, 64];
 /** The goal for the time of a commit in two buckets, as a multiple of a commit in one. */
 const MAX_RATIO = 3;
@@ -82,8 +79,7 @@ async function compareCommits(name: string, options: object): ReturnType<typeof 
   }
 }
 
-/** Both builds start from an explicit checkout, so that they are launched in the same way. */
-async function measurePlainWrites(checkout: string): Promise<number[]> {
+async function measurePlainWrites(checkout?: string): Promise<number[]> {
   const system = await startRumeur({ default: LEADER }, data, undefined, checkout);
   try {
     await fill(system, 1000 * seconds);
@@ -105,7 +101,7 @@ try {
       : await compare(
           'plain writes, to before',
           () => measurePlainWrites(resolve(before)),
-          () => measurePlainWrites(ROOT),
+          measurePlainWrites,
         );
   const [machine, results] = [describeMachine(), [...commits, ...plain]];
   if (json) console.log(JSON.stringify({ machine, backgroundLoad: others.share(), results }, null, 2));
