@@ -1,6 +1,7 @@
 /* The request and the reply of the operation `txn`. */
 
-interface ItemExpiry {
+/** The expiry of a value that a transaction writes. */
+export interface ItemExpiry {
   /** The TTL of the value in milliseconds. */
   readonly ttlMs?: number | undefined;
   /** When the value expires, in milliseconds since 1970. */
