@@ -7,7 +7,7 @@ import { CONNECTORS_BUCKET } from '../model/base/ids.js';
 import type { RecordKey, Sink } from './sink.js';
 import { sinkOptions } from './sinks/options.js';
 
-export const CONNECTOR_NAME = /^[a-z0-9][a-z0-9_-]{0,63}$/;
+const CONNECTOR_NAME = /^[a-z0-9][a-z0-9_-]{0,63}$/;
 const HOUR_MS = 3_600_000;
 
 function integer(min: number, max: number, fallback: number, description: string): z.ZodDefault<z.ZodInt> {
