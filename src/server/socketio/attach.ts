@@ -89,6 +89,7 @@ export function attachSocketIo(
         null,
         !shared.clusterClients.isDraining && (socketAuth !== undefined || connectionLimiter.canAccept(io)),
       ),
+    ...(socketAuth && { wsEngine: socketAuth.createWebSocketEngine() }),
     ...(allowedOrigins.length === 0 ? {} : { cors: { origin: [...allowedOrigins] } }),
   });
   acceptClients(io, shared, socketAuth);

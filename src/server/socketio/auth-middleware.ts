@@ -1,7 +1,8 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket as TcpSocket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import type { Socket } from 'socket.io';
-import type { WebSocket } from 'ws';
+import { type WebSocket, WebSocketServer } from 'ws';
 import { RumeurError } from '../../model/base/errors.js';
 import { overloaded } from './limits.js';
 import { type Authorizer, unauthenticatedError } from '../../services/auth/authorizer.js';
@@ -14,6 +15,8 @@ import type { AuthResult, Authenticator } from '../../services/auth/authenticato
  * Above the limit, the oldest session is closed.
  */
 const MAX_UNAUTHENTICATED = 4096;
+/** How long Engine.IO may take to accept an upgrade. It waits for no I/O meanwhile. */
+const UPGRADE_TIMEOUT_MS = 500;
 
 /**
  * Whether a URL query must be rejected because it could let the client bypass the throttling:
@@ -34,6 +37,7 @@ export class SocketAuthMiddleware {
   readonly #authenticator: Authenticator;
   readonly #bySession = new Map<string, ThrottledSession>();
   readonly #byFirstRequest = new WeakMap<IncomingMessage, ThrottledSession>();
+  readonly #pendingUpgrades = new WeakMap<IncomingMessage, (websocket: WebSocket) => void>();
   readonly #unauthenticated = new Set<ThrottledSession>();
   /**
    * The number of free slots for anonymous clients. All anonymous clients together may use at most half of
@@ -50,16 +54,44 @@ export class SocketAuthMiddleware {
   wrap(outer: Server): Server {
     const inner = createServer();
     outer.on('request', (request, response) => this.#request(inner, request, response));
-    outer.on('upgrade', (request: IncomingMessage & { websocket?: WebSocket }, tcpSocket: TcpSocket, head) =>
+    outer.on('upgrade', (request, tcpSocket: TcpSocket, head) =>
       this.#throttle(request, 'websocket', (session) => {
+        this.#expectWebSocket(request, tcpSocket, session);
         inner.emit('upgrade', request, tcpSocket, head);
-        // Engine.IO stores the WebSocket on the request. If it is missing, the connection cannot be
-        // throttled, so close it.
-        if (request.websocket) session.addWebSocket(request.websocket, tcpSocket);
-        else tcpSocket.destroySoon();
       }),
     );
     return inner;
+  }
+
+  /**
+   * Returns the class for the `wsEngine` option of Engine.IO. It adds each WebSocket to its session, however
+   * long Engine.IO takes to accept the upgrade.
+   */
+  createWebSocketEngine(): new () => WebSocketServer {
+    const pendingUpgrades = this.#pendingUpgrades;
+    return class extends WebSocketServer {
+      override handleUpgrade(
+        request: IncomingMessage,
+        socket: Duplex,
+        head: Buffer,
+        accept: (websocket: WebSocket, request: IncomingMessage) => void,
+      ): void {
+        super.handleUpgrade(request, socket, head, (websocket) => {
+          pendingUpgrades.get(request)?.(websocket);
+          accept(websocket, request);
+        });
+      }
+    };
+  }
+
+  #expectWebSocket(request: IncomingMessage, tcpSocket: TcpSocket, session: ThrottledSession): void {
+    // A connection that never becomes a WebSocket is not throttled, so it must not stay open.
+    const deadline = setTimeout(() => tcpSocket.destroy(), UPGRADE_TIMEOUT_MS).unref();
+    tcpSocket.on('error', () => tcpSocket.destroy());
+    this.#pendingUpgrades.set(request, (websocket) => {
+      clearTimeout(deadline);
+      session.addWebSocket(websocket, tcpSocket);
+    });
   }
 
   #request(inner: Server, request: IncomingMessage, response: ServerResponse): void {
@@ -70,9 +102,8 @@ export class SocketAuthMiddleware {
       // Disable compression. Socket.IO would compress its client bundle on every request, using the thread
       // pool that disk I/O also needs.
       delete request.headers['accept-encoding'];
+      if (isKnown && request.method === 'POST') session.onPost(request, response);
       inner.emit('request', request, response);
-      // Read the body only for POST. If a GET poll is read to its end, Engine.IO treats the poll as aborted.
-      if (isKnown && request.method === 'POST') session.onPost(request);
     });
   }
 

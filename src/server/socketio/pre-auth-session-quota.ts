@@ -1,4 +1,4 @@
-import type { IncomingMessage } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket as TcpSocket } from 'node:net';
 import type { Socket } from 'socket.io';
 import type { WebSocket } from 'ws';
@@ -86,9 +86,14 @@ export class ThrottledSession {
   }
 
   /** Counts the bytes and packets that a polling client posts. */
-  onPost(request: IncomingMessage): void {
+  onPost(request: IncomingMessage, response: ServerResponse): void {
+    // Node.js would discard the body of a rejected request without counting it.
+    response.once('finish', () => {
+      if (!request.readableEnded) request.socket.destroySoon();
+    });
     let packets = 0;
-    request.on('data', (chunk: Buffer | string) => {
+    // Unlike `on`, `prependListener` does not start the stream, so no data passes before Engine.IO listens.
+    request.prependListener('data', (chunk: Buffer | string) => {
       this.#receiveBytes(chunk.length);
       const { quota } = this.auth.principal;
       if (!quota) return;
