@@ -8,7 +8,6 @@
 import type { CallKind, Invoker } from '../contract/invoker.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { Reply } from '../contract/operation.js';
-import type { SetResult } from '../contract/types/options.js';
 import { toRumeurError } from '../model/base/errors.js';
 import { READ, WRITE } from './close-and-abort-guard.js';
 import { isRecord } from './connection-errors.js';
@@ -28,7 +27,7 @@ type Send = () => MaybePromise<Reply>;
 /** The last acknowledged ephemeral write of a key. */
 interface Written {
   readonly args: readonly unknown[];
-  readonly options: CallOptions;
+  readonly options: { restores: string };
   /** Milliseconds since 1970 on the client's clock, or `Infinity`. */
   expiresAt: number;
   /** The number of the pinned connection that holds the key. */
@@ -90,9 +89,8 @@ export class EphemeralKeys implements Invoker {
     owned.pending++;
     try {
       const reply = await send();
-      const { timestamp, version } = reply.value as SetResult;
       const { bucket, tags } = options;
-      const restore = { bucket, tags, ephemeral: true, restores: `${timestamp}.${version}` };
+      const restore = { bucket, tags, ephemeral: true, restores: getRestoreToken(reply) };
       owned.written = { args, options: structuredClone(restore), expiresAt, connection };
       return reply;
     } finally {
@@ -162,7 +160,8 @@ export class EphemeralKeys implements Invoker {
     if (written.connection === connection) return;
     try {
       const options = ttlMs < Infinity ? { ...written.options, ttlMs } : written.options;
-      await this.#inner.call('set', written.args, options, PINNED_WRITE);
+      const reply = await this.#inner.call('set', written.args, options, PINNED_WRITE);
+      written.options.restores = getRestoreToken(reply);
       written.connection = connection;
     } catch (thrown) {
       const isFinal = FINAL_CODES.includes(toRumeurError(thrown).code);
@@ -181,6 +180,8 @@ export class EphemeralKeys implements Invoker {
     return this.#inner.close();
   }
 }
+
+const getRestoreToken = ({ value }: Reply): string => (value as { restoreToken: string }).restoreToken;
 
 const computeExpiry = ({ ttlMs }: CallOptions): number =>
   typeof ttlMs === 'number' ? Date.now() + ttlMs : Infinity;

@@ -26,6 +26,8 @@ export interface EntryMeta {
   readonly amends?: VersionRef;
   /** Marks an ephemeral value, or the release of one. See `ephemeral-keys.ts`. */
   readonly owner?: Owner;
+  /** For the restore of an ephemeral value, the owner's last acknowledged write of that value. */
+  readonly follows?: VersionRef;
   /** The writes that a session must see once it has read this one. See `causal-dependencies.ts`. */
   readonly after?: Dependencies;
 }

@@ -1,6 +1,9 @@
+import { RumeurError } from './base/errors.js';
 import type { Cell } from './cell.js';
-import { compareWrites } from './entry.js';
+import { compareWrites, type Entry } from './entry.js';
+import { isTombstoneChecksum } from './entry-checksum.js';
 import { getVersion, type Version } from './renewals-and-invalidations.js';
+import { hasValue } from './ttl.js';
 
 /*
  * Ephemeral keys in `lww` buckets. The metadata of an ephemeral value names its *owner*: a client connection
@@ -10,6 +13,8 @@ import { getVersion, type Version } from './renewals-and-invalidations.js';
  * - When the owner is gone, a peer *releases* the value. A release is an invalidation that names the owner.
  * - An owner that returns *restores* the value. A restore ranks directly above the original write and its
  *   release, so every later set or delete beats it, even one that has not arrived yet.
+ * - A restore needs the value or its release in the store. Peers therefore keep a release for an hour. If
+ *   both are gone, a user may have deleted the key, and the restore is rejected.
  *
  * See "Ephemeral keys" in docs/internals/decisions.md.
  */
@@ -19,6 +24,23 @@ import { getVersion, type Version } from './renewals-and-invalidations.js';
  * value is stored as a value with a TTL, so reads of permanent values never look for an owner.
  */
 export const EPHEMERAL_EXPIRY = 253_402_300_799_000;
+
+/** How long peers keep a release, and thus how long its owner can restore the value. */
+export const RESTORE_WINDOW_MS = 3_600_000;
+
+/** Whether an entry is the release of an ephemeral value. */
+export const isRelease = (entry: Entry): boolean =>
+  isTombstoneChecksum(entry.check) && entry.meta?.owner !== undefined;
+
+/** Whether an entry has a value, or stands for one that its owner may restore. Bulk deletes must remove it. */
+export const isDeletable = (entry: Entry): boolean => hasValue(entry) || isRelease(entry);
+
+/** Returns the version that a user's invalidation names. It outranks every release and restore of the value. */
+export function getVersionToInvalidate(entry: Entry): Version {
+  const version = getVersion(entry);
+  if (!entry.meta?.owner) return version;
+  return { stamp: version.stamp, writerId: version.writerId, seq: Number.MAX_SAFE_INTEGER };
+}
 
 /** The lowest sequence number in the version of a restore. No real write has a number this high. */
 const FIRST_RESTORE_SEQ = 2 ** 52;
@@ -33,12 +55,26 @@ export const toRestoreVersion = ({ stamp, writerId }: Version, now: number): Ver
   seq: FIRST_RESTORE_SEQ + Math.floor(now),
 });
 
-/** Returns the version for a restore of `cell`, or `undefined` if a user has since changed the key. */
-export function rankRestore([current]: Cell, restore: Version): Version | undefined {
-  if (!current) return restore;
+/** Whether the key has no entry that refers to the original write of a restore, or to a later write. */
+export const lacksOriginal = ([current]: Cell, { stamp, writerId }: Version): boolean =>
+  !current || compareWrites(getVersion(current), { stamp, writerId, seq: 0 }) < 0;
+
+/**
+ * Returns the version for a restore of `cell`, or `undefined` if a user may have changed the key since.
+ * @param mayBeCollected whether this peer may have collected a tombstone that deleted the value
+ */
+export function rankRestore(cell: Cell, restore: Version, mayBeCollected: boolean): Version | undefined {
+  const [current] = cell;
+  if (!current || lacksOriginal(cell, restore)) return mayBeCollected ? undefined : restore;
   const version = getVersion(current);
-  if (version.stamp !== restore.stamp || version.writerId !== restore.writerId)
-    return compareWrites(version, restore) < 0 ? restore : undefined;
+  // A later set or delete has replaced the value.
+  if (version.stamp !== restore.stamp || version.writerId !== restore.writerId) return undefined;
   // The entry refers to the original write. If it has no owner, a user has invalidated that write.
   return current.meta?.owner && { ...restore, seq: Math.max(restore.seq, version.seq + 1) };
 }
+
+export const createRestoreError = (key: string, reason: string): RumeurError =>
+  new RumeurError('PRECONDITION_FAILED', `cannot restore the ephemeral key '${key}': ${reason}`, {
+    hint: 'if the key should exist, set it again',
+    details: { key },
+  });

@@ -24,7 +24,7 @@ export const toVersionRef = ({ stamp, writerId, seq }: Version): VersionRef => [
   seq,
 ];
 
-const fromVersionRef = ([stamp, writerId, seq]: VersionRef): Version => ({
+export const fromVersionRef = ([stamp, writerId, seq]: VersionRef): Version => ({
   stamp: stampFromText(stamp) as Stamp,
   writerId,
   seq,

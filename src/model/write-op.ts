@@ -63,6 +63,8 @@ export interface PutOp {
   readonly owner?: Owner;
   /** With `owner`: makes the write a restore that ranks by this version. See `ephemeral-keys.ts`. */
   readonly restores?: Version;
+  /** With `restores`: the owner's last acknowledged write of the value. */
+  readonly lastWrite?: Version | undefined;
   /**
    * The idempotency key, which makes a retry safe. A retry with the same idempotency key returns the first
    * result and writes nothing. Set it only on the first op of a commit.

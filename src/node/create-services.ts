@@ -50,7 +50,7 @@ export interface ServiceEnvironment {
 export function createServices(environment: ServiceEnvironment): Services {
   const { engine, config, wallClock, tables, security, getDispatcher } = environment;
   const ttl = new TtlTracker(engine);
-  const ephemeral = new EphemeralService(engine, ttl, tables, config.gossip.evictAfterMs);
+  const ephemeral = new EphemeralService(engine, ttl, tables, config.gossip.evictAfterMs, wallClock);
   const reads = new ReadContext(engine, ephemeral.clock, () => ttl.load());
   const latency = new LatencyTracker(wallClock);
   const consensus = new ConsensusService(engine, config);

@@ -177,7 +177,7 @@ export class LocalEngine implements Engine {
     if (isSystemBucket(change.bucket) || !this.#core.buckets.has(change.bucket)) return;
     const { bucket, from } = change;
     const list = 'changes' in change ? change : { bucket, from, changes: [change] };
-    if ('changes' in change || !isGarbageCollection(change))
+    if ('changes' in change || isVisible(change))
       for (const listener of this.#listeners) listener.onChanges?.(list, at);
     else for (const listener of this.#listeners) listener.onCollect?.(list);
   }
@@ -188,6 +188,10 @@ export class LocalEngine implements Engine {
     for (const listener of this.#listeners) listener.onClose?.();
   }
 }
+
+/** Whether readers can notice the change. */
+const isVisible = (change: CellUpdate): boolean =>
+  !isGarbageCollection(change) && (change.cell.some(hasValue) || change.before.some(hasValue));
 
 /** Whether the change only removes an expired value. */
 const isGarbageCollection = ({ entry, cell, from }: CellUpdate): boolean =>

@@ -100,8 +100,8 @@ export interface EngineListener {
   /** A commit has changed keys of a user bucket. @param at milliseconds since 1970 */
   onChanges?(list: ChangeList, at: number): void;
   /**
-   * A commit has removed an expired value. Readers already saw the value as absent, so `onChanges` is not
-   * called.
+   * A commit has removed an expired value, or changed the release of an ephemeral one. Readers already saw
+   * the key as absent, so `onChanges` is not called.
    */
   onCollect?(list: ChangeList): void;
   /**

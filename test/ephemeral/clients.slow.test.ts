@@ -102,10 +102,8 @@ test(
       fixture.track(await connectSocket(second.url)),
     ];
     const written = (await callForValue(old, 'set', 'k', 1, EPHEMERAL)) as Record<string, string>;
-    await callForValue(next, 'set', 'k', 1, {
-      ...EPHEMERAL,
-      restores: `${written['timestamp']}.${written['version']}`,
-    });
+    const restore = { ...EPHEMERAL, restores: written['restoreToken'] };
+    await eventually('the second peer accepts the restore', () => callForValue(next, 'set', 'k', 1, restore));
     old.close();
     await eventually(
       'the first peer hosts no key',

@@ -60,7 +60,7 @@ export interface MemberRange {
 export interface ScanRange extends IndexRange {
   /** Skips the values, so each row's `value` is empty. */
   readonly keysOnly?: boolean;
-  /** Also lists keys that have expired but are not garbage-collected yet. Requires `keysOnly`. */
+  /** Also lists expired and released keys that are not garbage-collected yet. Requires `keysOnly`. */
   readonly withExpired?: boolean;
   /** Omits values whose JSON text is larger than this. */
   readonly maxValueBytes?: number | undefined;

@@ -5,12 +5,11 @@ import {
   getVersion,
   type Version,
 } from '../renewals-and-invalidations.js';
-import { RumeurError } from '../base/errors.js';
 import type { Cell } from '../cell.js';
 import { isSameDot } from '../vector/dot.js';
 import { compareEntries, compareWrites, type Entry } from '../entry.js';
 import { buildMeta, type EntryMeta, type Owner } from '../entry-metadata.js';
-import { EPHEMERAL_EXPIRY, rankRestore } from '../ephemeral-keys.js';
+import { createRestoreError, EPHEMERAL_EXPIRY, rankRestore } from '../ephemeral-keys.js';
 import { hasValue } from '../ttl.js';
 import type { InvalidateOp, PutOp, TouchOp } from '../write-op.js';
 import {
@@ -44,10 +43,10 @@ export const lww: Policy = {
     return admitByPrecedence(cell, next);
   },
 
-  prepare(cell, op, { droppedUpTo }) {
+  prepare(cell, op, writer) {
     // Other peers may still hold a tombstone that the local peer has garbage-collected. The new write needs a
     // later timestamp than that tombstone, or the tombstone would win over it on those peers.
-    const above = cell.at(-1)?.stamp ?? droppedUpTo;
+    const above = cell.at(-1)?.stamp ?? writer.droppedUpTo;
     if ('touch' in op || 'invalidates' in op) {
       const amendment = 'touch' in op ? prepareRenewal(cell, op) : prepareInvalidation(cell, op);
       return amendment && { ...amendment, above };
@@ -56,7 +55,9 @@ export const lww: Policy = {
     rejectContext(put);
     // A delete also replaces the release of an ephemeral value, so that the owner cannot restore the value.
     if (put.value === null && !(cell[0] && (hasValue(cell[0]) || cell[0].meta?.owner))) return undefined;
-    const meta = put.restores ? buildRestoreMeta(cell, put, put.restores) : buildValueMeta(put, put.owner);
+    const meta = put.restores
+      ? buildRestoreMeta(cell, put, put.restores, writer)
+      : buildValueMeta(put, put.owner);
     return meta ? { value: put.value, above, meta } : { value: put.value, above };
   },
 
@@ -73,12 +74,16 @@ function buildValueMeta(
   return owner ? { ...buildMeta(expiresAt ?? EPHEMERAL_EXPIRY, tags), owner } : buildMeta(expiresAt, tags);
 }
 
-function buildRestoreMeta(cell: Cell, put: PutOp, restores: Version): EntryMeta {
-  const version = rankRestore(cell, restores);
-  if (version) return { ...buildValueMeta(put, put.owner), amends: toVersionRef(version) };
-  throw new RumeurError('PRECONDITION_FAILED', `cannot restore '${put.key}': it was replaced or deleted`, {
-    hint: 'to write the key anyway, omit the option "restores"',
-  });
+function buildRestoreMeta(cell: Cell, put: PutOp, restores: Version, writer: WriterState): EntryMeta {
+  const { lastWrite = restores } = put;
+  const mayBeCollected = writer.vector.covers(lastWrite) || lastWrite.stamp <= writer.droppedUpTo;
+  const version = rankRestore(cell, restores, mayBeCollected);
+  if (!version) throw createRestoreError(put.key, 'it was replaced, deleted, or released over an hour ago');
+  return {
+    ...buildValueMeta(put, put.owner),
+    amends: toVersionRef(version),
+    follows: toVersionRef(lastWrite),
+  };
 }
 
 function prepareRenewal([current]: Cell, { expiresAt }: TouchOp): WriteContent | undefined {
@@ -98,9 +103,11 @@ function prepareInvalidation(cell: Cell, { invalidates, owner }: InvalidateOp): 
   const isNeeded =
     !cell.some(isObsolete) ||
     cell.some((entry) => isRenewal(entry) && compareWrites(getVersion(entry), invalidates) === 0);
-  return isNeeded
-    ? { value: null, meta: { amends: toVersionRef(invalidates), ...(owner && { owner }) } }
-    : undefined;
+  if (!isNeeded) return undefined;
+  const amends = toVersionRef(invalidates);
+  if (!owner) return { value: null, meta: { amends } };
+  // A release keeps the tags, so that an invalidation by tag still prevents the restore.
+  return { value: null, meta: { ...buildMeta(undefined, cell[0]?.meta?.tags), amends, owner } };
 }
 
 /**

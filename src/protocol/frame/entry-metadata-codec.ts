@@ -26,6 +26,7 @@ const VALIDATORS: { readonly [Field in keyof EntryMeta]-?: (value: unknown) => b
   tags: (value) => Array.isArray(value) && value.length > 0 && value.every((tag) => typeof tag === 'string'),
   amends: isVersionRef,
   owner: isOwner,
+  follows: isVersionRef,
   after: (value) => Array.isArray(value) && value.length <= MAX_DEPENDENCIES && value.every(isDependency),
 };
 const FIELDS = Object.entries(VALIDATORS);

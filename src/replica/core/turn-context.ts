@@ -5,7 +5,7 @@ import { type Cell, hasLive, findByDot, without } from '../../model/cell.js';
 import { type Entry, isSameWrite } from '../../model/entry.js';
 import { isValueChecksum } from '../../model/entry-checksum.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
-import { hasValue } from '../../model/ttl.js';
+import { isDeletable } from '../../model/ephemeral-keys.js';
 import type { Intervals } from '../../model/base/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { encodeMessage } from '../../protocol/codec.js';
@@ -244,7 +244,7 @@ export class Turn {
     // Changes to shadowed entries are not reported, because readers never see those entries.
     const isUnshadowed = was === before && is === after;
     const [lost, gained] = isUnshadowed ? [removed, added] : [without(was, is), without(is, was)];
-    if (lost.some(hasValue) || gained.some(hasValue))
+    if (lost.some(isDeletable) || gained.some(isDeletable))
       this.#recordChange({ bucket: bucket.name, entry, before: was, cell: is, from: this.source });
   }
 

@@ -1,10 +1,11 @@
 import type { Entry } from '../../model/entry.js';
+import { isRelease, RESTORE_WINDOW_MS } from '../../model/ephemeral-keys.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
 import { pairs } from '../../model/base/intervals.js';
 import { WRITERS_BUCKET } from '../../model/base/ids.js';
 import { type ConsumerHold, parseHolds, toHoldPrefix } from '../../model/consumer-holds.js';
 import { getExpiry, MAX_RETENTION_MS, MIN_RETENTION_MS } from '../../model/ttl.js';
-import { type Stamp, createStamp } from '../../model/timestamp.js';
+import { type Stamp, createStamp, stampMillis } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { DurableWatermarkPublisher } from './durable-watermark-publisher.js';
 import type { BucketState } from '../core/bucket-state.js';
@@ -170,6 +171,8 @@ export class TombstoneCollector {
       if (isIdempotencyRecordKey(row.key)) continue;
       const end = getExpiry(row);
       if (end < Infinity && end > expiredUpTo) continue;
+      // A release proves to a returning owner that no user has deleted its key.
+      if (isRelease(row) && stampMillis(row.stamp) + RESTORE_WINDOW_MS > horizon) continue;
       if (
         this.#isAwaited(bucket, row) ||
         !invalidateShadowedBy(turn, bucket, row) ||

@@ -1,8 +1,15 @@
-import { findShadowed, isRenewal, getVersion } from '../../model/renewals-and-invalidations.js';
+import {
+  findShadowed,
+  fromVersionRef,
+  isRenewal,
+  getVersion,
+} from '../../model/renewals-and-invalidations.js';
 import { isSameDot } from '../../model/vector/dot.js';
 import { compareWrites, type Entry } from '../../model/entry.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { Turn } from '../core/turn-context.js';
+import { type Cell, EMPTY_CELL } from '../../model/cell.js';
+import { isRelease, lacksOriginal } from '../../model/ephemeral-keys.js';
 
 /*
  * A TTL renewal carries a copy of the value that it renews. If that value was deleted, only the tombstone
@@ -23,6 +30,14 @@ import type { Turn } from '../core/turn-context.js';
 export function invalidateIfCollected(turn: Turn, bucket: BucketState, incoming: Entry): void {
   if (!isRenewal(incoming)) return;
   const version = getVersion(incoming);
+  const follows = incoming.meta?.follows;
+  if (follows) {
+    // This is the restore of an ephemeral value. Its own version is in no version vector.
+    const hasSeenValue = bucket.vector.covers(fromVersionRef(follows));
+    if (hasSeenValue && lacksOriginal(turn.get(bucket, incoming.key), version))
+      invalidate(turn, bucket, incoming);
+    return;
+  }
   if (!bucket.vector.covers(version)) return;
   // If the version vector includes a version, the store normally holds either that version or an entry that
   // supersedes it. If the store holds neither, the version must have been garbage-collected.
@@ -37,18 +52,21 @@ export function invalidateIfCollected(turn: Turn, bucket: BucketState, incoming:
  *   because this peer is rejecting writes.
  */
 export function invalidateShadowedBy(turn: Turn, bucket: BucketState, entry: Entry): boolean {
-  const findRenewal = (): Entry | undefined => {
+  const listHidden = (): Cell => {
     const cell = turn.get(bucket, entry.key);
     // Look only at the key's entries that come after `entry`. These entries are hidden from readers by
     // `entry`, even if `entry` is itself hidden by an earlier entry.
     const index = cell.findIndex((other) => isSameDot(other, entry));
-    return index < 0 ? undefined : findShadowed(cell).slice(index).find(isRenewal);
+    return index < 0 ? EMPTY_CELL : findShadowed(cell).slice(index);
   };
-  const renewal = findRenewal();
+  const hidden = listHidden();
+  // A release that outlived the delete of its ephemeral key would let the owner restore the value.
+  for (const other of hidden) if (isRelease(other)) turn.remove(bucket, other);
+  const renewal = hidden.find(isRenewal);
   if (!renewal) return true;
   // One invalidation is enough, because it also supersedes the renewals of all older versions.
   invalidate(turn, bucket, renewal);
-  return findRenewal() === undefined;
+  return !listHidden().some(isRenewal);
 }
 
 function invalidate(turn: Turn, { name }: BucketState, renewal: Entry): void {

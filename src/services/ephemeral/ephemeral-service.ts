@@ -10,8 +10,8 @@ import { isExpiringChecksum } from '../../model/entry-checksum.js';
 import type { Owner } from '../../model/entry-metadata.js';
 import { toRestoreVersion } from '../../model/ephemeral-keys.js';
 import { getVersion, type Version } from '../../model/renewals-and-invalidations.js';
-import { stampMillis } from '../../model/timestamp.js';
-import { getExpiry, hasValue, type ReadClock } from '../../model/ttl.js';
+import { type Stamp, stampMillis } from '../../model/timestamp.js';
+import { getExpiry, hasValue, type ReadClock, type WallClock } from '../../model/ttl.js';
 import type { LocalOp, PutOp } from '../../model/write-op.js';
 import { FrameUpdate } from '../../replica/core/frame-update.js';
 import type { ChangeList, Delivery } from '../../replica/core/inputs-and-effects.js';
@@ -57,6 +57,7 @@ export class EphemeralService implements EngineListener {
   epoch = 0;
   readonly #engine: Engine;
   readonly #ttl: TtlTracker;
+  readonly #wallClock: WallClock;
   readonly #hosts: HostMonitor;
   readonly #releases: ReleaseQueue;
   readonly #index = new EphemeralKeyIndex();
@@ -68,7 +69,14 @@ export class EphemeralService implements EngineListener {
   #nextOwner = 0;
   #state: ReadableState;
 
-  constructor(engine: Engine, ttl: TtlTracker, tables: TableRegistry, evictAfterMs: number) {
+  constructor(
+    engine: Engine,
+    ttl: TtlTracker,
+    tables: TableRegistry,
+    evictAfterMs: number,
+    wallClock: WallClock = Date.now,
+  ) {
+    this.#wallClock = wallClock;
     this.#engine = engine;
     this.#ttl = ttl;
     this.#state = engine.state;
@@ -156,6 +164,15 @@ export class EphemeralService implements EngineListener {
     } finally {
       owner.pending.delete(id);
     }
+  }
+
+  hasReceived(bucket: string, write: Version): boolean {
+    return this.#engine.bucket(bucket).vector.covers(write);
+  }
+
+  /** Whether the next write of this peer may get a lower timestamp than `stamp`. */
+  isClockBehind(stamp: Stamp): boolean {
+    return Math.floor(this.#wallClock()) <= stampMillis(stamp);
   }
 
   /** Like `write`, for a write that a holder performs. */

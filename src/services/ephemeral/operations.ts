@@ -2,14 +2,16 @@ import * as z from 'zod';
 import { flagOption, invalidArgument, textOption } from '../../contract/parameter-builders.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { RumeurError } from '../../model/base/errors.js';
-import type { Version } from '../../model/renewals-and-invalidations.js';
-import { stampFromText } from '../../model/timestamp.js';
-import { dotFromText, isDotText } from '../../model/vector/dot.js';
+import type { Reply } from '../../contract/operation.js';
+import type { SetResult } from '../../contract/types/options.js';
+import { createRestoreError } from '../../model/ephemeral-keys.js';
+import { isDotText } from '../../model/vector/dot.js';
 import type { PutOp } from '../../model/write-op.js';
 import { type Caller, defineOperation, type Operation } from '../define-operation.js';
 import { getBucket, pickOptions } from '../../contract/shared-options.js';
 import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
 import { MAX_CLAIMS } from './remote-keys.js';
+import { formatRestoreToken, parseRestoreToken, type RestoreToken } from './restore-token.js';
 
 /** The options that `set` has for ephemeral keys. */
 export const EPHEMERAL_OPTIONS = {
@@ -17,7 +19,7 @@ export const EPHEMERAL_OPTIONS = {
     'the key disappears when this connection ends or its peer becomes unreachable. Requires an `lww` bucket, and is not available over HTTP',
   ),
   restores: textOption(
-    'with `ephemeral`, after a reconnect: `<timestamp>.<version>` of the original write. The write fails if the key has been changed since',
+    'with `ephemeral`, after a reconnect: the `restoreToken` of the last reply. The write fails if the key has been changed since',
   ),
 };
 
@@ -29,15 +31,15 @@ interface EphemeralWriteOptions {
 
 /**
  * Runs a write that has one of the `EPHEMERAL_OPTIONS`.
- * @throws RumeurError `ARGUMENT_INVALID`, `OVERLOADED`
+ * @throws RumeurError `ARGUMENT_INVALID`, `OVERLOADED`; for a restore, `PRECONDITION_FAILED`, `CATCHING_UP`
  */
-export function writeEphemeral<T>(
+export function writeEphemeral(
   caller: Caller,
   bucket: string,
   op: PutOp,
   { ephemeral, restores, idempotencyKey }: EphemeralWriteOptions,
-  write: (op: PutOp) => Promise<T>,
-): Promise<T> {
+  write: (op: PutOp) => Promise<Reply>,
+): Promise<Reply> {
   if (ephemeral !== true) throw invalidArgument('option "restores" requires option "ephemeral"');
   // A retry over a new connection would return the first result, although that key has been released.
   if (idempotencyKey !== undefined)
@@ -48,16 +50,32 @@ export function writeEphemeral<T>(
     throw new RumeurError('ARGUMENT_INVALID', 'an ephemeral key needs a lasting connection', {
       hint: 'write it with the library or over Socket.IO. Over HTTP, set a TTL and renew it with touch',
     });
-  const target = { bucket: bucket as BucketName, key: op.key, restores: parseOriginalWrite(restores) };
-  return caller.service.ephemeral.write(caller.getOwner(), target, (fields) => write({ ...op, ...fields }));
+  const token = restores === undefined ? undefined : parseRestoreToken(restores);
+  if (token) checkRestore(caller, bucket, op.key, token);
+  const target = { bucket: bucket as BucketName, key: op.key, restores: token?.original };
+  return caller.service.ephemeral.write(caller.getOwner(), target, async (fields) => {
+    const reply = await write({ ...op, ...fields, lastWrite: token?.lastWrite });
+    const written = reply.value as SetResult;
+    return { value: { ...written, restoreToken: formatRestoreToken(bucket, written, token?.original) } };
+  });
 }
 
-function parseOriginalWrite(text: string | undefined): Version | undefined {
-  if (text === undefined) return undefined;
-  const [stamp, dot] = [stampFromText(text.slice(0, 16)), text.slice(17)];
-  if (stamp !== undefined && isDotText(dot)) return { ...dotFromText(dot), stamp };
-  throw invalidArgument('option "restores" must be the timestamp and version of a write, joined by a dot');
+/** Checks that this peer's copy can decide on a restore. The bucket's policy then decides. */
+function checkRestore({ service }: Caller, bucket: string, key: string, token: RestoreToken): void {
+  if (token.bucket !== bucket) throw createRestoreError(key, 'its bucket was deleted');
+  if (service.ephemeral.hasReceived(bucket, token.lastWrite)) return;
+  // The first sync may show that the key was deleted.
+  const { sync } = service.status.readiness();
+  if (sync !== undefined) throw createEarlyRestoreError(key, sync);
+  // A restore with a lower timestamp than the original write would lose to that write and its release.
+  if (service.ephemeral.isClockBehind(token.original.stamp))
+    throw createEarlyRestoreError(key, 'the clock of this peer is behind the timestamp of the key');
 }
+
+const createEarlyRestoreError = (key: string, reason: string): RumeurError =>
+  new RumeurError('CATCHING_UP', `cannot restore the ephemeral key '${key}' yet: ${reason}`, {
+    hint: 'retry in a second',
+  });
 
 /** The owner in a message from another peer. */
 export const ownerSchema = z.tuple([z.string().regex(/^[\w-]{21}\.[\w-]{10}$/), z.int().nonnegative()]);

@@ -88,7 +88,17 @@ export const KV_OPERATIONS: readonly Operation[] = [
       ...pickOptions('bucket', 'raw', 'context', 'ifVersion', 'ttlMs', 'tags', ...COMMIT),
       ...EPHEMERAL_OPTIONS,
     },
-    output: ({ reply, written, ackedBy }) => reply(z.strictObject({ ...written, ackedBy })),
+    output: ({ reply, written, ackedBy }) =>
+      reply(
+        z.strictObject({
+          ...written,
+          ackedBy,
+          restoreToken: z
+            .string()
+            .exactOptional()
+            .describe('with `ephemeral`: the value for the option `restores`'),
+        }),
+      ),
     access: 'write',
     resource: 'key',
     http: { method: 'PUT', path: '/key/{key}', echoesValue: true },

@@ -4,7 +4,7 @@ import { MAX_PAGE_BYTES } from '../../../contract/limits.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { type Cell, getCellKey } from '../../../model/cell.js';
 import type { Entry } from '../../../model/entry.js';
-import { EPHEMERAL_EXPIRY } from '../../../model/ephemeral-keys.js';
+import { EPHEMERAL_EXPIRY, isRelease } from '../../../model/ephemeral-keys.js';
 import { excludeIdempotencyRecords, toRecordId } from '../../../model/idempotency-record-keys.js';
 import { type ReadClock, findLastExpiry, filterVisible } from '../../../model/ttl.js';
 import { contextToText, buildReadContext } from '../../../model/policies/client-causal-context.js';
@@ -232,6 +232,7 @@ export class Reader {
    */
   #buildRow(policy: Policy, cell: Cell, range: ScanRange): Row | undefined {
     const { keysOnly = false, withExpired = false, maxValueBytes } = range;
+    if (keysOnly && withExpired && cell[0] && isRelease(cell[0])) return toRow(cell[0].key, '', cell[0]);
     if (keysOnly || maxValueBytes !== undefined) {
       const metadata = readVisibleMetadata(
         policy,

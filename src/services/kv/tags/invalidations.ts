@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { getVersion } from '../../../model/renewals-and-invalidations.js';
+import { getVersionToInvalidate, isDeletable } from '../../../model/ephemeral-keys.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import { findLargest, type TableRegistry } from '../../../model/base/table-size-metrics.js';
 import type { Entry } from '../../../model/entry.js';
@@ -90,7 +90,7 @@ export class Invalidations {
     const toOp = (entry: Entry): WriteOp =>
       hasLeader
         ? { key: entry.key, value: null, ...(tag !== undefined && { ifTag: tag }) }
-        : { key: entry.key, invalidates: getVersion(entry) };
+        : { key: entry.key, invalidates: getVersionToInvalidate(entry) };
     let count = 0;
     for await (const keys of this.#findCandidates(bucket, filter)) {
       await this.#waitForPendingWrites();
@@ -107,7 +107,7 @@ export class Invalidations {
     let count = 0;
     for await (const keys of this.#findCandidates(bucket, filter))
       count += this.#select(bucket, keys, filter).filter(
-        (entry) => getExpiry(entry) > this.#store.now(),
+        (entry) => hasValue(entry) && getExpiry(entry) > this.#store.now(),
       ).length;
     return count;
   }
@@ -120,7 +120,7 @@ export class Invalidations {
     const [view, selects] = [this.#store.view(bucket), buildSelector(filter)];
     return keys.flatMap((key) => {
       const cell = view.get(bucket, key);
-      return cell[0] && hasValue(cell[0]) && selects(key, getTags(cell)) ? [cell[0]] : [];
+      return cell[0] && isDeletable(cell[0]) && selects(key, getTags(cell)) ? [cell[0]] : [];
     });
   }
 
@@ -190,8 +190,8 @@ export class Invalidations {
   recordChange({ bucket, entry: { key }, before, cell, from }: CellUpdate): void {
     this.#indexes.get(bucket)?.index.update(key, before, cell);
     const [current] = cell;
-    if (!from || !current || !hasValue(current) || this.#rules.isEmpty) return;
-    const version = getVersion(current);
+    if (!from || !current || !isDeletable(current) || this.#rules.isEmpty) return;
+    const version = getVersionToInvalidate(current);
     if (!this.#rules.appliesTo(bucket, key, getTags(cell), version.stamp)) return;
     // The error can be ignored here. If the peer cannot write, its status and its health probes already
     // report the problem.

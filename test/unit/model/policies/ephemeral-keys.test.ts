@@ -3,7 +3,7 @@ import type { WriterId } from '../../../../src/model/base/ids.js';
 import type { Cell } from '../../../../src/model/cell.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import type { Owner } from '../../../../src/model/entry-metadata.js';
-import { toRestoreVersion } from '../../../../src/model/ephemeral-keys.js';
+import { getVersionToInvalidate, toRestoreVersion } from '../../../../src/model/ephemeral-keys.js';
 import { lww } from '../../../../src/model/policies/lww.js';
 import type { WriteContent } from '../../../../src/model/policies/policy.js';
 import { getVersion } from '../../../../src/model/renewals-and-invalidations.js';
@@ -68,6 +68,11 @@ describe('ephemeral values', () => {
   test.each(['2', null])('a restore loses to a write of %s that its peer has not received', (value) => {
     const later = write(15, [original], { key, value });
     expect(readInEveryOrder([original, later, release(20, original), restore(30, [])])).toEqual([value]);
+  });
+
+  test('an invalidation beats a concurrent release and a concurrent restore', () => {
+    const invalidated = write(15, [original], { key, invalidates: getVersionToInvalidate(original) });
+    expect(readInEveryOrder([original, invalidated, release(20, original), restore(30, [])])).toEqual([null]);
   });
 
   test('a restore is rejected after an invalidation, and after a delete of the released key', () => {

@@ -1,0 +1,38 @@
+/**
+ * A restore token lets the owner of an ephemeral value write it again over another connection. It is not
+ * signed, because a forged token can do no more than a plain `set`.
+ */
+import { invalidArgument } from '../../contract/parameter-builders.js';
+import type { SetResult } from '../../contract/types/options.js';
+import type { Version } from '../../model/renewals-and-invalidations.js';
+import { stampFromText, stampToText } from '../../model/timestamp.js';
+import { dotFromText, dotToText, isDotText } from '../../model/vector/dot.js';
+
+export interface RestoreToken {
+  /** The stored name. A bucket that is deleted and created again has another one. */
+  readonly bucket: string;
+  /** The write of the application, by which every restore ranks. */
+  readonly original: Version;
+  /** The original write, or its latest restore. */
+  readonly lastWrite: Version;
+}
+
+/** @param original the write of the application, if `written` is a restore */
+export function formatRestoreToken(bucket: string, written: SetResult, original?: Version): string {
+  const last = `${written.timestamp}:${written.version}`;
+  const first = original ? `${stampToText(original.stamp)}:${dotToText(original)}` : last;
+  return `${bucket}~${first}~${last}`;
+}
+
+/** @throws RumeurError `ARGUMENT_INVALID` */
+export function parseRestoreToken(text: string): RestoreToken {
+  const [bucket = '', first = '', last = ''] = text.split('~');
+  return { bucket, original: parseWrite(first), lastWrite: parseWrite(last) };
+}
+
+function parseWrite(text: string): Version {
+  const [timestamp = '', dot = ''] = text.split(':');
+  const stamp = stampFromText(timestamp);
+  if (stamp !== undefined && isDotText(dot)) return { ...dotFromText(dot), stamp };
+  throw invalidArgument('option "restores" must be the "restoreToken" from the reply to an ephemeral set');
+}
