@@ -55,3 +55,11 @@ export const readRecordId = (key: string): string => key.slice(0, CALLER_END + D
 
 /** Extracts the hashed caller id from a record id or from the store key of a record. */
 export const readCaller = (key: string): string => key.slice(RECORD_PREFIX.length, CALLER_END);
+
+/**
+ * Invalidation rules are stored among the records, so they too replicate with their bucket, stay hidden from
+ * readers, and expire. No record id contains a colon.
+ */
+export const RULE_PREFIX = `${RECORD_PREFIX}invalidate:`;
+
+export const isRuleKey = (key: string): boolean => key.startsWith(RULE_PREFIX);

@@ -248,7 +248,19 @@ export interface OverdueTransaction {
 
 /** A payload for a service. The replica carries most of them between peers without interpreting them. */
 export type Delivery =
-  PublishedMessage | HostHeartbeat | RelayedBytes | StatusRequest | StatusResponse | OverdueTransaction;
+  | PublishedMessage
+  | HostHeartbeat
+  | RelayedBytes
+  | StatusRequest
+  | StatusResponse
+  | OverdueTransaction
+  | ReceivedRule;
+
+/** The entry in which another peer has stored an invalidation rule. */
+interface ReceivedRule {
+  readonly bucket: BucketName;
+  readonly rule: Entry;
+}
 
 /**
  * The time at which a `ReplicaInput` is handled. Deadlines use the monotonic clock, so a jump of the wall

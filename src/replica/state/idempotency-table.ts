@@ -4,7 +4,7 @@ import { FairShare } from '../../model/base/fair-share.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { Heap } from '../../model/base/binary-heap.js';
 import type { BucketName } from '../../model/base/ids.js';
-import { readCaller, readRecordId } from '../../model/idempotency-record-keys.js';
+import { isRuleKey, readCaller, readRecordId } from '../../model/idempotency-record-keys.js';
 
 /** The memory that a record uses in this table and in the store's index, excluding its value. */
 const RECORD_OVERHEAD_BYTES = 768;
@@ -75,7 +75,9 @@ export class IdempotencyTable {
   /** Adds a record, or replaces the record with the same store key. */
   add(bucket: BucketName, key: string, valueBytes: number, deleteAt: number): void {
     this.remove(bucket, key);
-    const record = { bucket, key: copyString(key), bytes: RECORD_OVERHEAD_BYTES + valueBytes, deleteAt };
+    // Invalidation rules have a quota of their own.
+    const bytes = isRuleKey(key) ? 0 : RECORD_OVERHEAD_BYTES + valueBytes;
+    const record = { bucket, key: copyString(key), bytes, deleteAt };
     const id = readRecordId(record.key);
     getOrCreate(this.#records, bucket, () => new Map()).set(id, this.find(bucket, id).concat(record));
     this.#deadlines.push(record);

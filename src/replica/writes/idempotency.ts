@@ -2,7 +2,13 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { OpResultRow } from '../../model/consensus/leader-command-types.js';
 import { dotFromText, dotToText } from '../../model/vector/dot.js';
 import { compareWrites } from '../../model/entry.js';
-import { toRecordId, RECORD_PREFIX, RECORD_TTL_MS } from '../../model/idempotency-record-keys.js';
+import {
+  isRuleKey,
+  readRecordId,
+  toRecordId,
+  RECORD_PREFIX,
+  RECORD_TTL_MS,
+} from '../../model/idempotency-record-keys.js';
 import type { LocalOp } from '../../model/write-op.js';
 import type { WriteContent } from '../../model/policies/policy.js';
 import { stampFromText, stampToText, STAMP_ZERO } from '../../model/timestamp.js';
@@ -146,10 +152,14 @@ export class RecordRetention {
     // A record without an expiry time can only be a forgery. Do not schedule it for deletion. Such a record
     // is included in the state hash, so deleting it would make this peer diverge from the others.
     if (!entry || isLive(entry)) return idempotency.remove(bucket, key);
+    const isRule = isRuleKey(key);
+    // A repeated invalidation keeps its place in the queue, which would otherwise grow with each call.
+    if (isRule && idempotency.find(bucket, readRecordId(key)).some((known) => known.key === key)) return;
     const now = turn.wall + getClockOffset(this.#core, turn);
     // Add the allowed clock drift, because the clock of the peer that wrote the record may be behind. The
     // deadline is in monotonic time, so later jumps of the wall clock do not move it.
-    const leftMs = Math.min(getExpiry(entry) + options.maxClockDriftMs - now, RECORD_TTL_MS);
+    const driftMs = isRule ? 0 : options.maxClockDriftMs;
+    const leftMs = Math.min(getExpiry(entry) + driftMs - now, RECORD_TTL_MS);
     const deleteAt = Math.ceil((turn.now + leftMs) / DEADLINE_STEP_MS) * DEADLINE_STEP_MS;
     // Use `valueBytes` where available. Reading the value itself would cost one disk read per record at
     // start-up.
@@ -163,7 +173,16 @@ export class RecordRetention {
       const record = idempotency.takeExpired(turn.now);
       const bucket = record && buckets.get(record.bucket);
       if (!record || !bucket) return;
-      for (const entry of turn.get(bucket, record.key)) turn.remove(bucket, entry);
+      const cell = turn.get(bucket, record.key);
+      if (this.#isRepeatedRule(turn, cell)) this.update(turn, bucket.name, record.key, cell);
+      else for (const entry of cell) turn.remove(bucket, entry);
     }
+  }
+
+  /** Whether an invalidation rule got a later expiry after its deletion was scheduled. */
+  #isRepeatedRule(turn: Turn, [entry]: Cell): boolean {
+    if (!entry || !isRuleKey(entry.key)) return false;
+    const leftMs = getExpiry(entry) - turn.wall - getClockOffset(this.#core, turn);
+    return leftMs > 0 && leftMs <= RECORD_TTL_MS;
   }
 }

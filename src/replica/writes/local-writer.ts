@@ -270,7 +270,8 @@ export class LocalWriter {
     // A renewal of an expired value does nothing. A delete of an expired value still writes a tombstone, so
     // that the delete wins against a concurrent renewal on another peer.
     if ('touch' in op && !found) return { cell, found, content: undefined };
-    if (typeof content?.value === 'string' && !isSystemBucket(bucket.name))
+    // An invalidation frees memory, so a full heap must not reject its rule.
+    if (typeof content?.value === 'string' && !isSystemBucket(bucket.name) && !isIdempotencyRecordKey(op.key))
       checkMemory(this.#core.memory, cell);
     const after = findDependencies(op, visible, bucket, this.#core.writerId);
     return {

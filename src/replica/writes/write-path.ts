@@ -6,6 +6,7 @@ import { RollbackDetector } from './rollback-detector.js';
 import { RecordRetention } from './idempotency.js';
 import { SalvageReplay } from './salvage-replay.js';
 import { LocalWriter } from './local-writer.js';
+import { isRuleKey } from '../../model/idempotency-record-keys.js';
 
 /**
  * The component that executes local writes and manages the writer id. It ensures that two different writes
@@ -76,7 +77,12 @@ export class WritePath implements Component {
       },
       wroteFrame: (_turn, { bucket, frame }) =>
         rollbackDetector.onLocalWrite(bucket, frame.first, frame.last),
-      recorded: (turn, { bucket, key, cell }) => this.#records.update(turn, bucket.name, key, cell),
+      recorded: (turn, { bucket, key, cell }) => {
+        this.#records.update(turn, bucket.name, key, cell);
+        const [rule] = cell;
+        if (!rule || !isRuleKey(key) || !bucket.policy.hasAmendments) return;
+        if (rule.writerId !== core.writerId) turn.deliver({ bucket: bucket.name, rule });
+      },
       remoteVector: (turn, { link, bucket, covered }) =>
         rollbackDetector.onRemoteVector(turn, link, bucket, covered),
       same: (_turn, { bucket }) => rollbackDetector.clearOfflineWrites(bucket),

@@ -22,7 +22,7 @@ import { getZoneCount, type Quorum } from '../../model/quorum-type.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { IncrementOp, WriteOp } from '../../model/write-op.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { ChangeList, OpResult } from '../../replica/core/inputs-and-effects.js';
+import type { ChangeList, Delivery, OpResult } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.js';
@@ -80,6 +80,7 @@ export class KvService implements Reads, EngineListener {
       ...source,
       view: (bucket) => reads.reader.completeView(bucket),
       tables,
+      engine,
       whenApplied: () => this.#whenApplied(),
       scan: (bucket, range) => this.scan(bucket, range),
       write: (bucket, ops) => this.write(bucket, ops),
@@ -293,6 +294,10 @@ export class KvService implements Reads, EngineListener {
 
   onCollect(list: ChangeList): void {
     this.#invalidations.recordChanges(list);
+  }
+
+  onDelivery(delivery: Delivery): void {
+    if ('rule' in delivery) this.#invalidations.adoptRule(delivery.bucket, delivery.rule);
   }
 
   onCopyChange({ bucket, after }: CopyChange): void {

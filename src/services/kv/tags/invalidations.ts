@@ -4,15 +4,24 @@ import type { BucketName } from '../../../model/base/ids.js';
 import { findLargest, type TableRegistry } from '../../../model/base/table-size-metrics.js';
 import type { Entry } from '../../../model/entry.js';
 import { type WallClock, getExpiry, hasValue } from '../../../model/ttl.js';
-import { createStamp } from '../../../model/timestamp.js';
+import { createStamp, type Stamp } from '../../../model/timestamp.js';
 import type { ChangeList, CellUpdate } from '../../../replica/core/inputs-and-effects.js';
 import type { StoreView } from '../../../replica/state/store-interface.js';
 import { type InvalidateFilter, getCommonPrefix } from '../../../contract/wildcard-pattern.js';
 import type { WriteOp } from '../../../model/write-op.js';
 import type { Reads, WriteResult } from '../../../contract/types/rows.js';
 import { writeInParts } from '../writes/split-batch.js';
-import { buildSelector, InvalidationRules, MAX_RULE_BYTES } from './recent-invalidation-rules.js';
+import {
+  buildSelector,
+  type InvalidationRule,
+  InvalidationRules,
+  MAX_RULE_BYTES,
+} from './recent-invalidation-rules.js';
 import { MAX_TAG_INDEX_BYTES, TagIndex, getTags } from './tag-index.js';
+import { hashText, RULE_PREFIX } from '../../../model/idempotency-record-keys.js';
+import { getVersion } from '../../../model/renewals-and-invalidations.js';
+import type { Engine, ReadableState } from '../../../runtime/replica-engine-interface.js';
+import { parseRule, toRuleOp } from './stored-rules.js';
 
 /** The maximum number of keys invalidated in one commit. */
 const KEYS_PER_COMMIT = 1_000;
@@ -22,10 +31,17 @@ const KEYS_PER_COMMIT = 1_000;
  */
 const REINDEX_AFTER_MS = 600_000;
 
+/**
+ * How long a holder waits before it applies another peer's rule to its stored values. That peer's tombstones
+ * normally arrive meanwhile, so the holder writes none. It is also the delay of a retry.
+ */
+const APPLY_DELAY_MS = 1_000;
+
 /** The store in which `Invalidations` finds and deletes values. */
 export interface InvalidationStore {
   readonly now: WallClock;
   readonly tables: TableRegistry;
+  readonly engine: Pick<Engine, 'state' | 'buckets' | 'closedError'>;
   /** @throws if the bucket cannot be read */
   view(bucket: BucketName): StoreView;
   whenOrdered(bucket: BucketName): Promise<void> | undefined;
@@ -60,15 +76,19 @@ interface IndexSlot {
 }
 
 /**
- * Invalidates values by tag, prefix or pattern. It deletes the matching values on this peer. For one minute,
- * it also deletes older matching writes that arrive from other peers. Each tombstone refers to the exact
- * version that it invalidates, so it never deletes a concurrent or later write. `recordChange` must be called
- * after every commit.
+ * Invalidates values by tag, prefix or pattern. It deletes the matching values on this peer, and stores a
+ * rule in the bucket. For one minute, every holder with that rule deletes the older matching writes that it
+ * has or receives. Each tombstone refers to the exact version that it invalidates, so it never deletes a
+ * concurrent or later write. Call `recordChanges` after every commit, and `adoptRule` for each received rule.
  */
 export class Invalidations {
   readonly #store: InvalidationStore;
   readonly #indexes = new Map<BucketName, IndexSlot>();
   readonly #rules = new InvalidationRules();
+  /** The store whose rules have been loaded. */
+  #loaded: ReadableState | undefined;
+  /** Set until the pending rules have been applied. */
+  #timer: NodeJS.Timeout | undefined;
 
   constructor(store: InvalidationStore) {
     this.#store = store;
@@ -76,6 +96,7 @@ export class Invalidations {
     store.tables.register('tag_index_bytes', MAX_TAG_INDEX_BYTES, () =>
       findLargest(this.#indexes.values(), ({ index }) => index.bytes),
     );
+    this.#loadRules();
   }
 
   /**
@@ -83,7 +104,73 @@ export class Invalidations {
    * @throws RumeurError `RATE_LIMITED` after too many invalidations
    */
   async invalidate({ bucket, filter, caller, hasLeader }: InvalidationRequest): Promise<number> {
-    if (!hasLeader) this.#rules.add(caller, bucket, filter, createStamp(this.#store.now()));
+    if (hasLeader) return this.#deleteMatches({ bucket, filter, hasLeader });
+    const [, count] = await Promise.all([
+      this.addRule(caller, bucket, filter),
+      this.#deleteMatches({ bucket, filter, hasLeader }),
+    ]);
+    return count;
+  }
+
+  /**
+   * Adds a rule for the writes before now. The promise resolves when the rule is stored.
+   * @throws RumeurError `RATE_LIMITED`, synchronously
+   */
+  addRule(caller: string, bucket: BucketName, filter: InvalidateFilter): Promise<unknown> {
+    const rule = this.#rules.add(hashText(caller), bucket, filter, createStamp(this.#store.now()));
+    return this.#store.write(bucket, [toRuleOp(rule)]);
+  }
+
+  /** Starts to enforce a rule that another peer, or an earlier run of this peer, has stored. */
+  adoptRule(bucket: BucketName, entry: Entry): void {
+    try {
+      const rule = parseRule(bucket, entry);
+      if (rule) this.#applyLater(this.#rules.add(rule.caller, bucket, rule.filter, rule.before));
+    } catch {
+      // The caller has exceeded its quota by using several peers, each of which enforces the rules that it
+      // accepted. Or the store is unreadable, and its rules are loaded again when it is reopened.
+    }
+  }
+
+  #loadRules(): void {
+    const { engine } = this.#store;
+    const { state } = engine;
+    if (state === this.#loaded || state.error) return;
+    this.#loaded = state;
+    for (const { name } of engine.buckets())
+      for (const [entry] of state.view.cells(name, { prefix: RULE_PREFIX }))
+        if (entry) this.adoptRule(name, entry);
+  }
+
+  #applyLater(rule: InvalidationRule): void {
+    this.#rules.markPending(rule);
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#rules.pending.size === 0 || this.#store.engine.closedError) return;
+    this.#timer ??= setTimeout(() => void this.#applyPending(), APPLY_DELAY_MS).unref();
+  }
+
+  async #applyPending(): Promise<void> {
+    for (const rule of [...this.#rules.pending]) {
+      this.#rules.pending.delete(rule);
+      // This fails while the copy does not serve, or the peer cannot write. The status reports both.
+      await this.#deleteMatches({ ...rule, hasLeader: false }, rule.before).catch(() =>
+        this.#rules.markPending(rule),
+      );
+      await nextTurn();
+    }
+    this.#timer = undefined;
+    this.#schedule();
+  }
+
+  /** @param before if it is given, only values with an earlier timestamp are deleted */
+  async #deleteMatches(
+    { bucket, filter, hasLeader }: Omit<InvalidationRequest, 'caller'>,
+    before?: Stamp,
+  ): Promise<number> {
+    const isOlder = (entry: Entry): boolean => before === undefined || getVersion(entry).stamp < before;
     const { tag } = filter;
     // In a leader bucket, make the delete conditional on the key still having the tag. Another write to the
     // key may reach the leader before this delete.
@@ -94,7 +181,7 @@ export class Invalidations {
     let count = 0;
     for await (const keys of this.#findCandidates(bucket, filter)) {
       await this.#waitForPendingWrites();
-      const ops = this.#select(bucket, keys, filter).map(toOp);
+      const ops = this.#select(bucket, keys, filter).filter(isOlder).map(toOp);
       const results =
         ops.length === 0 ? [] : await writeInParts(ops, (part) => this.#store.write(bucket, part));
       count += results.filter(({ found, version }) => found && version !== undefined).length;
@@ -183,6 +270,7 @@ export class Invalidations {
   }
 
   recordChanges(list: ChangeList): void {
+    this.#loadRules();
     if (this.#indexes.has(list.bucket) || (list.from && !this.#rules.isEmpty))
       for (const change of list.changes) this.recordChange(change);
   }
@@ -192,9 +280,7 @@ export class Invalidations {
     const [current] = cell;
     if (!from || !current || !isDeletable(current) || this.#rules.isEmpty) return;
     const version = getVersionToInvalidate(current);
-    if (!this.#rules.appliesTo(bucket, key, getTags(cell), version.stamp)) return;
-    // The error can be ignored here. If the peer cannot write, its status and its health probes already
-    // report the problem.
-    this.#store.write(bucket, [{ key, invalidates: version }]).catch(() => undefined);
+    const rule = this.#rules.find(bucket, key, getTags(cell), version.stamp);
+    if (rule) this.#store.write(bucket, [{ key, invalidates: version }]).catch(() => this.#applyLater(rule));
   }
 }

@@ -12,16 +12,16 @@ export const RULE_LIFETIME_MS = 60_000;
 /**
  * The memory limit for all invalidation rules of a peer. A single caller may use half of this limit, which is
  * enough to invalidate about 70,000 tags or 1,500 patterns a minute. The limit is lower if the heap is
- * smaller than 1 GiB, because the peer keeps accepting invalidations even when its heap is full.
+ * smaller than 2 GiB, because the peer keeps accepting invalidations even when its heap is full.
  */
-export const MAX_RULE_BYTES = Math.min(32 * 2 ** 20, Math.floor(processHeap.maxBytes / 32));
-/** Estimated heap bytes of a rule, apart from its text. */
-const RULE_OVERHEAD_BYTES = 200;
+export const MAX_RULE_BYTES = Math.min(128 * 2 ** 20, Math.floor(processHeap.maxBytes / 16));
+/** Estimated heap bytes of a rule and of its entry in the store, apart from its text. */
+const RULE_OVERHEAD_BYTES = 900;
 /**
  * If a rule needs pattern matching, its size is multiplied by this factor. This accounts for the cost of
  * testing the rule against many writes.
  */
-const MATCHING_FACTOR = 50;
+const MATCHING_FACTOR = 45;
 
 /** Whether an invalidation selects the value with this key and these tags. */
 export type Selector = (key: string, tags: readonly string[]) => boolean;
@@ -31,9 +31,21 @@ export function buildSelector({ tag, prefix = '', pattern = '*' }: InvalidateFil
   return (key, tags) => key.startsWith(prefix) && matches(key) && (tag === undefined || tags.includes(tag));
 }
 
-interface Rule {
-  readonly id: string;
+export interface InvalidationRule {
+  /** The hashed id of the caller, whose quota the rule uses. */
   readonly caller: string;
+  readonly bucket: BucketName;
+  readonly filter: InvalidateFilter;
+  /** The rule applies only to writes with an earlier timestamp than this. */
+  readonly before: Stamp;
+}
+
+/** A repeated invalidation has the same id. */
+export const toRuleId = (caller: string, bucket: BucketName, filter: InvalidateFilter): string =>
+  JSON.stringify([caller, bucket, filter.tag, filter.prefix, filter.pattern]);
+
+interface Rule extends InvalidationRule {
+  readonly id: string;
   readonly bytes: number;
   /** The lookup table that holds the rule. */
   readonly table: PrefixIndex<Rule>;
@@ -43,18 +55,18 @@ interface Rule {
    */
   readonly prefix: string;
   readonly selects: Selector;
-  /** The rule applies only to writes with an earlier timestamp than this. */
-  readonly before: Stamp;
   /** Monotonic time in milliseconds. */
   readonly expiresAt: number;
 }
 
 /**
- * Remembers the recent invalidations of this peer, so that they also apply to older writes that are still in
+ * Indexes the recent invalidations of all holders, so that they also apply to older writes that are still in
  * transit. The memory limit `MAX_RULE_BYTES` is divided fairly among the callers. If a caller has used up its
  * part, its new rule is rejected. Existing rules are never dropped before they expire.
  */
 export class InvalidationRules {
+  /** The rules that still have to be applied to the stored values. A rule leaves this set when it expires. */
+  readonly pending = new Set<InvalidationRule>();
   readonly #clock: () => number;
   /** The rules, ordered by expiry time. */
   readonly #rules = new Map<string, Rule>();
@@ -80,9 +92,9 @@ export class InvalidationRules {
    * Adds a rule. If the caller already has an identical rule, that rule is renewed instead.
    * @throws RumeurError `RATE_LIMITED` if the caller has used up its share of `MAX_RULE_BYTES`
    */
-  add(caller: string, bucket: BucketName, filter: InvalidateFilter, before: Stamp): void {
+  add(caller: string, bucket: BucketName, filter: InvalidateFilter, before: Stamp): InvalidationRule {
     this.#dropExpired();
-    const id = JSON.stringify([caller, bucket, filter.tag, filter.prefix, filter.pattern]);
+    const id = toRuleId(caller, bucket, filter);
     const bytes = (RULE_OVERHEAD_BYTES + id.length) * (needsMatching(filter) ? MATCHING_FACTOR : 1);
     const same = this.#rules.get(id);
     if (same) this.#remove(same);
@@ -94,26 +106,41 @@ export class InvalidationRules {
     const rule: Rule = {
       id,
       caller,
+      bucket,
+      filter,
       bytes,
       table: filter.tag === undefined ? tables.byKey : tables.byTag,
       prefix: filter.tag ?? getCommonPrefix(filter),
       selects: buildSelector(filter),
-      before,
+      before: same && same.before > before ? same.before : before,
       expiresAt: this.#clock() + RULE_LIFETIME_MS,
     };
     this.#rules.set(id, rule);
     rule.table.add(rule);
     this.#shares.charge(caller, bytes);
+    return rule;
   }
 
   /** Whether any rule applies to a write with the given key, tags and timestamp. */
   appliesTo(bucket: BucketName, key: string, tags: readonly string[], stamp: Stamp): boolean {
+    return this.find(bucket, key, tags, stamp) !== undefined;
+  }
+
+  /** Like `appliesTo`, but returns one of those rules. */
+  find(bucket: BucketName, key: string, tags: readonly string[], stamp: Stamp): InvalidationRule | undefined {
     const tables = this.#tables.get(bucket);
-    if (!tables) return false;
+    if (!tables) return undefined;
     this.#dropExpired();
     for (const candidates of [tables.byKey.match(key), ...tags.map((tag) => tables.byTag.match(tag))])
-      for (const rule of candidates) if (stamp < rule.before && rule.selects(key, tags)) return true;
-    return false;
+      for (const rule of candidates) if (stamp < rule.before && rule.selects(key, tags)) return rule;
+    return undefined;
+  }
+
+  /** Adds a rule to `pending`, unless it has expired. */
+  markPending({ caller, bucket, filter }: InvalidationRule): void {
+    this.#dropExpired();
+    const current = this.#rules.get(toRuleId(caller, bucket, filter));
+    if (current) this.pending.add(current);
   }
 
   /** Removes the rules of a bucket. */
@@ -133,6 +160,7 @@ export class InvalidationRules {
 
   #remove(rule: Rule): void {
     this.#rules.delete(rule.id);
+    this.pending.delete(rule);
     rule.table.delete(rule);
     this.#shares.charge(rule.caller, -rule.bytes);
   }

@@ -1,0 +1,35 @@
+/** Converts between an invalidation rule and its entry in the bucket. The entry expires with the rule. */
+import * as z from 'zod';
+import { type BucketName, MAX_KEY_BYTES } from '../../../model/base/ids.js';
+import type { Entry } from '../../../model/entry.js';
+import { hashText, RULE_PREFIX } from '../../../model/idempotency-record-keys.js';
+import { createStamp, stampMillis } from '../../../model/timestamp.js';
+import { getExpiry } from '../../../model/ttl.js';
+import type { PutOp } from '../../../model/write-op.js';
+import { type InvalidationRule, RULE_LIFETIME_MS, toRuleId } from './recent-invalidation-rules.js';
+
+const text = z.string().max(MAX_KEY_BYTES);
+const storedFilter = z.object({
+  tag: text.exactOptional(),
+  prefix: text.exactOptional(),
+  pattern: text.exactOptional(),
+});
+const storedRule = z.object({ caller: text, filter: storedFilter.strict() });
+
+export function toRuleOp({ caller, bucket, filter, before }: InvalidationRule): PutOp {
+  return {
+    key: RULE_PREFIX + hashText(toRuleId(caller, bucket, filter)),
+    value: JSON.stringify({ caller, filter }),
+    expiresAt: stampMillis(before) + RULE_LIFETIME_MS,
+  };
+}
+
+/** Returns `undefined` if the entry is malformed. @throws if its value cannot be read */
+export function parseRule(bucket: BucketName, entry: Entry): InvalidationRule | undefined {
+  const stored = storedRule.safeParse(JSON.parse(entry.value ?? 'null')).data;
+  const invalidatedAt = getExpiry(entry) - RULE_LIFETIME_MS;
+  if (!stored || invalidatedAt < 0 || invalidatedAt === Infinity) return undefined;
+  // A peer that has the entry writes above its timestamp, so the rule never applies to those writes.
+  const before = createStamp(Math.min(invalidatedAt, stampMillis(entry.stamp)));
+  return { ...stored, bucket, before };
+}
