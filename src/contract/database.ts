@@ -200,7 +200,8 @@ export interface KeyValueStore extends KeyReader {
   explain<T = Json>(key: string, options?: ReadOptions): Promise<KeyExplanation<T>>;
   /**
    * Streams every future change to keys that start with `prefix` (default: all), until the loop exits or the
-   * database is closed. A change is emitted when the peer applies it, before it is durable.
+   * database is closed. A change can be emitted before it is durable. For the time of a failover or a
+   * move, the watch reports only the latest state of each changed key.
    * @throws `DISK_FULL` or `DISK_FAILED` if emitted changes may have been undone (watch again, then read the
    *   current values); `WATCH_OVERFLOW` if more than 64 MiB of changes are unread (resume from
    *   `details.cursor`); `INTERNAL` if a faulty peer sent a value that is not JSON
@@ -213,8 +214,8 @@ export interface KeyValueStore extends KeyReader {
    * cursor, then an `{ upToDate: true }` item, then live changes. A reader that stores the last `cursor` can
    * resume from it at any peer without missing anything. A slow reader loses nothing and uses bounded memory.
    * @param options `since` is `now` (default), `start` to receive the current values first, or a cursor
-   * @throws `ARGUMENT_INVALID`, `KEY_INVALID`, `BUCKET_UNKNOWN`; `CURSOR_EXPIRED` if a delete after the
-   *   cursor may be missing from the peer's history of 5,000 deletes. In that case, discard what you have
+   * @throws `ARGUMENT_INVALID`, `KEY_INVALID`, `BUCKET_UNKNOWN`; `CURSOR_EXPIRED` if a delete or expiry
+   *   after the cursor is not among the last 5,000 of its bucket. In that case, discard what you have
    *   read and restart with `since: 'start'`. `details.reason` is `collected`, `behind` (the peer lacks
    *   writes that precede the cursor, so a later attempt may succeed), `rollback` or `otherBucket`.
    */

@@ -56,6 +56,7 @@ import {
 } from './codec/fields.js';
 import { dotToText } from '../model/vector/dot.js';
 import { count } from '../model/base/intervals.js';
+import { MAX_REMOVALS, type RemovalList } from '../model/removal.js';
 import { generation } from './generation.js';
 import { blockList } from './hash-tree-blocks.js';
 import type { MemberRecord } from './member-records.js';
@@ -128,6 +129,14 @@ const withPatches = <T extends object>(fields: Field<T>) => withOptional(fields,
 const digest = record({ bucket, vectorHash: hash, stateHash: orNull(hash) });
 const address = record({ url: text, id: peer, name: text });
 const listedEntry = (name: Field<WriterId>) => record({ writerId: name, seq, stamp, key, check: uint32 });
+
+const removal = (name: Field<WriterId>) => record({ writerId: name, seq, stamp, key, expiredAt: uint });
+const removalList = inList(
+  record<RemovalList>({
+    removals: withWriterIds((name) => listOf(removal(name), MAX_REMOVALS)),
+    forgotten: record({ dots: vector, expiredUpTo: uint }),
+  }),
+);
 
 /** The status fields of a member, which other peers set. */
 const statusStamps = {
@@ -232,16 +241,19 @@ export const MESSAGE_TABLE = {
   ],
   chunk: [
     8,
-    record({
-      request: uint,
-      n: uint,
-      frames,
-      claims: vector,
-      exact: flag,
-      last: flag,
-      deferredUntil: uint,
-      seenUpTo: stamp,
-    }),
+    withOptional(
+      record({
+        request: uint,
+        n: uint,
+        frames,
+        claims: vector,
+        exact: flag,
+        last: flag,
+        deferredUntil: uint,
+        seenUpTo: stamp,
+      }),
+      { history: removalList },
+    ),
   ],
   credit: [9, record({ request: uint, chunks: uint })],
   cancel: [10, record({ request: uint, reason })],

@@ -23,7 +23,7 @@ import {
 } from './core/shared-state.js';
 import { AntiEntropy } from './anti-entropy/anti-entropy.js';
 import { IdempotencyTable } from './state/idempotency-table.js';
-import { MAX_RECENT_TOMBSTONES } from './state/recently-purged-tombstones.js';
+import { MAX_REMOVALS } from '../model/removal.js';
 import { Overlay, type LastSeenState } from './overlay/overlay-link-manager.js';
 import type { Liveness } from './overlay/failure-detector.js';
 import type { MemberTable } from './membership/member-table.js';
@@ -216,8 +216,8 @@ function registerCoreTables({ tables, buckets, addresses }: ReplicaCore, setting
   const findLargestBucket = (readSize: (bucket: BucketState) => number): number =>
     findLargest(buckets.values(), readSize);
   tables.register('writers', MAX_WRITER_IDS, () => findLargestBucket(({ vector }) => vector.size));
-  tables.register('collected_tombstones', MAX_RECENT_TOMBSTONES, () =>
-    findLargestBucket(({ recentTombstones }) => recentTombstones.size),
+  tables.register('collected_tombstones', MAX_REMOVALS, () =>
+    findLargestBucket(({ removals }) => removals.size),
   );
   tables.register('addresses', settings.addresses, () => addresses.size);
   const { trustStore } = settings;

@@ -151,6 +151,10 @@ export class LocalEngine implements Engine {
     return this.supervisor.incarnation.loop?.whenApplied();
   }
 
+  async whenWritten(): Promise<void> {
+    await this.supervisor.incarnation.loop?.whenWritten();
+  }
+
   async whenFlushed(): Promise<void> {
     await this.supervisor.incarnation.loop?.whenFlushed();
   }

@@ -68,6 +68,8 @@ export interface Engine {
   whenApplied(): Promise<void> | undefined;
   /** Resolves when all readable writes are on disk. Rejects if the store fails first. */
   whenFlushed(): Promise<void>;
+  /** Like `whenFlushed`, but the writes need only survive a crash of the process. */
+  whenWritten(): Promise<void>;
   /** Submits a command to the leader of a bucket. @throws the error in `failure`, if it is set */
   propose(bucket: BucketName, command: LeaderCommand, timeoutMs: number): Promise<ReplyTo<'command'>>;
   /** Sends a request to the replica and returns its reply. @throws the error in `failure`, if it is set */

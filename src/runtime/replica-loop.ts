@@ -161,6 +161,10 @@ export class ReplicaLoop {
     return this.#requests.whenApplied();
   }
 
+  whenWritten(): Promise<void> {
+    return this.#storage.committed();
+  }
+
   whenFlushed(): Promise<void> {
     return this.#storage.flushed();
   }

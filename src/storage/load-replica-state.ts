@@ -18,6 +18,7 @@ export function* loadStoredState(
       gcWatermark: gcWatermark.clone(),
       recentWriters: recentWriters.newest(Infinity),
       droppedUpTo,
+      removals: state.removals.get(name),
       ...counts,
       findSiblingCells: () => index.siblingCells(name),
       ...(raftLog && { raftLog }),

@@ -26,6 +26,10 @@ const placedMember = {
   labels: ['shop=lyon'],
   isVacating: true,
 };
+const history = {
+  removals: [{ writerId: WRITER, seq: 2, stamp: '018bcfe568000003', key: 'k', expiredAt: 9 }],
+  forgotten: { dots: { [WRITER]: '1-1' }, expiredUpTo: 8 },
+};
 const lock = { name: 'report', id: 'holder-1' };
 const idempotency = { key: 'i', fingerprint: 'f' };
 const part = {
@@ -90,6 +94,7 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
   digest: [{ ttl: { cutoff: 29_000_000, hashes: [{ bucket: 'default', hash: HASH }] } }],
   vectors: [{ changes: true, patches }],
   prune: [{ bucket: 'orders@k3x9ab12' }],
+  chunk: [{ history }],
   deltaRequest: [{ patches }],
   members: [{ patches }, { records: [placedMember] }],
   statusRequest: [{ checkupFor: PEER }, { isRedacted: true }],

@@ -170,6 +170,7 @@ const STORED_TYPES = {
     'ChangeMetadata',
     'EncodedBucket',
     'EncodedMember',
+    'EncodedRemovals',
     'EncodedVectorPatch',
   ],
   'replica/core/raft-hard-state': ['HardState', 'StoredRaftLog', 'RaftLogChange'],

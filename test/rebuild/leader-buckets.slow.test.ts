@@ -53,7 +53,7 @@ test.each(CASES)('a leader bucket continues after the peers %j restore it (seed 
     expect(peer.hasLogged('group-id-mismatch')).toBe(false);
     // A feed cursor of the lost cluster expires, because it lacks a part of this watermark.
     const { writerId } = getRaftGroup(peer).context.log;
-    expect(peer.bucket.recentTombstones.unknown.covers({ writerId, seq: lost + 100 })).toBe(true);
+    expect(peer.bucket.removals.forgotten.dots.covers({ writerId, seq: lost + 100 })).toBe(true);
   }
 });
 

@@ -49,7 +49,6 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'replica/core/frame-update',
     'replica/core/rate-limits',
     'replica/core/repair-result',
-    'replica/state/recently-purged-tombstones',
     'replica/state/sorted-keys',
     'replica/state/store-interface',
     'runtime/js-heap',

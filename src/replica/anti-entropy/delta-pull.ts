@@ -157,7 +157,10 @@ export class DeltaPull {
       // tombstones that the source has garbage-collected but that other peers still store. Advance the hybrid
       // clock, so that those tombstones do not override later local writes.
       if (!clock.isBeyondHorizon(chunk.seenUpTo, turn.wall)) clock.observe(chunk.seenUpTo);
-      turn.coverAll(bucket, overLimit.size === 0 ? chunk.claims : chunk.claims.minus(overLimit));
+      const claims = overLimit.size === 0 ? chunk.claims : chunk.claims.minus(overLimit);
+      if (chunk.history)
+        turn.editRemovals(bucket).adopt(chunk.history, claims.minus(bucket.vector), turn.wall);
+      turn.coverAll(bucket, claims);
       link.vectors.get(bucket.name)?.merge(chunk.claims);
     }
     if (bucket.lastPurge && bucket.gcWatermark.within(bucket.vector)) bucket.lastPurge = undefined;

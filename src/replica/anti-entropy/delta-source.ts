@@ -169,6 +169,7 @@ export class DeltaSource {
     const claims = serving.exact ? new VersionVector() : buildClaims(bucket, covered, entries, exhausted);
     covered.merge(sent);
     covered.merge(claims);
+    const history = bucket.removals.select(claims);
     return {
       type: 'chunk',
       request: request.request,
@@ -179,6 +180,7 @@ export class DeltaSource {
       last: exhausted,
       deferredUntil: serving.deferredUntil,
       seenUpTo: this.#core.clock.last,
+      ...(history && { history }),
     };
   }
 

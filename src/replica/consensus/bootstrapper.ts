@@ -120,7 +120,7 @@ export class Bootstrapper {
       const skipped = new VersionVector([[config.writerId, [1, config.baseIndex]]]);
       turn.coverAll(log.bucket, skipped);
       turn.raiseGcWatermark(log.bucket, skipped);
-      log.bucket.recentTombstones.unknown.merge(skipped);
+      turn.editRemovals(log.bucket).addForgotten({ dots: skipped, expiredUpTo: 0 });
     }
     this.#adopt(turn, config, uncommitted);
     this.#isUnflushed = true;

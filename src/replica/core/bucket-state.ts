@@ -7,7 +7,7 @@ import { RecentWriters, VersionVector } from '../../model/vector/version-vector.
 import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
 import type { StoredBucket } from '../state/store-interface.js';
 import { ConflictIndex } from '../state/conflict-index.js';
-import { RecentTombstones } from '../state/recently-purged-tombstones.js';
+import { RemovalHistory } from '../state/removal-history.js';
 import type { PurgeRecord } from '../sync/purge-record.js';
 import { type ActiveSync, PeerBackoff } from '../sync/sync-fairness.js';
 import { RangeHashTree } from '../state/dot-hash-tree.js';
@@ -53,7 +53,7 @@ export interface BucketState {
   consistentFrom: number;
   /** The last purge, while it may still permit claims in the GC watermark (rule "fresh purge"). */
   lastPurge: PurgeRecord | undefined;
-  readonly recentTombstones: RecentTombstones;
+  readonly removals: RemovalHistory;
   /** The hash of the live entries. */
   readonly stateHash: SetHash;
   /** The hashes of the live entries, one for each block of consecutive versions. */
@@ -107,7 +107,7 @@ export function openBucket(
     gcWatermark,
     consistentFrom: stored?.raftLog?.hardState.consistentFrom ?? 0,
     lastPurge: undefined,
-    recentTombstones: new RecentTombstones(gcWatermark),
+    removals: new RemovalHistory(gcWatermark, stored?.removals),
     stateHash: hashTree.total,
     hashTree,
     keys: stored?.keys ?? 0,

@@ -24,6 +24,7 @@ import {
   type StoreView,
   wipesBucket,
 } from '../state/store-interface.js';
+import type { RemovalHistory } from '../state/removal-history.js';
 import { countEntry, countFrameWrite } from '../state/write-totals.js';
 import type { BucketState } from './bucket-state.js';
 import { FrameUpdate } from './frame-update.js';
@@ -74,6 +75,8 @@ export class Turn {
   #gcWatermarks: Map<BucketState, Set<WriterId>> | undefined;
   /** Buckets whose `droppedUpTo` has changed. */
   #dropped: Set<BucketState> | undefined;
+  /** Buckets whose removal history has changed. */
+  #removals: Set<BucketState> | undefined;
   /** The changed member records. `undefined` marks a removal. */
   #members: Map<PeerId, MemberRecord | undefined> | undefined;
   readonly #sends: { link: LinkId; bytes: Uint8Array }[] = [];
@@ -321,6 +324,13 @@ export class Turn {
     (this.#dropped ??= new Set()).add(bucket);
   }
 
+  /** Returns the bucket's removal history, and stores the changes that the caller makes to it. */
+  editRemovals(bucket: BucketState): RemovalHistory {
+    this.#removals ??= new Set();
+    this.#removals.add(bucket);
+    return bucket.removals;
+  }
+
   putMember(record: MemberRecord): void {
     (this.#members ??= new Map()).set(record.peer, record);
   }
@@ -340,7 +350,7 @@ export class Turn {
     (this.#copies ??= []).push(row);
     if (!wipesBucket(row)) return;
     if (this.#puts?.delete(row.bucket) === true) this.#otherChanges++;
-    for (const changed of [this.#vectors, this.#gcWatermarks, this.#dropped])
+    for (const changed of [this.#vectors, this.#gcWatermarks, this.#dropped, this.#removals])
       for (const bucket of changed?.keys() ?? []) if (bucket.name === row.bucket) changed?.delete(bucket);
     this.#raftLogChanges = this.#raftLogChanges?.filter(({ bucket }) => bucket !== row.bucket);
   }
@@ -459,6 +469,7 @@ export class Turn {
       this.#vectors,
       this.#gcWatermarks,
       this.#dropped,
+      this.#removals,
       this.#members,
       this.#raftLogChanges,
       this.#copies,
@@ -483,6 +494,9 @@ export class Turn {
         bucket: name,
         upTo: droppedUpTo,
       })),
+      removalChanges:
+        this.#removals &&
+        Array.from(this.#removals, ({ name, removals }) => ({ bucket: name, ...removals.takeChange() })),
       members: members.flatMap(([, record]) => record ?? []),
       removedMembers: members.flatMap(([peer, record]) => (record ? [] : [peer])),
       clock: more.clock,

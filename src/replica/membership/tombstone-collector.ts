@@ -4,6 +4,7 @@ import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
 import { pairs } from '../../model/base/intervals.js';
 import { WRITERS_BUCKET } from '../../model/base/ids.js';
 import { type ConsumerHold, parseHolds, toHoldPrefix } from '../../model/consumer-holds.js';
+import { toRemoval } from '../../model/removal.js';
 import { getExpiry, MAX_RETENTION_MS, MIN_RETENTION_MS } from '../../model/ttl.js';
 import { type Stamp, createStamp, stampMillis } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
@@ -182,7 +183,7 @@ export class TombstoneCollector {
         continue;
       }
       dropped++;
-      bucket.recentTombstones.add(row, bucket.gcWatermark);
+      turn.editRemovals(bucket).add(toRemoval(row, end));
       if (row.stamp > upTo) upTo = row.stamp;
     }
     if (dropped > 0) {

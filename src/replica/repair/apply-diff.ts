@@ -3,6 +3,8 @@ import { compareUtf8 } from '../../model/base/bytes.js';
 import { isLive } from '../../model/cell.js';
 import { type Dot, dotToText, isSameDot } from '../../model/vector/dot.js';
 import { compareEntries, type Entry, isSameWrite } from '../../model/entry.js';
+import { toRemoval } from '../../model/removal.js';
+import { getExpiry } from '../../model/ttl.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { AnswerMessage, ListedEntry } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
@@ -164,6 +166,8 @@ function purge(turn: Turn, { bucket, stats }: StartedSession, item: ListedEntry)
   const entry = findListed(turn.get(bucket, item.key), item);
   if (entry) invalidateShadowedBy(turn, bucket, entry);
   if (!entry || !turn.remove(bucket, entry)) return false;
+  // No write supersedes an expired value, so no delta will bring its removal.
+  if (getExpiry(entry) <= turn.wall) turn.editRemovals(bucket).add(toRemoval(entry));
   stats.dropped++;
   return true;
 }

@@ -146,7 +146,6 @@ export class RepairInitiator {
     } else if (!session.start || session.isDeferred) this.#end(turn, session, 'deferred');
     else {
       turn.raiseGcWatermark(bucket, session.start.gcWatermark);
-      bucket.recentTombstones.unknown.merge(session.start.gcWatermark);
       bucket.lastPurge = new PurgeRecord(bucket, session.link, session.start);
       this.#end(turn, session, 'done');
     }

@@ -4,6 +4,7 @@ import type { Entry } from '../../model/entry.js';
 import type { IndexRange } from '../../model/key-range.js';
 import type { Intervals } from '../../model/base/intervals.js';
 import type { PolicyName } from '../../model/policies/policy.js';
+import type { ForgottenRemovals, Removal, RemovalList } from '../../model/removal.js';
 import type { Stamp } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { AddressRecord } from '../../protocol/address-book.js';
@@ -84,6 +85,7 @@ export interface StoreBatch {
    * timestamp has changed are listed.
    */
   readonly dropped: readonly DroppedRow[];
+  readonly removalChanges?: readonly RemovalChange[] | undefined;
   /** The member records that changed. */
   readonly members: readonly MemberRecord[];
   /**
@@ -159,6 +161,16 @@ export interface DroppedRow {
   readonly upTo: Stamp;
 }
 
+/** A change to the removal history of a bucket. */
+export interface RemovalChange {
+  readonly bucket: BucketName;
+  readonly added: readonly Removal[];
+  /** The length of the history afterwards. It keeps its newest removals. */
+  readonly size: number;
+  /** Present in the first change of a history, and whenever it has changed. */
+  readonly forgotten: ForgottenRemovals | undefined;
+}
+
 /** The state of a store when it is opened. */
 export interface StoredState {
   readonly peerId: PeerId;
@@ -184,6 +196,7 @@ export interface StoredBucket {
   readonly tombstones: number;
   /** The greatest timestamp of any garbage-collected tombstone, or 0 if none has been collected. */
   readonly droppedUpTo: Stamp;
+  readonly removals?: RemovalList | undefined;
   /** The hashes of the live entries. The replica takes ownership of this tree and updates it in place. */
   readonly hashTree: RangeHashTree;
   readonly vector: VersionVector;

@@ -49,6 +49,7 @@ export async function sendChanges(
   };
   // This call waits for the writes of the session.
   if (session !== undefined) await findStart(caller, { bucket, prefix }, 'now', session);
+  await caller.service.watch.whenStartable(bucket, since, () => undefined);
   const from = (start: string): AsyncIterable<FeedBatch> =>
     openFeed(caller, { bucket, prefix }, start, controller.signal);
   const last = headers['last-event-id'];

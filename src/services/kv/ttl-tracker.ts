@@ -7,7 +7,7 @@ import { copyString } from '../../model/base/bytes.js';
 import { type Cell, isLive } from '../../model/cell.js';
 import { isExpiringChecksum } from '../../model/entry-checksum.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
-import { type WallClock, findLastExpiry, hasValue } from '../../model/ttl.js';
+import { type WallClock, findLastExpiry, getExpiry, hasValue } from '../../model/ttl.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
 import type { Entry } from '../../model/entry.js';
@@ -35,7 +35,15 @@ const MAX_STALE_EXPIRIES = 10_000;
  * Returns the expiry time of a key, in milliseconds since 1970. The result is 0 if the key has no value, and
  * `Infinity` if the value has no TTL.
  */
-export const findKeyExpiry = (cell: Cell): number => findLastExpiry(withoutShadowed(cell).filter(hasValue));
+const findKeyExpiry = (cell: Cell): number => findLastExpiry(withoutShadowed(cell).filter(hasValue));
+
+/** The progress of expiry in one bucket, in whole milliseconds since 1970. */
+export interface ExpiryTimes {
+  /** The listeners have been notified of all expiries between the start of `load` and this time. */
+  readonly emittedUpTo: number;
+  /** Every stored value that expires after this time is still to be reported to the listeners. */
+  readonly lastExpiredAt: number;
+}
 
 /**
  * An entry of the expiry queue. Entries with the same expiry time are sorted by `order`, which is their
@@ -49,7 +57,7 @@ interface QueuedExpiry {
   readonly order: number;
 }
 
-type LoadListener = (bucket: BucketName, key: string, cell: Cell) => void;
+type LoadListener = (bucket: BucketName, key: string, cell: Cell, startedAt: number) => void;
 
 const createHeap = (): Heap<QueuedExpiry> =>
   new Heap<QueuedExpiry>((a, b) => a.at < b.at || (a.at === b.at && a.order < b.order));
@@ -68,6 +76,10 @@ export class ExpiryQueue {
   #timerAt = Infinity;
   #generation = 0;
   #order = 0;
+  /** For each bucket, the latest expiry time that has passed and is not queued. */
+  readonly #lastExpired = new Map<BucketName, number>();
+  /** Present during `load`. `reported` has the bucket and key of each expiry since its start. */
+  #loading: { readonly since: number; readonly reported: Set<string> } | undefined;
   /** Called for each key with a TTL that `load` finds. */
   onLoad: LoadListener | undefined;
 
@@ -81,6 +93,14 @@ export class ExpiryQueue {
     return this.#queue.peek()?.at ?? Infinity;
   }
 
+  readTimes(bucket: BucketName): ExpiryTimes {
+    const since = this.#loading?.since;
+    return {
+      emittedUpTo: Math.floor(Math.min(this.#now(), this.nextAt - 1, since ?? Infinity)),
+      lastExpiredAt: Math.ceil(Math.max(this.#lastExpired.get(bucket) ?? 0, since ?? 0)),
+    };
+  }
+
   /** Returns the number of unexpired values with a TTL in a bucket. */
   count(bucket: BucketName): number {
     return this.#expiryTimes.get(bucket)?.size ?? 0;
@@ -88,9 +108,13 @@ export class ExpiryQueue {
 
   /** Updates the tracked expiry time of a key from its stored entries. */
   update(bucket: BucketName, key: string, cell: Cell): void {
-    const at = findKeyExpiry(cell);
-    if (at < Infinity && at > this.#now()) this.#enqueue(bucket, copyString(key), at);
-    else this.#expiryTimes.get(bucket)?.delete(key);
+    this.track(bucket, key, findKeyExpiry(cell), this.#now());
+  }
+
+  /** Replaces the expiry time of a key. The queue reports it only if it is finite and later than `after`. */
+  track(bucket: BucketName, key: string, at: number, after: number): void {
+    if (at < Infinity && at > after) this.#enqueue(bucket, copyString(key), at);
+    else this.#untrack(bucket, key, at);
     this.#schedule();
   }
 
@@ -101,14 +125,25 @@ export class ExpiryQueue {
     for (let i = start; i < start + before.length; i++) {
       const at = isExpiringChecksum(frame.check(i)) ? frame.expiry(i) : Infinity;
       if (at < Infinity && at > now) this.#enqueue(bucket, keys[i] as string, at);
-      else this.#expiryTimes.get(bucket)?.delete(keys[i] as string);
+      else this.#untrack(bucket, keys[i] as string, at);
     }
     this.#schedule();
   }
 
   /** Stops tracking the values of a bucket. */
   forget(bucket: BucketName): void {
+    this.#lastExpired.delete(bucket);
     if (this.#expiryTimes.delete(bucket)) this.#rebuildQueue();
+  }
+
+  clear(): void {
+    this.#expiryTimes.clear();
+    this.#rebuildQueue();
+  }
+
+  #untrack(bucket: BucketName, key: string, at: number): void {
+    this.#expiryTimes.get(bucket)?.delete(key);
+    if (at < Infinity && at > (this.#lastExpired.get(bucket) ?? 0)) this.#lastExpired.set(bucket, at);
   }
 
   #enqueue(bucket: BucketName, key: string, at: number): void {
@@ -143,12 +178,10 @@ export class ExpiryQueue {
    */
   async load(view: StoreView, buckets: Iterable<BucketState>, isClosed: () => boolean): Promise<void> {
     const generation = ++this.#generation;
+    this.#loading = { since: Math.floor(this.#now()), reported: new Set() };
     // Clear the queue only if the store was reopened. On the first load, the queued expiries are still valid,
     // and clearing them would leave them untracked until the scan reaches their keys.
-    if (generation > 1) {
-      this.#expiryTimes.clear();
-      this.#rebuildQueue();
-    }
+    if (generation > 1) this.clear();
     for (const { name, policy, tombstones, vector } of [...buckets]) {
       if (!policy.canExpire || tombstones === 0) continue;
       for (const [writerId] of vector.clone().entries())
@@ -156,9 +189,9 @@ export class ExpiryQueue {
           await nextTurn();
           if (generation !== this.#generation || isClosed()) return;
           next = this.#loadSlice(view, { name, policy }, writerId, next);
-          this.#schedule();
         }
     }
+    this.#loading = undefined;
   }
 
   /** @returns the sequence number to resume from, or 0 if the scan is complete */
@@ -168,6 +201,8 @@ export class ExpiryQueue {
     writerId: WriterId,
     from: number,
   ): number {
+    // A value that has expired since the start of the scan must still be reported.
+    const since = this.#loading?.since ?? this.#now();
     let left = MAX_KEYS_PER_TURN;
     for (const entry of view.tombstones(bucket, writerId, from, Number.MAX_SAFE_INTEGER)) {
       if (left-- === 0) return entry.seq;
@@ -175,9 +210,10 @@ export class ExpiryQueue {
         continue;
       const cell = view.get(bucket, entry.key);
       const at = findKeyExpiry(cell);
-      this.onLoad?.(bucket, entry.key, cell);
+      this.onLoad?.(bucket, entry.key, cell, since);
       if (this.#expiryTimes.get(bucket)?.get(entry.key) === at) continue;
-      if (at < Infinity && at > this.#now()) this.#enqueue(bucket, copyString(entry.key), at);
+      if (this.#loading?.reported.has(`${bucket} ${entry.key}`) === true) continue;
+      this.track(bucket, entry.key, at, since);
     }
     return 0;
   }
@@ -205,7 +241,8 @@ export class ExpiryQueue {
       const times = this.#expiryTimes.get(expiry.bucket);
       // Skip a stale entry: the key was overwritten or renewed.
       if (times?.get(expiry.key) !== expiry.at) continue;
-      times.delete(expiry.key);
+      this.#untrack(expiry.bucket, expiry.key, expiry.at);
+      this.#loading?.reported.add(`${expiry.bucket} ${expiry.key}`);
       this.#onExpiry(expiry.bucket, expiry.key, expiry.at);
     }
     this.#setTimer();
@@ -218,18 +255,20 @@ export class ExpiryQueue {
 }
 
 /**
- * Called when the value of a key expires, with the key's last write. `expiresAt` is in milliseconds since
- * 1970.
+ * Called when the value of a key expires, or a window of a counter. `cell` has the key's unshadowed writes, and
+ * `entry` is the last of them. `expiresAt` is in milliseconds since 1970.
  */
-export type ExpiryListener = (bucket: BucketName, entry: Entry, expiresAt: number) => void;
+export type ExpiryListener = (bucket: BucketName, entry: Entry, expiresAt: number, cell: Cell) => void;
 
 /** Keeps an `ExpiryQueue` up to date with the engine's commits, and reloads it when the store is reopened. */
 export class TtlTracker implements EngineListener {
   readonly #engine: Engine;
   readonly #expiries: ExpiryQueue;
+  /** The counters with a window that expires before the others. That changes their value. */
+  readonly #windows: ExpiryQueue;
+  #onLoad: LoadListener | undefined;
   readonly #listeners: ExpiryListener[] = [];
   #loaded: ReadableState | undefined;
-  #isLoading = false;
 
   constructor(engine: Engine) {
     this.#engine = engine;
@@ -237,6 +276,14 @@ export class TtlTracker implements EngineListener {
       () => engine.now(),
       (bucket, key, expiresAt) => this.#emitExpiry(bucket, key, expiresAt),
     );
+    this.#windows = new ExpiryQueue(
+      () => engine.now(),
+      (bucket, key, expiresAt) => this.#emitExpiry(bucket, key, expiresAt),
+    );
+    this.#expiries.onLoad = (bucket, key, cell, startedAt) => {
+      if (cell.length > 1) this.#trackWindows(bucket, key, cell, startedAt);
+      this.#onLoad?.(bucket, key, cell, startedAt);
+    };
   }
 
   addListener(listener: ExpiryListener): void {
@@ -245,7 +292,7 @@ export class TtlTracker implements EngineListener {
 
   /** Sets the function that `load` calls for each stored key with a TTL. */
   setLoadListener(listener: LoadListener): void {
-    this.#expiries.onLoad = listener;
+    this.#onLoad = listener;
   }
 
   /**
@@ -254,22 +301,23 @@ export class TtlTracker implements EngineListener {
   load(): void {
     const { state } = this.#engine;
     if (state === this.#loaded) return;
+    // A reopened store may have lost writes.
+    if (this.#loaded) this.#windows.clear();
     this.#loaded = state;
-    this.#isLoading = true;
     void this.#expiries
       .load(state.view, this.#engine.buckets(), () => state.error !== undefined)
       // The error can be ignored. An unreadable store notifies the supervisor, which reopens the store.
-      .catch(() => undefined)
-      .then(() => (this.#isLoading &&= state !== this.#loaded));
+      .catch(() => undefined);
   }
 
-  /**
-   * The time up to which the listeners have been notified of all expiries, in milliseconds since 1970. It is
-   * `undefined` until the stored TTLs are loaded. Values that expire before then may not be reported.
-   */
-  get emittedUpTo(): number | undefined {
+  readTimes(bucket: BucketName): ExpiryTimes {
     this.load();
-    return this.#isLoading ? undefined : Math.floor(Math.min(this.#engine.now(), this.#expiries.nextAt - 1));
+    const keys = this.#expiries.readTimes(bucket);
+    const windows = this.#windows.readTimes(bucket);
+    return {
+      emittedUpTo: Math.min(keys.emittedUpTo, windows.emittedUpTo),
+      lastExpiredAt: Math.max(keys.lastExpiredAt, windows.lastExpiredAt),
+    };
   }
 
   /**
@@ -283,16 +331,36 @@ export class TtlTracker implements EngineListener {
 
   onChanges(list: ChangeList): void {
     if (!this.#engine.bucket(list.bucket).policy.canExpire) return;
-    if (list instanceof FrameUpdate) this.#expiries.updateFrame(list);
-    else for (const { bucket, entry, cell } of list.changes) this.#expiries.update(bucket, entry.key, cell);
+    if (list instanceof FrameUpdate) return this.#expiries.updateFrame(list);
+    for (const { bucket, entry, before, cell } of list.changes) {
+      this.#expiries.update(bucket, entry.key, cell);
+      if (cell.length > 1 || before.length > 1)
+        this.#trackWindows(bucket, entry.key, cell, this.#engine.now());
+    }
+  }
+
+  /** Tracks the first window of a counter that ends later than `after`, unless it is the last window. */
+  #trackWindows(bucket: BucketName, key: string, cell: Cell, after: number): void {
+    const last = findKeyExpiry(cell);
+    let next = Infinity;
+    for (const entry of withoutShadowed(cell)) {
+      const end = getExpiry(entry);
+      // A window that has ended only advances `lastExpiredAt`.
+      if (end <= after) this.#windows.track(bucket, key, end, after);
+      else if (end < last) next = Math.min(next, end);
+    }
+    this.#windows.track(bucket, key, next, after);
   }
 
   onCopyChange({ bucket, after }: CopyChange): void {
-    if (after === undefined) this.#expiries.forget(bucket);
+    if (after !== undefined) return;
+    this.#expiries.forget(bucket);
+    this.#windows.forget(bucket);
   }
 
   onClose(): void {
     this.#expiries.close();
+    this.#windows.close();
   }
 
   /**
@@ -301,7 +369,10 @@ export class TtlTracker implements EngineListener {
    */
   #emitExpiry(bucket: BucketName, key: string, expiresAt: number): void {
     const { view, error } = this.#engine.state;
-    const entry = error ? undefined : withoutShadowed(view.get(bucket, key)).at(-1);
-    if (entry && !isLive(entry)) for (const listener of this.#listeners) listener(bucket, entry, expiresAt);
+    const cell = error ? [] : withoutShadowed(view.get(bucket, key));
+    const entry = cell.at(-1);
+    if (!entry || cell.every(isLive)) return;
+    if (cell.length > 1) this.#trackWindows(bucket, key, cell, expiresAt);
+    for (const listener of this.#listeners) listener(bucket, entry, expiresAt, cell);
   }
 }

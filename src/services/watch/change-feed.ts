@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { toRumeurError } from '../../model/base/errors.js';
 import type { FeedBatch } from '../../contract/types/watch-and-topic-events.js';
-import { DirtyKeyBuffer, type StartWatch } from './dirty-key-buffer.js';
+import { ChangeBuffer, type StartWatch } from './change-buffer.js';
 import { createPeerBehindError } from './cursor-codec.js';
 import type { FeedState, FeedPage, FeedReader } from './feed-reader.js';
 
@@ -21,10 +21,11 @@ const MAX_CATCH_UP_MS = 10_000;
  */
 const POLL_MS = 50;
 
-/** Under load, changes within this window are sent as one batch. */
-const BATCH_WINDOW_MS = 10;
-/** A durable consumer needs a shorter window, because the wait for a flush already groups its changes. */
-const DURABLE_BATCH_WINDOW_MS = 1;
+/**
+ * Under load, changes within this window are sent as one batch. A durable consumer needs a shorter window,
+ * because the wait for a flush already groups its changes. A watch gains nothing, because it skips no value.
+ */
+const BATCH_WINDOW_MS = { feed: 10, consumer: 1, watch: 0 };
 
 /** The data source of a feed. */
 export interface FeedSource {
@@ -33,6 +34,8 @@ export interface FeedSource {
   readonly watch: StartWatch;
   /** Resolves when the data that has been read so far is on disk. */
   whenFlushed?(): Promise<void>;
+  /** Returns a buffer that already has all changes after the reader's cursor, if there is one. */
+  takeBuffer?(): ChangeBuffer | undefined;
 }
 
 /**
@@ -46,7 +49,7 @@ export async function* streamChanges(
   signal: AbortSignal,
   catchUpTimeoutMs = MAX_CATCH_UP_MS,
 ): AsyncGenerator<FeedBatch> {
-  const buffer = new DirtyKeyBuffer(source.watch);
+  const buffer = source.takeBuffer?.() ?? new ChangeBuffer(source.watch);
   // Also close the buffer on abort. The consumer may never resume the generator after an abort, and then
   // `finally` would not run.
   signal.addEventListener('abort', buffer.close);
@@ -61,7 +64,7 @@ export async function* streamChanges(
 async function* streamPages(
   source: FeedSource,
   reader: FeedReader,
-  buffer: DirtyKeyBuffer,
+  buffer: ChangeBuffer,
   signal: AbortSignal,
   catchUpTimeoutMs: number,
 ): AsyncGenerator<FeedBatch> {
@@ -78,13 +81,16 @@ async function* streamPages(
       continue;
     }
     aheadSince = undefined;
+    const isDurable = reader.kind === 'consumer';
     const isDone = read?.isLast === true && read.rows.length === 0;
     // Under continuous writes no read is empty, but a durable consumer must learn that its copy is complete.
-    const hasCaughtUp = isBehind && (reader.isDurable ? read?.isLast === true : isDone);
-    const isUpToDate = hasCaughtUp || (isDone && now - sentAt >= HEARTBEAT_MS);
+    const hasCaughtUp = isBehind && (isDurable ? read?.isLast === true : isDone);
+    const isHeartbeatDue = buffer.isCursorStale || now - sentAt >= HEARTBEAT_MS;
+    const isUpToDate = hasCaughtUp || (isDone && isHeartbeatDue);
     if (read && (isUpToDate || read.rows.length > 0)) {
+      buffer.isCursorStale = false;
       // A crash must not undo a write that a durable consumer has received.
-      if (reader.isDurable) await source.whenFlushed?.();
+      if (isDurable) await source.whenFlushed?.();
       // The cursor may refer to new writer tables. Wait until those tables are stored, because other peers
       // need them to decode the cursor.
       if (reader.storing) await reader.storing;
@@ -95,7 +101,7 @@ async function* streamPages(
       // No change can be missed, because there is no `await` between the read and the start of this wait.
       await waitForChange(source, read ? HEARTBEAT_MS - (now - sentAt) : POLL_MS, signal);
     }
-    const windowMs = reader.isDurable ? DURABLE_BATCH_WINDOW_MS : BATCH_WINDOW_MS;
+    const windowMs = BATCH_WINDOW_MS[reader.kind];
     const rest = read?.isLast === false ? 0 : windowMs - (performance.now() - now);
     await (rest > 0 ? sleep(rest) : nextTurn());
   }
@@ -108,13 +114,17 @@ async function* streamPages(
 function tryReadPage(
   source: FeedSource,
   reader: FeedReader,
-  buffer: DirtyKeyBuffer,
+  buffer: ChangeBuffer,
 ): FeedPage | 'ahead' | undefined {
   try {
     const state = source.readState();
-    return reader.isAheadOf(state.bucket) ? 'ahead' : reader.read(state, buffer.take());
+    return reader.isAheadOf(state.bucket)
+      ? 'ahead'
+      : reader.read(state, buffer.take(reader.kind === 'watch'));
   } catch (thrown) {
     const error = toRumeurError(thrown);
+    // The caller continues at another holder.
+    if (error.code === 'BUCKET_UNAVAILABLE') throw error;
     if (error.retryable) return undefined;
     throw error;
   }
@@ -129,7 +139,7 @@ function waitForChange(source: FeedSource, ms: number, signal: AbortSignal): Pro
       signal.removeEventListener('abort', done);
       resolve();
     };
-    const stop = source.watch(done);
+    const stop = source.watch({ listener: done, onEnd: done, onStaleCursor: done });
     const timer = setTimeout(done, ms);
     signal.addEventListener('abort', done);
     if (signal.aborted) done();

@@ -29,16 +29,21 @@ export interface FeedCursor {
   readonly initial: VersionVector;
   /** The unfinished scans, at most `MAX_SCANS`. The scan that got furthest comes first. */
   readonly scans?: readonly ScanProgress[];
-  /** Present if the reader is a durable consumer. */
-  readonly consumer?: ConsumerPosition | undefined;
+  readonly expiry: ExpiryPosition;
+  readonly reader: ReaderKind;
 }
 
-/** The times in the cursor of a durable consumer, in milliseconds since 1970. */
-export interface ConsumerPosition {
-  /** When the consumer was last up to date. The time limit of its hold counts from here. */
-  readonly caughtUpAt: number;
+/**
+ * A `watch` receives every value once it has caught up. A durable `consumer` receives only flushed writes, and
+ * the time limit of its hold counts from `caughtUpAt`, in milliseconds since 1970.
+ */
+export type ReaderKind =
+  { readonly kind: 'feed' | 'watch' } | { readonly kind: 'consumer'; readonly caughtUpAt: number };
+
+/** The expiries that a reader has received. Times are in milliseconds since 1970. */
+export interface ExpiryPosition {
   /** The feed has reported every expiry up to this time. */
-  readonly expiredUpTo: number;
+  readonly upTo: number;
   /** An unfinished scan for the expiries up to `upTo`. */
   readonly scan?: { readonly upTo: number; readonly next: Dot };
 }
@@ -80,7 +85,7 @@ const MAX_WATERMARK_CHARACTERS = 120;
 /**
  * Encodes a cursor as opaque text that is valid on every peer. The format is
  * `bucket~checksum~covered~gcWatermark~initial`, followed by `~vector~stamp~dot` for each scan, and by one
- * more part for a durable consumer. The checksum detects only accidental changes. That is enough, because a
+ * part for the expiries and the kind of reader. The checksum detects only accidental changes. That is enough, because a
  * forged cursor affects only the client that sent it.
  * @param tables if given, the cursor is compact: each vector is encoded as a diff against its writer table,
  *   and a long watermark is omitted
@@ -96,7 +101,7 @@ export function cursorToText(scope: FeedScope, cursor: FeedCursor, tables?: Tabl
     tables && gcWatermark.length > MAX_WATERMARK_CHARACTERS ? '' : gcWatermark,
     encode(tables?.has(initial) === true ? initial : initial.minus(covered)),
     ...scans.flatMap(({ vector, last }) => [encode(vector), stampToText(last.stamp), dotToText(last)]),
-    ...(cursor.consumer ? [formatConsumer(cursor.consumer)] : []),
+    formatLastPart(cursor),
   ];
   const body = parts.join('~');
   return `${toCursorBucket(scope.bucket)}~${computeChecksum(scope, body)}~${body}`;
@@ -122,7 +127,7 @@ export function cursorFromText(
   checkCursorBucket(bucket, scope.bucket);
   if (checksum !== computeChecksum(scope, parts.join('~')))
     throw createInvalidCursorError('it is truncated or modified, or belongs to another prefix');
-  const consumer = parts.length % 3 === 1 ? parseConsumer(parts.pop() ?? '') : undefined;
+  const lastPart = parseLastPart(parts.pop() ?? '');
   const decode = (i: number): VersionVector | undefined => {
     const tableName = readTableName(parts[i] ?? '');
     const table = tableName === undefined ? undefined : findTable?.(tableName);
@@ -143,21 +148,29 @@ export function cursorFromText(
     if (!vector) return undefined;
     scans.push({ vector, last: { ...dotFromText(dot), stamp } });
   }
-  return { covered, gcWatermark, initial, scans, consumer };
+  return { covered, gcWatermark, initial, scans, ...lastPart };
 }
 
-function formatConsumer({ caughtUpAt, expiredUpTo, scan }: ConsumerPosition): string {
-  const times = `${caughtUpAt}.${expiredUpTo}`;
-  return scan ? `${times}.${scan.upTo}.${dotToText(scan.next)}` : times;
+function formatLastPart({ expiry: { upTo, scan }, reader }: FeedCursor): string {
+  let text = `e${upTo}`;
+  if (reader.kind === 'watch') text += 'w';
+  if (reader.kind === 'consumer') text += `c${reader.caughtUpAt}`;
+  if (scan) text += `s${scan.upTo}.${dotToText(scan.next)}`;
+  return text;
 }
 
-function parseConsumer(text: string): ConsumerPosition {
-  const [, caughtUpAt, expiredUpTo, upTo, dot] =
-    /^(\d{1,15})\.(\d{1,15})(?:\.(\d{1,15})\.(.+))?$/.exec(text) ?? [];
-  if (caughtUpAt === undefined || (dot !== undefined && !isDotText(dot)))
-    throw createInvalidCursorError('it is malformed');
-  const times = { caughtUpAt: Number(caughtUpAt), expiredUpTo: Number(expiredUpTo) };
-  return dot === undefined ? times : { ...times, scan: { upTo: Number(upTo), next: dotFromText(dot) } };
+const LAST_PART =
+  /^e(?<upTo>\d{1,15})(?:(?<watch>w)|c(?<caughtUpAt>\d{1,15}))?(?:s(?<scanUpTo>\d{1,15})\.(?<next>.+))?$/;
+
+function parseLastPart(text: string): Pick<FeedCursor, 'expiry' | 'reader'> {
+  const { upTo, watch, caughtUpAt, scanUpTo, next } = LAST_PART.exec(text)?.groups ?? {};
+  if (upTo === undefined) throw createInvalidCursorError('it is malformed');
+  let reader: ReaderKind = { kind: watch === undefined ? 'feed' : 'watch' };
+  if (caughtUpAt !== undefined) reader = { kind: 'consumer', caughtUpAt: Number(caughtUpAt) };
+  if (next === undefined) return { reader, expiry: { upTo: Number(upTo) } };
+  if (!isDotText(next)) throw createInvalidCursorError('it is malformed');
+  const scan = { upTo: Number(scanUpTo), next: dotFromText(next) };
+  return { reader, expiry: { upTo: Number(upTo), scan } };
 }
 
 /** A cursor needs no escaping in a URL, and `@` would need it. */

@@ -8,11 +8,12 @@ import {
   type FeedCursor,
   cursorFromText,
   cursorToText,
+  type ReaderKind,
   type ScanProgress,
   type FeedScope,
   type TablesByVector,
 } from './cursor-codec.js';
-import { ConsumerProgress } from './consumer-progress.js';
+import { ExpiryProgress } from './expiry-progress.js';
 import type { WriterTables } from './cursor-base-vectors.js';
 
 /**
@@ -22,6 +23,15 @@ import type { WriterTables } from './cursor-base-vectors.js';
 const MAX_LISTED_WRITERS = 24;
 
 const EMPTY_VECTOR = new VersionVector();
+
+/** The writes that a reader has received. */
+export type WritePosition = Omit<FeedCursor, 'expiry' | 'reader'>;
+
+export interface FeedStart {
+  readonly tables?: WriterTables | undefined;
+  /** The time in the cursor of a reader that starts from `now` or `start`. See `findStartTime`. */
+  readonly time?: number;
+}
 
 /**
  * Tracks the position of one feed reader, and converts that position to and from a cursor.
@@ -43,20 +53,21 @@ export class FeedProgress {
    * The client's cursor as text. It stays undecoded until this peer has the writer tables that it refers to.
    */
   #unresolved: string | undefined;
-  #compact: FeedCursor = { covered: EMPTY_VECTOR, gcWatermark: EMPTY_VECTOR, initial: EMPTY_VECTOR };
+  #compact: WritePosition = { covered: EMPTY_VECTOR, gcWatermark: EMPTY_VECTOR, initial: EMPTY_VECTOR };
   /**
    * The reader's exact position, as opposed to the compact cursor. `FeedReader` adds each delivered write to
    * `covered`. The `scans` field is present only until `resume` merges the scans into `covered`.
    */
-  position: FeedCursor = this.#compact;
-  /** Present if the reader is a durable consumer. */
-  consumer: ConsumerProgress | undefined;
+  position: WritePosition = this.#compact;
+  expiry: ExpiryProgress;
+  reader: ReaderKind = { kind: 'feed' };
 
   /**
    * @param since `now`, `start` or a cursor
    * @throws `ARGUMENT_INVALID`
    */
-  constructor(scope: FeedScope, bucket: BucketState, since: string, tables?: WriterTables) {
+  constructor(scope: FeedScope, bucket: BucketState, since: string, { tables, time = 0 }: FeedStart) {
+    this.expiry = new ExpiryProgress({ upTo: time });
     this.#scope = scope;
     this.#tables = tables;
     if (since !== 'now' && since !== 'start') {
@@ -64,7 +75,8 @@ export class FeedProgress {
       this.resolve();
       return;
     }
-    const [all, gcWatermark] = [this.#snapshot(bucket), bucket.recentTombstones.unknown.clone()];
+    const all = this.#snapshot(bucket);
+    const gcWatermark = bucket.removals.forgotten.dots;
     this.#begin(
       since === 'now'
         ? { covered: all, gcWatermark, initial: EMPTY_VECTOR }
@@ -72,9 +84,8 @@ export class FeedProgress {
     );
   }
 
-  #begin(cursor: FeedCursor): void {
+  #begin(cursor: WritePosition): void {
     this.#compact = cursor;
-    this.consumer = cursor.consumer && new ConsumerProgress(cursor.consumer);
     this.position = { ...cursor, covered: cursor.covered.clone() };
   }
 
@@ -88,6 +99,8 @@ export class FeedProgress {
     const cursor = cursorFromText(this.#scope, this.#unresolved, findTable, this.#tablesByVector);
     if (!cursor) return false;
     this.#unresolved = undefined;
+    this.expiry = new ExpiryProgress(cursor.expiry);
+    this.reader = cursor.reader;
     this.#begin(cursor);
     return true;
   }
@@ -130,10 +143,10 @@ export class FeedProgress {
     if (this.#unresolved !== undefined) return this.#unresolved;
     const { covered, initial, gcWatermark, scans = [] } = this.position;
     const writers = Math.max(covered.size, initial.size, gcWatermark.size);
-    const consumer = this.consumer?.position;
+    const rest = { expiry: this.expiry.position, reader: this.reader };
     return writers <= MAX_LISTED_WRITERS && scans.length === 0
-      ? cursorToText(this.#scope, { ...this.position, consumer })
-      : cursorToText(this.#scope, { ...this.#compact, consumer }, this.#tablesByVector);
+      ? cursorToText(this.#scope, { ...this.position, ...rest })
+      : cursorToText(this.#scope, { ...this.#compact, ...rest }, this.#tablesByVector);
   }
 }
 

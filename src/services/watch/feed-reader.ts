@@ -1,21 +1,19 @@
-import { withoutShadowed } from '../../model/renewals-and-invalidations.js';
+import { getVersion, type Version } from '../../model/renewals-and-invalidations.js';
 import type { WriterId } from '../../model/base/ids.js';
 import type { Cell } from '../../model/cell.js';
 import { dotFromText, isSameDot } from '../../model/vector/dot.js';
 import { compareWrites, type Entry } from '../../model/entry.js';
-import type { ReadClock } from '../../model/ttl.js';
+import type { Removal } from '../../model/removal.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { buildClaims, scanMissing } from '../../replica/anti-entropy/delta-source.js';
-import type { RecentTombstones } from '../../replica/state/recently-purged-tombstones.js';
-import type { StoreView } from '../../replica/state/store-interface.js';
 import { BatchCutter } from '../../protocol/atomic-batch-size.js';
-import { readRowChange, toRowChange } from './row-change.js';
-import { measureTags } from '../kv/reads/rows.js';
+import { isDelete, measureChange, readRowChange, toRemovalRow, toRowChange } from './row-change.js';
 import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
-import type { BufferedChanges } from './dirty-key-buffer.js';
-import { createCursorExpiredError, type FeedCursor, type FeedScope } from './cursor-codec.js';
-import { FeedProgress } from './feed-progress.js';
+import type { BufferedChanges } from './change-buffer.js';
+import { createCursorExpiredError, type FeedScope, type ReaderKind } from './cursor-codec.js';
+import type { ExpiryState } from './expiry-progress.js';
+import { FeedProgress, type FeedStart, type WritePosition } from './feed-progress.js';
 import { VisibilityChanges, type VisibilitySource } from './visibility-changes.js';
 import type { WriterTables } from './cursor-base-vectors.js';
 
@@ -23,23 +21,18 @@ import type { WriterTables } from './cursor-base-vectors.js';
  * The limits of one page: the number of writes scanned, and the number of characters returned. A page is read
  * synchronously.
  */
-const [MAX_PAGE_WRITES, MAX_PAGE_CHARACTERS] = [1000, 2 ** 16];
-const CHANGE_CHARACTERS = 100;
+const MAX_PAGE_WRITES = 1000;
+const MAX_PAGE_CHARACTERS = 2 ** 16;
+/** A page may exceed its limits by this factor, to reach the rest of a batch that it has shown in part. */
+const MAX_PAGE_GROWTH = 32;
 
 /** The state of a bucket. It is valid only until control returns to the event loop. */
-export interface FeedState {
-  readonly view: StoreView;
-  readonly bucket: BucketState;
+export interface FeedState extends ExpiryState {
   /**
    * The number of times that this peer has removed versions from its version vectors. A removed version may
    * later be assigned to a different write, so each removal invalidates the reader's position.
    */
   readonly vectorRollbacks: number;
-  /** The number of values that this peer has purged during repair. */
-  readonly repairRemoved: number;
-  readonly now: ReadClock;
-  /** See `TtlTracker.emittedUpTo`. */
-  readonly emittedUpTo?: number | undefined;
 }
 
 /** The changes returned by one read, in the order of their writes. */
@@ -53,7 +46,7 @@ export interface FeedPage {
  * Reads the change feed of a bucket for one client, using the same scan as anti-entropy between peers. The
  * reader's position is a version vector, so the feed needs no change log and a slow reader uses no memory. A
  * write is scanned before the writes that it supersedes. The cursor expires if the reader may have missed a
- * delete whose tombstone was garbage-collected.
+ * removal that the bucket's removal history has forgotten.
  *
  * It relies on the rules "fresh scan", "bounded claims", "final claim", "total order", "oldest first" and
  * "watermark check" in docs/internals/replication.md.
@@ -63,21 +56,16 @@ export class FeedReader {
   readonly #progress: FeedProgress;
   readonly #tables: WriterTables | undefined;
   readonly #visibility: VisibilityChanges | undefined;
-  /**
-   * The `BucketState` object that the last read used, if that read reached the end of the feed. A reopened
-   * store has new `BucketState` objects, so comparing by identity detects a reopen.
-   */
-  #caughtUpWith: BucketState | undefined;
+  readonly #isResumed: boolean;
+  /** Whether the last read has left changes for a later page. */
+  #hasMore = false;
   #vectorRollbacks: number | undefined;
-  /**
-   * Two counts from the time of the last read: the tombstones that this peer had garbage-collected, and the
-   * values that it had purged during repair.
-   */
-  #lastRead:
-    { readonly of: RecentTombstones; readonly count: number; readonly repairRemoved: number } | undefined;
-
+  /** The `count` of the removal history at the last read. A reopened store has a new `BucketState`. */
+  #lastRead: { readonly bucket: BucketState; readonly count: number } | undefined;
+  /** Whether the buffer has seen repair remove each value that the reader has received. */
+  #hasSeenRepairs = false;
   /** Garbage-collected deletes that must be reported in a later page. */
-  #deferredDeletes: readonly Entry[] = [];
+  #deferredDeletes: readonly Removal[] = [];
 
   /**
    * @param since `now`, `start` or a cursor
@@ -87,22 +75,22 @@ export class FeedReader {
     bucket: BucketState,
     prefix: string,
     since: string,
-    tables?: WriterTables,
-    ephemeral?: VisibilitySource,
+    start: FeedStart & { readonly ephemeral?: VisibilitySource } = {},
   ) {
     this.#scope = { bucket: bucket.name, prefix };
-    this.#tables = tables;
-    this.#visibility = ephemeral && new VisibilityChanges(ephemeral, since !== 'now' && since !== 'start');
-    this.#progress = new FeedProgress(this.#scope, bucket, since, tables);
+    this.#tables = start.tables;
+    this.#isResumed = since !== 'now' && since !== 'start';
+    this.#visibility = start.ephemeral && new VisibilityChanges(start.ephemeral, this.#isResumed);
+    this.#progress = new FeedProgress(this.#scope, bucket, since, start);
   }
 
-  get #position(): FeedCursor {
+  get #position(): WritePosition {
     return this.#progress.position;
   }
 
-  /** Whether the reader is a durable consumer. It is known once `isAheadOf` has returned `false`. */
-  get isDurable(): boolean {
-    return this.#progress.consumer !== undefined;
+  /** It is known once `isAheadOf` has returned `false`. */
+  get kind(): ReaderKind['kind'] {
+    return this.#progress.reader.kind;
   }
 
   /** The cursor from which another reader can resume. */
@@ -130,68 +118,99 @@ export class FeedReader {
 
   /** @throws `CURSOR_EXPIRED` */
   read(state: FeedState, buffered: BufferedChanges = UNKNOWN_CHANGES): FeedPage {
-    const { keys } = buffered;
     const { view, bucket, vectorRollbacks } = state;
-    this.#progress.resume(view, bucket);
+    const progress = this.#progress;
+    progress.resume(view, bucket);
+    this.#vectorRollbacks ??= vectorRollbacks;
+    if (vectorRollbacks !== this.#vectorRollbacks)
+      throw createCursorExpiredError('rollback', 'two peers have written with the same writer id');
+    const page =
+      buffered.rows && !this.#hasMore ? this.#passOn(state, buffered.rows) : this.#readStore(state, buffered);
+    this.#hasMore = !page.isLast;
+    this.#lastRead = { bucket, count: bucket.removals.count };
+    if (page.isLast && this.kind === 'consumer')
+      progress.reader = { kind: 'consumer', caughtUpAt: Math.floor(state.now()) };
+    return page;
+  }
+
+  /** Moves a watch to the present, because `rows` are all changes that follow its position. */
+  #passOn(state: FeedState, rows: readonly RowChange[]): FeedPage {
+    const { covered } = this.#position;
+    covered.merge(state.bucket.vector.minus(covered));
+    this.#progress.advance(state.bucket, undefined);
+    this.#progress.expiry.take(state, false);
+    this.#visibility?.skip();
+    return { rows, isLast: true };
+  }
+
+  #readStore(state: FeedState, buffered: BufferedChanges): FeedPage {
+    const { bucket } = state;
+    const { covered, initial } = this.#position;
+    const { expiry } = this.#progress;
+    const collected = this.#readHistory(bucket, buffered.hasGap);
+    const collectedExpiries = collected.filter(({ expiredAt }) => expiredAt > expiry.position.upTo);
+    const storedExpiries = expiry.take(state, buffered.hasGap);
+    const removed = this.#toRemovalRows(state, [
+      ...buffered.removals,
+      ...collectedExpiries,
+      ...storedExpiries,
+    ]);
+    const hiddenOrShown = this.#takeVisibilityChanges(state);
+    const deletes = [...this.#deferredDeletes, ...collected].filter(
+      (removal) =>
+        !covered.covers(removal) &&
+        !initial.covers(removal) &&
+        !removed.has(removal.key) &&
+        !this.#findNewestUnreported(state.view.get(bucket.name, removal.key)),
+    );
+    const { rows, end } = this.#scanWrites(state, buffered.keys);
+    const deleted = this.#toRemovalRows(state, this.#takeDueDeletes(deletes, end));
+    const isLast = end === undefined && !this.#visibility?.hasMore && !expiry.hasMore;
+    return { rows: [...removed.values(), ...deleted.values(), ...hiddenOrShown, ...rows], isLast };
+  }
+
+  /** Reads the next writes. `end` is the last one in scan order, or `undefined` if no more follow. */
+  #scanWrites(
+    state: FeedState,
+    keys: BufferedChanges['keys'],
+  ): { rows: RowChange[]; end: Entry | undefined } {
+    const { view, bucket } = state;
     const { covered } = this.#position;
     // If the reader has a key prefix, look up only the changed keys with that prefix when possible. This
     // avoids scanning the writes to all other keys.
-    const useDirtyKeys = keys && this.#scope.prefix !== '' && this.#caughtUpWith === bucket;
-    this.#caughtUpWith = undefined;
+    const useDirtyKeys = keys && this.#scope.prefix !== '' && !this.#hasMore;
     const writes = useDirtyKeys
       ? listNewWrites(state, keys, covered)
       : scanMissing(view, bucket, covered, NO_SCAN_PROGRESS);
-    if (!this.#canReportAllDeletes(state))
-      throw createCursorExpiredError(
-        'collected',
-        'deletions made after the cursor have been garbage-collected',
-      );
-    if (vectorRollbacks !== (this.#vectorRollbacks ??= vectorRollbacks))
-      throw createCursorExpiredError('rollback', 'two peers have written with the same writer id');
-    const expired = this.#takeExpiries(state, buffered);
-    const hiddenOrShown = this.#takeVisibilityChanges(state);
-    const collected = this.#listCollectedDeletes(state);
-    const [rows, dots]: [RowChange[], Entry[]] = [[], []];
+    const rows: RowChange[] = [];
+    const scanned: Entry[] = [];
     const cutter = new BatchCutter();
-    let left = MAX_PAGE_CHARACTERS;
-    let isLast = true;
+    let characters = 0;
+    let oldestShown: Version | undefined;
+    let end: Entry | undefined;
     for (const entry of writes) {
-      if (cutter.endsBefore(dots.at(-1), entry, dots.length >= MAX_PAGE_WRITES || left <= 0)) {
-        isLast = false;
+      // All writes of a batch have the same timestamp.
+      const growth = oldestShown && entry.stamp >= oldestShown.stamp ? MAX_PAGE_GROWTH : 1;
+      const isFull = scanned.length >= growth * MAX_PAGE_WRITES || characters >= growth * MAX_PAGE_CHARACTERS;
+      if (cutter.endsBefore(scanned.at(-1), entry, isFull)) {
+        end = scanned.at(-1);
         break;
       }
-      dots.push(entry);
-      const row = this.#toChange(state, entry);
+      scanned.push(entry);
+      const stored = view.get(bucket.name, entry.key);
+      const row = this.#toChange(state, entry, stored);
       if (!row) continue;
       rows.push(row);
-      left -= CHANGE_CHARACTERS + row.key.length + (row.value?.length ?? 0) + measureTags(row);
+      characters += measureChange(row);
+      for (const shown of listEarlierWrites(entry, stored))
+        if (!covered.covers(shown) && shown.stamp < (oldestShown ?? entry).stamp) oldestShown = shown;
     }
-    const delivered = VersionVector.fromDots(dots);
-    const claims = buildClaims(bucket, covered, dots, isLast);
-    covered.merge(delivered);
+    const claims = buildClaims(bucket, covered, scanned, end === undefined);
+    covered.merge(VersionVector.fromDots(scanned));
     covered.merge(claims);
-    this.#progress.advance(bucket, isLast ? undefined : dots.at(-1));
-    if (isLast) this.#caughtUpWith = bucket;
-    const removals = [
-      ...expired,
-      ...this.#takeCollectedDeletes(state, collected, isLast ? undefined : dots.at(-1)),
-    ];
+    this.#progress.advance(bucket, end);
     if (bucket.policy.superseder === 'newer') rows.reverse();
-    const { consumer } = this.#progress;
-    isLast &&= !this.#visibility?.hasMore && !consumer?.hasMore;
-    if (isLast && consumer) consumer.position = { ...consumer.position, caughtUpAt: Math.floor(state.now()) };
-    return { rows: [...removals, ...hiddenOrShown, ...rows], isLast };
-  }
-
-  #takeExpiries(state: FeedState, { expirations, hasGap }: BufferedChanges): RowChange[] {
-    const { view, bucket, now, emittedUpTo } = state;
-    const missed = this.#progress.consumer?.take(
-      { view, bucket, now: Math.floor(now()) },
-      this.#scope.prefix,
-      emittedUpTo,
-      hasGap,
-    );
-    return [...expirations, ...(missed ?? [])].filter((row) => this.#isUnreportedExpiry(state, row));
+    return { rows, end };
   }
 
   #takeVisibilityChanges({ view, bucket, now }: FeedState): RowChange[] {
@@ -204,86 +223,82 @@ export class FeedReader {
   }
 
   /**
-   * Whether an expiry needs its own change event. An event is needed if the reader has received the value and
-   * the value has not been overwritten since. In all other cases, the normal scan reports the key.
+   * Returns the removals that the history has gained since the last read.
+   * @throws `CURSOR_EXPIRED` if the reader may need a removal that the history has forgotten
    */
-  #isUnreportedExpiry({ view, bucket }: FeedState, expiration: RowChange): boolean {
-    const dot = dotFromText(expiration.version);
-    const latest = withoutShadowed(view.get(bucket.name, expiration.key)).at(-1);
-    const { covered, initial } = this.#position;
-    // A compact cursor can omit a received value, and the scan skips expiries in `initial`.
-    const mayHaveValue = covered.covers(dot) || (this.isDurable && initial.covers(dot));
-    return mayHaveValue && (!latest || isSameDot(latest, dot));
-  }
-
-  /** Whether every delete that the reader may have missed can still be reported. */
-  #canReportAllDeletes({ bucket: { recentTombstones }, repairRemoved }: FeedState): boolean {
+  #readHistory(bucket: BucketState, hasGap: boolean): readonly Removal[] {
+    const { removals } = bucket;
     const { covered, gcWatermark, initial } = this.#position;
-    const lastRead = this.#lastRead;
-    // The reader cannot have missed a delete if the local peer still remembers every tombstone that it has
-    // garbage-collected since the last read. The GC watermark does not matter in this case. It may have
-    // advanced only because the local peer adopted a remote peer's watermark, which every new peer does.
-    if (
-      lastRead?.of === recentTombstones &&
-      lastRead.repairRemoved === repairRemoved &&
-      recentTombstones.remembersAfter(lastRead.count)
-    )
-      return true;
-    return recentTombstones.unknown.minus(covered).minus(initial).within(gcWatermark);
+    const lastCount = this.#lastRead?.bucket === bucket ? this.#lastRead.count : undefined;
+    if (hasGap) this.#hasSeenRepairs = covered.size === 0 || (!this.#isResumed && !this.#lastRead);
+    const added = removals.after(lastCount ?? 0);
+    // This reader has followed every removal from this copy. It needs none from other copies.
+    if (this.#hasSeenRepairs && lastCount !== undefined && removals.remembersAfter(lastCount))
+      return added.filter((removal) => !removals.isAdopted(removal));
+    const { dots, expiredUpTo } = removals.forgotten;
+    if (!dots.minus(covered).minus(initial).within(gcWatermark))
+      throw createCursorExpiredError(
+        'collected',
+        'deletions made after the cursor have been garbage-collected',
+      );
+    const { expiry } = this.#progress;
+    if ((hasGap || expiry.hasMore) && expiredUpTo > expiry.position.upTo)
+      throw createCursorExpiredError('collected', 'values that expired after it have been garbage-collected');
+    return added;
   }
 
-  /** Lists the deletes that the reader has not received, and whose tombstones have been garbage-collected. */
-  #listCollectedDeletes({ view, bucket, repairRemoved }: FeedState): Entry[] {
-    const { name, recentTombstones } = bucket;
-    const { covered, initial } = this.#position;
-    const lastRead = this.#lastRead?.of === recentTombstones ? this.#lastRead.count : 0;
-    this.#lastRead = { of: recentTombstones, count: recentTombstones.count, repairRemoved };
-    return [...this.#deferredDeletes, ...recentTombstones.after(lastRead)].filter(
-      (entry) => !covered.covers(entry) && !initial.covers(entry) && view.get(name, entry.key).length === 0,
-    );
+  /** Returns the current state of each affected key, by store key, unless the scan of the writes reports it. */
+  #toRemovalRows({ view, bucket, now }: FeedState, removals: readonly Removal[]): Map<string, RowChange> {
+    const rows = new Map<string, RowChange>();
+    for (const removal of removals) {
+      const cell = view.get(bucket.name, removal.key);
+      const row = toRemovalRow(bucket, removal, cell, now, this.#scope.prefix);
+      if (!row) continue;
+      const unreported = this.#findNewestUnreported(cell);
+      // The scan skips the deletes in `initial`, but a compact cursor can omit a value that was received.
+      const isSkipped =
+        unreported && this.#isResumed && isDelete(row) && this.#position.initial.covers(unreported);
+      if (!unreported || isSkipped) rows.set(removal.key, row);
+    }
+    return rows;
   }
 
   /**
-   * Takes the deletes whose tombstones were garbage-collected, and returns those that belong in this page of
-   * the feed. The rest are saved for later pages, because a delete must be in the same page as the other
-   * writes of its atomic batch.
+   * Returns the garbage-collected deletes that belong in this page. The rest are saved for later pages,
+   * because a delete must be in the same page as the other writes of its atomic batch.
    * @param end the last write of the page in scan order, or `undefined` if this is the last page
    */
-  #takeCollectedDeletes(
-    { bucket, now }: FeedState,
-    deletes: readonly Entry[],
-    end: Entry | undefined,
-  ): RowChange[] {
-    const isDue = (entry: Entry): boolean =>
-      end === undefined || this.#position.covered.covers(entry) || compareWrites(entry, end) > 0;
-    this.#deferredDeletes = deletes.filter((entry) => !isDue(entry));
-    const { name, policy } = bucket;
-    return deletes
-      .filter(isDue)
-      .flatMap(
-        (entry) => toRowChange(policy, { bucket: name, entry, cell: [] }, now, this.#scope.prefix) ?? [],
-      );
+  #takeDueDeletes(deletes: readonly Removal[], end: Entry | undefined): Removal[] {
+    const isDue = (removal: Removal): boolean =>
+      end === undefined || this.#position.covered.covers(removal) || compareWrites(removal, end) > 0;
+    this.#deferredDeletes = deletes.filter((removal) => !isDue(removal));
+    return deletes.filter(isDue);
   }
 
   /**
    * Converts a write to the resulting change of its key. Returns `undefined` if the reader does not need it.
    */
-  #toChange({ view, bucket, now }: FeedState, entry: Entry): RowChange | undefined {
-    const stored = view.get(bucket.name, entry.key);
+  #toChange({ bucket, now }: FeedState, entry: Entry, stored: Cell): RowChange | undefined {
     const newest = this.#findNewestUnreported(stored);
     if (!newest || !isSameDot(newest, entry)) return undefined;
     // The scan has loaded the frame of `entry`, whereas the value in `stored` needs another disk read.
     const cell = stored.length === 1 ? [entry] : stored;
     const row = toRowChange(bucket.policy, { bucket: bucket.name, entry, cell }, now, this.#scope.prefix);
     if (!row) return undefined;
-    const isRemoval = row.member ? !row.member.added : row.value === null;
-    return isRemoval && this.#position.initial.covers(entry) ? undefined : row;
+    return isDelete(row) && this.#position.initial.covers(entry) ? undefined : row;
   }
 
   /** If a key has several new writes, only the newest one produces a change. */
   #findNewestUnreported(cell: Cell): Entry | undefined {
     return cell.findLast((entry) => !this.#position.covered.covers(entry));
   }
+}
+
+/** Lists the writes that may belong to batches, and whose values appear in the change for `entry`. */
+function listEarlierWrites(entry: Entry, stored: Cell): readonly Version[] {
+  // A renewal repeats the value of the version that it has replaced.
+  if (stored.length === 1) return [getVersion(entry)];
+  return stored.filter(({ batch }) => batch !== undefined);
 }
 
 /** Returns the new writes of the given keys, in the order in which `scanMissing` would find them. */
@@ -293,5 +308,5 @@ function listNewWrites({ view, bucket }: FeedState, keys: Iterable<string>, cove
   return bucket.policy.superseder === 'newer' ? rising.reverse() : rising;
 }
 
-const UNKNOWN_CHANGES: BufferedChanges = { expirations: [], hasGap: true, keys: undefined };
+const UNKNOWN_CHANGES: BufferedChanges = { removals: [], hasGap: true };
 const NO_SCAN_PROGRESS: ReadonlyMap<WriterId, number> = new Map();

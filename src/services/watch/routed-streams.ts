@@ -3,7 +3,7 @@
  * long as it serves. After that, they pull one batch at a time from any holder. Each pull carries the cursor,
  * so the router can repeat it at another holder, and a slow reader causes no buffering.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { whenAborted } from '../../contract/abort.js';
 import type { Reply } from '../../contract/operation.js';
 import { getBucket, pickOptions } from '../../contract/shared-options.js';
@@ -16,6 +16,9 @@ import type { BucketName } from '../../model/base/ids.js';
 import { listStoredNames, toQualifiedName } from '../../model/placement/stored-names.js';
 import { joinCursors, mergeFeeds, splitCursor } from './sharded-feed.js';
 import { pickShards } from '../placement/route-call.js';
+
+/** A stream that has started waits `maxMs` for a holder, which is enough for a restart. */
+export const HOLDER_WAIT = { maxMs: 60_000, retryMs: 100 };
 
 /** The keys that a stream reports. */
 export interface StreamScope {
@@ -31,19 +34,23 @@ interface OpenFeed {
   position: string | undefined;
 }
 
-/** A connection's feed stays open between pulls, because a cursor cannot hold pending expirations. */
+/** A connection's feed stays open between pulls, so that it buffers the changes in between. */
 const openFeeds = new WeakMap<AbortSignal, OpenFeed>();
 
 const STREAM_OPTIONS = pickOptions('bucket', 'prefix', 'since');
 
-/** Returns the cursor at which a stream with the option `since` starts. */
+/** Returns the cursor at which a stream starts. Without the option `since`, the stream is a watch. */
 export const FIND_CURSOR = definePeerOperation({
   name: 'findCursor',
   options: STREAM_OPTIONS,
   access: 'read',
   handler: ({ service }, _args, options) => {
-    const { prefix = '', since = 'now' } = options;
-    return { value: isPosition(since) ? service.watch.cursor(getBucket(options), prefix, since) : since };
+    const { prefix = '', since } = options;
+    const bucket = getBucket(options);
+    const { watch } = service;
+    if (since === undefined) return { value: watch.startRoutedWatch(bucket, prefix) };
+    if (!isPosition(since)) return { value: since };
+    return watch.whenStartable(bucket, since, () => ({ value: watch.cursor(bucket, prefix, since) }));
   },
 });
 
@@ -74,6 +81,8 @@ export const PULL_FEED = definePeerOperation({
     feed.position = undefined;
     const next = await feed.batches.next();
     if (next.done === true) throw new RumeurError('CLOSED', 'the feed has ended');
+    // The reader outlives a crash of this peer, and its cursor would expire if it covered a lost write.
+    await caller.service.placement.engine.whenWritten();
     feed.position = [bucket, prefix, next.value.cursor].join();
     return { value: next.value };
   },
@@ -103,12 +112,13 @@ function listShards({ service }: Caller, bucket: string): readonly string[] | un
 
 /**
  * Returns the cursor at which a stream starts, once a holder of each shard has the writes of the session.
+ * @param since `undefined` for a watch
  * @throws `BUCKET_UNAVAILABLE`, `SESSION_BEHIND`, `ARGUMENT_INVALID`, `CURSOR_EXPIRED`
  */
 export async function findStart(
   caller: Caller,
   scope: StreamScope,
-  since: string,
+  since: string | undefined,
   session?: string,
 ): Promise<string> {
   const find = async (bucket: string, position = since): Promise<string> =>
@@ -117,14 +127,14 @@ export async function findStart(
         await callHolder(FIND_CURSOR, caller, [], {
           ...scope,
           bucket,
-          since: position,
+          ...(position !== undefined && { since: position }),
           ...(session !== undefined && { session }),
         })
       ).value,
     );
   const shards = listShards(caller, scope.bucket);
   if (!shards) return find(scope.bucket);
-  const positions = splitCursor(scope.bucket, shards.length, since);
+  const positions = since === undefined ? [] : splitCursor(scope.bucket, shards.length, since);
   return joinCursors(scope.bucket, await Promise.all(shards.map((stored, i) => find(stored, positions[i]))));
 }
 
@@ -146,8 +156,8 @@ export const routeRetain: Router['route'] = async (operation, caller, args, opti
 };
 
 /**
- * Like `WatchService.changes`, at any peer. If a shard has no reachable holder, the iterator throws
- * `BUCKET_UNAVAILABLE`, with the position in `details.cursor`.
+ * Like `WatchService.changes`, at any peer. If a shard has no reachable holder at the start, or later for
+ * `HOLDER_WAIT`, the iterator throws `BUCKET_UNAVAILABLE`, with the position in `details.cursor`.
  */
 export function openFeed(
   caller: Caller,
@@ -161,7 +171,7 @@ export function openFeed(
     return continueAtHolders(local, since === 'now' ? watch.cursor(scope.bucket, scope.prefix) : since);
   } catch (thrown) {
     if (!isUnavailable(thrown)) throw thrown;
-    return pullFeed(caller, scope, since, signal);
+    return pullFeed(caller, scope, since, signal, { hasStarted: false });
   }
 
   async function* continueAtHolders(
@@ -186,6 +196,7 @@ async function* pullFeed(
   { bucket, prefix }: StreamScope,
   since: string,
   signal: AbortSignal,
+  { hasStarted } = { hasStarted: true },
 ): AsyncGenerator<FeedBatch> {
   const shards = listShards(caller, bucket);
   const release = caller.service.watch.reservePulls(caller.auth.callerId, shards?.length ?? 1);
@@ -200,7 +211,7 @@ async function* pullFeed(
     if (since === 'now') since = await findStart(caller, { bucket, prefix }, since);
     if (signal.aborted) return;
     const pull = (stored: string, cursor = since): AsyncGenerator<FeedBatch> =>
-      pullBatches(caller, { bucket: stored, prefix }, cursor, ending.signal);
+      pullBatches(caller, { bucket: stored, prefix }, cursor, ending.signal, hasStarted);
     const cursors = shards ? splitCursor(bucket, shards.length, since) : [];
     const feed = shards
       ? mergeFeeds(
@@ -211,7 +222,7 @@ async function* pullFeed(
       : pull(bucket);
     for await (const batch of feed) {
       since = batch.cursor;
-      yield batch;
+      if (batch.rows.length > 0 || batch.isUpToDate) yield batch;
     }
   } catch (thrown) {
     if (ending.signal.aborted) return;
@@ -230,19 +241,35 @@ async function* pullBatches(
   scope: StreamScope,
   since: string,
   signal: AbortSignal,
+  hasStarted: boolean,
 ): AsyncGenerator<FeedBatch> {
   // Each feed is a connection of its own, so that a waiting pull delays none of the client's calls.
   const connection = new AbortController();
   whenAborted(signal, () => connection.abort());
   const puller = { ...caller, disconnectSignal: () => connection.signal };
+  let failingSince: number | undefined;
   while (!signal.aborted) {
-    const batch = (await callHolder(PULL_FEED, puller, [], { ...scope, since })).value as FeedBatch;
-    since = batch.cursor;
-    yield batch;
+    try {
+      const batch = (await callHolder(PULL_FEED, puller, [], { ...scope, since })).value as FeedBatch;
+      since = batch.cursor;
+      hasStarted = true;
+      failingSince = undefined;
+      yield batch;
+    } catch (thrown) {
+      const { code, retryable } = toRumeurError(thrown);
+      // A holder that shuts down responds with `PEER_UNREACHABLE`.
+      const isTemporary = retryable || code === 'PEER_UNREACHABLE';
+      if (!hasStarted || !isTemporary) throw thrown;
+      failingSince ??= performance.now();
+      if (performance.now() - failingSince >= HOLDER_WAIT.maxMs) throw thrown;
+      // This batch tells a merged feed that it is not up to date.
+      yield { rows: [], cursor: since, isUpToDate: false };
+      await sleep(HOLDER_WAIT.retryMs);
+    }
   }
 }
 
-/** Like `WatchService.watch`, at any peer. Without a serving copy, it reports the rows of a feed. */
+/** Like `WatchService.watch`, at any peer. Without a serving copy, it pulls the changes from holders. */
 export class RoutedWatch {
   readonly #caller: Caller;
   readonly #scope: StreamScope;
@@ -258,7 +285,7 @@ export class RoutedWatch {
 
   /** Returns a cursor that follows every change that the listener has received. */
   readonly getCursor = (): string =>
-    this.#cursor ?? this.#caller.service.watch.cursor(this.#scope.bucket, this.#scope.prefix);
+    this.#cursor ?? this.#caller.service.watch.cursor(this.#scope.bucket, this.#scope.prefix, 'now', 'watch');
 
   /** Returns a function that stops the watch. */
   start(listener: (change: RowChange) => void, onEnd: (error: RumeurError) => void): () => void {

@@ -1,16 +1,27 @@
-import type { Entry } from '../../model/entry.js';
-import { hasLive } from '../../model/cell.js';
+import { sealEntry } from '../../model/entry.js';
+import type { Removal } from '../../model/removal.js';
+import { type Cell, hasLive } from '../../model/cell.js';
 import { EPHEMERAL_EXPIRY } from '../../model/ephemeral-keys.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
+import { isSameDot } from '../../model/vector/dot.js';
 import type { ReadClock } from '../../model/ttl.js';
 import { splitMemberKey } from '../../model/policies/set.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
 import type { CellUpdate } from '../../replica/core/inputs-and-effects.js';
-import { addMetadata, formatWriteId, readVisibleValue } from '../kv/reads/rows.js';
+import { addMetadata, formatWriteId, measureTags, readVisibleValue } from '../kv/reads/rows.js';
 import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
 import type { Policy } from '../../model/policies/policy.js';
 import { toUserName } from '../../model/placement/stored-names.js';
+
+/** The approximate size of a change without its key, value and tags. */
+const CHANGE_CHARACTERS = 100;
+
+export const measureChange = (row: RowChange): number =>
+  CHANGE_CHARACTERS + row.key.length + (row.value?.length ?? 0) + measureTags(row);
+
+/** Whether a change removes a key, or a member of a set. */
+export const isDelete = (row: RowChange): boolean => (row.member ? !row.member.added : row.value === null);
 
 /**
  * Returns the state of a key after a write, according to its policy. `value` is null if the key has no value.
@@ -52,14 +63,20 @@ export function toRowChange(
   return addMetadata({ bucket, key, value, version, timestamp }, visible.entry);
 }
 
-/** Returns the change that reports an expiry. @param entry the last write of the key */
-export const toExpiryRow = (stored: string, entry: Entry, expiresAt: number): RowChange => ({
-  bucket: toUserName(stored),
-  key: entry.key,
-  value: null,
-  expiresAt,
-  ...formatWriteId(entry),
-});
+/** Returns the state of a key after a removal. @param cell the current writes of the key */
+export function toRemovalRow(
+  { name: bucket, policy }: BucketState,
+  removal: Removal,
+  cell: Cell,
+  now: ReadClock,
+  prefix = '',
+): RowChange | undefined {
+  const entry = cell.at(-1) ?? sealEntry({ ...removal, value: null });
+  // Do not test the expired write again, because that would decode the TTLs of its whole frame.
+  const hasExpired = removal.expiredAt > 0 && cell.length === 1 && isSameDot(entry, removal);
+  const row = toRowChange(policy, { bucket, entry, cell: hasExpired ? [] : cell }, now, prefix);
+  return row?.value === null && removal.expiredAt > 0 ? { ...row, expiresAt: removal.expiredAt } : row;
+}
 
 /** Returns the current state of a key as a change, or `undefined` if the store has no entry for the key. */
 export function readRowChange(

@@ -43,7 +43,8 @@ function inflate(data: string): string | undefined {
 /**
  * Reads at most one batch ahead in each shard. The first error of any shard ends the feed.
  * @param cursors the position in each shard. The feed updates this array.
- * @param feeds the feed of each shard. The caller must end them.
+ * @param feeds the feed of each shard. The caller must end them. An empty batch that is not up to date means
+ *   that the shard is waiting for a holder.
  */
 export async function* mergeFeeds(
   bucket: string,
@@ -76,6 +77,7 @@ export async function* mergeFeeds(
     for (const { shard, batch } of taken) {
       cursors[shard] = batch.cursor;
       if (batch.isUpToDate) behind.delete(shard);
+      else if (batch.rows.length === 0) behind.add(shard);
       pull(shard);
     }
     const rows = taken.flatMap(({ batch }) => batch.rows);

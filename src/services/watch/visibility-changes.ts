@@ -30,6 +30,11 @@ export class VisibilityChanges {
     return this.#pending.size > 0;
   }
 
+  /** Records that the reader has received every change so far. */
+  skip(): void {
+    this.#epoch = this.#source.epoch;
+  }
+
   /** Returns the next rows. @param toRow returns the state of a key, or `undefined` to skip the key */
   take(bucket: BucketName, prefix: string, toRow: (key: string) => RowChange | undefined): RowChange[] {
     if (this.#epoch !== this.#source.epoch)

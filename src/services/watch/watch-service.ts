@@ -4,12 +4,18 @@ import type { Engine, EngineListener } from '../../runtime/replica-engine-interf
 import type { ReadContext } from '../kv/reads/reader-provider.js';
 import type { TtlTracker } from '../kv/ttl-tracker.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
-import { ConsumerProgress, findRetainedSince, listHolds } from './consumer-progress.js';
+import type { StartWatch } from './change-buffer.js';
+import { findStartTime } from './expiry-progress.js';
+import { StartingWatches } from './starting-watches.js';
+import type { MaybePromise } from '../../contract/maybe-promise.js';
+import type { Cell } from '../../model/cell.js';
+import type { Entry } from '../../model/entry.js';
+import { MAX_REMOVALS, toRemoval } from '../../model/removal.js';
 import { createPeerBehindError, type FeedScope } from './cursor-codec.js';
-import { FeedProgress } from './feed-progress.js';
-import { formatHold, toHoldKey } from '../../model/consumer-holds.js';
+import { FeedProgress, type FeedStart } from './feed-progress.js';
+import { formatHold, parseHolds, toHoldKey, toHoldPrefix } from '../../model/consumer-holds.js';
 import type { RetainResult } from '../../contract/types/options.js';
-import { readRowChange, toExpiryRow } from './row-change.js';
+import { readRowChange, toRemovalRow } from './row-change.js';
 import type { VisibilitySource } from './visibility-changes.js';
 import { createWatchEndedError, Watchers } from './watchers.js';
 import { WriterTables } from './cursor-base-vectors.js';
@@ -29,6 +35,8 @@ import { FairShare } from '../../model/base/fair-share.js';
 const MAX_PULLED_FEEDS = 8_192;
 /** Tombstone collection reads every hold of a bucket in each of its turns. */
 const MAX_HOLDS_PER_BUCKET = 64;
+/** Idle feeds get a new cursor after this many deletes, long before the removal history forgets the first. */
+const DELETES_PER_CURSOR = MAX_REMOVALS / 5;
 
 /**
  * Delivers key changes in two ways: live to watchers, and through a change feed that resumes from a cursor.
@@ -42,6 +50,9 @@ export class WatchService implements EngineListener {
   readonly #writerTables: WriterTables;
   readonly #ephemeral: VisibilitySource;
   readonly #now: ReadClock;
+  readonly #starting: StartingWatches;
+  /** The number of each bucket's deletes when its idle feeds last got a new cursor. */
+  readonly #deleteCounts = new WeakMap<BucketState, number>();
   readonly #pulls = new FairShare(MAX_PULLED_FEEDS);
 
   constructor({
@@ -59,6 +70,7 @@ export class WatchService implements EngineListener {
     this.#now = ephemeral.clock;
     this.#consensus = consensus;
     this.#watchers = new Watchers(tables);
+    this.#starting = new StartingWatches(tables);
     tables.register('pulled_feeds', MAX_PULLED_FEEDS, () => this.#pulls.total);
     this.#writerTables = new WriterTables({
       view: () => (engine.state.error ? undefined : engine.state.view),
@@ -69,10 +81,15 @@ export class WatchService implements EngineListener {
         ),
       now: () => performance.now(),
     });
-    ttl.addListener((bucket, entry, expiresAt) =>
-      this.#watchers.emitRow(bucket, toExpiryRow(bucket, entry, expiresAt)),
-    );
+    ttl.addListener((bucket, entry, expiresAt, cell) => this.#emitExpiry(bucket, entry, expiresAt, cell));
     ephemeral.addListener((bucket, key) => this.#emitCurrentState(bucket, key));
+  }
+
+  #emitExpiry(bucket: BucketName, entry: Entry, expiresAt: number, cell: Cell): void {
+    if (!this.#watchers.isWatched(bucket)) return;
+    const removal = toRemoval(entry, expiresAt);
+    const row = toRemovalRow(this.#engine.bucket(bucket), removal, cell, this.#now);
+    if (row) this.#watchers.emitRow(bucket, row, removal);
   }
 
   #emitCurrentState(bucket: BucketName, key: string): void {
@@ -101,10 +118,14 @@ export class WatchService implements EngineListener {
     listener: (change: RowChange) => void,
     onEnd: (error: RumeurError) => void,
   ): () => void {
+    return this.#prepareWatch(bucket, prefix)({ listener, onEnd });
+  }
+
+  #prepareWatch(bucket: string, prefix: string): StartWatch {
     // Load the stored TTLs, so that watchers are also notified of the expiry of values that were written
     // before this peer started.
     this.#ttl.load();
-    return this.#watchers.add(this.#getServing(bucket).name, { prefix, listener, onEnd });
+    return (watcher) => this.#watchers.add(this.#getServing(bucket).name, { ...watcher, prefix });
   }
 
   #getServing(name: string): BucketState {
@@ -115,8 +136,41 @@ export class WatchService implements EngineListener {
   }
 
   /** Returns a cursor that is positioned after every write that this peer currently has, or before the first. */
-  cursor(bucket: string, prefix: string, position: 'now' | 'start' = 'now'): string {
-    return new FeedReader(this.#engine.bucket(bucket), prefix, position, this.#writerTables).cursor;
+  cursor(
+    bucket: string,
+    prefix: string,
+    position: 'now' | 'start' = 'now',
+    kind: 'feed' | 'watch' = 'feed',
+  ): string {
+    const progress = new FeedProgress(
+      { bucket, prefix },
+      this.#engine.bucket(bucket),
+      position,
+      this.#describeStart(bucket),
+    );
+    progress.reader = { kind };
+    return progress.toText();
+  }
+
+  #describeStart(bucket: string): FeedStart {
+    return { tables: this.#writerTables, time: findStartTime(this.#ttl.readTimes(bucket as BucketName)) };
+  }
+
+  /** Returns a cursor from which `changes` yields every later value, if the caller calls it soon. */
+  startRoutedWatch(bucket: string, prefix: string): string {
+    const cursor = this.cursor(bucket, prefix, 'now', 'watch');
+    this.#starting.add(cursor, prefix, this.#prepareWatch(bucket, prefix));
+    return cursor;
+  }
+
+  /**
+   * Runs `start` once a feed can start from `since`, which is usually at once. While a copy of a leader bucket
+   * catches up, `now` could be in the middle of a batch.
+   * @throws `CATCHING_UP`
+   */
+  whenStartable<T>(bucket: string, since: string, start: () => T): MaybePromise<T> {
+    const group = this.#consensus.buckets.get(bucket);
+    return since === 'now' && group?.readError?.code === 'CATCHING_UP' ? group.whenReadable(start) : start();
   }
 
   /**
@@ -125,16 +179,12 @@ export class WatchService implements EngineListener {
    * @throws `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`; the iterator throws `CURSOR_EXPIRED`
    */
   changes(bucket: string, prefix: string, since: string, signal: AbortSignal): AsyncIterable<FeedBatch> {
-    const reader = new FeedReader(
-      this.#getServing(bucket),
-      prefix,
-      since,
-      this.#writerTables,
-      this.#ephemeral,
-    );
+    const start = { ...this.#describeStart(bucket), ephemeral: this.#ephemeral };
+    const reader = new FeedReader(this.#getServing(bucket), prefix, since, start);
     const source: FeedSource = {
       readState: () => this.#readFeedState(bucket),
-      watch: (listener) => this.watch(bucket, prefix, listener, listener),
+      watch: this.#prepareWatch(bucket, prefix),
+      takeBuffer: () => this.#starting.take(since, prefix),
       whenFlushed: () => this.#engine.whenFlushed(),
     };
     return streamChanges(source, reader, signal);
@@ -148,20 +198,21 @@ export class WatchService implements EngineListener {
     const { view, error } = this.#engine.state;
     if (error) throw error;
     const [bucket, now] = [this.#getServing(scope.bucket), Math.floor(this.#now())];
-    const progress = new FeedProgress(scope, bucket, since, this.#writerTables);
+    const progress = new FeedProgress(scope, bucket, since, this.#describeStart(bucket.name));
     if (!progress.resolve()) throw createPeerBehindError();
-    const { position } = (progress.consumer ??= new ConsumerProgress({ caughtUpAt: now, expiredUpTo: now }));
-    const expiresAt = Math.min(now, position.caughtUpAt) + ttlMs;
-    const [state, key] = [{ view, bucket, now }, toHoldKey(bucket.name, consumer)];
-    const others = listHolds(state).filter((hold) => hold.key !== key);
+    const caughtUpAt = progress.reader.kind === 'consumer' ? progress.reader.caughtUpAt : now;
+    progress.reader = { kind: 'consumer', caughtUpAt };
+    const expiresAt = Math.min(now, caughtUpAt) + ttlMs;
+    const key = toHoldKey(bucket.name, consumer);
+    const holds = parseHolds(view.cells(WRITERS_BUCKET, { prefix: toHoldPrefix(bucket.name) }), now);
+    const others = holds.filter((hold) => hold.key !== key);
     if (expiresAt > now && others.length >= MAX_HOLDS_PER_BUCKET)
       throw new RumeurError('OVERLOADED', `the bucket already has ${others.length} durable consumers`, {
         hint: 'release an unused one: call retainChanges with its name and "ttlMs" set to 0',
       });
     const covered = progress.position.covered.clone();
     covered.merge(progress.position.initial);
-    // A feed relies on this time, so it must not include values that were removed before the hold began.
-    const value = formatHold(covered, Math.max(position.expiredUpTo, findRetainedSince(state)));
+    const value = formatHold(covered, progress.expiry.position.upTo);
     const op = expiresAt > now ? { key, value, expiresAt } : { key, value: null };
     await Promise.all([
       this.#engine.write(WRITERS_BUCKET, [op], () => undefined),
@@ -193,15 +244,29 @@ export class WatchService implements EngineListener {
     const view = this.#reads.reader.completeView(name as BucketName);
     const error = this.#consensus.buckets.get(name)?.readError;
     if (error) throw error;
-    const { vectorRollbacks, repairRemoved } = this.#engine.inspector.counters;
-    const [bucket, { emittedUpTo }] = [this.#engine.bucket(name), this.#ttl];
-    return { view, bucket, vectorRollbacks, repairRemoved, now: this.#now, emittedUpTo };
+    const { vectorRollbacks } = this.#engine.inspector.counters;
+    const bucket = this.#engine.bucket(name);
+    return { view, bucket, vectorRollbacks, now: this.#now, expiries: this.#ttl.readTimes(bucket.name) };
   }
 
   onChanges(list: ChangeList): void {
     if (!this.#watchers.isWatched(list.bucket)) return;
-    const { policy } = this.#engine.bucket(list.bucket);
-    for (const change of list.changes) this.#watchers.emitChange(policy, change, this.#now);
+    const bucket = this.#engine.bucket(list.bucket);
+    // A delete can replace an expired value before the timer has reported the expiry.
+    const reportedAt = (): number => this.#ttl.readTimes(bucket.name).emittedUpTo;
+    reportedAt.liveHosts = this.#now.liveHosts;
+    for (const change of list.changes)
+      this.#watchers.emitChange(bucket.policy, change, this.#now, reportedAt);
+    this.#refreshCursors(bucket);
+  }
+
+  #refreshCursors(bucket: BucketState): void {
+    // Collection moves a delete from the first term to the second. Overwriting a tombstone lowers the sum.
+    const deletes = bucket.tombstones + bucket.removals.count;
+    const previous = this.#deleteCounts.get(bucket) ?? Infinity;
+    const isDue = deletes - previous >= DELETES_PER_CURSOR;
+    if (isDue || deletes < previous) this.#deleteCounts.set(bucket, deletes);
+    if (isDue) this.#watchers.emitStaleCursor(bucket.name);
   }
 
   onCopyChange({ bucket, after }: CopyChange): void {

@@ -1,6 +1,8 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
+import { findByDot } from '../../model/cell.js';
+import { type Removal, toRemoval } from '../../model/removal.js';
 import type { ReadClock } from '../../model/ttl.js';
 import type { CellUpdate } from '../../replica/core/inputs-and-effects.js';
 import { PrefixIndex } from '../../model/base/prefix-index.js';
@@ -12,9 +14,12 @@ import type { Policy } from '../../model/policies/policy.js';
 
 export interface Watcher {
   readonly prefix: string;
-  readonly listener: (change: RowChange) => void;
+  /** `removal` is present if no write caused the change. */
+  readonly listener: (change: RowChange, removal?: Removal) => void;
   /** Called if the peer ends the watch. It is not called when the client stops the watch. */
   readonly onEnd: (error: RumeurError) => void;
+  /** Called after many deletes of any keys in the bucket, before earlier cursors expire. */
+  readonly onStaleCursor?: (() => void) | undefined;
 }
 
 /** Creates the error that a watcher receives when the disk has failed. */
@@ -83,16 +88,22 @@ export class Watchers {
     return this.#byBucket.get(bucket)?.isEmpty === false;
   }
 
-  emitChange(policy: Policy, change: CellUpdate, now: ReadClock): void {
+  /** @param reportedAt returns the time up to which the watchers have been notified of all expiries */
+  emitChange(policy: Policy, change: CellUpdate, now: ReadClock, reportedAt: ReadClock): void {
+    const { bucket, entry, before } = change;
     const row = toRowChange(policy, change, now);
-    // Do not report a delete if the value had already expired, because the watchers were notified of the
-    // expiry.
-    const isVisibleChange =
-      row && (row.value !== null || (row.member ?? readVisibleValue(policy, change.before, now)));
-    if (isVisibleChange) this.emitRow(change.bucket, row);
+    if (!row) return;
+    // The watchers already know that the key has no value.
+    if (row.value === null && !row.member && !readVisibleValue(policy, before, reportedAt)) return;
+    const isRemoved = findByDot(before, entry) !== undefined;
+    this.emitRow(bucket, row, isRemoved ? toRemoval(entry, Infinity) : undefined);
   }
 
-  emitRow(bucket: BucketName, row: RowChange): void {
-    for (const { listener } of this.#byBucket.get(bucket)?.match(row.key) ?? []) listener(row);
+  emitRow(bucket: BucketName, row: RowChange, removal?: Removal): void {
+    for (const { listener } of this.#byBucket.get(bucket)?.match(row.key) ?? []) listener(row, removal);
+  }
+
+  emitStaleCursor(bucket: BucketName): void {
+    for (const { onStaleCursor } of this.#byBucket.get(bucket)?.all() ?? []) onStaleCursor?.();
   }
 }

@@ -6,6 +6,7 @@ import type { LogIndex } from '../index/log-index.js';
 import type { FrameLocation } from '../index/frames-by-sequence.js';
 import type { StoreMetadata } from '../metadata/checkpointed-store-metadata.js';
 import type { ChangeMetadata } from '../metadata/metadata-records.js';
+import { encodeRemovals } from '../metadata/stored-removals.js';
 
 /** Applies a batch to the index and the metadata. Returns the content of its change record. */
 export function commitBatch(
@@ -20,6 +21,10 @@ export function commitBatch(
   if (batch.copies) state.putCopies((metadata.copyStates = batch.copies));
   applyChange(index, segment, frames, metadata, batch.areNew);
   for (const frame of frames) state.cover(frame);
+  if (batch.removalChanges) {
+    for (const change of batch.removalChanges) state.removals.apply(change, segment);
+    metadata.removalChanges = batch.removalChanges.map(encodeRemovals);
+  }
   return { frames, metadata: { ...metadata, ...state.applyBatch(batch) } };
 }
 

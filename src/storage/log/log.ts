@@ -4,6 +4,7 @@ import { type StoreBatch, wipesBucket } from '../../replica/state/store-interfac
 import { FRAME_BYTES, type LogIndex } from '../index/log-index.js';
 import type { StoreMetadata } from '../metadata/checkpointed-store-metadata.js';
 import { LOG_FORMAT } from '../metadata/metadata-records.js';
+import { encodeRemovals } from '../metadata/stored-removals.js';
 import type { CorruptionHandler } from './corruption-error.js';
 import { applyChange, commitBatch } from './change-records.js';
 import { type CompactionLimits, Compactor } from './compactor.js';
@@ -149,7 +150,9 @@ export class Log {
 
   #write(...[frames, metadata]: Parameters<LogWriter['change']>): void {
     const bytes = this.#append(frames, metadata);
-    this.#compactor.recordWrite(bytes, this.#segments.length, this.bytes + this.waitingBytes);
+    // Compaction cannot free the removal histories. Like current writes, they may use twice their size.
+    const used = this.bytes + this.waitingBytes - 2 * this.state.removals.bytes;
+    this.#compactor.recordWrite(bytes, this.#segments.length, used);
     if (this.#compactor.isDue) this.#compactSoon();
   }
 
@@ -193,6 +196,12 @@ export class Log {
   #compact(): boolean {
     const oldest = this.#segments[0] as number;
     if (oldest === this.#segment) return false;
+    const history = this.state.removals.findCopy(oldest);
+    if (history) {
+      this.state.removals.apply(history, this.#segment);
+      this.#append([], { removalChanges: [encodeRemovals(history)] });
+      return true;
+    }
     const frames = this.#compactor.next(oldest);
     if (frames !== undefined) {
       const metadata = { siblingFrames: frames.length, copies: true } as const;

@@ -4,6 +4,7 @@ import { LogIndex } from '../index/log-index.js';
 import { ReplayTotals } from '../index/replay-totals.js';
 import { LOG_FORMAT, type Checkpoint } from '../metadata/metadata-records.js';
 import { StoreMetadata } from '../metadata/checkpointed-store-metadata.js';
+import { decodeRemovals } from '../metadata/stored-removals.js';
 import { applyChange } from './change-records.js';
 import { CorruptionError, CorruptionHandler } from './corruption-error.js';
 import type { FileSystem, FileIdentity } from './file-system.js';
@@ -211,6 +212,8 @@ export class Replay {
     this.#applyMetadata(record);
     if (record.kind === 'checkpoint') return;
     applyChange(this.#index, segment, record.frames, record.metadata);
+    for (const change of record.metadata.removalChanges ?? [])
+      this.#state.removals.apply(decodeRemovals(change), segment);
     unloadFrames(record, source);
   }
 

@@ -23,6 +23,7 @@ import {
   decodeVector,
   encodeVector,
 } from './metadata-records.js';
+import { StoredRemovals } from './stored-removals.js';
 import { applyRaftLogChange, type StoredRaftLog } from '../../replica/core/raft-hard-state.js';
 
 /** The maximum number of recently active writer ids that a checkpoint stores for each bucket. */
@@ -47,6 +48,8 @@ export interface BucketMetadata {
 export class StoreMetadata {
   readonly buckets = new Map<BucketName, BucketMetadata>();
   readonly members = new Map<PeerId, MemberRecord>();
+  /** The only metadata that a checkpoint omits. */
+  readonly removals = new StoredRemovals();
   readonly #getBase: BaseVectors = (name) => this.buckets.get(name)?.vector;
   clock: Stamp = STAMP_ZERO;
   /** The cluster that the data belongs to, or `undefined` if no cluster name has been recorded yet. */
@@ -73,7 +76,10 @@ export class StoreMetadata {
   /** Records the states of copies, and wipes the metadata of dropped buckets. Call it before `cover()`. */
   putCopies(rows: readonly CopyRow[]): void {
     for (const row of rows) {
-      if (wipesBucket(row)) this.buckets.delete(row.bucket);
+      if (wipesBucket(row)) {
+        this.buckets.delete(row.bucket);
+        this.removals.delete(row.bucket);
+      }
       if (row.state === 'deleted') continue;
       const { bucket, ...copy } = row;
       Object.assign(this.bucket(bucket), { copy, policy: copy.policy });

@@ -54,6 +54,7 @@ export interface ChangeMetadata {
   vectors?: BucketRow[];
   gcWatermarks?: BucketRow[];
   droppedUpTo?: (readonly [bucket: BucketName, stamp: string])[];
+  removalChanges?: readonly EncodedRemovals[];
   /**
    * The current timestamp of the peer's hybrid logical clock. Omitted if it equals the latest timestamp in
    * the log so far.
@@ -68,6 +69,14 @@ export interface ChangeMetadata {
   raftLogChanges?: readonly RaftLogChange[];
   /** Marks that all readable writes have been recovered from the quarantined segments. */
   restored?: true;
+}
+
+/** See `RemovalChange`. */
+export interface EncodedRemovals {
+  readonly bucket: BucketName;
+  readonly added: readonly (readonly [key: string, id: WriterId, seq: number, stamp: string, at: number])[];
+  readonly size: number;
+  readonly forgotten?: { readonly dots: VectorRows; readonly expiredUpTo: number };
 }
 
 export interface EncodedMember extends Pick<MemberRecord, 'copies' | 'labels' | 'isVacating'> {

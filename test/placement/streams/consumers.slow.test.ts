@@ -69,7 +69,7 @@ describe('a durable consumer', () => {
   );
 
   test(
-    'cannot extend its hold with an old cursor, and is refused once an expired value is gone',
+    'cannot extend its hold with an old cursor, and still learns of an expired value that is gone',
     withPeers(async (fixture) => {
       const first = await start(fixture);
       await first.set('expired', 1, { ttlMs: 2 * MINUTE_MS });
@@ -80,10 +80,7 @@ describe('a durable consumer', () => {
       expect(expiresAt).toBeLessThanOrEqual(Date.now() + 5 * MINUTE_MS);
       await waitForCollection(peer, 'default');
       await peer.retainChanges('c', { since, ttlMs: HOUR_MS });
-      await expect(read(peer, { since })).rejects.toMatchObject({
-        code: 'CURSOR_EXPIRED',
-        details: { reason: 'collected' },
-      });
+      expect((await read(peer, { since })).keys).toEqual(['-expired']);
     }),
   );
 

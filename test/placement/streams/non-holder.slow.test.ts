@@ -1,6 +1,7 @@
 import { describe, expect, jest, test } from '@jest/globals';
 import { type Peer, RumeurError } from '../../../src/index.js';
 import { OriginChannel } from '../../../src/services/placement/forwarding/origin-channel.js';
+import { HOLDER_WAIT } from '../../../src/services/watch/routed-streams.js';
 import { EPHEMERAL, readTableSize } from '../../ephemeral/fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import { type PlacementFixture, Recorder, waitForHolders, withPeers } from './fixture.js';
@@ -48,9 +49,11 @@ describe('streams and ephemeral keys of a placed bucket', () => {
       for (const watch of watches) await watch.waitForKeys('later', 'new');
       for (const feed of feeds) await feed.waitForKeys('later', 'new', 'old');
 
+      const wait = jest.replaceProperty(HOLDER_WAIT, 'maxMs', 1000);
       await spare.close();
       const error = { code: 'BUCKET_UNAVAILABLE', details: { cursor: expect.any(String) } };
       for (const stream of [...feeds, ...watches]) expect(await stream.waitForError()).toMatchObject(error);
+      wait.restore();
     }),
     60_000,
   );

@@ -1,5 +1,6 @@
-import { describe, expect, test } from '@jest/globals';
+import { describe, expect, jest, test } from '@jest/globals';
 import type { Database, Peer } from '../../../src/index.js';
+import { HOLDER_WAIT } from '../../../src/services/watch/routed-streams.js';
 import { EPHEMERAL, readTableSize } from '../../ephemeral/fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import { type PlacementFixture, Recorder, withPeers } from './fixture.js';
@@ -68,9 +69,11 @@ describe('a sharded bucket', () => {
       await eventually('the feed of one shard has started', () => tagged.cursor);
       expect(tagged.cursor).toMatch(/^events![a-z0-9]+\.\d~/);
 
+      const wait = jest.replaceProperty(HOLDER_WAIT, 'maxMs', 1000);
       await b.close();
       const details = { cursor: expect.stringMatching(/^events![a-z0-9]+~/) };
       expect(await watch.waitForError()).toMatchObject({ code: 'BUCKET_UNAVAILABLE', details });
+      wait.restore();
     }),
     120_000,
   );

@@ -72,7 +72,7 @@ function reviveFrame(described: unknown): Frame {
   return Frame.of(bucket, entries);
 }
 
-const VECTORS = new Set(['vector', 'gcWatermark', 'claims', 'context']);
+const VECTORS = new Set(['vector', 'gcWatermark', 'claims', 'context', 'dots']);
 const HASHES = new Set(['vectorHash', 'stateHash', 'membersHash', 'sum', 'hash', 'base', 'payload']);
 const STAMPS = new Set(['stamp', 'number', 'seenUpTo', ...STATUS_FIELDS]);
 

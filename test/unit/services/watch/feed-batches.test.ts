@@ -9,7 +9,7 @@ const getFeedState = ({ storage, bucket }: TestReplica): FeedState => ({
   view: storage,
   bucket,
   vectorRollbacks: 0,
-  repairRemoved: 0,
+  expiries: { emittedUpTo: 0, lastExpiredAt: 0 },
   now: () => 0,
 });
 

@@ -52,11 +52,17 @@ class FeedFixture implements TableStore {
   };
 
   get state(): FeedState {
-    return { view: this.store, bucket: this.bucket, vectorRollbacks: 0, repairRemoved: 0, now: () => 0 };
+    return {
+      view: this.store,
+      bucket: this.bucket,
+      vectorRollbacks: 0,
+      expiries: { emittedUpTo: 0, lastExpiredAt: 0 },
+      now: () => 0,
+    };
   }
 
   open(since: string, tables = new WriterTables(this)): FeedReader {
-    return new FeedReader(this.bucket, '', since, tables);
+    return new FeedReader(this.bucket, '', since, { tables });
   }
 
   /** Reads the feed to the end, and resumes on a different simulated peer after each page. */
@@ -170,7 +176,13 @@ describe('writer tables', () => {
   test('are never created from the cursor of a client', () => {
     const data = new FeedFixture(0);
     const forged = new VersionVector(Array.from({ length: 500 }, (_, n) => [writer(n), [1, 2 ** 50]]));
-    const cursor = { covered: forged, gcWatermark: forged, initial: forged };
+    const cursor = {
+      covered: forged,
+      gcWatermark: forged,
+      initial: forged,
+      expiry: { upTo: 0 },
+      reader: { kind: 'feed' },
+    } as const;
     const reader = data.open(cursorToText({ bucket: BUCKET, prefix: '' }, cursor));
     expect(reader.isAheadOf(data.bucket)).toBe(true);
     expect(reader.cursor).not.toContain('*');

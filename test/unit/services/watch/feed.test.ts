@@ -1,7 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
 import { streamChanges } from '../../../../src/services/watch/change-feed.js';
 import { cursorFromText, cursorToText } from '../../../../src/services/watch/cursor-codec.js';
-import { DirtyKeyBuffer } from '../../../../src/services/watch/dirty-key-buffer.js';
+import { ChangeBuffer, type StartWatch } from '../../../../src/services/watch/change-buffer.js';
+import type { Watcher } from '../../../../src/services/watch/watchers.js';
 import { type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.js';
 import type { RowChange } from '../../../../src/contract/types/watch-and-topic-events.js';
 import type { BucketName, WriterId } from '../../../../src/model/base/ids.js';
@@ -20,19 +21,20 @@ function buildFeedState(vector: VersionVector, gcWatermark = new VersionVector()
     view: EMPTY,
     bucket: openBucket('b' as BucketName, 'lww', stored),
     vectorRollbacks: 0,
-    repairRemoved: 0,
+    expiries: { emittedUpTo: 0, lastExpiredAt: 0 },
     now: () => 0,
   };
 }
 
 const SCOPE = { bucket: 'b', prefix: 'p' };
 const NONE = new VersionVector();
+const PLAIN = { expiry: { upTo: 0 }, reader: { kind: 'feed' } } as const;
 const upTo = (seq: number): VersionVector => new VersionVector([[A, [1, seq]]]);
 const resumeFrom = (covered: VersionVector, gcWatermark = NONE): FeedReader =>
   new FeedReader(
     buildFeedState(NONE).bucket,
     SCOPE.prefix,
-    cursorToText(SCOPE, { covered, gcWatermark, initial: NONE }),
+    cursorToText(SCOPE, { ...PLAIN, covered, gcWatermark, initial: NONE }),
   );
 
 describe('a cursor', () => {
@@ -42,6 +44,7 @@ describe('a cursor', () => {
       [B, [3, 3]],
     ]);
     const text = cursorToText(SCOPE, {
+      ...PLAIN,
       covered,
       gcWatermark: new VersionVector([[B, [1, 3]]]),
       initial: upTo(7),
@@ -72,10 +75,9 @@ describe('FeedReader', () => {
 
   test('reports collected deletes while they are still among the recent tombstones', () => {
     const state = buildFeedState(upTo(20_000));
-    const { recentTombstones, gcWatermark } = state.bucket;
+    const { removals, gcWatermark } = state.bucket;
     const drop = (seq: number): void => {
-      const entry = { key: `p${seq}`, writerId: A, seq, stamp: STAMP_ZERO, value: null, check: 0 };
-      recentTombstones.add(entry, gcWatermark);
+      removals.add({ key: `p${seq}`, writerId: A, seq, stamp: STAMP_ZERO, expiredAt: 0 });
       gcWatermark.add(A, 1, seq);
     };
     drop(7);
@@ -87,6 +89,12 @@ describe('FeedReader', () => {
     expect(resumeFrom(upTo(10_007)).read(state).rows).toMatchObject([{ key: 'p10008' }]);
   });
 
+  test('fails if the history has forgotten a value that expired after the cursor', () => {
+    const state = buildFeedState(upTo(5));
+    state.bucket.removals.addForgotten({ dots: upTo(5), expiredUpTo: 1 });
+    expect(() => resumeFrom(upTo(5)).read(state)).toThrow('values that expired after it');
+  });
+
   test('does not scan the writes of other keys when it follows a prefix', async () => {
     let scans = 0;
     const entry = { key: 'p1', writerId: A, seq: 500, stamp: STAMP_ZERO, value: null, check: 0 };
@@ -96,7 +104,7 @@ describe('FeedReader', () => {
     };
     const state = { ...buildFeedState(upTo(4)), view: { ...EMPTY, get: () => [entry], dots } };
     const listeners: ((row: RowChange) => void)[] = [];
-    const watch = (listener: (row: RowChange) => void): (() => void) => {
+    const watch: StartWatch = ({ listener }) => {
       listeners.push(listener);
       return () => undefined;
     };
@@ -128,11 +136,11 @@ describe('FeedReader', () => {
   });
 
   test('gives a durable consumer a batch only after a flush, and fails if the flush fails', async () => {
-    const state = { ...buildFeedState(upTo(4)), emittedUpTo: 0 };
+    const state = buildFeedState(upTo(4));
     const whenFlushed = (): Promise<void> => Promise.reject(new Error('the disk has failed'));
     const source = { readState: () => state, watch: () => () => undefined, whenFlushed };
-    const consumer = { caughtUpAt: 0, expiredUpTo: 0 };
-    const since = cursorToText(SCOPE, { covered: NONE, gcWatermark: NONE, initial: NONE, consumer });
+    const reader = { kind: 'consumer', caughtUpAt: 0 } as const;
+    const since = cursorToText(SCOPE, { ...PLAIN, covered: NONE, gcWatermark: NONE, initial: NONE, reader });
     const { signal } = new AbortController();
     await streamChanges(source, resumeFrom(NONE), signal).next();
     const durable = streamChanges(source, new FeedReader(state.bucket, SCOPE.prefix, since), signal);
@@ -140,11 +148,15 @@ describe('FeedReader', () => {
   });
 
   test('is notified when the buffer has dropped expirations', () => {
-    let emit: (row: RowChange) => void = () => undefined;
-    const buffer = new DirtyKeyBuffer((listener) => ((emit = listener), () => undefined));
+    let emit: Watcher['listener'] = () => undefined;
+    const buffer = new ChangeBuffer(({ listener }) => {
+      emit = listener;
+      return () => undefined;
+    });
+    const removal = { key: 'p', writerId: A, seq: 1, stamp: STAMP_ZERO, expiredAt: 1 };
     expect([buffer.take().hasGap, buffer.take().hasGap]).toEqual([true, false]);
     for (let i = 0; i <= 20_000; i++)
-      emit({ bucket: 'b', key: 'p', value: null, version: `${A}.1`, timestamp: '', expiresAt: 1 });
+      emit({ bucket: 'b', key: 'p', value: null, version: `${A}.1`, timestamp: '', expiresAt: 1 }, removal);
     expect([buffer.take().hasGap, buffer.take().hasGap]).toEqual([true, false]);
   });
 });

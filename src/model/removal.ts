@@ -1,0 +1,39 @@
+import { copyString } from './base/bytes.js';
+import type { Entry } from './entry.js';
+import type { Stamp } from './timestamp.js';
+import { getExpiry } from './ttl.js';
+import type { Dot } from './vector/dot.js';
+import type { VersionVector } from './vector/version-vector.js';
+
+/** The maximum number of removals that a copy of a bucket remembers. */
+export const MAX_REMOVALS = 10_000;
+
+/** A write that has expired or has left the store. A scan for new writes cannot tell a feed about it. */
+export interface Removal extends Dot {
+  readonly key: string;
+  readonly stamp: Stamp;
+  /** When the value expired, in milliseconds since 1970. It is 0 if the write is not an expired value. */
+  readonly expiredAt: number;
+}
+
+/** Summarizes the removals whose keys are no longer known. */
+export interface ForgottenRemovals {
+  /** Includes the version of each of them. */
+  readonly dots: VersionVector;
+  /** No `expiredAt` of them is later than this time. */
+  readonly expiredUpTo: number;
+}
+
+/** The removal history of a bucket, or a part of it. */
+export interface RemovalList {
+  /** Oldest first. */
+  readonly removals: readonly Removal[];
+  readonly forgotten: ForgottenRemovals;
+}
+
+/** The result keeps no reference to the entry's frame. */
+export function toRemoval(entry: Entry, expiry = getExpiry(entry)): Removal {
+  const { key, writerId, seq, stamp } = entry;
+  const expiredAt = expiry === Infinity ? 0 : Math.ceil(expiry);
+  return { key: copyString(key), writerId, seq, stamp, expiredAt };
+}

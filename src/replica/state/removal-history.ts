@@ -1,0 +1,133 @@
+import { atMost } from '../../model/base/intervals.js';
+import { type ForgottenRemovals, MAX_REMOVALS, type Removal, type RemovalList } from '../../model/removal.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
+import type { RemovalChange } from './store-interface.js';
+
+/** A full history forgets this many removals at once. */
+const TRIMMED_REMOVALS = MAX_REMOVALS / 2;
+/** Limits the keys in one result of `select`, so that it fits in a message beside the largest batch. */
+const MAX_SELECTED_CHARACTERS = 2 ** 21;
+
+/**
+ * Remembers the keys of a bucket's last collected tombstones and expired values, so that a change feed can
+ * still report them. The history is stored with the bucket, and deltas carry it to other copies. It has no
+ * effect on replicated data. See "Removal history" in docs/internals/replication.md.
+ *
+ * Change it only through `Turn.editRemovals`, which stores the change.
+ */
+export class RemovalHistory {
+  readonly #gcWatermark: VersionVector;
+  readonly #list: Removal[];
+  readonly #adopted = new WeakSet<Removal>();
+  #forgotten: ForgottenRemovals;
+  #trimmedCount = 0;
+  /** The values of `count` and `forgotten` that the store has. */
+  #storedCount: number;
+  #storedForgotten: ForgottenRemovals | undefined;
+
+  /** @param gcWatermark the bucket's GC watermark, which the caller keeps up to date */
+  constructor(gcWatermark: VersionVector, stored?: RemovalList) {
+    this.#gcWatermark = gcWatermark;
+    this.#list = [...(stored?.removals ?? [])];
+    this.#forgotten = stored?.forgotten ?? { dots: gcWatermark.clone(), expiredUpTo: 0 };
+    this.#storedCount = this.#list.length;
+    this.#storedForgotten = stored?.forgotten;
+  }
+
+  get forgotten(): ForgottenRemovals {
+    return this.#forgotten;
+  }
+
+  /** The number of remembered removals. */
+  get size(): number {
+    return this.#list.length;
+  }
+
+  /** The number of removals that this object has ever held. */
+  get count(): number {
+    return this.#trimmedCount + this.#list.length;
+  }
+
+  /** Returns whether the history still holds every removal that follows the first `count`. */
+  remembersAfter(count: number): boolean {
+    return count >= this.#trimmedCount;
+  }
+
+  /** Returns the remembered removals that follow the first `count`. */
+  after(count: number): readonly Removal[] {
+    return this.#list.slice(Math.max(0, count - this.#trimmedCount));
+  }
+
+  add(removal: Removal): void {
+    this.#list.push(removal);
+    if (this.#list.length < MAX_REMOVALS) return;
+    this.#forgotten = this.#summarize(this.#list.splice(0, TRIMMED_REMOVALS));
+    this.#trimmedCount += TRIMMED_REMOVALS;
+  }
+
+  /** Records that the bucket covers removals whose keys this peer never knew. */
+  addForgotten({ dots, expiredUpTo }: ForgottenRemovals): void {
+    if (dots.size === 0) return;
+    const all = this.#forgotten.dots.clone();
+    all.merge(dots);
+    this.#forgotten = { dots: all, expiredUpTo: Math.max(expiredUpTo, this.#forgotten.expiredUpTo) };
+  }
+
+  /** Returns the part of the history that belongs to the claims of a delta chunk, unless it is empty. */
+  select(claims: VersionVector): RemovalList | undefined {
+    if (claims.intersect(this.#gcWatermark).size === 0) return undefined;
+    const removals = this.#list.filter((removal) => claims.covers(removal));
+    let characters = 0;
+    const lastOmitted = removals.findLastIndex(({ key }) => {
+      characters += key.length;
+      return characters > MAX_SELECTED_CHARACTERS;
+    });
+    const { dots, expiredUpTo } = this.#summarize(removals.splice(0, lastOmitted + 1));
+    const forgotten = { dots: dots.intersect(claims), expiredUpTo };
+    return removals.length > 0 || forgotten.dots.size > 0 ? { removals, forgotten } : undefined;
+  }
+
+  /**
+   * Adds the result of another peer's `select`.
+   * @param dots the claims that are new to this peer. The other peer cannot affect any further versions.
+   * @param now limits the times, because a future time would expire every cursor
+   */
+  adopt({ removals, forgotten }: RemovalList, dots: VersionVector, now: number): void {
+    this.addForgotten({
+      dots: forgotten.dots.intersect(dots),
+      expiredUpTo: Math.min(forgotten.expiredUpTo, now),
+    });
+    for (const removal of removals) {
+      if (!dots.covers(removal)) continue;
+      const adopted = { ...removal, expiredAt: Math.min(removal.expiredAt, now) };
+      this.#adopted.add(adopted);
+      this.add(adopted);
+    }
+  }
+
+  /** Whether `adopt` has added a removal since the store was opened. */
+  isAdopted(removal: Removal): boolean {
+    return this.#adopted.has(removal);
+  }
+
+  /** Returns what has changed since the previous call. The caller must store it. */
+  takeChange(): Omit<RemovalChange, 'bucket'> {
+    const added = this.after(this.#storedCount);
+    const forgotten = this.#forgotten === this.#storedForgotten ? undefined : this.#forgotten;
+    this.#storedCount = this.count;
+    this.#storedForgotten = this.#forgotten;
+    return { added, size: this.size, forgotten };
+  }
+
+  /** Returns `forgotten`, extended by `removals`. */
+  #summarize(removals: readonly Removal[]): ForgottenRemovals {
+    const dots = this.#forgotten.dots.clone();
+    let { expiredUpTo } = this.#forgotten;
+    for (const { writerId, seq, expiredAt } of removals) {
+      // Add a whole range, because single versions would leave an unbounded number of gaps.
+      dots.addAll(writerId, atMost(this.#gcWatermark.get(writerId), seq));
+      expiredUpTo = Math.max(expiredUpTo, expiredAt);
+    }
+    return { dots, expiredUpTo };
+  }
+}

@@ -1,0 +1,84 @@
+import { memberKey } from '../../model/policies/set.js';
+import type { Removal } from '../../model/removal.js';
+import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
+import { measureChange } from './row-change.js';
+import type { Watcher } from './watchers.js';
+
+/** The maximum number of removals buffered per reader. The reader finds further ones by a scan. */
+const MAX_BUFFERED_REMOVALS = 20_000;
+/**
+ * The maximum number of changed keys tracked per reader. If more keys change, the reader scans all new writes
+ * instead.
+ */
+const MAX_DIRTY_KEYS = 100;
+/** The maximum size of the changes buffered per watch. A watch that is further behind reads the feed. */
+const MAX_ROW_CHARACTERS = 2 ** 21;
+
+/** Adds a watcher for the keys of a feed. Returns a function that removes it. */
+export type StartWatch = (watcher: Omit<Watcher, 'prefix'>) => () => void;
+
+/** The changes to the keys that a feed reader follows, buffered between two reads. */
+export interface BufferedChanges {
+  /** The values that have expired, or that repair has removed. A scan for new writes does not find them. */
+  readonly removals: readonly Removal[];
+  /** Whether `removals` may be incomplete, because the watcher has just started or the buffer was full. */
+  readonly hasGap: boolean;
+  /** The store keys of all changes, unless they are unknown. */
+  readonly keys?: ReadonlySet<string> | undefined;
+  /** All changes in order, unless they are unknown. */
+  readonly rows?: readonly RowChange[] | undefined;
+}
+
+/** Buffers changes between the reads of a change feed. The owner must close it. */
+export class ChangeBuffer {
+  /** Set when the reader needs a newer cursor, even if none of its keys has changed. The feed resets it. */
+  isCursorStale = false;
+  readonly #watch: StartWatch;
+  readonly #removals: Removal[] = [];
+  #keys: Set<string> | undefined;
+  #rows: RowChange[] | undefined;
+  #rowCharacters = 0;
+  #stop: (() => void) | undefined;
+
+  constructor(watch: StartWatch) {
+    this.#watch = watch;
+  }
+
+  /**
+   * Returns the changes since the previous call. The first call starts the watcher.
+   * @param keepsRows whether the next call should return `rows`
+   */
+  take(keepsRows = false): BufferedChanges {
+    const hasGap = !this.#stop || this.#removals.length === MAX_BUFFERED_REMOVALS;
+    this.#stop ??= this.#watch({
+      listener: (row, removal) => this.#record(row, removal),
+      onEnd: this.close,
+      onStaleCursor: () => {
+        this.isCursorStale = true;
+      },
+    });
+    const buffered = { removals: this.#removals.splice(0), hasGap, keys: this.#keys, rows: this.#rows };
+    this.#keys = new Set();
+    this.#rows = keepsRows ? [] : undefined;
+    this.#rowCharacters = 0;
+    return buffered;
+  }
+
+  #record(row: RowChange, removal: Removal | undefined): void {
+    const { key, member } = row;
+    if (this.#keys?.size === MAX_DIRTY_KEYS) this.#keys = undefined;
+    this.#keys?.add(member ? memberKey(key, member.name) : key);
+    if (removal && this.#removals.length < MAX_BUFFERED_REMOVALS) this.#removals.push(removal);
+    if (!this.#rows) return;
+    this.#rows.push(row);
+    this.#rowCharacters += measureChange(row);
+    if (this.#rowCharacters > MAX_ROW_CHARACTERS) this.#rows = undefined;
+  }
+
+  readonly close = (): void => {
+    this.#stop?.();
+    this.#stop = undefined;
+    this.#keys = undefined;
+    this.#rows = undefined;
+  };
+}

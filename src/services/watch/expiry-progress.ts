@@ -1,0 +1,94 @@
+/**
+ * Finds the expiries that a feed reader has missed. An expiry is not a write, so a version vector cannot
+ * record it. Every cursor therefore also holds a time, and the feed scans the stored values that have expired
+ * since. The bucket's removal history lists the values that are no longer stored.
+ */
+import type { WriterId } from '../../model/base/ids.js';
+import type { Entry } from '../../model/entry.js';
+import { type Removal, toRemoval } from '../../model/removal.js';
+import { getExpiry, type ReadClock } from '../../model/ttl.js';
+import type { Dot } from '../../model/vector/dot.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
+import type { StoreView } from '../../replica/state/store-interface.js';
+import type { ExpiryTimes } from '../kv/ttl-tracker.js';
+import type { ExpiryPosition } from './cursor-codec.js';
+
+const MAX_SCANNED_PER_PAGE = 1000;
+/** While nothing expires, the time in a cursor advances in steps, so that an idle cursor rarely changes. */
+const IDLE_STEP_MS = 10_000;
+const FIRST_DOT: Dot = { writerId: '' as WriterId, seq: 1 };
+
+/** The state of a bucket. It is valid only until control returns to the event loop. */
+export interface ExpiryState {
+  readonly view: StoreView;
+  readonly bucket: BucketState;
+  readonly now: ReadClock;
+  readonly expiries: ExpiryTimes;
+}
+
+/** Returns the time for the cursor of a reader that starts now. */
+export function findStartTime({ emittedUpTo, lastExpiredAt }: ExpiryTimes): number {
+  const lastStep = emittedUpTo - (emittedUpTo % IDLE_STEP_MS);
+  return Math.min(emittedUpTo, Math.max(lastStep, lastExpiredAt));
+}
+
+/** Advances the time in the cursor of one reader. */
+export class ExpiryProgress {
+  position: ExpiryPosition;
+  #isScanDue = false;
+
+  constructor(position: ExpiryPosition) {
+    this.position = position;
+  }
+
+  get hasMore(): boolean {
+    return this.#isScanDue || this.position.scan !== undefined;
+  }
+
+  /**
+   * Returns the next missed expiries. The caller must report them together with the buffered ones.
+   * @param hasGap whether the buffer may have missed expiries since the previous call
+   */
+  take(state: ExpiryState, hasGap: boolean): Removal[] {
+    const { emittedUpTo, lastExpiredAt } = state.expiries;
+    const now = Math.floor(state.now());
+    // The cursor may come from a faster clock. This peer still delivers values that expire before its time.
+    const upTo = Math.min(this.position.upTo, now);
+    const hasExpiries = lastExpiredAt > upTo;
+    if (hasGap && hasExpiries) this.#isScanDue = true;
+    if (this.hasMore) return this.#scan(state, upTo, now);
+    const isOutdated = hasExpiries || emittedUpTo - upTo > 2 * IDLE_STEP_MS;
+    this.position = { upTo: isOutdated ? Math.max(upTo, emittedUpTo) : upTo };
+    return [];
+  }
+
+  #scan(state: ExpiryState, after: number, now: number): Removal[] {
+    const { scan } = this.position;
+    // An unfinished scan ends before the gap, so only a new scan closes it.
+    if (!scan) this.#isScanDue = false;
+    const upTo = Math.min(scan?.upTo ?? now, now);
+    const expired: Removal[] = [];
+    let left = MAX_SCANNED_PER_PAGE;
+    for (const entry of scanTombstones(state, scan?.next ?? FIRST_DOT)) {
+      if (left-- === 0) {
+        const next = { writerId: entry.writerId, seq: entry.seq };
+        this.position = { upTo: after, scan: { upTo, next } };
+        return expired;
+      }
+      const at = getExpiry(entry);
+      if (at > after && at <= upTo) expired.push(toRemoval(entry, at));
+    }
+    this.position = { upTo };
+    return expired;
+  }
+}
+
+/** Values with a TTL are stored as tombstones. The order is the same at every peer. */
+function* scanTombstones({ view, bucket }: ExpiryState, from: Dot): Iterable<Entry> {
+  if (!bucket.policy.canExpire || bucket.tombstones === 0) return;
+  for (const writerId of Array.from(bucket.vector.entries(), ([id]) => id).sort()) {
+    const first = writerId === from.writerId ? from.seq : 1;
+    if (writerId >= from.writerId)
+      yield* view.tombstones(bucket.name, writerId, first, Number.MAX_SAFE_INTEGER);
+  }
+}

@@ -1,0 +1,89 @@
+import type { BucketName } from '../../model/base/ids.js';
+import type { RemovalList } from '../../model/removal.js';
+import { stampToText } from '../../model/timestamp.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
+import type { RemovalChange } from '../../replica/state/store-interface.js';
+import { type EncodedRemovals, parseStamp, toVectorRows } from './metadata-records.js';
+
+/** The approximate size of an encoded removal without its key, in bytes. */
+const REMOVAL_BYTES = 64;
+
+interface LoggedHistory extends RemovalList {
+  /** The segment with the last record that contains the whole history. */
+  readonly segment: number;
+  readonly bytes: number;
+}
+
+/**
+ * The removal history of each bucket. A checkpoint omits the histories, because together they can be larger
+ * than a segment. Change records extend a history, and compaction copies it as it copies current writes.
+ */
+export class StoredRemovals {
+  readonly #histories = new Map<BucketName, LoggedHistory>();
+  #bytes = 0;
+
+  /** The approximate size of all histories in the log. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get(bucket: BucketName): RemovalList | undefined {
+    return this.#histories.get(bucket);
+  }
+
+  /** Applies a change that is recorded in `segment`, both on commit and during replay. */
+  apply({ bucket, added, size, forgotten }: RemovalChange, segment: number): void {
+    if (forgotten && added.length === size) return this.#put(bucket, { removals: added, forgotten }, segment);
+    const history = this.#histories.get(bucket);
+    // Compaction has deleted the start of this history, so a later record contains all of it.
+    if (!history) return;
+    const all = history.removals.concat(added);
+    const removals = all.slice(all.length - size);
+    this.#put(bucket, { removals, forgotten: forgotten ?? history.forgotten }, history.segment);
+  }
+
+  #put(bucket: BucketName, { removals, forgotten }: RemovalList, segment: number): void {
+    this.delete(bucket);
+    const bytes = removals.reduce((sum, { key }) => sum + REMOVAL_BYTES + key.length, 0);
+    this.#histories.set(bucket, { removals, forgotten, segment, bytes });
+    this.#bytes += bytes;
+  }
+
+  delete(bucket: BucketName): void {
+    this.#bytes -= this.#histories.get(bucket)?.bytes ?? 0;
+    this.#histories.delete(bucket);
+  }
+
+  /** Returns a whole history that must be recorded again before `oldest`, a segment, is deleted. */
+  findCopy(oldest: number): RemovalChange | undefined {
+    for (const [bucket, { removals, forgotten, segment }] of this.#histories)
+      if (segment <= oldest) return { bucket, added: removals, size: removals.length, forgotten };
+    return undefined;
+  }
+}
+
+export const encodeRemovals = ({ bucket, added, size, forgotten }: RemovalChange): EncodedRemovals => ({
+  bucket,
+  added: added.map(({ key, writerId, seq, stamp, expiredAt }) => [
+    key,
+    writerId,
+    seq,
+    stampToText(stamp),
+    expiredAt,
+  ]),
+  size,
+  ...(forgotten && { forgotten: { ...forgotten, dots: toVectorRows(forgotten.dots) } }),
+});
+
+export const decodeRemovals = ({ bucket, added, size, forgotten }: EncodedRemovals): RemovalChange => ({
+  bucket,
+  added: added.map(([key, writerId, seq, stamp, expiredAt]) => ({
+    key,
+    writerId,
+    seq,
+    stamp: parseStamp(stamp),
+    expiredAt,
+  })),
+  size,
+  forgotten: forgotten && { ...forgotten, dots: new VersionVector(forgotten.dots) },
+});
