@@ -21,11 +21,12 @@ const RETRIED_ERRORS: readonly ErrorCode[] = [
 export const command: CommandModule = {
   usage: {
     arguments: [['[peer]', 'the address, name or id of the peer to retire (default: the addressed peer)']],
-    options: [['--dry-run', 'print the steps, and change nothing']],
+    options: [['--dry-run', 'make all checks, print the steps, and change nothing']],
     details: `Drains the peer's clients, replaces it as a voter, hands over its writes, and evicts it. The peer
       then stays alive but not ready, also after a restart, until you empty its data directory. If the peer is
-      unreachable, the command replaces and evicts it, and says what may be lost. It refuses to retire the last
-      copy of a bucket or its last voter. After an interruption, run it again. Progress goes to stderr.`,
+      unreachable, the command replaces and evicts it, and says what may be lost. It first asks all peers, and
+      refuses if the cluster would lose a bucket, a quorum or its last admin.
+      After an interruption, run it again. Progress goes to stderr.`,
     examples: ['config3 decommission --dry-run', 'config3 decommission', 'config1 decommission config3'],
   },
 
@@ -62,25 +63,30 @@ async function retire(
   peer: string,
   isDryRun: boolean,
 ): Promise<DecommissionProgress & { steps: string[] }> {
-  const plan = (await connection.call('decommission', peer, { dryRun: true })).value as DecommissionProgress;
+  const plan = await callUntilDone(connection, peer, { dryRun: true });
   if (plan.warning !== undefined) printDiagnostic(`warning: ${plan.warning}`);
   const steps: string[] = [];
   let { remaining } = plan;
   while (!isDryRun && remaining.length > 0) {
     printDiagnostic(`${plan.name}: ${remaining[0]}`);
-    const progress = await performStep(connection, plan.id);
+    const progress = await callUntilDone(connection, plan.id, {});
     if (progress.performed !== undefined) steps.push(progress.performed);
     ({ remaining } = progress);
   }
   return { ...plan, remaining, steps };
 }
 
-async function performStep(connection: Connection, peer: string): Promise<DecommissionProgress> {
+async function callUntilDone(
+  connection: Connection,
+  peer: string,
+  options: { readonly dryRun?: true },
+): Promise<DecommissionProgress> {
   /** When each error message first occurred. */
   const seen = new Map<string, number>();
   for (;;) {
     try {
-      return (await connection.call('decommission', peer)).value as DecommissionProgress;
+      const { value } = await connection.call('decommission', peer, options);
+      return value as DecommissionProgress;
     } catch (thrown) {
       if (isUnanswered(thrown)) throw thrown;
       const error = toRumeurError(thrown);

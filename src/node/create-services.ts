@@ -60,7 +60,6 @@ export function createServices(environment: ServiceEnvironment): Services {
   const kv = new KvService({ ...shared, limits: config.limits });
   const watch = new WatchService(shared);
   const pubsub = new PubSubService(engine, tables);
-  const cluster = new ClusterService({ ...shared, name: config.name, admissions: security?.admissions });
   const status = new StatusService({ ...shared, keyring: security?.keyring });
   const sessions = new SessionService({ ...shared, status, clusterName: config.cluster.name });
   const diagnostics = new DiagnosticsService({
@@ -68,6 +67,12 @@ export function createServices(environment: ServiceEnvironment): Services {
     kv,
     status,
     secureChannels: security?.secureChannels,
+  });
+  const cluster = new ClusterService({
+    ...shared,
+    name: config.name,
+    admissions: security?.admissions,
+    queryPeers: () => diagnostics.monitor.queryPeers(),
   });
   const getTrustStore = () => requireSecurity(security).keyring.trustStore;
   const createParts = async () =>
@@ -81,7 +86,14 @@ export function createServices(environment: ServiceEnvironment): Services {
   const state = new DecommissionState(engine, config, environment.decommissionStage);
   const decommission: Services['decommission'] = async (peer, isDryRun) =>
     (await import('../services/lifecycle/decommission.js')).decommission(
-      { engine, cluster, consensus, state, isTemporary: config.temporary, admissions: security?.admissions },
+      {
+        engine,
+        cluster,
+        state,
+        config,
+        caller: getDispatcher().defaultCaller,
+        admissions: security?.admissions,
+      },
       peer,
       isDryRun,
     );

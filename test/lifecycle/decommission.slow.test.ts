@@ -183,7 +183,11 @@ test('a peer is not evicted while no other member has its last write', async () 
     await leaver.set('last', 'write');
     const step = async (): Promise<string> =>
       (await fetch(`${leaver.url}/peers/p1/decommission`, { method: 'POST' })).text();
-    expect(await step()).toContain('drain its clients');
+    expect(await step()).toContain('last copy');
+    // The link can also fail after the checks have passed.
+    await leaver.close();
+    peers.write('p1/decommissioned', 'draining');
+    await open(1, 1, { ...config, peers: [proxy.port] });
     expect(await step()).toContain('QUORUM_NOT_REACHED');
   } finally {
     await proxy.close();

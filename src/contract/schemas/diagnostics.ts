@@ -5,6 +5,7 @@
  * responses from other peers.
  */
 import * as z from 'zod';
+import { COPY_STATES } from '../../model/placement/copy-state.js';
 import { isId, type WriterId } from '../../model/base/ids.js';
 import { MEMORY_STATES } from '../../model/heap-pressure-levels.js';
 import { isStoredName } from '../../model/placement/stored-names.js';
@@ -167,6 +168,10 @@ export const nodeSummary = z.object({
   status: peerSummary,
   /** The version vector of each bucket. */
   vectors: z.record(bucket, z.array(z.tuple([id as unknown as z.ZodType<WriterId>, intervals]))),
+  /** The state of each copy that is not `serving`. Absent if there is none. */
+  copies: z.record(bucket, z.enum(COPY_STATES)).exactOptional(),
+  /** Secure peers only: a digest of the records that the admins have signed. */
+  trustHash: text.exactOptional(),
   /** One entry for each write that the request asked about. */
   arrivals: z.array(writeArrival.nullable()),
 });

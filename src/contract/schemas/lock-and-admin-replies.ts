@@ -62,10 +62,10 @@ export type NewToken = Infer<typeof newToken>;
 export const lastCopyWarning = z.strictObject({
   /** The buckets that have lost their last complete copy, in at least one shard. */
   buckets: z.array(z.string()),
-  /** Names the buckets and the remedy. */
+  /** Says what was lost, and names the remedy. */
   warning: z.string(),
 });
-/** The reply of `removePeer`, if an eviction has made data unavailable. @interface */
+/** The reply of `removePeer`, if an eviction has made data unavailable, or may have voided records. @interface */
 export type LastCopyWarning = Infer<typeof lastCopyWarning>;
 
 export const decommissionProgress = z.strictObject({

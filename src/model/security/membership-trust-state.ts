@@ -1,5 +1,6 @@
 import { getOrCreate } from '../base/collections.js';
 import type { CatalogStatement } from '../placement/statements.js';
+import { computeDigest } from './key-fingerprint.js';
 import type { PeerAccess, PeerRole } from './role.js';
 import { findOldestRoot, rankAdmins } from './seniority.js';
 import type { ClusterRoot, TrustStatement, StatementOf } from './trust-statement-schemas.js';
@@ -62,6 +63,7 @@ export class TrustState {
   /** The latest valid invitation of each key. */
   readonly #invitations = new Map<string, StatementOf<'admit'>>();
   readonly #reinstated = new Set<string>();
+  #hash: string | undefined;
 
   constructor(self: string, records: readonly SignedRecord[]) {
     this.#self = self;
@@ -85,6 +87,14 @@ export class TrustState {
     for (const { by, statement } of this.all('revoke'))
       if (this.#everAdmins.has(by)) this.tokens.delete(statement.subject);
     this.#resolvePeerIds();
+  }
+
+  /** A digest of the records that the current admins have signed. It is equal at peers that are in sync. */
+  get hash(): string {
+    if (this.#hash !== undefined) return this.#hash;
+    const ids = this.#records.filter(({ by }) => this.getRole(by) === 'admin').map(({ id }) => id);
+    this.#hash = computeDigest(ids.join());
+    return this.#hash;
   }
 
   all<K extends TrustStatement['kind']>(kind: K): SignedRecord<StatementOf<K>>[] {

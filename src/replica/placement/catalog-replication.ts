@@ -1,7 +1,14 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { CATALOG_BUCKET } from '../../model/base/ids.js';
 import type { Cell } from '../../model/cell.js';
-import { type CatalogStatement, parseStatement, toCatalogEntry } from '../../model/placement/statements.js';
+import {
+  type BucketDefinition,
+  type CatalogStatement,
+  parseStatement,
+  toCatalogEntry,
+} from '../../model/placement/statements.js';
+import { CONFIG_ID, listStoredNames } from '../../model/placement/stored-names.js';
+import type { TrustState } from '../../model/security/membership-trust-state.js';
 import { MAX_TRUST_RECORDS } from '../../model/security/trust-store.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { findClockError } from '../core/clock-offset.js';
@@ -75,9 +82,34 @@ export class CatalogReplication {
     if (!trustStore || !this.isOutdated) return;
     const { catalog } = this.#state;
     this.#loadedRecords = trustStore.records.length;
+    const before = catalog.list();
     catalog.clear();
     for (const statement of trustStore.state.catalog) catalog.add(statement);
-    this.#unsigned = trustStore.state.isRestricted ? [] : this.#stored.filter((one) => catalog.add(one));
+    this.#unsigned = [];
+    if (trustStore.state.isRestricted) return;
+    this.#unsigned = this.#stored.filter((one) => catalog.add(one));
+    const orphaned = this.#listOrphaned(before, trustStore.state);
+    this.#unsigned.push(...orphaned.filter((one) => catalog.add(one)));
+  }
+
+  /**
+   * Lists the definitions that this peer has used, and that the eviction of their signer has voided. Without
+   * a new signature, no name would select the data of these buckets.
+   * @param before the definitions before the latest records arrived
+   */
+  #listOrphaned(before: readonly BucketDefinition[], trust: TrustState): BucketDefinition[] {
+    const { catalog } = this.#state;
+    const isOrphaned = (definition: BucketDefinition): boolean => {
+      // A config bucket keeps its name anyway, and a thief could define it to share it with a `member`.
+      if (definition.id === CONFIG_ID) return false;
+      return !catalog.get(definition) && !catalog.isDeleted(definition);
+    };
+    // After a restart, only a local copy shows that this peer has used a definition.
+    const held = trust.all('catalog').flatMap(({ by, statement: { subject } }) => {
+      if (subject.kind !== 'define' || !trust.wasAdmin(by) || !isOrphaned(subject)) return [];
+      return listStoredNames(subject).some((stored) => this.#core.buckets.has(stored)) ? subject : [];
+    });
+    return [...before.filter(isOrphaned), ...held];
   }
 
   #signStored(): void {

@@ -15,6 +15,7 @@ import type { MemoryState } from '../../model/heap-pressure-levels.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { Link } from '../../protocol/link-state.js';
+import { isEvicted } from '../../protocol/member-records.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { activeLinks, findLink, type ReplicaCounters } from '../../replica/core/shared-state.js';
 import { isReachableFrom } from '../../replica/core/remote-host.js';
@@ -234,9 +235,26 @@ export class ReplicaInspector {
     return this.#replica.core.members.get(id) !== undefined;
   }
 
-  /** Returns the id of the member with this name whose record changed last. It may be evicted. */
-  findMemberId(name: string): PeerId | undefined {
-    return [...this.#replica.members.all()].findLast((record) => record.name === name)?.peer;
+  /** Lists all members, including the evicted ones, in the order in which their records last changed. */
+  listMemberRecords(): { id: PeerId; name: string; url: string | null; isEvicted: boolean }[] {
+    return Array.from(this.#replica.members.all(), (record) => ({
+      id: record.peer,
+      name: record.name,
+      url: record.url,
+      isEvicted: isEvicted(record),
+    }));
+  }
+
+  /** Lists the stored names of the user buckets in a member's last announcement. */
+  listAnnouncedBuckets(id: PeerId): BucketName[] {
+    const vectors = this.#replica.members.get(id)?.vectors ?? [];
+    return vectors.map(([stored]) => stored).filter((stored) => !isSystemBucket(stored));
+  }
+
+  /** See `TrustState.hash`. Absent without security, and at a temporary peer, whose own records stay local. */
+  get trustHash(): string | undefined {
+    const { temporary, trustStore } = this.#replica.core.options;
+    return temporary ? undefined : trustStore?.state.hash;
   }
 
   isBanned(id: PeerId): boolean {
@@ -386,14 +404,6 @@ export class ReplicaInspector {
       }
       return dots.size > 0 ? { bucket: name, dots } : [];
     });
-  }
-
-  /** Returns the members that store a bucket, among this peer and its neighbours. */
-  listLiveHolders(bucket: BucketName): { id: PeerId; name: string }[] {
-    const { members } = this.#replica;
-    return [...members.listAnnouncedVectors(bucket)].flatMap(([{ peer, name }]) =>
-      members.isSelfOrLinked(peer) ? { id: peer, name } : [],
-    );
   }
 
   /**

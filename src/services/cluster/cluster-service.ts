@@ -5,16 +5,17 @@ import type { InviteResult, LastCopyWarning } from '../../contract/schemas/lock-
 import type { BucketComparison, PeerInfo, SyncCheck } from '../../contract/schemas/status.js';
 import type { VerifyResult } from '../../replica/core/repair-result.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { type BucketName, isId, type PeerId } from '../../model/base/ids.js';
+import type { BucketName, PeerId } from '../../model/base/ids.js';
 import { isSameAddress } from '../../model/base/address-checks.js';
 import { parseAddedPeer } from '../../config/dns-peers.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { JoinResult } from '../../model/security/join-result.js';
-import type { ConsensusService } from '../consensus/consensus-service.js';
+import type { QueryResult } from '../diagnostics/cluster-status-query.js';
 import type { Admissions } from './invite-and-evict.js';
-import { findLastCopies } from './last-copies.js';
-import { getPeerTarget, resolvePeerTarget } from './peer-target.js';
+import { PeerRemoval } from './peer-removal.js';
+import { type Survey, takeSurvey } from './survey.js';
+import { resolvePeerTarget } from './peer-target.js';
 import { toBucketComparison } from './comparison-report.js';
 
 /**
@@ -31,19 +32,31 @@ export interface ClusterDependencies {
   /** The name of this peer. */
   readonly name: string;
   readonly address: Pick<AdvertisedAddress, 'url'>;
-  readonly consensus: ConsensusService;
+  readonly queryPeers: () => Promise<QueryResult>;
   /** Absent if security is off. */
   readonly admissions: Admissions | undefined;
 }
 
 /** Adds, lists and removes peers, and compares this peer's data with theirs. */
 export class ClusterService {
+  readonly removal: PeerRemoval;
   readonly #engine: Engine;
   readonly #dependencies: ClusterDependencies;
 
   constructor(dependencies: ClusterDependencies) {
     this.#engine = dependencies.engine;
     this.#dependencies = dependencies;
+    this.removal = new PeerRemoval({
+      engine: dependencies.engine,
+      admissions: dependencies.admissions,
+      getPeers: () => this.getPeers(),
+      survey: () => this.survey(),
+    });
+  }
+
+  /** Asks all peers for their current state. Call it before a destructive change, and in its dry run. */
+  survey(): Promise<Survey> {
+    return takeSurvey(this.#engine, this.#dependencies.queryPeers);
   }
 
   get peerId(): PeerId {
@@ -83,31 +96,14 @@ export class ClusterService {
    * Disconnects a remote peer and rejects its future connections. With `evict`, every peer in the cluster
    * rejects the removed peer.
    * @param peer the id, name, url or fingerprint of the peer to remove
-   * @returns a warning if the eviction has removed a last copy. That is not an error, because a compromised
-   *   peer must not be able to block its eviction.
+   * @returns a warning about what the eviction has lost
    * @throws `NOT_FOUND` for an unknown peer, `ARGUMENT_INVALID` for an ambiguous name, `INVALID_STATE`
    */
   async removePeer(peer: string, evict: boolean): Promise<LastCopyWarning | null> {
-    const { engine, consensus, admissions } = this.#dependencies;
     const target = this.#resolveOther(peer);
-    const row = this.getPeers().find((one) => getPeerTarget(one) === target);
-    // Eviction by fingerprint is allowed even for a voter that is still connected. A fingerprint cannot refer
-    // to the wrong peer, and an attacker with a stolen private key must not be able to block the eviction by
-    // staying connected.
-    if (evict && row?.fingerprint !== peer) consensus.checkEvictable(target);
-    const warning = evict ? findLastCopies(engine.placement, target, row?.name ?? peer) : null;
-    // If the member was replaced by a new peer, evict only the member's id and not its public key. That key
-    // is either unknown or now belongs to the new peer.
-    const { replacedMembers = [] } = engine.inspector.replacedMembers();
-    if (evict && admissions && !replacedMembers.some(({ id }) => id === target)) {
-      await admissions.evict(peer, row);
-      // A member that never ran or never announced itself does not block the garbage collection of
-      // tombstones. For such a member, evicting its public key from the cluster is enough.
-      if (!isId(target) || (row?.fingerprint && !engine.inspector.hasMemberRecord(target as PeerId)))
-        return warning;
-    }
-    await engine.request({ kind: evict ? 'evict' : 'removePeer', target });
-    return warning;
+    if (evict) return this.removal.evict(target, peer);
+    await this.#engine.request({ kind: 'removePeer', target });
+    return null;
   }
 
   /** Compares version vectors with every neighbour. Resolves when all have answered or timed out. */
@@ -183,7 +179,8 @@ export class ClusterService {
 
   #resolveAmong(rows: readonly PeerInfo[], peer: string): string {
     const { name, address } = this.#dependencies;
-    return resolvePeerTarget(peer, { id: this.peerId, name, url: address.url }, rows);
+    const self = { id: this.peerId, name, url: address.url };
+    return resolvePeerTarget(peer, self, rows, this.#engine.inspector.listMemberRecords());
   }
 
   #resolveOther(peer: string): string {

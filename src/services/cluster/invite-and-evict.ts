@@ -76,39 +76,44 @@ export class Admissions {
     return [...known, ...unlisted.map(([fingerprint, name]) => ({ ...UNSEEN_MEMBER, name, fingerprint }))];
   }
 
-  /** Whether several peers use a key, as copies of a data directory do. The default is the local key. */
-  isShared(rows: readonly PeerInfo[], key = this.#keyring.trustStore.self): boolean {
-    const keys = [this.#keyring.trustStore.self, ...rows.map(({ fingerprint }) => fingerprint)];
-    return keys.filter((other) => other === key).length > 1;
+  /** The fingerprint of the local key. */
+  get ownKey(): string {
+    return this.#keyring.trustStore.self;
   }
 
-  /** Evicts the local peer's key. The members and the tokens that it has admitted stay valid. */
-  async evictOwnKey(): Promise<void> {
-    const { self, state } = this.#keyring.trustStore;
-    if (!state.isEvicted(self)) await this.#keyring.declare(state.buildEviction(self));
+  /** Returns the fingerprint of the key that has declared a peer id. */
+  findKey(peer: PeerId): string | undefined {
+    return this.#keyring.trustStore.state.findKey(peer);
+  }
+
+  isAdmin(key: string): boolean {
+    return this.#keyring.trustStore.state.getRole(key) === 'admin';
+  }
+
+  isEvicted(key: string): boolean {
+    return this.#keyring.trustStore.state.isEvicted(key);
+  }
+
+  /** @throws RumeurError `FORBIDDEN` at a peer with the role `member`, `INVALID_STATE` at a temporary peer */
+  checkAdmin(): void {
+    this.#keyring.checkAdmin();
   }
 
   /**
-   * Evicts a peer's public key from the cluster.
-   * @param peer the id, name, url or fingerprint that the caller gave
-   * @param row the peer's row in `getPeers`, if it has one
+   * In permissive mode, a peer may have no key, so banning its id is enough.
+   * @throws RumeurError `NOT_FOUND` if authentication is required
    */
-  async evict(peer: string, row: PeerInfo | undefined): Promise<void> {
-    const { trustStore, config } = this.#keyring;
-    trustStore.checkAdmin();
-    const key = row?.fingerprint ?? peer;
-    if (key === trustStore.self)
-      throw new RumeurError('ARGUMENT_INVALID', `${quote(peer)} has the same public key as this peer`, {
-        hint: 'run the eviction on another peer',
-      });
-    if (trustStore.state.isMember(key) || (row?.temporary && row.fingerprint))
-      return this.#keyring.declare(trustStore.state.buildEviction(key));
-    // In permissive mode, a peer may have no public key, so evicting its id is enough. When authentication is
-    // required, the peer's public key must also be evicted.
-    if (allowsUnauthenticated(config) && row?.id) return;
-    throw new RumeurError('NOT_FOUND', `the public key of peer ${quote(peer)} is unknown`, {
+  checkKeyIsOptional(name: string): void {
+    if (allowsUnauthenticated(this.#keyring.config)) return;
+    throw new RumeurError('NOT_FOUND', `the public key of peer ${quote(name)} is unknown`, {
       hint: 'specify the peer by its fingerprint, which getPeers shows',
     });
+  }
+
+  /** Evicts a key from the cluster. Its records stay valid as far as this peer has them. */
+  async evict(key: string): Promise<void> {
+    const { state } = this.#keyring.trustStore;
+    if (!state.isEvicted(key)) await this.#keyring.declare(state.buildEviction(key));
   }
 }
 

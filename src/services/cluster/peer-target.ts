@@ -5,8 +5,15 @@ import { parsePeerUrl } from '../../model/base/addresses.js';
 import type { PeerInfo } from '../../contract/schemas/status.js';
 import { quote } from '../../contract/did-you-mean.js';
 
+interface MemberName {
+  readonly id: PeerId;
+  readonly name: string;
+  readonly isEvicted: boolean;
+}
+
 /**
  * Resolves the id, name, url or fingerprint of a peer, as `getPeers` shows them.
+ * @param members the member table, which also has the evicted peers and those without a known address
  * @returns the peer id. If the peer has never been connected, its id is unknown, and the result is its
  *   canonical url or its fingerprint.
  * @throws RumeurError `ARGUMENT_INVALID` for malformed input or an ambiguous name; `NOT_FOUND` for an unknown
@@ -16,18 +23,17 @@ export function resolvePeerTarget(
   given: string,
   self: { readonly id: PeerId; readonly name: string; readonly url: string },
   peers: readonly PeerInfo[],
+  members: readonly MemberName[] = [],
 ): string {
   if (isId(given)) return given;
   const holder = peers.find(({ fingerprint }) => fingerprint === given);
   if (holder) return getPeerTarget(holder);
   const sameName = peers.filter(({ name }) => name === given);
-  if (sameName.length > 1) {
-    throw new RumeurError('ARGUMENT_INVALID', `several peers are called ${quote(given)}`, {
-      hint: `specify one by its id: ${sameName.map(getPeerTarget).join(', ')}`,
-    });
-  }
+  checkUnique(given, sameName.map(getPeerTarget));
   if (sameName[0]) return getPeerTarget(sameName[0]);
   if (given === self.name) return self.id;
+  const member = findMember(given, members);
+  if (member) return member;
   if (PEER_NAME.test(given)) {
     const hint = 'getPeers lists the known peers';
     throw new RumeurError('NOT_FOUND', `no peer is known as ${quote(given)}`, { hint });
@@ -37,6 +43,21 @@ export function resolvePeerTarget(
   if (!exactMatch && isSameAddress(url, self.url)) return self.id;
   const match = exactMatch ?? peers.find((peer) => peer.url !== null && isSameAddress(url, peer.url));
   return match ? getPeerTarget(match) : url;
+}
+
+/** Prefers a current member. Otherwise returns the evicted one whose record changed last. */
+function findMember(name: string, members: readonly MemberName[]): PeerId | undefined {
+  const named = members.filter((member) => member.name === name);
+  const current = named.filter(({ isEvicted }) => !isEvicted).map(({ id }) => id);
+  checkUnique(name, current);
+  return current[0] ?? named.at(-1)?.id;
+}
+
+function checkUnique(name: string, targets: readonly string[]): void {
+  if (targets.length <= 1) return;
+  throw new RumeurError('ARGUMENT_INVALID', `several peers are called ${quote(name)}`, {
+    hint: `specify one by its id: ${targets.join(', ')}`,
+  });
 }
 
 /**

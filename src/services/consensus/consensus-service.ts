@@ -89,27 +89,4 @@ export class ConsensusService {
       ),
     );
   }
-
-  /**
-   * Refuses to evict a voter from the cluster while the voter is still connected. When a voter's disk is
-   * wiped, the voter restarts as a new peer with the same name. An eviction by name could then remove the new
-   * peer by mistake.
-   * @throws RumeurError `INVALID_STATE` if the peer is a connected voter
-   */
-  checkEvictable(peer: string): void {
-    for (const [stored, { state }] of this.buckets) {
-      const bucket = toUserName(stored);
-      const voter = state.leadership.voters.find(({ id, linked }) => id === peer && linked);
-      if (voter)
-        throw new RumeurError(
-          'INVALID_STATE',
-          `cannot evict ${voter.name}, because it is a voter of '${bucket}' and is still connected`,
-          {
-            hint:
-              `first remove it from the voters with \`rumeur <config> voters ${bucket} <peer>...\`. ` +
-              'If this voter replaced a peer with the same name, evict the old peer by its id, which `rumeur <config> status` prints',
-          },
-        );
-    }
-  }
 }

@@ -56,6 +56,8 @@ export function buildNodeSummary(
     ];
     return [bucket, { ...infos[bucket], hash } as BucketSummary] as const;
   });
+  const { trustHash } = inspector;
+  const moving = all.filter(({ copy }) => copy !== 'serving');
   return {
     id: engine.peerId,
     cluster,
@@ -79,6 +81,8 @@ export function buildNodeSummary(
     },
     unreachable: listUnreachable(local),
     vectors: Object.fromEntries(all.map((bucket) => [bucket.name, [...bucket.vector.entries()]])),
+    ...(moving.length > 0 && { copies: Object.fromEntries(moving.map((one) => [one.name, one.copy])) }),
+    ...(trustHash !== undefined && { trustHash }),
     arrivals: traced.map((write) => {
       const arrival = provenance.findArrival(write.bucket, write);
       if (!arrival || arrival.from) return arrival ?? null;

@@ -1,0 +1,165 @@
+/**
+ * Ends the membership of another peer. `decommission` and `removePeer` with `evict` both identify the peer,
+ * take a survey and remove the peer here. `decommission` refuses when something could be lost. An eviction
+ * only warns, because a compromised peer must not be able to block it.
+ */
+import { quote } from '../../contract/did-you-mean.js';
+import type { LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.js';
+import type { PeerInfo } from '../../contract/schemas/status.js';
+import { RumeurError } from '../../model/base/errors.js';
+import { isId, type PeerId } from '../../model/base/ids.js';
+import { toUserName } from '../../model/placement/stored-names.js';
+import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Admissions } from './invite-and-evict.js';
+import { findLastCopies } from './last-copies.js';
+import { getPeerTarget } from './peer-target.js';
+import { formatPeerNames, isVoter, type NamedPeer, type Survey } from './survey.js';
+
+/** What the peer list, the member table and the trust store together know about one peer. */
+export interface RemovalTarget {
+  /** Absent for an admitted key whose peer has never announced itself. */
+  readonly id: PeerId | undefined;
+  readonly name: string;
+  /** The fingerprint of the key to evict. Absent if the key is unknown, or must stay valid. */
+  readonly key: string | undefined;
+  /** Absent if `getPeers` does not list the peer. */
+  readonly row: PeerInfo | undefined;
+}
+
+interface RemovalDependencies {
+  readonly engine: Engine;
+  /** Absent if security is off. */
+  readonly admissions: Admissions | undefined;
+  getPeers(): PeerInfo[];
+  survey(): Promise<Survey>;
+}
+
+export class PeerRemoval {
+  readonly #engine: Engine;
+  readonly #dependencies: RemovalDependencies;
+
+  constructor(dependencies: RemovalDependencies) {
+    this.#engine = dependencies.engine;
+    this.#dependencies = dependencies;
+  }
+
+  /**
+   * Finds a peer, and checks that this peer may remove it.
+   * @param resolved a result of `resolvePeerTarget`
+   * @throws RumeurError `FORBIDDEN`, `NOT_FOUND`
+   */
+  identify(resolved: string): RemovalTarget {
+    const { inspector } = this.#engine;
+    const { admissions } = this.#dependencies;
+    admissions?.checkAdmin();
+    const row = this.#dependencies.getPeers().find((one) => getPeerTarget(one) === resolved);
+    const id = isId(resolved) ? (resolved as PeerId) : this.#findMember(resolved);
+    const key = row?.fingerprint ?? (id && admissions?.findKey(id));
+    const name = row?.name ?? (id && inspector.identifyPeer(id).name);
+    if (!name || (id ?? key) === undefined)
+      throw new RumeurError('NOT_FOUND', `no peer has ever connected as ${quote(resolved)}`, {
+        hint: 'getPeers lists the known peers. To forget an address, remove it without evicting',
+      });
+    if (key === undefined) {
+      // The key of a replaced member may have been lost with its disk, before any other peer learned it.
+      const { replacedMembers = [] } = inspector.replacedMembers();
+      if (!replacedMembers.some((member) => member.id === id)) admissions?.checkKeyIsOptional(name);
+      return { id, name, key, row };
+    }
+    return { id, name, key: this.isKeyShared(key, id) ? undefined : key, row };
+  }
+
+  /** The peer list has no id for a member that only dialled in, and is now disconnected. */
+  #findMember(keyOrUrl: string): PeerId | undefined {
+    const { admissions } = this.#dependencies;
+    return this.#engine.inspector
+      .listMemberRecords()
+      .findLast(({ id, url }) => url === keyOrUrl || admissions?.findKey(id) === keyOrUrl)?.id;
+  }
+
+  /** Whether a peer other than `owner` uses a key, as its successor or a copy of its data directory does. */
+  isKeyShared(key: string, owner: PeerId | undefined): boolean {
+    const { admissions } = this.#dependencies;
+    if (key === admissions?.ownKey && owner !== this.#engine.peerId) return true;
+    const rows = this.#dependencies.getPeers();
+    if (rows.some(({ id, fingerprint }) => fingerprint === key && id !== null && id !== owner)) return true;
+    return this.#engine.inspector.members().some(({ id }) => id !== owner && admissions?.findKey(id) === key);
+  }
+
+  /**
+   * Lists the members that may have records of the target's key that this peer lacks. An eviction keeps only
+   * the records that its signer has.
+   */
+  listUnsynced({ id, key }: RemovalTarget, { silent, diverging }: Survey): NamedPeer[] {
+    if (key === undefined || !this.#dependencies.admissions?.isAdmin(key)) return [];
+    return [...silent, ...diverging].filter((member) => member.id !== id);
+  }
+
+  isRemoved({ id, key }: RemovalTarget): boolean {
+    if (key !== undefined) return this.#dependencies.admissions?.isEvicted(key) === true;
+    return id !== undefined && this.#engine.inspector.isBanned(id);
+  }
+
+  /** Evicts the target's key, and bans its id in the whole cluster. It may be repeated. */
+  async remove({ id, key }: RemovalTarget): Promise<void> {
+    if (key !== undefined) await this.#dependencies.admissions?.evict(key);
+    if (id === undefined) return;
+    // A peer that never announced itself blocks no tombstone collection, so evicting its key is enough.
+    if (key !== undefined && !this.#engine.inspector.hasMemberRecord(id)) return;
+    await this.#engine.request({ kind: 'evict', target: id });
+  }
+
+  /**
+   * Removes a peer whatever is lost with it, and returns a warning about that.
+   * @param given what the caller has called the peer
+   * @throws RumeurError `FORBIDDEN`, `NOT_FOUND`, `ARGUMENT_INVALID`; `INVALID_STATE` for a running voter
+   */
+  async evict(resolved: string, given: string): Promise<LastCopyWarning | null> {
+    const found = this.identify(resolved);
+    // The key of a listed peer may be stolen, so it is evicted even if other peers use it.
+    const target = { ...found, key: found.row?.fingerprint ?? found.key };
+    if (target.key !== undefined && target.key === this.#dependencies.admissions?.ownKey)
+      throw new RumeurError('ARGUMENT_INVALID', `${quote(given)} has the same public key as this peer`, {
+        hint: 'run the eviction on another peer',
+      });
+    const survey = await this.#dependencies.survey();
+    // A fingerprint cannot select the wrong peer, and a thief must not block the eviction by staying a voter.
+    if (given !== target.key) checkNoRunningVoter(target, survey);
+    const warning = this.#describeLoss(target, survey);
+    await this.remove(target);
+    return warning;
+  }
+
+  #describeLoss(target: RemovalTarget, survey: Survey): LastCopyWarning | null {
+    const { id, name } = target;
+    const lastCopies = id === undefined ? null : findLastCopies(this.#engine.placement, id, name);
+    const unsynced = this.listUnsynced(target, survey);
+    if (unsynced.length === 0) return lastCopies;
+    const warning =
+      `this peer is not in sync with ${formatPeerNames(unsynced)}. ` +
+      `Any tokens, admissions, evictions and bucket changes by ${name} that this peer has not received are now void`;
+    if (!lastCopies) return { buckets: [], warning };
+    return { buckets: lastCopies.buckets, warning: `${lastCopies.warning}. Also, ${warning}` };
+  }
+}
+
+/**
+ * When a voter's disk is wiped, the voter restarts as a new peer with the same name. An eviction by name
+ * could then remove the new peer by mistake.
+ */
+function checkNoRunningVoter({ id, name }: RemovalTarget, survey: Survey): void {
+  if (id === undefined || !survey.hasResponded(id)) return;
+  for (const [stored, leadership] of survey.listLeaderBuckets()) {
+    if (!isVoter(leadership, id)) continue;
+    const bucket = toUserName(stored);
+    throw new RumeurError(
+      'INVALID_STATE',
+      `cannot evict ${name}, because it is a voter of '${bucket}' and is still connected`,
+      {
+        hint:
+          `first remove it from the voters with \`rumeur <config> voters ${bucket} <peer>...\`, or pass its fingerprint if its key was stolen. ` +
+          'If this voter replaced a peer with the same name, evict the old peer by its id, which `rumeur <config> status` prints',
+      },
+    );
+  }
+}

@@ -1,0 +1,14 @@
+import { pickOptions } from '../../contract/shared-options.js';
+import { definePeerOperation } from '../placement/peer-operation.js';
+
+/** Returns the `Leadership` of a bucket after a round trip to its leader, so the voters are current. */
+export const READ_VOTERS = definePeerOperation({
+  name: 'readVoters',
+  options: pickOptions('bucket', 'timeoutMs'),
+  access: 'read',
+  handler: async ({ service }, _args, { bucket, timeoutMs }) => {
+    const group = service.consensus.bucket(bucket);
+    await group.propose({ do: 'read', keys: [] }, timeoutMs);
+    return { value: await group.whenReadable(() => group.state.leadership, timeoutMs) };
+  },
+});

@@ -1,0 +1,94 @@
+/** The reasons to refuse a decommission. A check changes nothing, so the dry run makes all of them. */
+import { RumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
+import type { Engine } from '../../runtime/replica-engine-interface.js';
+import { formatPeerNames, leavesMajority, type NamedPeer, type Survey } from '../cluster/survey.js';
+
+const SILENT_HINT =
+  'start or connect these peers, or run the command at a peer that reaches them. Remove one that is permanently lost with `removePeer <peer> --evict`';
+
+export const isShard = (stored: BucketName): boolean => parseStoredName(stored).shard !== undefined;
+
+/** In a minority, this peer cannot tell a dead peer from one that runs behind a partition. */
+export function checkMajority({ responsive, silent }: Survey, target: NamedPeer): void {
+  const absent = silent.filter(({ id }) => id !== target.id);
+  if (absent.length === 0 || leavesMajority(responsive.length + absent.length, absent.length)) return;
+  throw new RumeurError(
+    'INVALID_STATE',
+    `a majority of the remaining members must confirm that ${target.name} is down, but this peer cannot reach ${formatPeerNames(absent)}`,
+    { hint: SILENT_HINT },
+  );
+}
+
+/** @param unsynced the members that may have records of the target that this peer lacks */
+export function checkRecordsKnown(survey: Survey, target: NamedPeer, unsynced: readonly NamedPeer[]): void {
+  if (unsynced.length === 0) return;
+  const isInTransit = unsynced.every(({ id }) => survey.hasResponded(id));
+  throw new RumeurError(
+    isInTransit ? 'CATCHING_UP' : 'INVALID_STATE',
+    `${target.name} may have signed tokens, admissions or bucket changes that reached only ${formatPeerNames(unsynced)}`,
+    { hint: SILENT_HINT },
+  );
+}
+
+/** Another running member must serve each bucket of which an unreachable peer has a complete copy. */
+export function checkCopiesOfDeadPeer(
+  { placement, inspector }: Engine,
+  survey: Survey,
+  target: NamedPeer,
+): void {
+  for (const stored of inspector.listAnnouncedBuckets(target.id)) {
+    if (placement.catalog.isDeleted(parseStoredName(stored))) continue;
+    const copy = placement.listCopies(stored).find(({ peer }) => peer === target.id);
+    if (!copy || copy.state === 'joining') continue;
+    if (survey.listServing(stored).length === 0) throw createLastCopyError(target, stored);
+  }
+}
+
+/** A neighbour must serve each unsharded bucket of this peer, because the handover needs a link. */
+export function checkOwnCopies(engine: Engine, survey: Survey, self: NamedPeer): void {
+  for (const { name: stored, vector } of engine.buckets()) {
+    if (isShard(stored)) continue;
+    // A peer with the role `member` does not replicate its config buckets. Nothing is lost with an empty one.
+    if (vector.size === 0 && !engine.placement.mayPeerHold(self.id, stored)) continue;
+    const sharing = engine.placement.listCopies(stored).map(({ peer }) => peer);
+    const others = survey.listServing(stored).filter(({ id }) => id !== self.id && sharing.includes(id));
+    if (!others.some(({ id }) => survey.isLinked(self.id, id))) throw createLastCopyError(self, stored);
+  }
+}
+
+/** A shard moves only while all its new holders run, and any candidate can become one. */
+export function checkShardCanMove(
+  { placement }: Engine,
+  survey: Survey,
+  self: NamedPeer,
+  stored: BucketName,
+): void {
+  const definition = placement.catalog.findOwner(stored);
+  if (!definition) return;
+  const candidates = placement.listShardCandidates(definition).map(({ peer }) => peer);
+  if (candidates.every((peer) => peer === self.id)) throw createLastCopyError(self, stored);
+  const absent = survey.silent.filter(({ id }) => candidates.includes(id));
+  if (absent.length === 0) return;
+  throw new RumeurError(
+    'INVALID_STATE',
+    `the shards of bucket '${definition.name}' cannot move, because this peer cannot reach ${formatPeerNames(absent)}`,
+    { hint: 'first start or decommission these peers' },
+  );
+}
+
+/** Without an admin, no peer could ever invite, evict, create a token or change a bucket again. */
+export function checkOtherAdmin({ placement }: Engine, { responsive }: Survey, self: NamedPeer): void {
+  if (!responsive.some(({ id }) => id !== self.id && placement.getRole(id) === 'member')) return;
+  if (placement.getRole(self.id) !== 'admin') return;
+  if (responsive.some(({ id }) => id !== self.id && placement.getRole(id) === 'admin')) return;
+  throw new RumeurError('INVALID_STATE', `${self.name} is the last running admin of the cluster`, {
+    hint: 'first start or invite another permanent peer with the role "admin"',
+  });
+}
+
+const createLastCopyError = ({ name }: NamedPeer, stored: BucketName): RumeurError =>
+  new RumeurError('INVALID_STATE', `${name} may have the last copy of bucket '${toUserName(stored)}'`, {
+    hint: 'first connect another permanent peer that stores this bucket on disk. `bucket update --on` assigns it to more peers. To give up the data, use `removePeer <peer> --evict`',
+  });

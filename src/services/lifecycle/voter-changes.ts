@@ -1,0 +1,109 @@
+/** Plans the replacement of a peer as a voter, in all leader buckets of the cluster. */
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import type { Leadership } from '../../model/consensus/leadership.js';
+import { toUserName } from '../../model/placement/stored-names.js';
+import { formatPeerNames, isVoter, leavesMajority, type NamedPeer, type Survey } from '../cluster/survey.js';
+import { READ_VOTERS } from '../consensus/read-voters.js';
+import type { Caller } from '../define-operation.js';
+import { findOperation } from '../dispatcher.js';
+import { callHolder } from '../placement/peer-operation.js';
+import { type DecommissionStep, MAX_STEP_WAIT_MS } from './decommission-step.js';
+
+interface VoterChangeContext {
+  readonly caller: Caller;
+  readonly survey: Survey;
+  readonly target: NamedPeer;
+}
+
+/**
+ * Returns one step for each bucket in which the target votes. It changes nothing.
+ * @throws RumeurError `INVALID_STATE` if one of the changes cannot succeed
+ */
+export async function planVoterChanges(context: VoterChangeContext): Promise<DecommissionStep[]> {
+  const { survey, target } = context;
+  // A running peer also stays until each of its other buckets has a leader. The election may need its vote,
+  // and a quorum recovery may need its copy.
+  const affected = [...survey.listLeaderBuckets()]
+    .filter(([, { voters }]) => voters.length > 0)
+    .filter(([stored, report]) => isVoter(report, target.id) || survey.getCopyState(target.id, stored));
+  for (const [stored, report] of affected) checkQuorum(survey, stored, report);
+  const steps = await Promise.all(affected.map(([stored]) => planChange(context, stored)));
+  return steps.flat();
+}
+
+function checkQuorum(survey: Survey, stored: BucketName, report: Leadership): void {
+  const absent = survey.listAbsentVoters(stored, report);
+  if (leavesMajority(report.voters.length, absent.length)) return;
+  const bucket = toUserName(stored);
+  throw new RumeurError(
+    'INVALID_STATE',
+    `bucket '${bucket}' has no quorum without ${formatPeerNames(absent)}`,
+    {
+      hint: `start the missing voters. If they are permanently lost, first run \`rumeur <config> voters ${bucket} --recover-quorum\``,
+    },
+  );
+}
+
+async function planChange(context: VoterChangeContext, stored: BucketName): Promise<DecommissionStep[]> {
+  const { caller, target } = context;
+  const bucket = toUserName(stored);
+  const leadership = await readVoters(context, stored);
+  if (!isVoter(leadership, target.id)) return [];
+  if (leadership.nextVoters)
+    throw new RumeurError('CONFIG_CHANGE_IN_PROGRESS', `the voters of '${bucket}' are changing`);
+  const voters = chooseVoters(context, stored, leadership);
+  const ids = voters.map(({ id }) => id);
+  return [
+    {
+      description: `change the voters of '${bucket}' to ${formatPeerNames(voters)}`,
+      run: async () => caller.router.run(findOperation('setVoters'), caller, [ids], { bucket: stored }),
+    },
+  ];
+}
+
+async function readVoters({ caller, survey }: VoterChangeContext, stored: BucketName): Promise<Leadership> {
+  try {
+    const { value } = await callHolder(READ_VOTERS, caller, [], {
+      bucket: stored,
+      timeoutMs: MAX_STEP_WAIT_MS,
+    });
+    return value as Leadership;
+  } catch (thrown) {
+    if (toRumeurError(thrown).code !== 'BUCKET_UNAVAILABLE') throw thrown;
+    throw new RumeurError(
+      'INVALID_STATE',
+      `this peer has no link to a holder of bucket '${toUserName(stored)}'`,
+      {
+        hint: `run the command at a holder, or link to one with addPeer: ${formatPeerNames(survey.listServing(stored))}`,
+        cause: thrown,
+      },
+    );
+  }
+}
+
+/** Returns the new voters. If the leader has links to non-voters, the first by name replaces the target. */
+function chooseVoters(
+  { caller, survey, target }: VoterChangeContext,
+  stored: BucketName,
+  leadership: Leadership,
+): NamedPeer[] {
+  const { leader } = leadership;
+  const bucket = toUserName(stored);
+  const assigned = caller.service.placement.engine.placement.listAssigned(stored);
+  const spares = survey
+    .listServing(stored)
+    .filter(({ id }) => assigned.includes(id) && !isVoter(leadership, id))
+    .filter(({ id }) => !leader || survey.isLinked(id, leader.id))
+    .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
+  const voters = [...leadership.voters.filter(({ id }) => id !== target.id), ...spares.slice(0, 1)];
+  if (voters.length === 0)
+    throw new RumeurError('INVALID_STATE', `${target.name} is the last voter of bucket '${bucket}'`, {
+      hint: 'first connect another permanent peer that stores this bucket on disk',
+    });
+  const absent = survey.listAbsentVoters(stored, leadership).filter(({ id }) => id !== target.id);
+  if (leavesMajority(voters.length, absent.length)) return voters;
+  throw new RumeurError('INVALID_STATE', `bucket '${bucket}' would have no quorum without ${target.name}`, {
+    hint: `first start or decommission the missing voters: ${formatPeerNames(absent)}`,
+  });
+}
