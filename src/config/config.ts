@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { isSameAddress } from '../model/base/address-checks.js';
 import { parsePeerUrl } from '../model/base/addresses.js';
-import { SYSTEM_BUCKETS } from '../model/base/ids.js';
+import { DEFAULT_BUCKET, SYSTEM_BUCKETS } from '../model/base/ids.js';
 import { parseDnsEntry } from './dns-peers.js';
 import { EnvironmentOverrides } from './environment.js';
 import { configError, toProblems, formatValue, type ConfigProblem } from './config-errors.js';
@@ -119,6 +119,12 @@ function findLeaderProblems({
       problems.push({
         path: ['buckets', name, 'shards'],
         text: `found ${shards}, but a leader bucket cannot be sharded`,
+      });
+    // Every peer declares `default` as unsharded unless its config says otherwise, so the two would conflict.
+    if (shards !== undefined && name === DEFAULT_BUCKET)
+      problems.push({
+        path: ['buckets', name, 'shards'],
+        text: `found ${shards}, but the bucket "default" cannot be sharded; use a bucket with another name`,
       });
     if (replicas !== undefined && shards === undefined)
       problems.push({

@@ -82,7 +82,7 @@ const bucket = section(
     shards: integerField(
       1,
       MAX_SHARDS,
-      'The number of shards over which the keys are spread. It cannot be changed later. Leader buckets cannot be sharded. Default: not sharded.',
+      'The number of shards over which the keys are spread. It cannot be changed later. Leader buckets and `default` cannot be sharded. Default: not sharded.',
     ).optional(),
     replicas: integerField(
       1,

@@ -1,6 +1,6 @@
 /** Relates the buckets of a config file to the catalog. See "Config files" in docs/internals/placement.md. */
 import type { PolicyName } from '../policies/policy.js';
-import type { ReadonlyCatalog } from './catalog.js';
+import type { PlacementView } from './placement-view.js';
 import { createBucketId, DEFAULT_REPLICAS } from './statements.js';
 import { type BucketRef, CONFIG_ID } from './stored-names.js';
 
@@ -27,20 +27,25 @@ export const toConfigRef = (name: string, { policy, shards }: ConfigBucket): Buc
   id: shards === undefined ? CONFIG_ID : createBucketId('cfg', policy, shards),
 });
 
-/** Explains why the catalog overrides a config bucket. Returns `undefined` if they agree. */
+/** Explains why the cluster overrides a config bucket. Returns `undefined` if they agree. */
 export function describeConfigDifference(
-  catalog: ReadonlyCatalog,
+  placement: PlacementView,
   name: string,
   configured: ConfigBucket,
 ): string | undefined {
+  const { catalog } = placement;
   const ref = toConfigRef(name, configured);
   if (catalog.isDeleted(ref)) return `bucket '${name}' was deleted, so its entry in the config is ignored`;
   if (!needsDefinition(configured)) return undefined;
   const definition = catalog.get(ref) ?? catalog.find(name)[0];
-  const [actual, wanted] = [definition && formatSettings(definition), formatSettings(configured)];
-  return actual && actual !== wanted
-    ? `the cluster defines bucket '${name}' with ${actual}, and ignores ${wanted} in the config`
-    : undefined;
+  const wanted = formatSettings(configured);
+  if (!definition) {
+    if (!placement.contradictsPlainBucket(name)) return undefined;
+    return `bucket '${name}' already exists, and its policy and shards cannot change, so the cluster ignores ${wanted} in the config`;
+  }
+  const actual = formatSettings(definition);
+  if (actual === wanted) return undefined;
+  return `the cluster defines bucket '${name}' with ${actual}, and ignores ${wanted} in the config`;
 }
 
 const formatSettings = ({ policy, on = [], shards, replicas = DEFAULT_REPLICAS }: ConfigBucket): string =>

@@ -40,6 +40,8 @@ export interface PlacementView {
   findBuckets(name: string): readonly BucketRef[];
   /** Whether `name` is a bucket of the local config without a definition or a conflict. It is one lookup. */
   isPlain(name: string): boolean;
+  /** Whether the local config gives shards or another policy to a plain bucket that some peer holds. */
+  contradictsPlainBucket(name: string): boolean;
   /** Whether a stored bucket is sharded or has `on` selectors, so that some peers may not hold it. */
   isPlaced(stored: BucketName): boolean;
   /** Returns the state of this peer's copy, or `undefined` if it has none. */

@@ -103,7 +103,15 @@ function planUpdate(core: ReplicaCore, wall: number, change: Change<'update'>): 
   // No peer with the role `member` holds a plain config bucket, so it has no former holders.
   const formerOn =
     core.options.trustStore && core.placement.catalog.get(change) ? listFormer(current, on) : undefined;
-  const next = { ...current, revision: current.revision + 1, on, replicas, ...(formerOn && { formerOn }) };
+  const policy = choosePolicy(core, current);
+  const next = {
+    ...current,
+    revision: current.revision + 1,
+    policy,
+    on,
+    replicas,
+    ...(formerOn && { formerOn }),
+  };
   if (!change.recover) return next;
   const isLost = listStoredNames(current).some((stored) =>
     core.placement.listCopies(stored).every(({ state }) => state === 'joining'),
@@ -114,6 +122,15 @@ function planUpdate(core: ReplicaCore, wall: number, change: Change<'update'>): 
     });
   // The revision exceeds every epoch that an earlier statement can have used.
   return { ...next, initialHolder: pickInitialHolder(core, on), epoch: next.revision };
+}
+
+/**
+ * A partitioned peer may have defined a config bucket with a wrong policy. An update at a peer that has the
+ * data corrects that, because `default` cannot be deleted.
+ */
+function choosePolicy({ buckets }: ReplicaCore, current: BucketDefinition): BucketDefinition['policy'] {
+  const copy = current.id === CONFIG_ID ? buckets.get(current.name as BucketName) : undefined;
+  return copy && copy.vector.size > 0 ? copy.policy.name : current.policy;
 }
 
 /** Returns the selectors of all peers that may still have a copy. An empty list selects every peer. */

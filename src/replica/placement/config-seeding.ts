@@ -1,5 +1,10 @@
 import { TRUST_BUCKET } from '../../model/base/ids.js';
-import { needsDefinition, toConfigRef } from '../../model/placement/config-buckets.js';
+import {
+  type ConfigBucket,
+  describeConfigDifference,
+  needsDefinition,
+  toConfigRef,
+} from '../../model/placement/config-buckets.js';
 import { matchesSelectors } from '../../model/placement/selectors.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
 import type { BucketState } from '../core/bucket-state.js';
@@ -25,6 +30,8 @@ export class ConfigSeeding {
   readonly #state: PlacementState;
   /** The system bucket that carries the statements. */
   readonly #source: BucketState;
+  /** The config buckets that this process will not define, because they contradict an existing bucket. */
+  readonly #refused = new Set<string>();
   #startedAt: number | undefined;
   nextWakeAt = 0;
 
@@ -42,6 +49,7 @@ export class ConfigSeeding {
     const missing = [...configured].filter(
       ([name, bucket]) =>
         needsDefinition(bucket) &&
+        !this.#refused.has(name) &&
         catalog.find(name).length === 0 &&
         !catalog.isDeleted(toConfigRef(name, bucket)),
     );
@@ -55,13 +63,23 @@ export class ConfigSeeding {
       core.isRetiring;
     this.nextWakeAt = isDone ? Infinity : turn.now + (due.length > 0 ? CHECK_MS : IDLE_CHECK_MS);
     if (isDone || !this.#knowsCluster(turn)) return [];
-    return due.map(([name, { voters, ...bucket }]) =>
+    for (const [name, bucket] of due) this.#refuseContradiction(turn, name, bucket);
+    const accepted = due.filter(([name]) => !this.#refused.has(name));
+    return accepted.map(([name, { voters, ...bucket }]) =>
       createDefinition(core, turn.wall, {
         ...bucket,
         ...toConfigRef(name, bucket),
         voters: typeof voters === 'number' ? voters : undefined,
       }),
     );
+  }
+
+  /** A definition is permanent. One that contradicts an existing bucket would disable it at every peer. */
+  #refuseContradiction(turn: Turn, bucket: string, configured: ConfigBucket): void {
+    const message = describeConfigDifference(this.#state, bucket, configured);
+    if (message === undefined) return;
+    this.#refused.add(bucket);
+    turn.log('warn', 'bucket-config-ignored', message, { bucket });
   }
 
   /** A peer with the role `member` cannot define a bucket, so an admin does so for it. */

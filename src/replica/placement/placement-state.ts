@@ -16,7 +16,7 @@ import {
 import type { PeerRole } from '../../model/security/role.js';
 import { getAccess, type PeerIdentity } from '../../protocol/authenticated-peer-identity.js';
 import { isDown, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
-import { actsAsMember, type ReplicaCore } from '../core/shared-state.js';
+import { activeLinks, actsAsMember, type ReplicaCore } from '../core/shared-state.js';
 
 /** Derives the placement of each bucket from the catalog, the member records and the local copies. */
 export class PlacementState implements PlacementView {
@@ -58,6 +58,18 @@ export class PlacementState implements PlacementView {
       this.catalog.find(name).length === 0 &&
       this.#getCore().buckets.has(name as BucketName)
     );
+  }
+
+  contradictsPlainBucket(name: string): boolean {
+    const core = this.#getCore();
+    const stored = name as BucketName;
+    const configured = this.configured.get(name);
+    if (!configured) return false;
+    const remote = activeLinks(core)
+      .filter(({ identity }) => this.mayHold(identity, stored))
+      .flatMap(({ remoteBuckets }) => remoteBuckets.get(stored) ?? []);
+    if (configured.shards === undefined) return remote.some(({ policy }) => policy !== configured.policy);
+    return remote.length > 0 || core.buckets.has(stored) || this.listCopies(stored).length > 0;
   }
 
   isPlaced(stored: BucketName): boolean {

@@ -117,7 +117,7 @@ export class Placement implements Component {
       if (isNew(hint)) turn.log('warn', 'bucket-conflict', `${message}: ${hint}`, { bucket });
     }
     for (const [bucket, configured] of state.configured) {
-      const message = describeConfigDifference(state.catalog, bucket, configured);
+      const message = describeConfigDifference(state, bucket, configured);
       if (message && isNew(message)) turn.log('warn', 'bucket-config-ignored', message, { bucket });
     }
     this.#warnings = warnings;

@@ -5,7 +5,7 @@ import type { BucketDetails, BucketIdentity } from '../../contract/schemas/bucke
 import type { CreateBucketOptions, UpdateBucketOptions } from '../../contract/types/buckets.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET, isBucketName, isSystemBucket } from '../../model/base/ids.js';
-import { toQualifiedName, toStoredName, toUserName } from '../../model/placement/stored-names.js';
+import { CONFIG_ID, toQualifiedName, toStoredName, toUserName } from '../../model/placement/stored-names.js';
 import { getPolicy } from '../../model/policies/registry.js';
 import type { ConsensusBucket } from '../consensus/consensus-bucket.js';
 import type { Caller } from '../define-operation.js';
@@ -116,7 +116,7 @@ export async function deleteBucket(
 ): Promise<BucketIdentity> {
   const bucket = placement.resolve(given);
   const { name, id } = bucket;
-  if (name === DEFAULT_BUCKET)
+  if (name === DEFAULT_BUCKET && id === CONFIG_ID)
     throw new RumeurError('INVALID_STATE', 'the bucket `default` cannot be deleted');
   const copy = consensus.buckets.get(toStoredName(bucket));
   if (copy) await waitForDecisions(copy);

@@ -44,7 +44,7 @@ export function* findPlacementWarnings(
       hint: 'add a holder to "peers", or also place the bucket on the peers between the holders',
     };
   if (definition) yield* findFormerHolderWarnings(placement, definition, uniqueName);
-  const difference = declared && describeConfigDifference(placement.catalog, name, declared);
+  const difference = declared && describeConfigDifference(placement, name, declared);
   if (difference !== undefined)
     yield {
       code: 'config-differs',

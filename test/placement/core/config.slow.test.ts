@@ -25,6 +25,7 @@ test.each([
   [{ buckets: { orders: { on: ['lyon'] } } }, 'shop=lyon'],
   [{ buckets: { orders: { replicas: 2 } } }, 'only with shards'],
   [{ buckets: { orders: { policy: 'leader', shards: 2 } } }, 'cannot be sharded'],
+  [{ buckets: { default: { shards: 4 } } }, '"default" cannot be sharded'],
 ])('rejects the config %j', (fields, message) => {
   expect(() => parseConfig({ port: 0, ...fields })).toThrow(message);
 });
