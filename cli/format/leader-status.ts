@@ -19,6 +19,7 @@ export function formatLeader({
   role,
   term,
   leader,
+  presumedLeader,
   voters,
   nextVoters,
   uncommitted,
@@ -26,7 +27,10 @@ export function formatLeader({
   transactions,
   warning,
 }: Leadership): string {
-  const leaderName = leader ? `${formatName(leader.name)} leads` : pc.red('no leader');
+  const withoutLeader = presumedLeader
+    ? `leader unknown, no link to ${formatName(presumedLeader.name)}, which was elected`
+    : pc.red('no leader');
+  const leaderName = leader ? `${formatName(leader.name)} leads` : withoutLeader;
   const linked = `${voters.filter((voter) => voter.linked).length} of ${voters.length} voters are linked`;
   const tolerance = failureTolerance < 0 ? pc.red('no quorum') : `${failureTolerance || 'no'} more may fail`;
   return [

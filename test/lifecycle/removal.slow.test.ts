@@ -123,3 +123,13 @@ test('the last admin cannot retire, but a peer with the role "member" can', asyn
   expect(await cluster.run(shop, 'decommission')).toMatchObject({ code: 0 });
   await waitForHolders(hq, 'catalogue', ['hq']);
 });
+
+test('a peer that has lost its last link is not in sync, even if it holds no bucket', async () => {
+  const hq = await cluster.open('hq', NO_DISCOVERY);
+  const shop = await cluster.invite('shop', hq, { ...NO_DISCOVERY, labels: { name: 'shop' } });
+  await waitForHolders(hq, 'default', 2);
+  await hq.updateBucket('default', { on: ['name=shop'] });
+  await waitForHolders(hq, 'default', ['shop']);
+  await stop(shop, hq);
+  expect((await hq.status()).inSync).toBe(false);
+});

@@ -69,6 +69,7 @@ export const leadership = z.strictObject({
   role,
   term: count,
   leader: leader.nullable(),
+  presumedLeader: leader.exactOptional(),
   voters,
   failureTolerance: z.int().describe('how many more voters may fail; negative without a quorum'),
   nextVoters: voters.exactOptional(),

@@ -46,6 +46,11 @@ export interface Leadership {
   readonly term: number;
   /** The current leader. `null` unless this peer is the leader or is currently in contact with the leader. */
   readonly leader: LeaderInfo | null;
+  /**
+   * Present only at a non-voter without a link to the last elected leader, while no failure is known. This peer
+   * cannot tell whether that leader is still in office, so `leader` is `null`.
+   */
+  readonly presumedLeader?: LeaderInfo;
   /** Empty until the bucket is bootstrapped. */
   readonly voters: readonly VoterInfo[];
   /**

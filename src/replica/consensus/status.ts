@@ -46,9 +46,7 @@ export function buildLeadership(
   return {
     role,
     term: Math.max(log.hardState.term, leaderRecord?.term ?? 0),
-    leader: leaderRecord
-      ? { id: leaderRecord.peer, name: leaderRecord.name, url: peers.findUrl(leaderRecord.peer) }
-      : null,
+    ...describeLeader(context, leaderRecord),
     voters,
     failureTolerance: countFailureTolerance(voterSets),
     ...(nextVoters ? { nextVoters } : {}),
@@ -57,6 +55,17 @@ export function buildLeadership(
     uncommitted: log.lastIndex - log.commitIndex,
     ...(warning === undefined ? {} : { warning }),
   };
+}
+
+function describeLeader(
+  { core, peers }: GroupContext,
+  record: LeaderRecord | undefined,
+): Pick<Leadership, 'leader' | 'presumedLeader'> {
+  if (!record) return { leader: null };
+  const leader = { id: record.peer, name: record.name, url: peers.findUrl(record.peer) };
+  if (record.peer === core.self.peer || peers.findLink(record.peer)) return { leader };
+  // A leader that steps down notifies only its neighbours.
+  return { leader: null, presumedLeader: leader };
 }
 
 function describeVacancies({ log: { voters }, options }: GroupContext): string | undefined {
@@ -70,7 +79,8 @@ function describeVacancies({ log: { voters }, options }: GroupContext): string |
  * exercise.
  */
 export function createNotLeaderError(bucket: string, leadership: Leadership): RumeurError {
-  const { role, term, leader } = leadership;
+  const { role, term } = leadership;
+  const leader = leadership.leader ?? leadership.presumedLeader;
   const details = {
     currentRole: role,
     term,
@@ -81,7 +91,7 @@ export function createNotLeaderError(bucket: string, leadership: Leadership): Ru
 }
 
 function buildHint(bucket: string, leadership: Leadership): string {
-  const { leader } = leadership;
+  const leader = leadership.leader ?? leadership.presumedLeader;
   if (leader) return `ask ${leader.name}${leader.url === null ? '' : ` at ${leader.url}`}`;
   return explainMissingLeader(bucket, leadership);
 }

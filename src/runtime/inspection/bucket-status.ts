@@ -32,10 +32,7 @@ export function buildBucketStatuses(
   members: MemberTable,
   view: StoreView | undefined,
 ): Record<string, BucketStatus> {
-  const knowsOthers = [...core.addresses.active()].some(
-    ({ record: { id, temporary } }) => !temporary && !(id && members.isBanned(id)),
-  );
-  const isDisconnected = hasStopped || (knowsOthers && links.every(({ hello }) => hello?.temporary));
+  const isDisconnected = hasStopped || isCutOff(core, links);
   return Object.fromEntries(
     listUserBuckets(core).map((bucket) => {
       // A peer with the role `member` replicates only the buckets that have a definition.
@@ -60,6 +57,16 @@ export function buildBucketStatuses(
         },
       ];
     }),
+  );
+}
+
+/** Whether this peer knows of other permanent peers, but has no link to any of them. */
+export function isCutOff({ addresses, members, self }: ReplicaCore, links: readonly Link[]): boolean {
+  if (links.some(({ hello }) => !hello?.temporary)) return false;
+  // A member has no address here if it only dialled in, or has left DNS.
+  if (members.listActive().some(({ peer }) => peer !== self.peer)) return true;
+  return [...addresses.active()].some(
+    ({ record: { id, temporary } }) => !temporary && !(id && members.isBanned(id)),
   );
 }
 

@@ -36,6 +36,7 @@ import {
   buildBucketStatuses,
   findDeferredUntil,
   isCopyIsolated,
+  isCutOff,
   listUserBuckets,
 } from './bucket-status.js';
 import { type CatchUpProgress, CatchUpTracker } from './catch-up-progress.js';
@@ -431,11 +432,14 @@ export class ReplicaInspector {
       !describeRefusedBuckets(link).refused &&
       (!catalog || link.identity !== undefined || isInSync(core, catalog, link)) &&
       (!trust || !link.identity || isInSync(core, trust, link));
+    // A peer that holds no replicated bucket still replicates the catalog.
+    const isReplicating = !hasStopped && !isCutOff(core, links);
     const deferredUntil = findDeferredUntil(core);
     return {
       buckets,
       peers: listPeerLags(core, links, replica),
-      inSync: Object.values(buckets).every((bucket) => bucket.inSync) && links.every(isLinkInSync),
+      inSync:
+        isReplicating && Object.values(buckets).every((bucket) => bucket.inSync) && links.every(isLinkInSync),
       ...listReplacedMembers(core, links),
       ...describeOverlay(core, links, replica),
       ...describeGeneration(core),

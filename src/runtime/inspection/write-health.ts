@@ -33,7 +33,15 @@ export function findWriteError(
   const error = storeError ?? clockError ?? findMemoryError(core.memory);
   if (error) return { code: error.code, message: error.message, ...(error.hint && { hint: error.hint }) };
   if (!leadership) return undefined;
-  const { leader, role, failureTolerance } = leadership;
+  const { leader, presumedLeader, role, failureTolerance } = leadership;
+  // With discovery, a write dials the leader. The voters report whether it is still in office.
+  if (presumedLeader && core.options.discovery) return undefined;
+  if (presumedLeader)
+    return {
+      code: 'NOT_LEADER',
+      message: `this peer has no link to the leader of bucket '${toUserName(bucket)}'`,
+      hint: `discovery is off: add the voters to "peers", or send writes to ${presumedLeader.name}`,
+    };
   // If this peer is the leader but has lost its quorum, report that the bucket has no leader. Such a leader
   // keeps its role for two election timeouts, but cannot commit anything.
   if (leader && (role !== 'leader' || failureTolerance >= 0)) return undefined;

@@ -48,8 +48,11 @@ export class PeerReporter {
     const leaders = new Map<string, ReportedLeader>();
     for (const [stored, { state }] of this.#consensus.buckets) {
       if (!mayUse(stored)) continue;
-      const { leader, term } = state.leadership;
-      leaders.set(toDisplayName(this.#engine.placement, stored), { id: leader?.id ?? null, term });
+      const { leader, presumedLeader, term } = state.leadership;
+      leaders.set(toDisplayName(this.#engine.placement, stored), {
+        id: (leader ?? presumedLeader)?.id ?? null,
+        term,
+      });
     }
     const lockBucket = this.#consensus.findDefaultName();
     return {

@@ -1,6 +1,7 @@
 import { beforeEach, expect, test } from '@jest/globals';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { Leadership } from '../../../src/model/consensus/leadership.js';
+import { findWriteError } from '../../../src/runtime/inspection/write-health.js';
 import { getRaftGroup, LeaderCluster } from './cluster.js';
 
 let cluster: LeaderCluster;
@@ -16,6 +17,8 @@ beforeEach(() => {
 });
 
 const view = (peer: SimPeer): Leadership => getRaftGroup(peer).leadership;
+const getNamedLeader = (peer: SimPeer): string | undefined =>
+  (view(peer).leader ?? view(peer).presumedLeader)?.id;
 
 test('every peer reports how many more voters may fail', () => {
   expect([leader, second, observer].map((peer) => view(peer).failureTolerance)).toEqual([1, 1, 1]);
@@ -55,7 +58,7 @@ test('a non-voter does not report the stored leader after a restart', () => {
   expect(view(observer).leader).toBeNull();
 });
 
-test('a non-voter in a large cluster reports the leader without a link to it', () => {
+test('a non-voter in a large cluster only presumes the leader without a link to it', () => {
   cluster = new LeaderCluster(1);
   const peers = Array.from({ length: 20 }, () =>
     cluster.add([0], { settings: { fullMeshMaxPeers: 6, activeViewSize: 4 } }),
@@ -63,27 +66,33 @@ test('a non-voter in a large cluster reports the leader without a link to it', (
   cluster.within(30_000);
   const [voter, ...others] = peers as [SimPeer, ...SimPeer[]];
   expect(others.some((peer) => view(peer).voters[0]?.linked === false)).toBe(true);
-  for (const peer of others)
-    expect(view(peer)).toMatchObject({ leader: { id: voter.replica.peerId }, failureTolerance: 0 });
+  for (const peer of others) {
+    expect(getNamedLeader(peer)).toBe(voter.replica.peerId);
+    expect(view(peer).leader !== null).toBe(view(peer).voters[0]?.linked);
+    expect(view(peer).failureTolerance).toBe(0);
+  }
   voter.crash();
-  expect(cluster.within(30_000, () => others.every((peer) => view(peer).leader === null))).toBe(true);
+  expect(cluster.within(30_000, () => others.every((peer) => getNamedLeader(peer) === undefined))).toBe(true);
 });
 
-test('without discovery, a non-voter reports a leader whose address is not among its seeds', () => {
+test('without discovery, a non-voter only presumes a leader whose address is not among its seeds', () => {
   cluster = new LeaderCluster(1);
   const voter = cluster.add([0], { discovery: false });
   const neighbour = cluster.add([0], { discovery: false, peers: [voter.url] });
   const distant = cluster.add(undefined, { discovery: false, peers: [neighbour.url] }, false);
   cluster.within(5_000);
   expect(view(distant)).toMatchObject({
-    leader: { id: voter.replica.peerId },
+    leader: null,
+    presumedLeader: { id: voter.replica.peerId },
     voters: [{ linked: false, state: 'up' }],
   });
+  const conditions = { core: distant.replica.core, storeError: undefined, now: 0, wall: 0 };
+  expect(findWriteError(conditions, 'default', view(distant))?.message).toContain('no link to the leader');
   neighbour.leave();
   cluster.within(100);
-  expect(view(distant).leader).toBeNull();
+  expect(getNamedLeader(distant)).toBeUndefined();
   neighbour.start();
-  expect(cluster.within(5_000, () => view(distant).leader !== null)).toBe(true);
+  expect(cluster.within(5_000, () => getNamedLeader(distant) !== undefined)).toBe(true);
   voter.crash();
-  expect(cluster.within(30_000, () => view(distant).leader === null)).toBe(true);
+  expect(cluster.within(30_000, () => getNamedLeader(distant) === undefined)).toBe(true);
 });
