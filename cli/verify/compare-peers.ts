@@ -2,7 +2,7 @@ import type { BucketComparison, DifferentWrite, PeerInfo } from '../../src/contr
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
 import { pc } from '../format/colors.js';
-import { formatName } from '../output.js';
+import { formatName, printDiagnostic } from '../output.js';
 import type { CliSession } from '../session.js';
 import { type TableCell, formatTable } from '../format/table.js';
 import { TransferProgress } from '../import-export/progress.js';
@@ -16,7 +16,7 @@ const REDRAW_MS = 1000;
 const MAX_LISTED_KEYS = 20;
 
 /**
- * Compares the buckets that the peer holds, one at a time, so that progress can be shown.
+ * Compares the buckets one at a time, so that progress can be shown.
  * @throws RumeurError `PEER_UNREACHABLE` if no other holder is connected, and the errors of `verify` for
  *   a named peer
  */
@@ -38,8 +38,10 @@ export async function comparePeers(
         const { value } = await client.callWithin(timeoutMs, 'verify', options);
         comparisons.push(...(value as BucketComparison[]));
       } catch (error) {
-        // The list includes the buckets that only other peers hold.
-        if (buckets.length === 1 || toRumeurError(error).code !== 'BUCKET_UNAVAILABLE') throw error;
+        const { code, message } = toRumeurError(error);
+        if (buckets.length === 1 || code !== 'BUCKET_UNAVAILABLE') throw error;
+        // A comparison with one peer covers only the local copies.
+        if (peer === undefined) printDiagnostic(formatName(`warning: skipped ${bucket}: ${message}`));
       }
       progress.update(++done, done);
     }
@@ -116,7 +118,7 @@ function describeSkippedShards(comparisons: readonly BucketComparison[]): string
     ([bucket, shards]) => {
       const { size } = new Set(comparisons.filter((one) => one.bucket === bucket).map(({ shard }) => shard));
       return size < shards
-        ? `bucket ${bucket}: compared ${size} of ${shards} shards; run verify at the holders of the others`
+        ? `bucket ${bucket}: compared ${size} of ${shards} shards; the others have no second copy to compare with`
         : [];
     },
   );
@@ -125,7 +127,10 @@ function describeSkippedShards(comparisons: readonly BucketComparison[]): string
 const formatBucket = ({ bucket, shard }: BucketComparison): string =>
   shard === undefined ? bucket : `${bucket}, shard ${shard}`;
 
-const formatPeer = ({ url, name, peer }: BucketComparison): string => url ?? name ?? peer;
+function formatPeer({ url, name, peer, comparedAt }: BucketComparison): string {
+  const other = url ?? name ?? peer;
+  return comparedAt === undefined ? other : `${other} (from ${comparedAt})`;
+}
 
 const formatCount = (value: number | null): string => (value === null ? '-' : value.toLocaleString('en-US'));
 

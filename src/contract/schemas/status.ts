@@ -408,6 +408,8 @@ export const comparison = z.strictObject({
   /** Sharded buckets only: the compared shard, and the number of shards of the bucket. */
   shard: count.exactOptional(),
   shards: count.exactOptional(),
+  /** The name of the holder that has compared its copy with `peer`. Absent if this peer has done so. */
+  comparedAt: text.exactOptional(),
   /**
    * The outcome of the comparison.
    * - `equal`: both peers have seen the same writes and store the same data.

@@ -63,6 +63,10 @@ export class ClusterService {
     return this.#engine.peerId;
   }
 
+  get name(): string {
+    return this.#dependencies.name;
+  }
+
   getPeers(): PeerInfo[] {
     const { inspector } = this.#engine;
     const rows = inspector.peers();

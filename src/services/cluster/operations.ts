@@ -5,6 +5,7 @@ import { defineArgument, defineOption, flagOption, textOption } from '../../cont
 import { defineOperation, type Operation } from '../define-operation.js';
 import { PEER_ROLES } from '../../model/security/role.js';
 import { signedLabels } from '../../model/security/trust-statement-schemas.js';
+import { verifyBucket } from './verify-buckets.js';
 
 const ADDRESS = defineArgument({
   name: 'url',
@@ -97,11 +98,12 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'everything',
     http: { method: 'GET', path: '/verify' },
-    handler: async ({ service: { cluster, placement } }, _args, { peer, bucket }) => {
-      const comparisons = await cluster.verify(
-        peer,
-        bucket === undefined ? undefined : placement.resolve(bucket).stored,
-      );
+    handler: async (caller, _args, { peer, bucket }) => {
+      const { cluster, placement } = caller.service;
+      const shards = bucket === undefined ? undefined : placement.resolve(bucket).stored;
+      const comparisons = await (shards && peer === undefined
+        ? verifyBucket(caller, shards)
+        : cluster.verify(peer, shards));
       const names = new Map<string, object>();
       for (const { uniqueName, stored } of placement.list())
         for (const [shard, name] of stored.entries())

@@ -74,7 +74,7 @@ test('a peer that has restarted takes a new writer id before it holds a dropped 
   expect(a.logEvents.filter(({ event }) => event === 'writer-id-changed')).toMatchObject([{ level: 'info' }]);
 });
 
-test('verify compares each local shard with its other holder', async () => {
+test('verify compares the holders of every shard, and reports the shards that it cannot reach', async () => {
   const a = await peers.open('a');
   const [b, c] = [await peers.open('b', [a]), await peers.open('c', [a])];
   await a.createBucket('events', { shards: 6, replicas: 2 });
@@ -86,6 +86,11 @@ test('verify compares each local shard with its other holder', async () => {
   });
   await waitForHolders(a, 'events', 2);
   const comparisons = await a.verify({ bucket: 'events' });
-  expect(comparisons).toMatchObject(Array(4).fill({ bucket: 'events', shards: 6, result: 'equal' }));
-  expect(new Set(comparisons.map(({ shard }) => shard)).size).toBe(4);
+  expect(comparisons).toMatchObject(Array(6).fill({ bucket: 'events', shards: 6, result: 'equal' }));
+  expect(new Set(comparisons.map(({ shard }) => shard)).size).toBe(6);
+  expect(comparisons.filter(({ comparedAt }) => comparedAt !== undefined)).toHaveLength(2);
+
+  await Promise.all([b.close(), c.close()]);
+  const partial = await a.verify({ bucket: 'events' });
+  expect(partial.filter(({ reason }) => reason?.includes('reaches no complete copy'))).toHaveLength(2);
 }, 60_000);

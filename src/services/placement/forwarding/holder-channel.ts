@@ -6,6 +6,7 @@ import { type BucketName, isSystemBucket } from '../../../model/base/ids.js';
 import { isStoredName, toUserName } from '../../../model/placement/stored-names.js';
 import type { Engine } from '../../../runtime/replica-engine-interface.js';
 import { ALLOW_ALL } from '../../auth/allow-all.js';
+import { VERIFY_COPY } from '../../cluster/verify-buckets.js';
 import { READ_VOTERS } from '../../consensus/read-voters.js';
 import type { Caller, Operation } from '../../define-operation.js';
 import { findOperation, validateOptions } from '../../dispatcher.js';
@@ -23,6 +24,7 @@ const MAX_LINK_BACKLOG_BYTES = 32 * 2 ** 20;
 /** The operations that only peers call. */
 const PEER_OPERATIONS: readonly Operation[] = [
   READ_VOTERS,
+  VERIFY_COPY,
   COUNT_KEYS,
   FIND_CURSOR,
   PULL_FEED,

@@ -59,7 +59,7 @@ describe('formatComparisons', () => {
 
   test('says how many shards it has not compared', () => {
     const first = { ...EQUAL, shard: 0, shards: 2 };
-    expect(formatComparisons([first, first])).toContain('bucket default: compared 1 of 2 shards; run verify');
+    expect(formatComparisons([first, first])).toContain('bucket default: compared 1 of 2 shards; the others');
     expect(formatComparisons([first, { ...first, shard: 1 }])).toMatch(
       /default, shard 1 .*\n\nnothing differs/,
     );

@@ -1,0 +1,74 @@
+/** Runs `verify` for whole buckets. A holder compares each bucket or shard of which this peer has no copy. */
+import type { BucketComparison } from '../../contract/schemas/status.js';
+import { getBucket, pickOptions } from '../../contract/shared-options.js';
+import { toRumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import type { Caller } from '../define-operation.js';
+import { COUNT_KEYS } from '../placement/count-keys.js';
+import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
+import { toBucketComparison } from './comparison-report.js';
+
+export const VERIFY_COPY = definePeerOperation({
+  name: 'verifyCopy',
+  options: pickOptions('bucket'),
+  access: 'read',
+  handler: async ({ service: { cluster } }, _args, options) => {
+    const comparisons = await cluster.verify(undefined, [getBucket(options) as BucketName]);
+    return { value: comparisons.map((one) => ({ ...one, comparedAt: cluster.name })) };
+  },
+});
+
+/**
+ * Returns the comparisons of all shards, under their stored names. A shard without a reachable holder has
+ * the result `failed`.
+ * @throws RumeurError `BUCKET_UNAVAILABLE` if no shard has a reachable holder, `OVERLOADED`
+ */
+export async function verifyBucket(
+  caller: Caller,
+  shards: readonly BucketName[],
+): Promise<BucketComparison[]> {
+  const { cluster, placement } = caller.service;
+  const isLocal = (stored: BucketName): boolean =>
+    placement.engine.placement.getCopyState(stored) !== undefined;
+  // A peer with the role `member` may not call the holders of a bucket that is not placed on it.
+  const { relayLinks } = placement.engine.inspector;
+  if (!shards.every((stored) => relayLinks.maySelfUse(stored))) return cluster.verify(undefined, shards);
+  // The search for a holder can take seconds, so it runs for all shards at once.
+  const errors = await Promise.all(
+    shards.map(async (stored) => (isLocal(stored) ? undefined : probeHolder(caller, stored))),
+  );
+  if (errors[0] && !errors.includes(undefined)) throw errors[0];
+  const comparisons: BucketComparison[] = [];
+  for (const [index, stored] of shards.entries()) {
+    const error = errors[index];
+    if (error) comparisons.push(describeFailure(caller, stored, error));
+    else if (isLocal(stored)) comparisons.push(...(await cluster.verify(undefined, [stored])));
+    else comparisons.push(...(await verifyAtHolder(caller, stored)));
+  }
+  return comparisons;
+}
+
+/** Returns why no holder can be called, or `undefined` if one can. */
+async function probeHolder(caller: Caller, bucket: BucketName): Promise<Error | undefined> {
+  try {
+    await callHolder(COUNT_KEYS, caller, [], { bucket });
+    return undefined;
+  } catch (thrown) {
+    return toRumeurError(thrown);
+  }
+}
+
+async function verifyAtHolder(caller: Caller, bucket: BucketName): Promise<BucketComparison[]> {
+  const { value } = await callHolder(VERIFY_COPY, caller, [], { bucket });
+  return value as BucketComparison[];
+}
+
+function describeFailure({ service }: Caller, bucket: BucketName, error: Error): BucketComparison {
+  const { placement, inspector, peerId } = service.placement.engine;
+  const [peer = peerId] = placement.listAssigned(bucket);
+  const result = { peer, bucket, outcome: 'linkDown', report: undefined } as const;
+  return {
+    ...toBucketComparison(result, undefined, inspector.identifyPeer(peer), []),
+    reason: error.message,
+  };
+}
