@@ -48,13 +48,15 @@ export const command: CommandModule = {
       await show(value, formatRecoveryResult(String(bucket), value as QuorumRecoveryResult));
       return undefined;
     }
+    if (isRecovery) {
+      const { value } = await client.call('recoverQuorum', { bucket, dryRun: true });
+      await show(value, formatRecoveryPlan(String(bucket), value as QuorumRecoveryResult));
+      return EXIT.refused;
+    }
     const reply =
       peers.length > 0 ? client.call('setVoters', peers, { bucket }) : client.call('voters', { bucket });
     const leadership = (await reply).value as Leadership;
-    await show(
-      leadership,
-      isRecovery ? formatRecoveryPlan(String(bucket), leadership) : formatVoters(leadership),
-    );
-    return isRecovery ? EXIT.refused : undefined;
+    await show(leadership, formatVoters(leadership));
+    return undefined;
   },
 };

@@ -56,22 +56,15 @@ export function formatVoters(leadership: Leadership): string {
   return `${formatLeader(leadership)}\n${rows.length === 0 ? '' : `\n${formatTable(['voter', 'url', 'id', 'state'], rows)}`}`;
 }
 
-const formatLogState = ({
-  commitIndex,
-  uncommitted,
-  missing,
-}: Omit<QuorumRecoveryResult, 'complete'>): string => `\
+const formatLogState = ({ commitIndex, uncommitted, missing }: QuorumRecoveryResult): string => `\
   kept            all writes up to number ${commitIndex}, and ${uncommitted} later writes not known to be committed
   may be missing  later writes and locks acknowledged by ${formatNames(missing) || 'other voters'}
 `;
 
 /** Describes what a quorum recovery would keep and lose. */
-export function formatRecoveryPlan(bucket: string, leadership: Leadership): string {
-  const missing = leadership.voters.filter(({ linked }) => !linked).map(({ name }) => name);
-  if (2 * missing.length < leadership.voters.length && leadership.commitIndex > 0)
-    return `Nothing was done. A majority of the voters of ${bucket} is reachable: change the voters instead, which loses no writes.\n`;
+export function formatRecoveryPlan(bucket: string, plan: QuorumRecoveryResult): string {
   return `Nothing was done. With --accept-data-loss this peer becomes the only voter of ${bucket}:
-${formatLogState({ ...leadership, missing })}Do this at one peer only, and only if the other voters are permanently lost. If they are only partitioned, there will be two leaders.
+${formatLogState(plan)}Do this at one peer only, and only if the other voters are permanently lost. If they are only partitioned, there will be two leaders.
 `;
 }
 

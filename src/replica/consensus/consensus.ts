@@ -61,7 +61,8 @@ export class Consensus implements Component {
     },
     catchUp: (turn, input) =>
       this.#findRequestedGroup(turn, input)?.readBarrier.wait(turn, input.request, input.withinMs),
-    recoverQuorum: (turn, input) => this.#findRequestedGroup(turn, input)?.recoverQuorum(turn, input.request),
+    recoverQuorum: (turn, input) =>
+      this.#findRequestedGroup(turn, input)?.recoverQuorum(turn, input.request, input.isDryRun),
     flushed: (turn, { mark }) => this.#forEachGroup(({ context }) => context.log.onFlushed(turn, mark)),
     leave: (turn) =>
       this.#forEachGroup((group) => {

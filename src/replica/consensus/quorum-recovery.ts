@@ -29,12 +29,14 @@ export class QuorumRecovery {
   readonly dueAt: number;
   readonly #context: GroupContext;
   readonly request: number;
+  readonly #isDryRun: boolean;
   /** The name of a surviving voter whose log is more up to date. */
   #newerVoter: string | undefined;
 
-  constructor(context: GroupContext, { now }: Turn, request: number) {
+  constructor(context: GroupContext, { now }: Turn, request: number, isDryRun: boolean) {
     this.#context = context;
     this.request = request;
+    this.#isDryRun = isDryRun;
     this.dueAt = now + LISTEN_TIMEOUTS * context.options.electionTimeoutMs;
   }
 
@@ -66,6 +68,7 @@ export class QuorumRecovery {
       complete,
       missing,
     };
+    if (this.#isDryRun) return turn.reply(this.request, { kind: 'quorumRecovered', result });
     const entries = kept.map(({ key, value, meta }, i) => {
       const seq = base + 1 + i;
       return sealEntry({ key, value, meta, writerId, seq, stamp: toIndexStamp(seq, i === kept.length - 1) });

@@ -264,7 +264,7 @@ export class RaftGroup {
     this.queue.submitForwarded(turn, link, forward);
   }
 
-  recoverQuorum(turn: Turn, request: number): void {
+  recoverQuorum(turn: Turn, request: number, isDryRun = false): void {
     for (const { peer } of this.context.log.voters) this.#pinnedLinks.pin(turn, peer);
     if (this.#quorumRecovery)
       turn.reply(
@@ -274,7 +274,7 @@ export class RaftGroup {
           'a quorum recovery of this bucket is already in progress',
         ),
       );
-    else this.#quorumRecovery = new QuorumRecovery(this.context, turn, request);
+    else this.#quorumRecovery = new QuorumRecovery(this.context, turn, request, isDryRun);
   }
 
   /** Handles timeouts, role changes and queued requests. Runs at the end of each `Replica.handle` call. */

@@ -130,7 +130,12 @@ export type ReplicaInput =
       readonly withinMs: number;
     }
   /** Bootstraps a leader bucket again from the local data, after the loss of its quorum. */
-  | { readonly kind: 'recoverQuorum'; readonly request: number; readonly bucket: BucketName }
+  | {
+      readonly kind: 'recoverQuorum';
+      readonly request: number;
+      readonly bucket: BucketName;
+      readonly isDryRun?: boolean;
+    }
   /**
    * A flush has completed. `mark` is the value of `Effects.flushMark` in the flush request. All changes made
    * before that request are on disk.

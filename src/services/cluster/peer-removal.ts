@@ -57,7 +57,7 @@ export class PeerRemoval {
     const key = row?.fingerprint ?? (id && admissions?.findKey(id));
     const name = row?.name ?? (id && inspector.identifyPeer(id).name);
     if (!name || (id ?? key) === undefined)
-      throw new RumeurError('NOT_FOUND', `no peer has ever connected as ${quote(resolved)}`, {
+      throw new RumeurError('NOT_FOUND', `no peer has ever connected as '${resolved}'`, {
         hint: 'getPeers lists the known peers. To forget an address, remove it without evicting',
       });
     if (key === undefined) {

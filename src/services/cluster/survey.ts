@@ -77,13 +77,19 @@ export class Survey {
     return this.responsive.filter(({ id }) => this.getCopyState(id, stored) === 'serving');
   }
 
+  /** Returns what one holder reports about a leader bucket. */
+  getLeadership(peer: PeerId, stored: BucketName): Leadership | undefined {
+    if (!this.getCopyState(peer, stored)) return undefined;
+    return this.#responses.get(peer)?.status.buckets[stored]?.leadership;
+  }
+
   /** Returns the most recent report about each leader bucket that a responding peer holds, by stored name. */
   listLeaderBuckets(): Map<BucketName, Leadership> {
     const latest = new Map<BucketName, Leadership>();
     for (const { id, status } of this.#responses.values()) {
-      for (const [name, { leadership }] of Object.entries(status.buckets)) {
-        const stored = name as BucketName;
-        if (!leadership || !this.getCopyState(id as PeerId, stored)) continue;
+      for (const stored of Object.keys(status.buckets) as BucketName[]) {
+        const leadership = this.getLeadership(id as PeerId, stored);
+        if (!leadership) continue;
         const known = latest.get(stored);
         if (!known || isMoreRecent(leadership, known)) latest.set(stored, leadership);
       }

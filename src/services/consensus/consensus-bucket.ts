@@ -64,8 +64,8 @@ export class ConsensusBucket {
   }
 
   /** Makes this peer the only voter. @throws `INVALID_STATE` while a majority is reachable, `CATCHING_UP` */
-  async recoverQuorum(): Promise<QuorumRecoveryResult> {
-    return (await this.#engine.request({ kind: 'recoverQuorum', bucket: this.name })).result;
+  async recoverQuorum(isDryRun: boolean): Promise<QuorumRecoveryResult> {
+    return (await this.#engine.request({ kind: 'recoverQuorum', bucket: this.name, isDryRun })).result;
   }
 
   /**

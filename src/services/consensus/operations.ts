@@ -179,6 +179,7 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
         'confirms that the missing voters will never return, and that writes stored only on those voters may be lost',
         { destructive: true },
       ),
+      dryRun: flagOption('makes the same checks and returns the same result, but changes nothing'),
     },
     output: ({ reply, quorumRecovery }) => reply(quorumRecovery),
     access: 'admin',

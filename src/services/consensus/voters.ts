@@ -4,6 +4,7 @@ import type { Leadership, QuorumRecoveryResult } from '../../model/consensus/lea
 import { MAX_VOTERS } from '../../protocol/limits.js';
 import { PEER } from '../../contract/shared-arguments.js';
 import { parseList } from '../../contract/key-value-validation.js';
+import { checkQuorumIsLost } from '../cluster/recovery-checks.js';
 import type { Services } from '../services.js';
 import { quote } from '../../contract/did-you-mean.js';
 import { invalidArgument } from '../../contract/parameter-builders.js';
@@ -35,17 +36,26 @@ export async function setVoters(
   return group.whenReadable(() => group.state.leadership);
 }
 
+interface QuorumRecoveryOptions {
+  readonly bucket?: string | undefined;
+  readonly acceptDataLoss?: boolean;
+  readonly dryRun?: boolean;
+}
+
 /**
- * Makes this peer the only voter. As a safeguard, the caller must pass both `bucket` and `acceptDataLoss`.
+ * Makes this peer the only voter. As a safeguard, the caller must pass `bucket`, and `acceptDataLoss` unless
+ * it is a dry run.
  */
-export function recoverQuorum(
-  service: Services,
-  { bucket, acceptDataLoss }: { readonly bucket?: string | undefined; readonly acceptDataLoss?: boolean },
+export async function recoverQuorum(
+  { cluster, consensus, placement }: Services,
+  { bucket, acceptDataLoss = false, dryRun = false }: QuorumRecoveryOptions,
 ): Promise<QuorumRecoveryResult> {
-  if (bucket !== undefined && acceptDataLoss === true)
-    return service.consensus.bucket(service.placement.resolveOne(bucket)).recoverQuorum();
-  throw invalidArgument(
-    'quorum recovery may lose acknowledged writes',
-    'if a majority of the voters is permanently lost, confirm the recovery: set the "bucket" option, and set "acceptDataLoss" to true',
-  );
+  if (bucket === undefined || !(acceptDataLoss || dryRun))
+    throw invalidArgument(
+      'quorum recovery may lose acknowledged writes',
+      'if a majority of the voters is permanently lost, confirm the recovery: set the "bucket" option, and set "acceptDataLoss" to true',
+    );
+  const group = consensus.bucket(placement.resolveOne(bucket));
+  checkQuorumIsLost(await cluster.survey(), cluster.peerId, group.name);
+  return group.recoverQuorum(dryRun);
 }

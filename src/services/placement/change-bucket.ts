@@ -7,12 +7,12 @@ import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET, isBucketName, isSystemBucket } from '../../model/base/ids.js';
 import { CONFIG_ID, toQualifiedName, toStoredName, toUserName } from '../../model/placement/stored-names.js';
 import { getPolicy } from '../../model/policies/registry.js';
+import { checkCopiesAreLost } from '../cluster/recovery-checks.js';
 import type { ConsensusBucket } from '../consensus/consensus-bucket.js';
 import type { Caller } from '../define-operation.js';
 import { LIST_KEYS } from '../kv/operations.js';
 import type { Services } from '../services.js';
 import { identifyBucket, isAvailable } from './describe-bucket.js';
-import type { PlacementService } from './placement-service.js';
 
 const DEFAULT_VOTERS = 3;
 /** How long `createBucket` waits until the bucket is usable through this peer, in milliseconds. */
@@ -88,11 +88,11 @@ async function waitUntilUsable(caller: Caller, bucket: string, hasLeader: boolea
 }
 
 export async function updateBucket(
-  placement: PlacementService,
+  { placement, cluster }: Services,
   given: string,
   options: UpdateBucketOptions & Pick<CreateBucketOptions, 'policy' | 'shards'>,
 ): Promise<BucketDetails> {
-  const { name, id, policy, definition } = placement.resolve(given);
+  const { name, id, policy, definition, stored } = placement.resolve(given);
   const { everywhere = false, on = everywhere ? [] : undefined, replicas, recover = false } = options;
   const changesPolicy = (options.policy ?? policy.name) !== policy.name;
   if (changesPolicy || (options.shards ?? definition?.shards) !== definition?.shards)
@@ -105,6 +105,10 @@ export async function updateBucket(
   if (definition?.shards === undefined && replicas !== undefined) throw createReplicasError();
   if (!on && replicas === undefined && !recover)
     throw invalidArgument('the update changes nothing', 'pass "on", "everywhere", "replicas" or "recover"');
+  if (recover) {
+    const survey = await cluster.survey();
+    checkCopiesAreLost(placement.engine.placement, survey, stored);
+  }
   const change = { do: 'update' as const, name, id, on: on && [...on], replicas, recover };
   await placement.engine.request({ kind: 'changeBucket', change });
   return placement.show(toQualifiedName(change));

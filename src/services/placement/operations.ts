@@ -77,7 +77,7 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
     output: ({ reply, bucketDetails }) => reply(bucketDetails),
     http: { method: 'PUT', path: '/buckets/{name}' },
     handler: async ({ service }, [name], options) => ({
-      value: await (await import('./change-bucket.js')).updateBucket(service.placement, name, options),
+      value: await (await import('./change-bucket.js')).updateBucket(service, name, options),
     }),
   }),
   defineOperation({

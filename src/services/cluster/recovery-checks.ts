@@ -1,0 +1,54 @@
+/** A recovery starts a new history of a bucket. These checks refuse it while the old one may continue. */
+import { RumeurError } from '../../model/base/errors.js';
+import type { BucketName, PeerId } from '../../model/base/ids.js';
+import type { PlacementView } from '../../model/placement/placement-view.js';
+import { toUserName } from '../../model/placement/stored-names.js';
+import { formatPeerNames, type Survey } from './survey.js';
+
+/**
+ * Checks the shards that `bucket update --recover` would start empty. A holder may have completed its copy
+ * since its last announcement.
+ * @throws RumeurError `INVALID_STATE`
+ */
+export function checkCopiesAreLost(
+  placement: PlacementView,
+  survey: Survey,
+  shards: readonly BucketName[],
+): void {
+  for (const stored of shards) {
+    const copies = placement.listCopies(stored);
+    if (copies.some(({ state }) => state !== 'joining')) continue;
+    const holders = [...placement.listAssigned(stored), ...copies.map(({ peer }) => peer)];
+    const silent = survey.silent.filter(({ id }) => holders.includes(id));
+    const possible = [...survey.listServing(stored), ...silent];
+    if (possible.length === 0) continue;
+    throw new RumeurError(
+      'INVALID_STATE',
+      `${formatPeerNames(possible)} may have a complete copy of '${toUserName(stored)}'`,
+      {
+        hint: 'start or connect these members, or evict them if their data is lost',
+      },
+    );
+  }
+}
+
+/**
+ * Checks the holders that have no link to this peer. The replica checks its neighbours.
+ * @throws RumeurError `INVALID_STATE`
+ */
+export function checkQuorumIsLost(survey: Survey, self: PeerId, stored: BucketName): void {
+  const bucket = toUserName(stored);
+  const ownIndex = survey.getLeadership(self, stored)?.commitIndex ?? 0;
+  for (const { id, name } of survey.responsive) {
+    const report = survey.getLeadership(id, stored);
+    if (!report || survey.isLinked(self, id)) continue;
+    if (report.role === 'leader' && report.failureTolerance >= 0)
+      throw new RumeurError('INVALID_STATE', `${name} leads bucket '${bucket}', so no recovery is needed`, {
+        hint: `this peer has no link to ${name}; add one with addPeer`,
+      });
+    if (report.commitIndex > ownIndex)
+      throw new RumeurError('INVALID_STATE', `${name} has more recent writes to '${bucket}' than this peer`, {
+        hint: `run \`rumeur <config> voters ${bucket} --recover-quorum\` at that peer`,
+      });
+  }
+}

@@ -1,0 +1,41 @@
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { waitForHolders } from '../placement/router/cluster.js';
+import { eventually } from '../tools/eventually.js';
+import { RemovalCluster, stop, waitForVoters } from './removal-cluster.js';
+
+jest.setTimeout(90_000);
+const NO_DISCOVERY = { gossip: { discovery: false } };
+let cluster: RemovalCluster;
+
+beforeEach(() => void (cluster = new RemovalCluster()));
+afterEach(() => cluster.close());
+
+test('a quorum recovery and its dry run are refused while a leader runs behind another peer', async () => {
+  const hq = await cluster.open('hq', NO_DISCOVERY);
+  await hq.createBucket('locks', { policy: 'leader', voters: 1 });
+  const region = await cluster.invite('region', hq, NO_DISCOVERY);
+  const shop = await cluster.invite('shop', region, NO_DISCOVERY);
+  await waitForHolders(shop, 'locks', 3);
+  await expect(shop.recoverQuorum({ bucket: 'locks', acceptDataLoss: true })).rejects.toThrow('hq leads');
+  const distant = await cluster.run(shop, 'voters', 'locks', '--recover-quorum');
+  expect(distant.stderr).toContain('hq leads');
+  const linked = await cluster.run(region, 'voters', 'locks', '--recover-quorum');
+  expect(linked.stderr).toContain('no recovery is needed');
+
+  await stop(hq, region);
+  const plan = await cluster.run(region, 'voters', 'locks', '--recover-quorum');
+  expect(plan.stdout).toContain('Nothing was done');
+  await waitForVoters(region, 'hq');
+});
+
+test('a bucket is not started empty while an assigned peer is silent', async () => {
+  const [admin, lost, silent] = await cluster.openMesh('admin', 'lost', 'silent');
+  await stop(silent, admin);
+  await lost.createBucket('orders', { on: ['name=lost', 'name=silent'] });
+  await eventually('the admin knows the bucket', () => admin.showBucket('orders'));
+  await stop(lost, admin);
+  await admin.removePeer('lost', { evict: true });
+  await expect(admin.updateBucket('orders', { recover: true })).rejects.toThrow('silent may have a complete');
+  await admin.removePeer('silent', { evict: true });
+  await admin.updateBucket('orders', { recover: true });
+});
