@@ -40,6 +40,8 @@ export interface KnownAddress {
   self: boolean;
   /** Whether the local peer has successfully dialled the address since startup. */
   isVerified: boolean;
+  /** Whether a peer of this cluster has answered a dial since startup, even if it had no room for a link. */
+  hasAnswered?: true;
   /** The process that answered the last successful dial. */
   session?: SessionId | undefined;
   /** Whether the address was learned since startup, and has not yet been announced to any neighbour. */
@@ -220,6 +222,11 @@ export class AddressBook {
   dialStarted(url: string): void {
     const known = this.#known.get(url);
     if (known) known.dialing = true;
+  }
+
+  dialAnswered(url: string): void {
+    const known = this.#known.get(url);
+    if (known) known.hasAnswered = true;
   }
 
   /** Records a failed attempt, or a link that was rejected. */

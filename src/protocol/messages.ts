@@ -326,13 +326,16 @@ export const MESSAGE_TABLE = {
   ],
   voterHello: [
     34,
-    record({
-      bucket,
-      voterId: text,
-      proposedVoters: listOf(peer, MAX_VOTERS),
-      bootstrapConfig: orNull(bootstrapConfig),
-      isLeader: flag,
-    }),
+    withOptional(
+      record({
+        bucket,
+        voterId: text,
+        proposedVoters: listOf(peer, MAX_VOTERS),
+        bootstrapConfig: orNull(bootstrapConfig),
+        isLeader: flag,
+      }),
+      { awaitsSeed: flag },
+    ),
   ],
   requestVote: [35, record({ bucket, term: uint, preVote: flag, logTerm: uint, last: uint })],
   vote: [36, record({ bucket, term: uint, preVote: flag, granted: flag })],

@@ -42,13 +42,15 @@ export interface BootstrapConfig {
   readonly recoveries: readonly { readonly id: string; readonly upTo: number }[];
   /** The log index that precedes the first write under this config. Only a rebuilt cluster sets it. */
   readonly baseIndex?: number;
+  /** A fencing token is a log index plus this number. Default: 0. */
+  readonly tokenOffset?: number;
 }
 
 const voter = record<Omit<Voter, 'replaces'>>({ peer, voterId: text, name: text, url: orNull(text) });
 
 export const bootstrapConfig = inList<BootstrapConfig>(
   withOptional(
-    record<Omit<BootstrapConfig, 'baseIndex'>>({
+    record<Omit<BootstrapConfig, 'baseIndex' | 'tokenOffset'>>({
       writerId,
       voters: checked(
         uniqueList(voter, MAX_VOTERS, 'a voter', (one) => one.peer),
@@ -58,6 +60,6 @@ export const bootstrapConfig = inList<BootstrapConfig>(
       ),
       recoveries: listOf(record({ id: text, upTo: uint }), MAX_RECOVERIES),
     }),
-    { baseIndex: uint },
+    { baseIndex: uint, tokenOffset: uint },
   ),
 );

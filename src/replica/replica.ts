@@ -104,12 +104,10 @@ export class Replica {
     const placementComponents = catalog ? [new Placement(core, placement, catalog, stored)] : [];
     const broadcast = (settings.broadcast ?? plumtree)(() => !core.isPartialView && isFullMesh(core));
     const ephemeral = new EphemeralBroadcast(core);
-    const consensus = new Consensus(
-      core,
-      stored,
-      (bucket) => buildConsensusOptions(settings, core, bucket),
-      (peer) => this.liveness.isSuspect(peer),
-    );
+    const consensus = new Consensus(core, stored, (bucket) => buildConsensusOptions(settings, core, bucket), {
+      isSuspect: (peer) => this.liveness.isSuspect(peer),
+      areMembersKnown: (now) => this.#membership.isSettled(now),
+    });
     registerCoreTables(core, settings);
     this.raftGroups = consensus.groups;
     this.#overlay = new Overlay(core);

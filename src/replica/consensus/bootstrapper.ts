@@ -8,11 +8,13 @@ import type { VoterHello } from '../../protocol/messages.js';
 import { resolvePeerId } from '../core/shared-state.js';
 import { clearRemoteVector } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn-context.js';
+import { getClockOffset } from '../core/clock-offset.js';
+import { explainUnmetHolder, explainUnmetSeed, explainWaitingNeighbour } from './bootstrap-checks.js';
 import type { GroupContext } from './group-context.js';
-import { chooseBaseIndex } from './raft-log.js';
+import { chooseBaseIndex, getBaseIndex } from './raft-log.js';
 import { LEADER_KEY } from './system-keys.js';
 import { selectInitialHolder, selectVoters, sortVoters } from './voter-selection.js';
-import { toUserName } from '../../model/placement/stored-names.js';
+import { CONFIG_ID, parseStoredName, toUserName } from '../../model/placement/stored-names.js';
 
 /**
  * The allowed numbers of voters when the config lists none. In that case, this peer and its seed peers are
@@ -39,6 +41,7 @@ export class Bootstrapper {
    */
   #isUnflushed = false;
   #isLeader = false;
+  #awaitsSeed: boolean;
 
   /**
    * @param onBootstrapped Called when the bootstrap config changes. If this peer created the config, the
@@ -47,6 +50,22 @@ export class Bootstrapper {
   constructor(context: GroupContext, onBootstrapped: (turn: Turn, isOwn: boolean) => void) {
     this.#context = context;
     this.#onBootstrapped = onBootstrapped;
+    this.#awaitsSeed = !this.#isKnownToBeNew;
+  }
+
+  /** Whether `bucket create` or `bucket update --recover` has told one peer to start the bucket. */
+  get #isKnownToBeNew(): boolean {
+    return parseStoredName(this.#context.log.bucket.name).id !== CONFIG_ID && !this.#isRestored;
+  }
+
+  /** Whether the bucket continues from the backup of a rebuilt cluster. */
+  get #isRestored(): boolean {
+    const { core, log } = this.#context;
+    const { name } = log.bucket;
+    const definition = core.placement.catalog.findOwner(name);
+    // `bucket update --recover` removes `initialVoters`, because the restored data is lost.
+    if (definition?.voters && definition.epoch > 1 && !definition.initialVoters) return false;
+    return core.generation?.leaderBuckets.includes(name) === true;
   }
 
   sendHello(turn: Turn, link: Link): void {
@@ -63,6 +82,7 @@ export class Bootstrapper {
         proposedVoters: this.#proposedVoters,
         bootstrapConfig: hardState.bootstrapConfig,
         isLeader: this.#isLeader,
+        ...(this.#awaitsSeed && !hardState.bootstrapConfig && { awaitsSeed: true }),
       });
   }
 
@@ -113,16 +133,19 @@ export class Bootstrapper {
     this.#onBootstrapped(turn, false);
   }
 
+  /** Starts the group under a new config. Every first start, rebuild and quorum recovery ends here. */
   bootstrap(turn: Turn, config: BootstrapConfig, uncommitted: readonly Frame[] = []): void {
     const { log } = this.#context;
+    const tokenOffset = this.#chooseTokenOffset(turn, config);
+    const baseIndex = getBaseIndex(config);
+    if (baseIndex > 0) turn.cover(log.bucket, config.writerId, [1, baseIndex]);
     if (config.baseIndex !== undefined && !log.hardState.bootstrapConfig) {
       // The lost cluster may have used any skipped index. The watermark expires its feed cursors.
       const skipped = new VersionVector([[config.writerId, [1, config.baseIndex]]]);
-      turn.coverAll(log.bucket, skipped);
       turn.raiseGcWatermark(log.bucket, skipped);
       turn.editRemovals(log.bucket).addForgotten({ dots: skipped, expiredUpTo: 0 });
     }
-    this.#adopt(turn, config, uncommitted);
+    this.#adopt(turn, { ...config, tokenOffset }, uncommitted);
     this.#isUnflushed = true;
     log.whenDurable(turn, (later) => {
       this.#isUnflushed = false;
@@ -138,14 +161,28 @@ export class Bootstrapper {
   }
 
   /**
+   * Makes the fencing tokens continue at the current time in microseconds. An earlier bucket of this name may
+   * have issued tokens, even if no peer has a record of it.
+   */
+  #chooseTokenOffset(turn: Turn, config: BootstrapConfig): number {
+    const { core, log } = this.#context;
+    const wall = Math.floor(turn.wall + getClockOffset(core, turn));
+    const lastKnownToken = log.toFencingToken(Math.max(log.lastIndex, highest(log.covered)));
+    return Math.max(0, chooseBaseIndex({ wall }, lastKnownToken) - getBaseIndex(config));
+  }
+
+  /**
    * Bootstraps the group if all voters are connected and agree on the voter set. Only the first voter in the
    * set does this.
    */
   tryBootstrap(turn: Turn): void {
     const { core, peers } = this.#context;
-    const voters = this.#resolveVoters(turn);
+    const unmetSeed = this.#isKnownToBeNew ? undefined : explainUnmetSeed(this.#context, turn);
+    const awaitsSeed = unmetSeed !== undefined;
+    const voters = this.#proposeVoters(turn, unmetSeed);
     const proposedVoters = typeof voters === 'string' ? [] : voters.map(({ peer }) => peer);
-    if (proposedVoters.join() !== this.#proposedVoters.join()) {
+    if (proposedVoters.join() !== this.#proposedVoters.join() || awaitsSeed !== this.#awaitsSeed) {
+      this.#awaitsSeed = awaitsSeed;
       this.#proposedVoters = proposedVoters;
       this.#sendHelloToAll(turn);
     }
@@ -165,6 +202,13 @@ export class Bootstrapper {
     if (inOrder[0]?.peer === core.self.peer) this.bootstrap(turn, this.#buildConfig(turn, inOrder));
   }
 
+  /** Returns the voters or, if they are incomplete or the group may exist elsewhere, the reason to wait. */
+  #proposeVoters(turn: Turn, unmetSeed: string | undefined): Voter[] | string {
+    const voters = this.#resolveVoters(turn);
+    if (typeof voters === 'string' || this.#isKnownToBeNew) return voters;
+    return unmetSeed ?? explainUnmetHolder(this.#context) ?? explainWaitingNeighbour(this.#context) ?? voters;
+  }
+
   /** In a rebuilt cluster, the config continues the restored log, like the config of a quorum recovery. */
   #buildConfig(turn: Turn, voters: readonly Voter[]): BootstrapConfig {
     const { core, log } = this.#context;
@@ -182,7 +226,7 @@ export class Bootstrapper {
     if (!core.isRecovered) return 'the store is recovering from corruption';
     const { name, vector, gcWatermark } = log.bucket;
     // A restored bucket has a GC watermark that equals its vector, and no leader record.
-    const isRestored = core.generation?.leaderBuckets.includes(name) === true;
+    const isRestored = this.#isRestored;
     if (isRestored && (gcWatermark.size === 0 || log.isBehindGcWatermark))
       return 'this peer is still fetching the restored data';
     if (vector.size > 0 && (!isRestored || core.view.get(name, LEADER_KEY).length > 0))

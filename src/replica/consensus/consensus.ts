@@ -21,6 +21,8 @@ import { toUserName } from '../../model/placement/stored-names.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { StoredRaftLog } from '../core/raft-hard-state.js';
 
+type MembershipQueries = Pick<GroupContext, 'isSuspect' | 'areMembersKnown'>;
+
 /**
  * The replica component for leader buckets. It routes peer messages and local requests to the `RaftGroup` of
  * each bucket.
@@ -30,7 +32,7 @@ export class Consensus implements Component {
   readonly groups = new Map<BucketName, RaftGroup>();
   readonly #core: ReplicaCore;
   readonly #getOptions: (bucket: BucketName) => ConsensusOptions;
-  readonly #isSuspect: GroupContext['isSuspect'];
+  readonly #queries: MembershipQueries;
   /** The stored Raft state of the buckets that have not been opened yet. */
   readonly #storedLogs = new Map<BucketName, StoredRaftLog>();
   #hasTables = false;
@@ -90,11 +92,11 @@ export class Consensus implements Component {
     core: ReplicaCore,
     stored: StoredState,
     getOptions: (bucket: BucketName) => ConsensusOptions,
-    isSuspect: GroupContext['isSuspect'],
+    queries: MembershipQueries,
   ) {
     this.#core = core;
     this.#getOptions = getOptions;
-    this.#isSuspect = isSuspect;
+    this.#queries = queries;
     for (const [name, { raftLog }] of stored.buckets) if (raftLog) this.#storedLogs.set(name, raftLog);
     for (const bucket of core.buckets.values()) this.#open(bucket);
   }
@@ -108,7 +110,7 @@ export class Consensus implements Component {
     this.#storedLogs.delete(name);
     const peers = new GroupPeers(core, log);
     const options = this.#getOptions(name);
-    this.groups.set(name, new RaftGroup({ core, log, options, peers, isSuspect: this.#isSuspect }));
+    this.groups.set(name, new RaftGroup({ core, log, options, peers, ...this.#queries }));
     if (!this.#hasTables) this.#registerTables(core);
     return this.groups.get(name);
   }

@@ -52,7 +52,12 @@ export interface GroupContext {
   readonly peers: GroupPeers;
   /** Returns whether a peer has stopped responding. It never affects elections or commits. */
   readonly isSuspect: (peer: PeerId) => boolean;
+  /** Returns whether every neighbour has sent its member records. */
+  readonly areMembersKnown: (now: number) => boolean;
 }
+
+/** A peer that could vote. Its voter id is unknown until it has a link to this peer. */
+export type VoterCandidate = Pick<Voter, 'peer' | 'name' | 'url'>;
 
 /** Tracks the neighbours that replicate a leader bucket, and the latest `voterHello` message from each. */
 export class GroupPeers {
@@ -61,6 +66,8 @@ export class GroupPeers {
    * `false` for a peer that left only because it was not assigned, and may therefore return.
    */
   readonly pastVoters = new LruMap<PeerId, boolean>(4 * MAX_VOTERS);
+  /** The peers that this peer has selected as initial voters. It needs links to them for the bootstrap. */
+  selected: readonly VoterCandidate[] = [];
   readonly #core: ReplicaCore;
   readonly #log: RaftLog;
   readonly #hellos = new Map<Link, VoterHello>();

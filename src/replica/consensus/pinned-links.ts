@@ -1,7 +1,7 @@
 import type { PeerId } from '../../model/base/ids.js';
 import type { Voter } from '../../protocol/raft-bootstrap-config.js';
 import type { Turn } from '../core/turn-context.js';
-import type { GroupContext } from './group-context.js';
+import type { GroupContext, VoterCandidate } from './group-context.js';
 
 /** How long a link stays pinned after a request. Longer than the retry interval of a waiting lock request. */
 const PIN_MS = 60_000;
@@ -14,7 +14,7 @@ const PIN_MS = 60_000;
 export class PinnedLinks {
   readonly #context: GroupContext;
   readonly #recent = new Map<PeerId, { readonly other: Voter; until: number }>();
-  #published: readonly Voter[] = [];
+  #published: readonly VoterCandidate[] = [];
 
   constructor(context: GroupContext) {
     this.#context = context;
@@ -32,7 +32,7 @@ export class PinnedLinks {
   publish(turn: Turn): void {
     const { log, peers } = this.#context;
     const { voterSets, bucket } = log;
-    const pinned: Voter[] = [];
+    const pinned: VoterCandidate[] = log.hardState.bootstrapConfig ? [] : [...peers.selected];
     if (voterSets.some((list) => list.some(peers.isSelf))) for (const list of voterSets) pinned.push(...list);
     for (const [peer, { other, until }] of this.#recent)
       if (until > turn.now) pinned.push(other);

@@ -73,7 +73,6 @@ export class QuorumRecovery {
       const seq = base + 1 + i;
       return sealEntry({ key, value, meta, writerId, seq, stamp: toIndexStamp(seq, i === kept.length - 1) });
     });
-    if (base > 0) turn.cover(log.bucket, writerId, [1, base]);
     bootstrapper.bootstrap(turn, config, buildFrames(log.bucket.name, entries));
     log.whenDurable(turn, (later) => later.reply(this.request, { kind: 'quorumRecovered', result }));
   }

@@ -49,8 +49,8 @@ export const listVoters = (voterSets: VoterSets): Voter[] => [
 ];
 
 /**
- * Each quorum recovery starts a new range of this many log indexes. This ensures that no index is reused and
- * that fencing tokens keep increasing, no matter how many writes were lost.
+ * Each quorum recovery starts a new range of this many log indexes. This ensures that no index is reused, no
+ * matter how many writes were lost.
  */
 export const INDEXES_PER_EPOCH = 2 ** 40;
 
@@ -64,7 +64,7 @@ export const getBaseIndex = ({ recoveries, baseIndex }: BootstrapConfig): number
  * also exceeds the indexes after an earlier such base, up to an average of a million writes per second.
  * @param known the highest index that is known to be used. The margin covers a clock that is behind.
  */
-export const chooseBaseIndex = ({ wall }: Turn, known: number): number =>
+export const chooseBaseIndex = ({ wall }: Pick<Turn, 'wall'>, known: number): number =>
   Math.max(wall * 1000, known + 2 ** 20);
 
 interface VoterChange {
@@ -157,6 +157,11 @@ export class RaftLog {
   /** The index that precedes the first write under the current bootstrap config. */
   get baseIndex(): number {
     return this.#hardState.bootstrapConfig ? getBaseIndex(this.#hardState.bootstrapConfig) : 0;
+  }
+
+  /** Returns the fencing token of a lock that the write with this index grants. */
+  toFencingToken(index: number): number {
+    return index + (this.#hardState.bootstrapConfig?.tokenOffset ?? 0);
   }
 
   get voterSets(): VoterSets {

@@ -24,7 +24,7 @@ export interface LeaderRecord {
 }
 
 export interface LockHolder extends Pick<LockCommand, 'id' | 'mode' | 'ttlMs' | 'by' | 'caller'> {
-  /** The fencing token: the index of the write that granted the lock. */
+  /** The fencing token. It derives from the index of the write that granted the lock. */
   readonly token: number;
 }
 

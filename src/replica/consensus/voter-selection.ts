@@ -1,11 +1,11 @@
-import { isEvicted, isSuccessor } from '../../protocol/member-records.js';
 import type { Voter } from '../../protocol/raft-bootstrap-config.js';
 import type { Turn } from '../core/turn-context.js';
-import type { GroupContext } from './group-context.js';
+import { isAbsent, listUnmetHolders } from './bootstrap-checks.js';
+import type { GroupContext, VoterCandidate } from './group-context.js';
 import type { PeerId } from '../../model/base/ids.js';
 
 /** Sorts voters by name. All peers compute the same order, because the peer id breaks ties. */
-export const sortVoters = (voters: readonly Voter[]): Voter[] =>
+export const sortVoters = <T extends VoterCandidate>(voters: readonly T[]): T[] =>
   voters.toSorted((a, b) => (`${a.name} ${a.peer}` < `${b.name} ${b.peer}` ? -1 : 1));
 
 /**
@@ -32,32 +32,19 @@ export function selectInitialHolder(
  */
 export function selectVoters(context: GroupContext, turn: Turn, count: number): Voter[] | string {
   const { core, log, peers } = context;
-  if (core.options.usesDns && !core.addresses.isResolved) return 'DNS has not returned any address yet';
-  const linked = peers.listPermanent();
   const { selectedVoters: before = [] } = log.hardState;
-  const isGone = (voter: Voter): boolean => {
-    const record = core.members.get(voter.peer);
-    return (record !== undefined && isEvicted(record)) || linked.some((other) => isSuccessor(voter, other));
-  };
-  const absent = before.filter((voter) => !peers.toVoter(voter.peer) && !isGone(voter));
-  const voters = sortVoters([...linked, ...absent]).slice(0, count);
-  if (voters.length < count) return `it needs ${count} permanent peers, and has found ${voters.length}`;
-  const missing = voters.find((voter) => absent.includes(voter));
+  const absent = before.filter((voter) => isAbsent(context, voter));
+  const known = [...peers.listPermanent(), ...absent, ...listUnmetHolders(context)];
+  const candidates = new Map(known.map((candidate) => [candidate.peer, candidate]));
+  const selected = sortVoters([...candidates.values()]).slice(0, count);
+  peers.selected = selected.some(({ peer }) => peer === core.self.peer) ? selected : [];
+  if (selected.length < count) return `it needs ${count} permanent peers, and has found ${selected.length}`;
+  const missing = selected.find(({ peer }) => !peers.toVoter(peer));
   if (missing)
     return `${missing.name} was selected as a voter, but is unreachable: start it, or evict it with \`rumeur <config> removePeer --evict -- ${missing.peer}\``;
+  const voters = selected.flatMap(({ peer }) => peers.toVoter(peer) ?? []);
   if (voters.some(({ peer }, i) => peer !== before[i]?.peer))
     log.saveHardState(turn, { selectedVoters: voters });
   if (!log.isDurable) return 'this peer is saving its selection of voters';
-  return isStillConnecting(context) ? 'this peer is still connecting to other peers' : voters;
-}
-
-/**
- * Whether a first dial or a handshake is in progress. The peer at the other end may already have a bootstrap
- * config, or may sort before the selected voters (rule "meet before bootstrap").
- */
-function isStillConnecting({ core, log, peers }: GroupContext): boolean {
-  for (const { dialing, failures } of core.addresses.active()) if (dialing && failures === 0) return true;
-  return [...core.links.values()].some(
-    (link) => link.hello && !link.closing && link.shared.has(log.bucket.name) && !peers.getHello(link),
-  );
+  return voters;
 }

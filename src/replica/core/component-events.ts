@@ -79,7 +79,11 @@ export type ReplicaEvent =
       readonly from: Link | undefined;
     }
   /** This peer must stay connected to these voters of the bucket, even in a partial view. */
-  | { readonly kind: 'linksPinned'; readonly bucket: BucketState; readonly peers: readonly Voter[] }
+  | {
+      readonly kind: 'linksPinned';
+      readonly bucket: BucketState;
+      readonly peers: readonly Pick<Voter, 'peer' | 'name' | 'url'>[];
+    }
   /** A component needs a current round-trip time of the link. */
   | { readonly kind: 'rttWanted'; readonly link: Link }
   /** A caller is waiting for missing writes, which the remote peer may have. */

@@ -117,6 +117,11 @@ export class Membership implements Component {
         this.members.evict(turn, record);
   }
 
+  /** Returns whether every neighbour has sent its member records or timed out. */
+  isSettled(now: number): boolean {
+    return this.#sync.isSettled(now);
+  }
+
   nextWakeAt(now: number): number {
     const checkAt = this.members.size > 0 ? (this.#checkAt ?? 0) : Infinity;
     const first = Math.min(this.#sync.nextWakeAt(), checkAt, this.#replaced.dueAt);

@@ -205,6 +205,7 @@ export class Overlay implements Component {
       const level = rejection.level ?? this.#logThrottle.level(hello.peer, rejection.code, turn.now);
       return this.#refuse(turn, link, rejection.code, rejection.reason, level);
     }
+    if (link.url !== undefined) this.#core.addresses.dialAnswered(link.url);
     if (hello.url !== null) this.#core.addresses.onClaimed(hello.url, hello.peer);
     this.#discovery.learn(link, toAddresses(hello.url, hello.peer, hello.name));
     const others = [...this.#core.links.values()].filter((l) => l.hello?.peer === hello.peer && !l.closing);

@@ -121,7 +121,12 @@ function planUpdate(core: ReplicaCore, wall: number, change: Change<'update'>): 
       hint: 'start these members again, or evict them if their data is lost; `bucket show` lists them',
     });
   // The revision exceeds every epoch that an earlier statement can have used.
-  return { ...next, initialHolder: pickInitialHolder(core, on), epoch: next.revision };
+  return {
+    ...next,
+    initialHolder: pickInitialHolder(core, on),
+    epoch: next.revision,
+    initialVoters: undefined,
+  };
 }
 
 /**

@@ -176,7 +176,7 @@ describe('quorum recovery', () => {
     });
     cluster.within(2_000);
     expect(valueAt(four, 'last')).toBe('1');
-    expect(getToken(cluster.execute(four, lock('b')))).toBeGreaterThan(before + 1e9);
+    expect(getToken(cluster.execute(four, lock('b')))).toBeGreaterThan(before + 1e6);
   });
 
   test('refuses a returning peer that has writes which the recovered group lacks', () => {

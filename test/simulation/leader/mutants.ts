@@ -25,6 +25,9 @@ const mutant = (name: string, expected: RegExp, ...patches: LeaderMutant['patche
 
 const LOG_IS_UP_TO_DATE = 'log.compareLog(request) >= 0';
 
+/** Member records usually reveal a holder too, but they may arrive late. This patch simulates that delay. */
+const NO_MEMBER_RECORDS = ['bootstrap-checks', 'isAbsent(context, holder)', 'false'] as const;
+
 export const MUTANTS: readonly LeaderMutant[] = [
   mutant('persist before reply: replies before the flush', SPLIT_BRAIN, [
     'raft-log',
@@ -188,10 +191,10 @@ export const MUTANTS: readonly LeaderMutant[] = [
     /inconsistent retry/,
     ['proposals/proposal-handler', ' && !(outcome instanceof RumeurError)', ''],
   ),
-  mutant('monotonic selection: forgets the selected voters', TWO_GROUPS, [
+  mutant('monotonic selection: forgets the selected voters', TWO_GROUPS, NO_MEMBER_RECORDS, [
     'voter-selection',
-    '[...linked, ...absent]',
-    'linked',
+    '...absent, ',
+    '',
   ]),
   mutant('monotonic selection: proposes before the flush', TWO_GROUPS, [
     'voter-selection',
@@ -199,15 +202,22 @@ export const MUTANTS: readonly LeaderMutant[] = [
     'false',
   ]),
   mutant('meet before bootstrap: ignores dials in progress', TWO_GROUPS, [
-    'voter-selection',
-    'dialing && failures === 0',
-    'false',
+    'bootstrap-checks',
+    'if (address.failures === 0) return STILL_CONNECTING;',
+    'if (address.failures === 0) continue;',
   ]),
-  mutant('meet before bootstrap: ignores a missing voterHello', TWO_GROUPS, [
-    'voter-selection',
-    '!peers.getHello(link)',
-    'false',
+  mutant('meet before bootstrap: ignores an unreachable seed', TWO_GROUPS, [
+    'bootstrap-checks',
+    '!isAwaited(core, address)',
+    '!isAwaited(core, address) || address.failures > 0',
   ]),
+  mutant(
+    'meet before bootstrap: ignores a missing voterHello',
+    TWO_GROUPS,
+    NO_MEMBER_RECORDS,
+    ['bootstrap-checks', 'options.voterCount === undefined', 'true'],
+    ['bootstrap-checks', '!peers.getHello(link)', 'false'],
+  ),
   mutant('replace only the dead: does not wait for the eviction', /live voter replaced/, [
     'voter-maintenance',
     '(!record || isEvicted(record))',

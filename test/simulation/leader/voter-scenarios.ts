@@ -88,7 +88,8 @@ const fivePodsStart: LeaderScenario = (cluster) => {
 /** A voter crashes just as its selection is bootstrapped, and then meets only two other peers. */
 const voterMeetsOtherPeers: LeaderScenario = (cluster) => {
   const [first, second] = [addPod(cluster, [0, 1, 2]), addPod(cluster, [0, 1, 2])];
-  const third = addPod(cluster, [0, 1, 2], { flushMs: [100, 150] });
+  // Without seeds, only its stored selection makes this voter wait for the others.
+  const third = addPod(cluster, [], { flushMs: [100, 150] });
   cluster.world.run(SETTLE_MS, () => hasConfig(first));
   second.crash();
   third.crash();
@@ -106,8 +107,9 @@ const newPodsMeetFirst: LeaderScenario = (cluster) => {
   const holdAnswers = (): void => {
     for (const from of old) for (const to of added) network.partitionOneWay(from, to, 'hold');
   };
-  // The group is slow, but no dial to it may fail: that would break the assumption of the bootstrap.
-  if (random.float() < 0.3) for (const pod of old) pod.stop(300);
+  const fault = random.pick(['pause', 'stop', 'hold', 'hold']);
+  if (fault === 'pause') for (const pod of old) pod.stop(300);
+  else if (fault === 'stop') for (const pod of old) pod.leave();
   else cluster.world.after(random.integer(10, 30), holdAnswers);
   cluster.within(500);
 };

@@ -38,11 +38,13 @@ export class LockTable {
   /** The earliest time at which a lease or a wait may expire. */
   dueAt = 0;
   readonly #leader: Leader;
+  readonly #log: GroupContext['log'];
   readonly #locks = new Map<string, Lock>();
 
   /** Loads the holders from the store, which must contain all committed writes. */
   constructor({ core, log }: GroupContext, leader: Leader, { now }: Turn) {
     this.#leader = leader;
+    this.#log = log;
     for (const [entry] of core.view.cells(log.bucket.name, { prefix: LOCK_PREFIX })) {
       const holders = parseLockHolders(entry);
       if (!entry || !holders) continue;
@@ -184,7 +186,7 @@ export class LockTable {
           mode,
           ttlMs,
           by,
-          token: pending.lastIndex + 1,
+          token: this.#log.toFencingToken(pending.lastIndex + 1),
           ...(caller !== undefined && { caller }),
         };
         holders.set(holder, now + ttlMs);

@@ -1,0 +1,97 @@
+/*
+ * A peer that does not answer may have bootstrapped the bucket already, so silence never shows that a bucket
+ * is new (rule "meet before bootstrap" in docs/internals/consensus.md). Each `explain` function returns the
+ * reason to wait, which the status shows, or `undefined` if there is none.
+ */
+import type { PeerId } from '../../model/base/ids.js';
+import type { KnownAddress } from '../../protocol/address-book.js';
+import { isEvicted, isSuccessor } from '../../protocol/member-records.js';
+import { activeLinks, findLink, type ReplicaCore, resolvePeerId } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
+import type { GroupContext, VoterCandidate } from './group-context.js';
+
+const STILL_CONNECTING = 'this peer is still connecting to other peers';
+
+/** Waits until every seed has answered, and every neighbour has reported what it knows of the bucket. */
+export function explainUnmetSeed(context: GroupContext, { now }: Turn): string | undefined {
+  const { core, log, peers } = context;
+  if (core.options.usesDns && !core.addresses.isResolved) return 'DNS has not returned any address yet';
+  for (const address of core.addresses.active()) {
+    if (!isAwaited(core, address)) continue;
+    if (address.failures === 0) return STILL_CONNECTING;
+    const { url } = address.record;
+    return `the seed ${url} is unreachable, and may have the bucket already: start it or, if it is gone for good, run \`rumeur <config> removePeer ${url}\``;
+  }
+  for (const link of activeLinks(core)) {
+    const hasBucket = link.shared.has(log.bucket.name);
+    if (hasBucket && !peers.getHello(link)) return STILL_CONNECTING;
+    // A neighbour without the bucket reports the holders in its member records.
+    if (!hasBucket && !context.areMembersKnown(now)) return STILL_CONNECTING;
+  }
+  return undefined;
+}
+
+function isAwaited(core: ReplicaCore, { record, dialing, failures, hasAnswered }: KnownAddress): boolean {
+  const peer = resolvePeerId(core, record.url);
+  if (peer && (isReachable(core, peer) || hasLeft(core, peer))) return false;
+  // In a partial view, a seed may answer and then refuse or close the link.
+  if (core.isPartialView && hasAnswered) return false;
+  // An address that is not a seed may be stale forever, so it gets only one attempt.
+  if (record.source === 'gossip' || record.temporary) return dialing && failures === 0;
+  // DNS lists a dual-stack host twice, but its peer may listen only on IPv4.
+  if (record.source === 'dns' && isIpv6(record.url) && hasIpv4FromDns(core)) return failures === 0;
+  return true;
+}
+
+const isIpv6 = (url: string): boolean => url.includes('[');
+
+const hasIpv4FromDns = ({ addresses }: ReplicaCore): boolean =>
+  [...addresses.active()].some(({ record }) => record.source === 'dns' && !isIpv6(record.url));
+
+/** Waits for every member that announces a copy of the bucket. */
+export function explainUnmetHolder(context: GroupContext): string | undefined {
+  const { core } = context;
+  for (const { peer, name } of listUnmetHolders(context)) {
+    if (findLink(core, peer)) return STILL_CONNECTING;
+    if (!isReachable(core, peer))
+      return `${name} has a copy of the bucket, but is unreachable: start it, or evict it with \`rumeur <config> removePeer --evict -- ${peer}\``;
+  }
+  return undefined;
+}
+
+/** Waits for the seeds of the neighbours, through which this peer may belong to an existing cluster. */
+export function explainWaitingNeighbour({ peers, options }: GroupContext): string | undefined {
+  // If the config lists the voters, the seeds of a non-voter must not block them.
+  if (options.voterCount === undefined) return undefined;
+  const waiting = peers.listPermanent().find(({ peer }) => peers.getHello(peers.findLink(peer))?.awaitsSeed);
+  return waiting && `${waiting.name} has not reached all of its seeds`;
+}
+
+/** Lists the members that announce a copy of the bucket, and have not sent a `voterHello` to this peer. */
+export function listUnmetHolders(context: GroupContext): VoterCandidate[] {
+  const { core, log } = context;
+  const { name } = log.bucket;
+  // A neighbour refuses the bucket if its own bucket of that name has another policy.
+  const holders = core.placement
+    .listCopies(name)
+    .filter(({ peer }) => !findLink(core, peer)?.refused.has(name));
+  return holders.filter((holder) => isAbsent(context, holder));
+}
+
+/** Whether a peer is not connected, but may still return with its store. */
+export function isAbsent({ core, peers }: GroupContext, candidate: VoterCandidate): boolean {
+  if (peers.toVoter(candidate.peer) || hasLeft(core, candidate.peer)) return false;
+  return !peers.listPermanent().some((linked) => isSuccessor(candidate, linked));
+}
+
+function hasLeft({ members }: ReplicaCore, peer: PeerId): boolean {
+  const record = members.get(peer);
+  return record !== undefined && isEvicted(record);
+}
+
+function isReachable(core: ReplicaCore, peer: PeerId): boolean {
+  if (peer === core.self.peer || findLink(core, peer)) return true;
+  // Outside a full mesh, most members never become neighbours.
+  const isFullMesh = core.options.discovery && !core.isPartialView;
+  return !isFullMesh && core.members.get(peer) !== undefined && !core.members.isDown(peer);
+}

@@ -1,0 +1,101 @@
+import { beforeEach, describe, expect, test } from '@jest/globals';
+import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { buildPeerUrl } from '../../../simulator/world.js';
+import type { CommandResult } from '../../../src/model/consensus/leader-command-types.js';
+import { getRaftGroup, LeaderCluster } from './cluster.js';
+
+const SETTLE_MS = 10_000;
+const LOCK = { do: 'lock', mode: 'exclusive', ttlMs: 100, waitMs: 0, waitedMs: 0, by: 'test' } as const;
+
+let cluster: LeaderCluster;
+beforeEach(() => {
+  cluster = new LeaderCluster(1);
+});
+
+const withSeeds = (...indexes: number[]): Partial<SimPeerOptions> => ({ peers: indexes.map(buildPeerUrl) });
+
+const getGroupId = (peer: SimPeer): string | undefined =>
+  getRaftGroup(peer).context.log.hardState.bootstrapConfig?.writerId;
+
+/** Checks that `added` starts no group while `founder` is down, and joins its group when it returns. */
+function expectToWaitFor(founder: SimPeer, added: SimPeer): void {
+  cluster.within(SETTLE_MS);
+  expect(getGroupId(added)).toBeUndefined();
+  founder.start();
+  cluster.within(SETTLE_MS);
+  expect(getGroupId(added)).toBeDefined();
+  expect(getGroupId(added)).toBe(getGroupId(founder));
+}
+
+function stopAfterBootstrap(founder: SimPeer): SimPeer {
+  cluster.within(2 * SETTLE_MS);
+  founder.leave();
+  return founder;
+}
+
+describe('a new peer does not bootstrap', () => {
+  test.each([
+    ['a number', 1],
+    ['a list', [1]],
+  ])('with %s of voters, while a seed is unreachable', (_name, voters) => {
+    const founder = stopAfterBootstrap(cluster.add(1));
+    expectToWaitFor(founder, cluster.add(voters, withSeeds(0)));
+  });
+
+  test('while the seed of its seed is unreachable', () => {
+    const founder = stopAfterBootstrap(cluster.add(1));
+    const added = cluster.add(1, withSeeds(2));
+    cluster.add(1, withSeeds(0));
+    expectToWaitFor(founder, added);
+  });
+
+  test('while its seed lacks the bucket, and a holder is unreachable', () => {
+    const founder = cluster.add(1);
+    cluster.add(undefined, { ...withSeeds(0), settings: { buckets: { other: { policy: 'lww' } } } });
+    stopAfterBootstrap(founder);
+    expectToWaitFor(founder, cluster.add([2], withSeeds(1)));
+  });
+});
+
+test('the status names an unreachable seed, and removing that seed ends the wait', () => {
+  const peer = cluster.add(1, withSeeds(1));
+  cluster.within(SETTLE_MS);
+  expect(getRaftGroup(peer).leadership.warning).toContain(`removePeer ${buildPeerUrl(1)}`);
+  peer.request({ kind: 'removePeer', target: buildPeerUrl(1) });
+  cluster.within(SETTLE_MS);
+  expect(getRaftGroup(peer).role).toBe('leader');
+});
+
+test('an unreachable IPv6 address of a dual-stack name does not block the bootstrap', () => {
+  const peers = [0, 1].map(() => cluster.add(1, { settings: { usesDns: true } }));
+  const urls = [buildPeerUrl(0), buildPeerUrl(1), 'http://[::2]:3001'];
+  for (const peer of peers) peer.take({ kind: 'resolved', urls });
+  cluster.within(SETTLE_MS);
+  expect(cluster.leaders).toHaveLength(1);
+});
+
+test('peers with a partial view bootstrap one group', () => {
+  const settings = { fullMeshMaxPeers: 6, activeViewSize: 4 };
+  const seeds = Array.from({ length: 10 }, (_, index) => index);
+  for (let i = 1; i < seeds.length; i++) cluster.add(3, { ...withSeeds(...seeds), settings });
+  cluster.within(2_000);
+  cluster.add(3, { ...withSeeds(...seeds), settings });
+  cluster.within(SETTLE_MS, () => cluster.world.peers.every(getGroupId));
+  cluster.within(1_000);
+  expect(new Set(cluster.world.peers.map(getGroupId)).size).toBe(1);
+  expect(cluster.leaders).toHaveLength(1);
+});
+
+test('fencing tokens increase after the only copy of a bucket was lost', () => {
+  const peer = cluster.add(1);
+  const takeToken = (): number => {
+    cluster.within(1_000);
+    const result = cluster.execute(peer, { ...LOCK, name: 'job', id: 'test' }) as CommandResult;
+    return result.held?.fencingToken ?? NaN;
+  };
+  const before = takeToken();
+  peer.wipe();
+  peer.start();
+  expect(takeToken()).toBeGreaterThan(before);
+});
