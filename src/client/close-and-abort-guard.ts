@@ -8,6 +8,7 @@ import type { CallKind, Invoker, StreamItem, StreamSource } from '../contract/in
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { Reply } from '../contract/operation.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import type { SessionState } from '../model/base/sessions/session-state.js';
 import { getAbortSignal, unlessAborted } from '../contract/abort.js';
 import { createStream } from './async-stream.js';
 import { isRecord } from './connection-errors.js';
@@ -37,17 +38,26 @@ const RESERVED_OPTIONS = new Set([
  */
 type Args = readonly unknown[] | (() => MaybePromise<readonly unknown[]>);
 
+/** What a remote client or an explicit session has seen. */
+export interface DatabaseSession {
+  readonly state: SessionState;
+  reset(): void;
+}
+
 /** Tracks whether a database is open, and notifies listeners when it closes. */
 export class Lifetime {
   /** The outermost lifetime: that of the client or peer to which a session belongs. */
   readonly root: Lifetime;
+  /** The session of the database. An embedded `Peer` has none. */
+  readonly session: DatabaseSession | undefined;
   /** Each listener, with the function that removes it from the parent. */
   readonly #listeners = new Map<() => void, (() => void) | undefined>();
   readonly #parent: Lifetime | undefined;
   #isOpen = true;
 
   /** @param parent closing it also closes this lifetime. It references only the listeners of its children. */
-  constructor(parent?: Lifetime) {
+  constructor(parent?: Lifetime, session?: DatabaseSession) {
+    this.session = session;
     this.#parent = parent;
     this.root = parent?.root ?? this;
   }

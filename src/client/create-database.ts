@@ -4,10 +4,11 @@ import type { Admin, Bucket, Database } from '../contract/database.js';
 import type { CallKind } from '../contract/invoker.js';
 import type { StandardSchema } from '../contract/types/standard-schema.js';
 import { checkString, decodeValue, encodeValue, parseList } from '../contract/key-value-validation.js';
+import { toToken } from '../model/base/session-token.js';
 import { checkSchema } from './bucket-schema.js';
 import { CallGuard, Lifetime, LONG_READ, LONG_WRITE, READ, WRITE } from './close-and-abort-guard.js';
 import { createKeyValueStore } from './key-value.js';
-import { createLocks } from './locks/locks.js';
+import { createLocks, type LockRequester } from './locks/locks.js';
 import { SessionInvoker } from './sessions/session-invoker.js';
 import { createAtomicOperation } from './transactions/atomic-operation.js';
 import type { runTransaction } from './transactions/run-transaction.js';
@@ -16,27 +17,33 @@ const PUBLISH: CallKind = { ...WRITE, isPinned: true };
 
 const toNothing = (): undefined => undefined;
 
-/** Loads the code of `Database.transaction`. The caller chooses the chunk that a bundler puts it in. */
-export type TransactionLoader = () => Promise<{ readonly runTransaction: typeof runTransaction }>;
+/** The code that a client may load on first use. The caller chooses the chunk that a bundler puts it in. */
+export interface LazyFeatures {
+  readonly runTransaction: typeof runTransaction;
+  readonly requestLock: LockRequester;
+}
 
-export function createDatabase(guard: CallGuard, loadTransactions: TransactionLoader): Database {
+export function createDatabase(guard: CallGuard, features: LazyFeatures): Database {
   const { invoker, lifetime } = guard;
-  const session = invoker instanceof SessionInvoker ? invoker : undefined;
+  const { session } = lifetime;
+  const { requestLock } = features;
   const close = (): Promise<void> => {
     lifetime.close();
     return invoker.close();
   };
   return {
-    ...createKeyValueStore(guard),
+    ...createKeyValueStore(guard, requestLock),
     ...createAdmin(guard),
-    locks: createLocks(guard),
+    locks: createLocks(guard, requestLock),
     atomic: () => createAtomicOperation(guard),
-    transaction: async (callback, options) =>
-      (await loadTransactions()).runTransaction(guard, callback, options),
+    transaction: async (callback, options) => features.runTransaction(guard, callback, options),
     bucket<T>(name: string, { schema }: { readonly schema?: StandardSchema } = {}): Bucket<T> {
       checkString(name, 'the name of a bucket');
       if (schema !== undefined) checkSchema(schema);
-      return { name, ...createKeyValueStore(new CallGuard(invoker, lifetime, name), schema) } as Bucket<T>;
+      return {
+        name,
+        ...createKeyValueStore(new CallGuard(invoker, lifetime, name), requestLock, schema),
+      } as Bucket<T>;
     },
     buckets: (options) => guard.call(READ, 'buckets', [], options),
     publish: (topic, message) =>
@@ -52,12 +59,11 @@ export function createDatabase(guard: CallGuard, loadTransactions: TransactionLo
         return { ...item, message: decodeValue(item['message'] as string) } as never;
       }),
     // A `Peer` is not a session, and replaces this method.
-    sessionToken: () => session?.token ?? '',
-    session: (token) =>
-      createDatabase(
-        new CallGuard(SessionInvoker.resume(invoker, token), new Lifetime(lifetime)),
-        loadTransactions,
-      ),
+    sessionToken: () => (session ? toToken(session.state) : ''),
+    session(token) {
+      const child = new SessionInvoker(invoker, token);
+      return createDatabase(new CallGuard(child, new Lifetime(lifetime, child)), features);
+    },
     resetSession: () => session?.reset(),
     close,
     [Symbol.asyncDispose]: close,

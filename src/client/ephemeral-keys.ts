@@ -5,7 +5,7 @@
  * The client forgets a key when it deletes or overwrites the key, when the peer reports the key as lost, and
  * when the peer rejects a restore.
  */
-import type { CallKind, Invoker } from '../contract/invoker.js';
+import type { CallKind, CallSession, Invoker } from '../contract/invoker.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { Reply } from '../contract/operation.js';
 import { toRumeurError } from '../model/base/errors.js';
@@ -63,19 +63,19 @@ export class EphemeralKeys implements Invoker {
     given: unknown,
     kind: CallKind,
     signal?: AbortSignal,
-    getSession?: () => string,
+    session?: CallSession,
   ): MaybePromise<Reply> {
     const isEphemeral = name === 'set' && isRecord(given) && given['ephemeral'] === true;
     if (!isEphemeral && (this.#keys.size === 0 || !kind.isWrite))
-      return this.#inner.call(name, args, given, kind, signal, getSession);
+      return this.#inner.call(name, args, given, kind, signal, session);
     const options = isRecord(given) ? given : {};
     const { bucket } = options;
     const ids = listWrittenKeys(name, args[0])
       .map((key) => `${typeof bucket === 'string' ? bucket : 'default'}/${String(key)}`)
       .filter((id) => isEphemeral || this.#keys.has(id));
     const [id] = ids;
-    if (id === undefined) return this.#inner.call(name, args, given, kind, signal, getSession);
-    const send: Send = () => this.#inner.call(name, args, given, PINNED_WRITE, signal, getSession);
+    if (id === undefined) return this.#inner.call(name, args, given, kind, signal, session);
+    const send: Send = () => this.#inner.call(name, args, given, PINNED_WRITE, signal, session);
     if (isEphemeral) return this.#set(id, args, options, send);
     return name === 'touch' ? this.#touch(id, options, send) : this.#replace(ids, send);
   }

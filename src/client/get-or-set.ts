@@ -13,8 +13,9 @@ import type { InvalidateFilter } from '../contract/wildcard-pattern.js';
 import { RumeurError } from '../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../model/base/ids.js';
 import { hashText } from '../model/base/session-token.js';
-import { CallGuard, type Lifetime, READ, WRITE } from './close-and-abort-guard.js';
-import { createLocks } from './locks/locks.js';
+import { selectRows } from '../model/base/sessions/session-state.js';
+import { CallGuard, type DatabaseSession, type Lifetime, READ, WRITE } from './close-and-abort-guard.js';
+import { createLocks, type LockRequester } from './locks/locks.js';
 
 interface Load {
   readonly tags: GetOrSetOptions['tags'];
@@ -23,6 +24,8 @@ interface Load {
   /** The stored text. Each waiter decodes its own copy. */
   text?: Promise<string | undefined>;
   waiters: number;
+  /** The session in which the load reads and writes. */
+  readonly session: DatabaseSession | undefined;
 }
 
 /**
@@ -36,6 +39,7 @@ const toText = ({ found, value }: Reply) => (found ? (value as string) : undefin
 /** `encode` and `decode` convert between the values of a bucket and their stored text. */
 export function createGetOrSet(
   guard: CallGuard,
+  requestLock: LockRequester,
   encode: (key: string, value: unknown) => MaybePromise<string>,
   decode: (key: string, text: string) => unknown,
 ) {
@@ -45,7 +49,8 @@ export function createGetOrSet(
     const id = `${bucket}/${key}`;
     const lifetime = guard.lifetime.root;
     const loads = LOADS.get(lifetime) ?? new Map<string, Load>();
-    const load = loads.get(id) ?? { tags, controller: new AbortController(), waiters: 0 };
+    const { session } = guard.lifetime;
+    const load = loads.get(id) ?? { tags, session, controller: new AbortController(), waiters: 0 };
     LOADS.set(lifetime, loads.set(id, load));
 
     // The load must continue if the session that started it is closed.
@@ -74,12 +79,18 @@ export function createGetOrSet(
       (load.text ??= (
         lockBucket === undefined
           ? fill()
-          : createLocks(shared).request(`getOrSet:${hashText(id)}`, { bucket: lockBucket, ...context }, fill)
+          : createLocks(shared, requestLock).request(
+              `getOrSet:${hashText(id)}`,
+              { bucket: lockBucket, ...context },
+              fill,
+            )
       ).finally(forget));
 
     load.waiters++;
     try {
-      return await (signal ? unlessAborted(signal, start) : start());
+      const text = await (signal ? unlessAborted(signal, start) : start());
+      await extendSession(guard, load, key, bucket);
+      return text;
     } finally {
       if (--load.waiters === 0 && signal?.aborted) {
         forget();
@@ -97,6 +108,17 @@ export function createGetOrSet(
       (await guard.call(READ, 'get', [key], readOptions, toText)) ?? (await joinLoad(key, loader, options));
     return text && decode(key, text);
   };
+}
+
+/** Makes a session depend on the result of a load that it has only joined. */
+async function extendSession({ invoker, lifetime }: CallGuard, load: Load, key: string, bucket: string) {
+  const { session } = lifetime;
+  if (!session || session === load.session) return;
+  const source = load.session?.state;
+  const call = { name: 'get', args: [key], options: { bucket } };
+  if (source) session.state.add(source, selectRows(source.rows.values(), call));
+  // An embedded peer has no session, but a read reaches the copy that its load has used.
+  else await invoker.call(call.name, call.args, call.options, READ);
 }
 
 /**

@@ -15,6 +15,7 @@ import { applySchema } from './bucket-schema.js';
 import { type CallGuard, LONG_WRITE, READ, WRITE } from './close-and-abort-guard.js';
 import { isRecord } from './connection-errors.js';
 import { createGetOrSet, discardLoads } from './get-or-set.js';
+import type { LockRequester } from './locks/locks.js';
 import { readRows } from './pagination.js';
 
 /** Makes the arguments of an interface's methods `unknown`, because plain JavaScript can pass anything. */
@@ -83,7 +84,11 @@ export function createKeyReader(guard: CallGuard, schema?: StandardSchema): KeyR
   return reader as KeyReader;
 }
 
-export function createKeyValueStore(guard: CallGuard, schema?: StandardSchema): KeyValueStore {
+export function createKeyValueStore(
+  guard: CallGuard,
+  requestLock: LockRequester,
+  schema?: StandardSchema,
+): KeyValueStore {
   const toChange = (item: StreamItem): MaybePromise<object> => decodeRow(schema, item);
   const toSiblings = (key: unknown, { value, context }: Reply): MaybePromise<object> => {
     const rows = (value as { values: Row[] }).values.map((row) => decodeRow(schema, row, key));
@@ -103,12 +108,20 @@ export function createKeyValueStore(guard: CallGuard, schema?: StandardSchema): 
       return guard.stream('watch', [], options, toChange, hasCursor ? undefined : { since: 'now' });
     },
   };
-  return { ...createKeyReader(guard, schema), ...createWriter(guard, schema), ...others } as KeyValueStore;
+  return {
+    ...createKeyReader(guard, schema),
+    ...createWriter(guard, requestLock, schema),
+    ...others,
+  } as KeyValueStore;
 }
 
 type Writer = Omit<KeyValueStore, keyof KeyReader | 'siblings' | 'explain' | 'watch' | 'changes'>;
 
-function createWriter(guard: CallGuard, schema: StandardSchema | undefined): Untyped<Writer> {
+function createWriter(
+  guard: CallGuard,
+  requestLock: LockRequester,
+  schema: StandardSchema | undefined,
+): Untyped<Writer> {
   const validate = (key: unknown, value: unknown): unknown =>
     schema ? applySchema(schema, key, value) : value;
   const encode = (value: unknown): string => encodeValue(value, guard.invoker.limits);
@@ -148,6 +161,7 @@ function createWriter(guard: CallGuard, schema: StandardSchema | undefined): Unt
   return {
     getOrSet: createGetOrSet(
       guard,
+      requestLock,
       (key, value) => andThen(validate(key, value), encode),
       (key, text) => decode(schema, key, text),
     ) as Untyped<Writer>['getOrSet'],

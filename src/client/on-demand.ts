@@ -3,4 +3,5 @@
  * a bundler split the eager code into more chunks, which compress worse.
  */
 export { connectCluster } from './cluster/connect-cluster.js';
+export { requestLock } from './locks/request-lock.js';
 export { runTransaction } from './transactions/run-transaction.js';

@@ -3,35 +3,47 @@
  * puts nearly all eager code into one chunk, which compresses better than two.
  */
 import { io } from 'socket.io-client';
-import { LIMITS_EVENT } from '../contract/client-handshake.js';
+import { LIBRARY_HANDSHAKE, LIMITS_EVENT } from '../contract/client-handshake.js';
 import type { Database } from '../contract/database.js';
 import type { Invoker } from '../contract/invoker.js';
 import { CallGuard, Lifetime } from './close-and-abort-guard.js';
+import { checkOptions, type ConnectOptions, resolveUrl } from './connect-options.js';
 import { Connection } from './connection.js';
-import { createDatabase, type TransactionLoader } from './create-database.js';
+import { createDatabase, type LazyFeatures } from './create-database.js';
 import { EphemeralKeys } from './ephemeral-keys.js';
-import { SessionInvoker } from './sessions/session-invoker.js';
+import { RemoteInvoker } from './remote-invoker.js';
+import { PlainSession } from './sessions/plain-session.js';
 
-export interface ClientCredentials {
-  readonly token?: string | undefined;
-  readonly tls?: object | undefined;
-}
-
-export const toDatabase = (invoker: Invoker, loadTransactions: TransactionLoader): Database =>
-  createDatabase(
-    new CallGuard(new SessionInvoker(new EphemeralKeys(invoker)), new Lifetime()),
-    loadTransactions,
-  );
+export const toDatabase = (invoker: Invoker, session: PlainSession, features: LazyFeatures): Database =>
+  createDatabase(new CallGuard(new EphemeralKeys(invoker), new Lifetime(undefined, session)), features);
 
 /** Creates every connection of the library, to a single peer and to each endpoint of a cluster. */
 export function createConnection(
   url: string,
-  { token, tls, timeoutMs }: ClientCredentials & { readonly timeoutMs: number },
+  { token, tls, timeoutMs }: ConnectOptions & { readonly timeoutMs: number },
   handshake: object,
+  session: PlainSession,
 ): Connection {
-  return new Connection(io, url, {
+  const connection = new Connection(io, url, {
     timeoutMs,
     readyEvent: LIMITS_EVENT,
-    socket: { auth: { ...handshake, token }, ...tls },
+    socket: { auth: { ...handshake, token, timeoutMs }, ...(tls as object | undefined) },
   });
+  session.attach(connection);
+  return connection;
+}
+
+/** Connects to a single peer. */
+export async function connectPeer(
+  address: string,
+  options: ConnectOptions,
+  features: LazyFeatures,
+): Promise<Database> {
+  const timeoutMs = checkOptions(options);
+  const url = resolveUrl(address, options);
+  const session = new PlainSession(timeoutMs, options.onWarning);
+  const connection = createConnection(url, { ...options, timeoutMs }, LIBRARY_HANDSHAKE, session);
+  const invoker = new RemoteInvoker(connection, timeoutMs, session);
+  await invoker.open();
+  return toDatabase(invoker, session, features);
 }

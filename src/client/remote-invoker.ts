@@ -7,12 +7,14 @@
 import { type LibraryLimits, LIMITS_EVENT } from '../contract/client-handshake.js';
 import type { CallKind, Invoker, StreamSource } from '../contract/invoker.js';
 import type { Reply } from '../contract/operation.js';
+import type { ClusterIdentity } from '../contract/types/peer-report.js';
 import { RumeurError } from '../model/base/errors.js';
 import { READ } from './close-and-abort-guard.js';
 import { type Connection, isUnanswered } from './connection.js';
 import { isRecord } from './connection-errors.js';
 import { RemoteStreams } from './remote-streams.js';
 import { checkRequestSize } from './request-size.js';
+import type { PlainSession } from './sessions/plain-session.js';
 import { waitAtMost } from '../contract/abort.js';
 
 /** Minimum time between two attempts to connect, in milliseconds. */
@@ -25,21 +27,27 @@ export class RemoteInvoker implements Invoker {
   limits: LibraryLimits = { keyBytes: 0, valueBytes: 0, valueDepth: 0, messageBytes: 0 };
   readonly #connection: Connection;
   readonly #timeoutMs: number;
+  readonly #session: PlainSession;
   readonly #streams: RemoteStreams;
   readonly #inFlight = new Set<Promise<unknown>>();
   readonly #reconnectListeners = new Set<() => void>();
+  #identity!: ClusterIdentity;
   #opening: Promise<void> | undefined;
   #dialledAt = -Infinity;
   #closing: Promise<void> | undefined;
 
   /** @param timeoutMs the timeout for each reply. A call's own `timeoutMs` option is added to it. */
-  constructor(connection: Connection, timeoutMs: number) {
+  constructor(connection: Connection, timeoutMs: number, session: PlainSession) {
+    this.#session = session;
     this.#connection = connection;
     this.#timeoutMs = timeoutMs;
     this.#streams = new RemoteStreams(connection, (name, args, options) =>
       this.call(name, args, options, READ),
     );
-    connection.socket.on(LIMITS_EVENT, (limits: LibraryLimits) => (this.limits = limits));
+    connection.socket.on(LIMITS_EVENT, (limits: LibraryLimits, identity: ClusterIdentity) => {
+      this.limits = limits;
+      this.#identity = identity;
+    });
     connection.socket.on('disconnect', () => void this.#reconnectForListeners());
   }
 
@@ -53,6 +61,12 @@ export class RemoteInvoker implements Invoker {
     if (pauseMs > 0) await new Promise((resolve) => setTimeout(resolve, pauseMs));
     this.#dialledAt = performance.now();
     await this.#connection.open();
+    try {
+      this.#session.cluster.admit(this.#connection.url, this.#identity, true);
+    } catch (error) {
+      this.#connection.socket.disconnect();
+      throw error;
+    }
     for (const listener of this.#reconnectListeners) listener();
   }
 
@@ -93,7 +107,7 @@ export class RemoteInvoker implements Invoker {
     const waitMs = isRecord(options) && typeof options['timeoutMs'] === 'number' ? options['timeoutMs'] : 0;
     const timeoutMs = isLong ? Infinity : this.#timeoutMs + Math.max(0, waitMs);
     try {
-      return await this.#connection.callWithin(timeoutMs, name, ...args, options);
+      return await this.#session.call(this.#connection, timeoutMs, name, args, options);
     } catch (cause) {
       if (!isWrite || !isUnanswered(cause)) throw cause;
       throw new RumeurError('OUTCOME_UNKNOWN', `${name} may or may not have been applied: ${cause.message}`, {

@@ -232,7 +232,7 @@ class Runner {
     }
   }
 
-  /** Starts a new session if the token has overflowed. Only the cursors then detect a lagging peer. */
+  /** Starts a new session if the token is damaged. Only the cursors then detect a lagging peer. */
   #resumeSession(token: string | undefined): Database {
     try {
       return this.#db.session(token);

@@ -9,12 +9,25 @@ export { CLIENTS_PATH, parsePeerUrl } from '../model/base/addresses.js';
  */
 export const LIBRARY_HANDSHAKE = { values: 'stored' } as const;
 
-/** The first event that a library client receives. Its argument is `LibraryLimits`. */
+/** The first event that a library client receives. Its arguments are `LibraryLimits` and `ClusterIdentity`. */
 export const LIMITS_EVENT = 'limits';
 
 export interface LibraryLimits extends ValueLimits {
   /** The maximum message size in bytes. The peer disconnects a client that exceeds it. */
   readonly messageBytes: number;
+}
+
+/**
+ * Carries a `SessionUpdate` to the peer, and has no reply. The client must have added its `timeoutMs` to the
+ * handshake. The peer then treats all calls without the option `session` as one session, and reports the
+ * changes of that session in the field `seen` of its replies.
+ */
+export const SESSION_EVENT = 'seen';
+
+/** A change of what a plain client has seen. Both fields are session tokens. */
+export interface SessionUpdate {
+  readonly added?: string | undefined;
+  readonly removed?: string | undefined;
 }
 
 /**

@@ -476,7 +476,7 @@ export interface Admin {
  * Get one from `Peer.open` or `connect`, share it across your program, and call `close` when you are done.
  * End each stream that you stop reading, by leaving its loop or calling `return`. Reads return the peer's
  * local data, which may be stale, unless you pass `consistency: 'linearizable'` in a leader bucket. A
- * remote client is a session: it never reads data that is older than what it has written or read.
+ * remote client reads no data that is older than what it has written or read, unless those writes are lost.
  *
  * Every method fails with a `RumeurError`, whose `code` is stable: `ARGUMENT_INVALID` for a bad argument or
  * an unknown option, and `CLOSED` after `close`. An aborted call fails with the reason of its `signal`.
@@ -551,7 +551,8 @@ export interface Database extends KeyValueStore, Admin {
   session(token?: string): Database;
   /**
    * Makes this session forget what it has seen. Call it if `SESSION_BEHIND` persists because the session's
-   * writes are lost. It has no effect on a `Peer`.
+   * writes are lost. A remote client that fails with `CLUSTER_MISMATCH` also accepts the cluster that has replaced
+   * its own. It has no effect on a `Peer`.
    */
   resetSession(): void;
   /**

@@ -32,13 +32,23 @@ export interface StreamSource extends AsyncIterator<StreamItem, unknown> {
   end(): void;
 }
 
+/** The explicit session of a call. */
+export interface CallSession {
+  /** The same object for all calls of the session. */
+  readonly owner: object;
+  /**
+   * Returns the current value of the option `session`. An invoker that holds a call back until earlier calls
+   * have settled must send this value, so that the call depends on their results.
+   */
+  getToken(): string;
+}
+
 export interface Invoker {
   /** The peer's limits for keys and values. */
   readonly limits: ValueLimits;
   /**
    * Runs an operation. It may return or throw synchronously.
-   * @param getSession returns the current value of the option `session`. An invoker that holds a call back
-   *   until earlier calls have settled must send this value, so that the call depends on their results.
+   * @param session set for the calls of an explicit session
    */
   call(
     name: string,
@@ -46,7 +56,7 @@ export interface Invoker {
     options: unknown,
     kind: CallKind,
     signal?: AbortSignal,
-    getSession?: () => string,
+    session?: CallSession,
   ): MaybePromise<Reply>;
   /**
    * Starts a watch or a subscription. The stream includes the effects of every call that is made after this

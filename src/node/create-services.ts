@@ -61,19 +61,20 @@ export function createServices(environment: ServiceEnvironment): Services {
   const watch = new WatchService(shared);
   const pubsub = new PubSubService(engine, tables);
   const status = new StatusService({ ...shared, keyring: security?.keyring });
-  const sessions = new SessionService({ ...shared, status, clusterName: config.cluster.name });
   const diagnostics = new DiagnosticsService({
     ...shared,
     kv,
     status,
     secureChannels: security?.secureChannels,
   });
+  const queryPeers = () => diagnostics.monitor.queryPeers();
   const cluster = new ClusterService({
     ...shared,
     name: config.name,
     admissions: security?.admissions,
-    queryPeers: () => diagnostics.monitor.queryPeers(),
+    queryPeers,
   });
+  const sessions = new SessionService({ ...shared, status, queryPeers, clusterName: config.cluster.name });
   const getTrustStore = () => requireSecurity(security).keyring.trustStore;
   const createParts = async () =>
     new (await import('../services/backup/fetch-parts.js')).PartFetcher(getDispatcher().defaultCaller);

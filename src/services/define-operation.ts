@@ -241,7 +241,7 @@ const MAX_STREAM_PAGE_BYTES = 2 ** 16;
  * fails before the response starts.
  */
 async function readAllPages(scan: Operation, caller: Caller, given: Options): Promise<Reply & RowsReply> {
-  const { placement } = caller.service;
+  const { placement, sessions } = caller.service;
   const name = getBucket(given);
   // The qualified name keeps the scan from continuing in a new bucket of the same name.
   const bucket = placement.isPlain(name) ? name : toQualifiedName(placement.resolve(name));
@@ -250,8 +250,10 @@ async function readAllPages(scan: Operation, caller: Caller, given: Options): Pr
   const read = (options: Options): MaybePromise<Reply> =>
     scan.run(reader, [], { ...options, bucket, limit: Math.min(DEFAULT_PAGE_ROWS, remaining) });
   const first = await read(given);
-  // Only the first page waits for a read barrier or a session.
-  const range = { ...given, consistency: undefined, session: undefined } as unknown as Options;
+  const session = first.session ?? given.session;
+  // Only the first page waits for a read barrier. A later page may come from another holder.
+  const consistency = given.consistency === undefined ? undefined : 'stale';
+  const range = { ...given, consistency, session } as unknown as Options;
   async function* pages(): RowsReply['value'] {
     for (let page = first; ; page = await read({ ...range, after: page.after })) {
       const rows = page.value as readonly unknown[];
@@ -260,5 +262,8 @@ async function readAllPages(scan: Operation, caller: Caller, given: Options): Pr
       if (page.after === undefined || remaining <= 0) return;
     }
   }
-  return { value: pages(), ...(first.session !== undefined && { session: first.session }) };
+  if (session === undefined) return { value: pages() };
+  const isComplete = first.after === undefined || (first.value as readonly unknown[]).length >= remaining;
+  if (isComplete) return { value: pages(), session };
+  return { value: pages(), session: sessions.coverLaterPages(session, name, placement.isPlain(name)) };
 }

@@ -42,6 +42,7 @@ import { WATCH_OPERATIONS } from './watch/operations.js';
 
 export { findStart, openFeed, resolveStreamBucket } from './watch/routed-streams.js';
 export { ConnectionWatches, type WatchListener } from './watch/connection-watches.js';
+export { ConnectionSession } from './sessions/connection-session.js';
 export type { LocalOwner } from './ephemeral/local-owner.js';
 export type { Services } from './services.js';
 export type { Caller, Operation, AuthContext, RowsReply } from './define-operation.js';

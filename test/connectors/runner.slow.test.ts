@@ -16,7 +16,6 @@ import {
 } from '../../src/connectors/index.js';
 import { connect } from '../../src/client/connect.js';
 import { type Database, Peer } from '../../src/index.js';
-import { OVERFLOW_TOKEN } from '../../src/model/base/session-token.js';
 import { eventually } from '../tools/eventually.js';
 import { MemoryTarget } from './memory-target.js';
 
@@ -354,8 +353,8 @@ test('runners at three peers share one state bucket, and a remote runner takes o
   await stopRemote();
 }, 60_000);
 
-test('resumes from a checkpoint whose session token has overflowed', async () => {
-  const session = OVERFLOW_TOKEN;
+test('resumes from a checkpoint whose session token is damaged', async () => {
+  const session = 'damaged';
   target.checkpoint = JSON.stringify({ prefix: '', positions: [], hasResynced: false, session });
   await peer.set('a', 1);
   start();

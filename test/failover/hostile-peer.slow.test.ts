@@ -7,7 +7,15 @@ import { connect } from '../../src/client/connect.js';
 import { CLIENTS_PATH, LIMITS_EVENT, PROBE_EVENT } from '../../src/contract/client-handshake.js';
 import { eventually } from '../tools/eventually.js';
 
-const VALID = { id: 'a', cluster: 'c', clockMs: 0, isServing: true, known: 1, reachable: 1, leaders: {} };
+const VALID = {
+  id: 'a',
+  identity: { name: 'c', peerIds: ['a'] },
+  clockMs: 0,
+  isServing: true,
+  known: 1,
+  reachable: 1,
+  leaders: {},
+};
 /** Arithmetic and comparisons throw on this value. */
 const NOT_A_NUMBER = { toString: 0 };
 

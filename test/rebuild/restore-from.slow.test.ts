@@ -88,6 +88,17 @@ test('old cursors and session tokens fail by name, and new ones work at a peer t
   expect(await added.session(rebuilt.sessionToken()).get('city')).toBe('Lyon');
 });
 
+test('a running client follows the rebuild, and continues without its lost write', async () => {
+  const [port = 0] = await findFreePorts(1);
+  const old = await openOld({ port });
+  const file = await backUp(old);
+  await using db = await connect(old.url, { timeoutMs: 2_000, onWarning: () => undefined });
+  await eventually('the write is acknowledged', () => db.set('city', 'Nice'));
+  await old.close();
+  await open('a', { port }, file);
+  expect(await eventually('the client works again', () => db.get('city'))).toBe('Lyon');
+});
+
 test('a cursor of a leader bucket expires, even if it is newer than the backup', async () => {
   const [port] = await findFreePorts(1);
   const config = {

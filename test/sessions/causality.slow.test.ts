@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { connect } from '../../src/client/connect.js';
 import { type Database, Peer } from '../../src/index.js';
 import { has } from '../../src/model/base/intervals.js';
 import { parseSession } from '../../src/model/base/session-token.js';
@@ -81,6 +82,13 @@ describe('a session that reads a write of another session', () => {
     await b.set('unrelated', 1);
     expect(dependsOn(await record(b, (db) => get(db, 'unrelated')), 'default', cause)).toBe(false);
   });
+});
+
+test('a plain client does not depend on the causes of what it reads', async () => {
+  const cause = await writeAtBoth('default', 'plain', set);
+  await using client = await connect(b.url);
+  expect(await client.get('plain')).toBe(1);
+  expect(dependsOn(client.sessionToken(), 'default', cause)).toBe(false);
 });
 
 test('a retry with an idempotency key may have other causes than the first attempt', async () => {

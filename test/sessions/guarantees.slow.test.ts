@@ -145,6 +145,24 @@ test('a cluster client keeps its session across peers, even for calls that it do
   expect(seen).toEqual([2, [2, undefined]]);
 }, 60_000);
 
+test.each(['a session', 'the peer'])(
+  'a session depends on a load of %s that it has joined',
+  async (key) => {
+    pair.network.partition();
+    const joiner = pair.a.session();
+    const loader = key === 'the peer' ? pair.a : pair.a.session();
+    let joined: Promise<unknown> | undefined;
+    await loader.getOrSet(key, async () => {
+      joined = joiner.getOrSet(key, () => 'not shared');
+      await new Promise(setImmediate);
+      return 'shared';
+    });
+    expect(await joined).toBe('shared');
+    expect(await getOutcomeCode(pair.b.session(joiner.sessionToken()).get(key))).toBe('SESSION_BEHIND');
+  },
+  60_000,
+);
+
 test('a session does not read a write before that write is durable', async () => {
   // The read stops waiting after one second, so a stalled disk needs another attempt.
   await eventually('the read ends after the write', async () => {
@@ -159,18 +177,24 @@ test('a session does not read a write before that write is durable', async () =>
   });
 });
 
-test('a token overflows by name while a member lacks its writes, and shrinks afterwards', async () => {
+test('a token is coarse while a member lacks its writes, and shrinks afterwards', async () => {
   pair.network.partition();
   const session = pair.a.session();
   await Promise.all(MANY.map((name) => session.bucket(name).set('k', 1)));
-  expect(session.sessionToken().length).toBeLessThan(2048);
-  expect(() => pair.b.session(session.sessionToken())).toThrow(/overflowed/);
+  const coarse = session.sessionToken();
+  const read = (db: Database): Promise<unknown> => db.session(coarse).bucket('bucket-0').get('k');
+  expect(coarse.length).toBeLessThan(2048);
+  expect(await getOutcomeCode(read(pair.b))).toBe('SESSION_BEHIND');
+  expect(await read(pair.a)).toBe(1);
   expect(await session.bucket('bucket-0').get('k')).toBe(1);
   await pair.sync();
-  const moved = await eventually('the token is pruned', async () => {
-    await session.set('tick', 1);
-    return pair.b.session(session.sessionToken());
-  });
+  expect(await retryWhileBehind(() => read(pair.b))).toBe(1);
+  const moved = pair.b.session(coarse);
+  for (const db of [session, moved])
+    await eventually('the token is pruned', async () => {
+      await db.set('tick', 1);
+      return !db.sessionToken().includes('*');
+    });
   const values = await Promise.all(MANY.map((name) => retryWhileBehind(() => moved.bucket(name).get('k'))));
   expect(values).toEqual(MANY.map(() => 1));
 }, 60_000);

@@ -47,6 +47,21 @@ describe('the header Rumeur-Session', () => {
     expect(getToken(await send(b, '/key/city'))).toBe('none');
   }, 60_000);
 
+  test('covers the later pages of a streamed scan', async () => {
+    const { a, b, network } = pair;
+    for (const key of ['page/1', 'page/2', 'page/3']) await a.set(key, 'x'.repeat(60_000));
+    await pair.sync();
+    network.partition();
+    const headers = { accept: 'application/x-ndjson', 'Rumeur-Session': 'new' };
+    const scan = await fetch(`http://localhost:${a.port}/entries?prefix=page/`, { headers });
+    await a.set('page/4', 'late');
+    expect(await scan.text()).toContain('page/3');
+    const read = (): Promise<unknown> => b.session(getToken(scan)).get('page/4');
+    expect(await getOutcomeCode(read())).toBe('SESSION_BEHIND');
+    network.heal();
+    expect(await eventually('the other peer serves the token', read)).toBe('late');
+  }, 60_000);
+
   test('is rejected by name if it is damaged or foreign, and the write does not happen', async () => {
     const config = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
     await using renamed = await Peer.open({ ...config, name: 'x', cluster: { name: 'other' } });

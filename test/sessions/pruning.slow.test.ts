@@ -36,6 +36,14 @@ test('a token stays short after many restarts, and a new peer serves it after it
         .toArray(),
     ),
   ).toHaveLength(34);
+
+  // The members do not wait for this peer, so it cannot know what they have pruned while it is cut off.
+  await hub.close();
+  const read = (): Promise<unknown> => getOutcomeCode(joined.session(token as string).get('k0'));
+  await eventually('the token is refused', async () => (await read()) === 'SESSION_BEHIND');
+  const local = joined.session();
+  await local.set('offline', 1);
+  expect(await local.get('offline')).toBe(1);
 }, 120_000);
 
 test('a peer does not prune the rows of buckets that the caller may not use', async () => {

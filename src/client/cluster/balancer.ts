@@ -18,6 +18,35 @@ export const averageRtt = (average: number | null, sampleMs: number): number =>
   average === null ? sampleMs : RTT_SMOOTHING * sampleMs + (1 - RTT_SMOOTHING) * average;
 
 /**
+ * Applies a balancing rule. With `latency`, it stays with an endpoint, because a call at another peer must
+ * often wait until the client's last write has arrived there.
+ */
+export class Balancer<E extends BalancedEndpoint> {
+  readonly #rule: BalanceRule;
+  readonly #random: () => number;
+  /** The endpoints in use. A later one serves only the calls that the earlier ones cannot. */
+  #chosen: E[] = [];
+
+  constructor(rule: BalanceRule, random: () => number) {
+    this.#rule = rule;
+    this.#random = random;
+  }
+
+  choose(candidates: readonly E[]): E | undefined {
+    const current = this.#chosen.find((endpoint) => candidates.includes(endpoint));
+    if (current) return current;
+    const next = chooseEndpoint(this.#rule, candidates, this.#random);
+    if (next && this.#rule === 'latency') this.#chosen.push(next);
+    return next;
+  }
+
+  /** Forgets the other endpoints, so that the client does not return to one as soon as it recovers. */
+  keepOnly(endpoints: readonly E[]): void {
+    this.#chosen = this.#chosen.filter((endpoint) => endpoints.includes(endpoint));
+  }
+}
+
+/**
  * Returns `undefined` only if there are no candidates.
  * @param random returns a number from 0 up to but excluding 1
  */

@@ -5,7 +5,7 @@
 import { ExponentialBackoff, halfJitterGenerator, type IBackoff } from 'cockatiel';
 import { waitAtMost } from '../../contract/abort.js';
 import type { LibraryLimits } from '../../contract/client-handshake.js';
-import type { CallKind, Invoker, StreamSource } from '../../contract/invoker.js';
+import type { CallKind, CallSession, Invoker, StreamSource } from '../../contract/invoker.js';
 import type { Reply } from '../../contract/operation.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { READ } from '../close-and-abort-guard.js';
@@ -40,7 +40,7 @@ const CLOSE_GRACE_MS = 1_000;
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** What the invoker remembers about one session. */
-interface SessionState {
+interface SessionRouting {
   readonly id: number;
   /** The endpoint that the session prefers after a `SESSION_BEHIND`, and when that preference ends. */
   affinity?: { readonly endpoint: ClusterEndpoint; readonly until: number };
@@ -70,8 +70,8 @@ export class ClusterInvoker implements Invoker {
   readonly #order = new CallOrder();
   /** The streams that are starting. Later writes wait for them, so that the streams see their effects. */
   readonly #starting = new Set<Promise<unknown>>();
-  /** A session is identified by its `getSession` function. */
-  readonly #sessions = new WeakMap<object, SessionState>();
+  /** By `CallSession.owner`. This invoker is the owner of the plain client's calls. */
+  readonly #sessions = new WeakMap<object, SessionRouting>();
   #lastSessionId = 0;
   #pending = 0;
   #idle: ReturnType<typeof createLatch> | undefined;
@@ -93,7 +93,7 @@ export class ClusterInvoker implements Invoker {
     given: unknown,
     kind: CallKind,
     signal?: AbortSignal,
-    getSession?: () => string,
+    session?: CallSession,
   ): Promise<Reply> {
     const options = given === undefined ? {} : given;
     checkRequestSize(this.limits, args, options);
@@ -107,7 +107,7 @@ export class ClusterInvoker implements Invoker {
       const notAfter = expires ? endpoint.reserveExpiry(call.expirations, call.deadline) : undefined;
       // JSON omits the fields that are undefined. `Object.assign` is faster here than a spread.
       const sent = hasValidOptions
-        ? Object.assign({}, route.options, { session: getSession?.(), notAfter })
+        ? Object.assign({}, route.options, { notAfter }, session && { session: session.getToken() })
         : options;
       return endpoint.send(
         name,
@@ -118,12 +118,12 @@ export class ClusterInvoker implements Invoker {
     };
     const streams =
       this.#starting.size > 0 && isVisibleToStreams(route) ? Promise.all(this.#starting) : undefined;
-    return this.#run(route, signal, attempt, streams, getSession && this.#getSessionState(getSession));
+    return this.#run(route, signal, attempt, streams, this.#getRouting(session?.owner ?? this));
   }
 
-  #getSessionState(getSession: object): SessionState {
-    let state = this.#sessions.get(getSession);
-    if (!state) this.#sessions.set(getSession, (state = { id: ++this.#lastSessionId }));
+  #getRouting(owner: object): SessionRouting {
+    let state = this.#sessions.get(owner);
+    if (!state) this.#sessions.set(owner, (state = { id: ++this.#lastSessionId }));
     return state;
   }
 
@@ -132,7 +132,7 @@ export class ClusterInvoker implements Invoker {
     signal: AbortSignal | undefined,
     attempt: PendingCall<T>['attempt'],
     streams?: Promise<unknown>,
-    session?: SessionState,
+    session?: SessionRouting,
   ): Promise<T> {
     if (this.#pending >= MAX_PENDING_CALLS)
       throw new RumeurError(
@@ -280,7 +280,7 @@ export class ClusterInvoker implements Invoker {
  * that is behind delays no other. Pinned calls also share one order, because ephemeral keys belong to the
  * whole client.
  */
-function listOrderKeys({ keys, target }: CallRoute, session: SessionState | undefined): readonly string[] {
+function listOrderKeys({ keys, target }: CallRoute, session: SessionRouting | undefined): readonly string[] {
   if (!session) return keys;
   const own = keys.map((key) => `${session.id}:${key}`);
   return target === 'pinned' ? [...own, ...keys] : own;

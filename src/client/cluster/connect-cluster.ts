@@ -1,30 +1,28 @@
 /** The entry point of the cluster client. `connect` loads it only when it is given `endpoints`. */
 import { CLUSTER_HANDSHAKE } from '../../contract/client-handshake.js';
-import { createConnection, type ClientCredentials, toDatabase } from '../remote-database.js';
+import { checkOptions, type ConnectOptions, resolveUrl } from '../connect-options.js';
+import { requestLock } from '../locks/request-lock.js';
+import { createConnection, toDatabase } from '../remote-database.js';
+import { PlainSession } from '../sessions/plain-session.js';
 import { runTransaction } from '../transactions/run-transaction.js';
 import { ClusterInvoker } from './cluster-invoker.js';
-import { EndpointPool, type PoolOptions } from './endpoint-pool.js';
-import {
-  type ClusterDatabase,
-  type ClusterSettings,
-  type EndpointOptions,
-  parseEndpointOptions,
-} from './options.js';
+import { EndpointPool } from './endpoint-pool.js';
+import { type ClusterDatabase, type EndpointOptions, parseEndpointOptions } from './options.js';
 
-/** The validated options that the cluster client shares with the client of a single peer. */
-export interface ClientParts extends Omit<PoolOptions, keyof ClusterSettings | 'createConnection'> {
-  readonly resolveUrl: (address: string) => string;
-  readonly credentials: ClientCredentials;
-}
-
-export async function connectCluster(options: EndpointOptions, parts: ClientParts): Promise<ClusterDatabase> {
-  const { credentials, timeoutMs } = parts;
+export async function connectCluster(given: EndpointOptions & ConnectOptions): Promise<ClusterDatabase> {
+  const { endpoints, balance, discover, zone, ...options } = given;
+  const timeoutMs = checkOptions(options, 'endpoints, balance, discover, zone, ');
+  const session = new PlainSession(timeoutMs, options.onWarning);
   const pool = new EndpointPool({
-    ...parts,
-    ...parseEndpointOptions(options, parts.resolveUrl),
-    createConnection: (url) => createConnection(url, { ...credentials, timeoutMs }, CLUSTER_HANDSHAKE),
+    ...parseEndpointOptions({ endpoints, balance, discover, zone }, (address) =>
+      resolveUrl(address, options),
+    ),
+    timeoutMs,
+    session,
+    needsTls: options.token !== undefined || options.tls !== undefined,
+    createConnection: (url) => createConnection(url, { ...options, timeoutMs }, CLUSTER_HANDSHAKE, session),
   });
   await pool.open();
-  const database = toDatabase(new ClusterInvoker(pool, timeoutMs), () => Promise.resolve({ runTransaction }));
+  const database = toDatabase(new ClusterInvoker(pool, timeoutMs), session, { runTransaction, requestLock });
   return { ...database, endpoints: () => Promise.resolve(pool.describe()) };
 }

@@ -5,14 +5,19 @@
  * `whenChanged` and selects again.
  */
 import type { LibraryLimits } from '../../contract/client-handshake.js';
-import type { PeerReport, ReportedLeader, ReportedPeer } from '../../contract/types/peer-report.js';
+import type {
+  ClusterIdentity,
+  PeerReport,
+  ReportedLeader,
+  ReportedPeer,
+} from '../../contract/types/peer-report.js';
 import { isSameAddress } from '../../model/base/address-checks.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import type { Connection } from '../connection.js';
-import { chooseEndpoint } from './balancer.js';
+import { Balancer } from './balancer.js';
 import { createLatch } from './call-order.js';
 import type { CallRoute } from './call-route.js';
-import { DEPARTED_AFTER_MS, findMismatch, listDialablePeers, MAX_DISCOVERED_ENDPOINTS } from './discovery.js';
+import { DEPARTED_AFTER_MS, listDialablePeers, MAX_DISCOVERED_ENDPOINTS } from './discovery.js';
 import { ClusterEndpoint, type EndpointHost } from './endpoint.js';
 import {
   acceptsCalls,
@@ -29,10 +34,13 @@ import type { ClusterSettings, EndpointInfo } from './options.js';
 
 /** How long writes wait for a new leader after the leader has announced its shutdown, in milliseconds. */
 const MAX_STEP_DOWN_MS = 5_000;
+/** How often the client chooses its endpoint again, so that new and restarted peers get their share. */
+const REBALANCE_MS = 60_000;
 /** The errors of a peer that does not accept this client, or that this client does not accept. */
 const REFUSALS: readonly ErrorCode[] = ['UNAUTHENTICATED', 'FORBIDDEN', 'PEER_REFUSED', 'CLUSTER_MISMATCH'];
 
-export interface PoolOptions extends ClusterSettings, Pick<EndpointHost, 'timeoutMs' | 'createConnection'> {
+export interface PoolOptions
+  extends ClusterSettings, Pick<EndpointHost, 'timeoutMs' | 'session' | 'createConnection'> {
   /** Whether the client has a token or TLS settings. */
   readonly needsTls: boolean;
 }
@@ -44,6 +52,7 @@ export class EndpointPool {
   readonly pinnedListeners = new Set<() => void>();
   readonly #options: PoolOptions;
   readonly #host: EndpointHost;
+  readonly #balancer: Balancer<ClusterEndpoint>;
   #endpoints: ClusterEndpoint[];
   /** The endpoints that accept calls, and the healthy ones among them. */
   #available: ClusterEndpoint[] = [];
@@ -60,6 +69,7 @@ export class EndpointPool {
 
   constructor(options: PoolOptions) {
     this.#options = options;
+    this.#balancer = new Balancer(options.balance, Math.random);
     this.#host = {
       ...options,
       admit: (endpoint, report) => this.#admit(endpoint, report),
@@ -136,11 +146,11 @@ export class EndpointPool {
     tried?: ReadonlySet<ClusterEndpoint>,
     holders: ClusterEndpoint[] = [],
   ): ClusterEndpoint | undefined {
-    const { balance, zone } = this.#options;
+    const { zone } = this.#options;
     const choose = (all: ClusterEndpoint[]): ClusterEndpoint | undefined => {
       const untried = tried ? all.filter((one) => !tried.has(one)) : all;
       const near = zone === undefined ? untried : untried.filter(({ report }) => report?.zone === zone);
-      return chooseEndpoint(balance, near.length > 0 ? near : untried, Math.random);
+      return this.#balancer.choose(near.length > 0 ? near : untried);
     };
     const holder =
       holders.length > 0
@@ -174,6 +184,7 @@ export class EndpointPool {
   #tick(): void {
     const [all, now] = [this.#endpoints, performance.now()];
     this.#ticks++;
+    if (this.#ticks % (REBALANCE_MS / TICK_MS) === 0) this.#balancer.keepOnly([]);
     for (const endpoint of all) endpoint.tick();
     for (const endpoint of all) {
       // Wait until the writes in flight have expired, because their callers may write again at once.
@@ -205,6 +216,7 @@ export class EndpointPool {
     const all = this.#endpoints;
     this.#available = all.filter(acceptsCalls);
     this.#healthy = this.#available.filter((endpoint) => !isImpaired(endpoint, all));
+    this.#balancer.keepOnly(this.#healthy.length > 0 ? this.#healthy : this.#available);
     this.#hasCopies = this.#available.some(({ report }) => report?.copies);
     if (this.#available.length > 0) this.#leaders = mergeLeaders(all);
     if (this.#pinned && !this.#findPinned() && !this.isClosed) this.#pin();
@@ -213,11 +225,17 @@ export class EndpointPool {
   }
 
   #admit(endpoint: ClusterEndpoint, report: PeerReport): void {
-    const others = this.#endpoints.flatMap(({ url, listing, connection }) =>
-      connection && listing ? { url, report: listing } : [],
+    const identity = report.identity as ClusterIdentity;
+    // A peer that has not joined a cluster yet must not keep the client from one that has.
+    const hasOthers = this.#endpoints.some(
+      (other) => other !== endpoint && other.connection && (identity.isJoining || !other.isJoining),
     );
-    const mismatch = findMismatch({ url: endpoint.url, report }, others, endpoint.listedAt !== undefined);
-    if (mismatch) throw mismatch;
+    this.#options.session.cluster.admit(
+      endpoint.url,
+      identity,
+      endpoint.listedAt === undefined && !hasOthers,
+    );
+    endpoint.isJoining = identity.isJoining;
     this.limits = endpoint.limits ?? this.limits;
     // A listed endpoint and a discovered one can be two addresses of one peer. Keep the listed one.
     const [twin] = this.#endpoints.filter(

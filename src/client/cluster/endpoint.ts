@@ -25,6 +25,7 @@ import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { type Connection, isUnanswered } from '../connection.js';
 import { isRecord } from '../connection-errors.js';
 import { RemoteStreams } from '../remote-streams.js';
+import type { PlainSession } from '../sessions/plain-session.js';
 import { averageRtt, type BalancedEndpoint } from './balancer.js';
 import { FROZEN_AFTER_MS, type ObservedEndpoint, PROBE_INTERVAL_MS, TICK_MS } from './health.js';
 import type { EndpointInfo } from './options.js';
@@ -46,8 +47,9 @@ const WRITE_EXPIRY_MS = FROZEN_AFTER_MS - TICK_MS;
 /** What an endpoint needs from its pool. */
 export interface EndpointHost {
   readonly timeoutMs: number;
+  readonly session: PlainSession;
   createConnection(url: string): Connection;
-  /** Checks the first report of a new connection. @throws `CLUSTER_MISMATCH` */
+  /** Checks a report that has the cluster's identity, as the first one of a connection does. @throws `CLUSTER_MISMATCH` */
   admit(endpoint: ClusterEndpoint, report: PeerReport): void;
   /** Called after each probe, and whenever `isUp` may have changed. */
   onChange(endpoint: ClusterEndpoint, report?: PeerReport): void;
@@ -61,9 +63,10 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   /** The connection, from its first report until it closes. */
   connection: Connection | undefined;
   limits: LibraryLimits | undefined;
-  /** The last report, and the last one that listed the peers. Both outlive the connection. */
+  /** The last report. It outlives the connection. */
   report: PeerReport | undefined;
-  listing: PeerReport | undefined;
+  /** Whether the peer had not joined a cluster when it was last admitted. */
+  isJoining = false;
   /** The most recent failure. */
   error: RumeurError | undefined;
   /** When the peer announced its shutdown. */
@@ -159,7 +162,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
           : Promise.reject(this.#createLostError()),
       );
       this.connection = connection;
-      this.report = this.listing = report;
+      this.report = report;
       this.stoppingAt = -Infinity;
       this.error = undefined;
       return report;
@@ -175,10 +178,10 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     try {
       this.report = await this.#requestReport(
         connection,
-        ++this.#probes % PROBES_PER_LISTING === 0,
+        ++this.#probes % PROBES_PER_LISTING === 0 || this.isJoining,
         Infinity,
       );
-      if (this.report.peers) this.listing = this.report;
+      if (this.report.identity) this.#readmit(this.report);
       return this.report;
     } catch (error) {
       // A peer that limits the rate of this client is alive.
@@ -189,10 +192,20 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     }
   }
 
+  /** A peer can join another cluster while it is connected. */
+  #readmit(report: PeerReport): void {
+    try {
+      this.#host.admit(this, report);
+    } catch (error) {
+      this.drain(FROZEN_AFTER_MS);
+      throw error;
+    }
+  }
+
   async #requestReport(connection: Connection, listsPeers: boolean, timeoutMs: number): Promise<PeerReport> {
     const sentAt = performance.now();
     const { value: report } = await connection.callWithin(timeoutMs, PROBE_EVENT, listsPeers);
-    if (!isReport(report))
+    if (!isReport(report) || (listsPeers && !isRecord(report.identity)))
       throw new RumeurError('INTERNAL', `${this.url} sent an invalid report`, {
         hint: 'check that the server is a Rumeur peer of the same version',
       });
@@ -223,7 +236,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     this.requests++;
     this.inFlight += load;
     try {
-      const reply = await connection.callWithin(timeoutMs, name, ...args, options);
+      const reply = await this.#host.session.call(connection, timeoutMs, name, args, options);
       this.silentMs = 0;
       if (this.#hasFailures) this.#recordOutcome(undefined);
       return reply;

@@ -17,8 +17,8 @@ export interface EndpointOptions {
    */
   readonly endpoints: readonly (string | { readonly url: string; readonly weight?: number | undefined })[];
   /**
-   * - `latency` (default): of two random endpoints within 15 ms of the fastest, the one with fewer calls in
-   *   flight.
+   * - `latency` (default): stays with one random endpoint within 15 ms of the fastest, and chooses again
+   *   every minute.
    * - `round-robin`: each endpoint in turn.
    * - `weighted`: in proportion to the weights.
    */

@@ -5,6 +5,7 @@
 import type { StreamItem, StreamSource } from '../../contract/invoker.js';
 import { StreamBuffer } from '../../contract/stream-buffer.js';
 import { type ErrorCode, toRumeurError } from '../../model/base/errors.js';
+import { NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
 import { isRecord } from '../connection-errors.js';
 import { MAX_FEED_BUFFER_BYTES, measureItem } from '../remote-streams.js';
 import { createLatch } from './call-order.js';
@@ -75,7 +76,7 @@ export class ResumingStream implements StreamSource {
     if (since === undefined) return options;
     // A peer waits longer for a cursor than for a session, so omit the session once the cursor covers it.
     const coversSession = !this.#isFeed || this.#hasBeenUpToDate;
-    return { ...(options as object), since, ...(coversSession && { session: undefined }) };
+    return { ...(options as object), since, ...(coversSession && { session: NEW_SESSION_TOKEN }) };
   }
 
   async #forward(source: StreamSource): Promise<void> {

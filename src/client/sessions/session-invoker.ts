@@ -1,115 +1,77 @@
 /**
- * Makes the calls of an `Invoker` one session. Each call carries the token in the option `session`, and the
- * peer returns a new token in the reply if the call has read or written something new.
+ * Makes the calls of an `Invoker` an explicit session. Each call carries a token in the option `session`, and
+ * the peer returns a new token in the reply if the call has read or written something new.
  */
 import type { CallKind, Invoker, StreamSource } from '../../contract/invoker.js';
 import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
 import type { Reply } from '../../contract/operation.js';
 import {
-  formatSession,
-  limitToken,
+  formatRow,
+  formatWithin,
+  MAX_ROWS_LENGTH,
   MAX_WIRE_TOKEN_LENGTH,
-  mergeReply,
-  NEW_SESSION_TOKEN,
-  OVERFLOW_TOKEN,
   parseSession,
-  type Session,
 } from '../../model/base/session-token.js';
+import { selectRows, type SessionCall, SessionState } from '../../model/base/sessions/session-state.js';
 import { isRecord } from '../connection-errors.js';
 
-/** A token and its parsed form. Each is computed on demand, so sequential calls parse nothing. */
-class TokenState {
-  #text: string | undefined;
-  #session: Session | undefined;
-
-  constructor(state: string | Session) {
-    if (typeof state === 'string') this.#text = state;
-    else this.#session = state;
-  }
-
-  get text(): string {
-    return (this.#text ??= limitToken(formatSession(this.session), MAX_WIRE_TOKEN_LENGTH));
-  }
-
-  get session(): Session {
-    return (this.#session ??= parseSession(this.#text));
-  }
-
-  get hasOverflowed(): boolean {
-    return this.#text === OVERFLOW_TOKEN;
-  }
-}
-
 export class SessionInvoker implements Invoker {
+  state = new SessionState();
   readonly #base: Invoker;
-  readonly #ownsBase: boolean;
-  #state = new TokenState(NEW_SESSION_TOKEN);
-  readonly #getToken = (): string => this.#state.text;
 
-  /** @param ownsBase whether `close` closes `base` */
-  constructor(base: Invoker, ownsBase = true) {
-    this.#base = base;
-    this.#ownsBase = ownsBase;
-  }
-
-  /** Starts another session on the connections of `parent`. @throws `SESSION_INVALID` */
-  static resume(parent: Invoker, token: unknown = NEW_SESSION_TOKEN): SessionInvoker {
-    const invoker = new SessionInvoker(parent instanceof SessionInvoker ? parent.#base : parent, false);
-    parseSession(token);
-    invoker.#state = new TokenState(token as string);
-    return invoker;
+  /** Starts a session on the connections of `parent`. @throws `SESSION_INVALID` */
+  constructor(parent: Invoker, token?: unknown) {
+    this.#base = parent instanceof SessionInvoker ? parent.#base : parent;
+    this.state.add(parseSession(token));
   }
 
   get limits(): Invoker['limits'] {
     return this.#base.limits;
   }
 
-  /** The token for a cookie or a header. */
-  get token(): string {
-    return limitToken(this.#state.text);
-  }
-
   reset(): void {
-    this.#state = new TokenState(NEW_SESSION_TOKEN);
+    this.state = new SessionState();
   }
 
   call(
     name: string,
     args: readonly unknown[],
-    options: unknown,
+    options: unknown = {},
     kind: CallKind,
     signal?: AbortSignal,
   ): MaybePromise<Reply> {
-    // Messages are not stored, so a token would only make each of them larger.
-    if (name === 'publish') return this.#base.call(name, args, options, kind, signal);
-    const sent = this.#state;
-    const result = this.#base.call(name, args, this.#addToken(options), kind, signal, this.#getToken);
+    // Messages are not stored, so they need no token. The dispatcher rejects options that are not an object.
+    if (name === 'publish' || !isRecord(options)) return this.#base.call(name, args, options, kind, signal);
+    let sent: string;
+    const getToken = (): string => (sent = this.#formatFor({ name, args, options }));
+    const withToken = Object.assign({ session: getToken() }, options);
+    const result = this.#base.call(name, args, withToken, kind, signal, { owner: this, getToken });
     return andThen(result, (reply) => {
-      if (reply.session !== undefined) this.#merge(sent, new TokenState(reply.session));
+      if (reply.session) this.state.mergeReply(parseSession(sent), parseSession(reply.session));
       return reply;
     });
   }
 
-  stream(name: 'watch' | 'subscribe', args: readonly unknown[], options: unknown): StreamSource {
-    return this.#base.stream(name, args, name === 'watch' ? this.#addToken(options) : options);
+  stream(name: 'watch' | 'subscribe', args: readonly unknown[], options: unknown = {}): StreamSource {
+    if (name !== 'watch' || !isRecord(options)) return this.#base.stream(name, args, options);
+    return this.#base.stream(name, args, { session: this.#formatFor({ name, args, options }), ...options });
   }
 
-  async close(): Promise<void> {
-    if (this.#ownsBase) await this.#base.close();
+  /** The connections belong to the parent. */
+  close(): Promise<void> {
+    return Promise.resolve();
   }
 
-  /** Input that is not an object is passed through, because the dispatcher rejects it. */
-  #addToken(options: unknown): unknown {
-    const session = this.#state.text;
-    if (options === undefined) return { session };
-    return isRecord(options) ? Object.assign({ session }, options) : options;
-  }
-
-  /** @param sent the state at the start of the call. Concurrent calls may have replaced it since. */
-  #merge(sent: TokenState, received: TokenState): void {
-    const current = this.#state;
-    if (current === sent || received.hasOverflowed) this.#state = received;
-    else if (!current.hasOverflowed)
-      this.#state = new TokenState(mergeReply(current.session, sent.session, received.session));
+  /** The token has the rows that the call needs. The oldest rows fill it up, so that the peer can prune them. */
+  #formatFor(call: SessionCall): string {
+    const { state } = this;
+    const rows = new Set(selectRows(state.rows.values(), call));
+    let length = [...rows].map(formatRow).join('').length;
+    for (const row of state.rows.values()) {
+      if (!rows.has(row)) length += formatRow(row).length;
+      if (length > MAX_ROWS_LENGTH) break;
+      rows.add(row);
+    }
+    return formatWithin(state, [...rows], MAX_WIRE_TOKEN_LENGTH);
   }
 }

@@ -14,11 +14,25 @@ export interface ReportedPeer {
   readonly zone?: string | undefined;
 }
 
+/** Two peers are in one cluster if they have the same name and generation, and know a peer in common. */
+export interface ClusterIdentity {
+  /** The cluster name from the config. */
+  readonly name: string;
+  /** Present if the cluster was rebuilt from a backup. */
+  readonly generation?: string | undefined;
+  /** The peer's own id, and the smallest ids of the other peers and of all past and present members. */
+  readonly peerIds: readonly string[];
+  /** Whether the cluster has a member, whose id survives a restart. */
+  readonly isDurable: boolean;
+  /** Whether the peer has no data on disk, and has never reached one of its seeds. */
+  readonly isJoining: boolean;
+}
+
 /** A peer's reply to the probe of a cluster client. */
 export interface PeerReport {
   readonly id: string;
-  /** The cluster name from the config. */
-  readonly cluster: string;
+  /** Present only if the probe asks for the peers. */
+  readonly identity?: ClusterIdentity;
   /** The peer's `zone` label, if it has one. */
   readonly zone?: string | undefined;
   /** The peer's monotonic clock, in milliseconds. The `notAfter` option of a write refers to this clock. */

@@ -3,9 +3,12 @@
  * for each bucket and writer id (Terry et al., "Session Guarantees for Weakly Consistent Replicated Data",
  * 1994). Peers and clients share this module, so it must not import engine code.
  *
- * The text is `1` (the format), `e` (exact) or `p` (pruned), and a hash of the cluster name. Rows of the form
+ * The text is `1` (the format), `e` (exact) or `p` (pruned), and the cluster. Rows of the form
  * `!bucket.writer.lo.hi` follow, with numbers in base 36, and then `!` and a checksum. The checksum detects
  * damage, not forgery. A forged token grants nothing: it can only make its calls wait and then fail.
+ *
+ * A *coarse* row replaces rows that do not fit. Its bucket ends with `*`, and it stands for everything that
+ * its writer had written there when the row was made. Its interval is only an id for that moment.
  */
 import { RumeurError } from './errors.js';
 import type { WriterId } from './ids.js';
@@ -13,23 +16,31 @@ import { type Intervals, isIntervals, NO_INTERVALS, subtract, union } from './in
 
 /** The token of a session that has seen nothing. */
 export const NEW_SESSION_TOKEN = 'new';
-/** Replaces a token that is too long. Every peer rejects it, so no guarantee is dropped silently. */
-export const OVERFLOW_TOKEN = 'overflow';
 /** The maximum length of a token in a cookie or an HTTP header, in ASCII characters. */
 export const MAX_TOKEN_LENGTH = 2000;
-/** The maximum length of a token that a client exchanges with a peer. */
-export const MAX_WIRE_TOKEN_LENGTH = 32_768;
+/** The room for rows in such a token. The rest is for the header and the checksum. */
+export const MAX_ROWS_LENGTH = 1970;
+/** The maximum length of the token of a call that uses many shards at once. */
+export const MAX_WIRE_TOKEN_LENGTH = 131_072;
+/** A coarse token leaves room for exact rows, because each further coarsening costs a status query. */
+const MAX_COARSE_LENGTH = 1200;
+
+/** The bucket and the writer of the coarsest rows. */
+export const ALL_BUCKETS = '*';
+export const ALL_WRITERS = '*' as WriterId;
 
 /** Some writes of one writer in one bucket. */
 export interface SessionRow {
   readonly bucket: string;
+  /** The number of shards, if `bucket` is a shard. A client needs it to find the rows of a key. */
+  readonly shards?: number | undefined;
   readonly writerId: WriterId;
   readonly seqs: Intervals;
 }
 
 /** A parsed token. It is immutable. */
 export interface Session {
-  /** The hash of the cluster name. It is empty in a new session. */
+  /** The hashes of the cluster's name and id. It is empty in a new session. */
   readonly cluster: string;
   /** Whether the rows omit writes that every member has stored. */
   readonly isPruned: boolean;
@@ -37,12 +48,20 @@ export interface Session {
   readonly rows: ReadonlyMap<string, SessionRow>;
 }
 
-/** A stored bucket name, a writer id and the bounds. The name of a shard contains a dot. */
-const ROW = /^([a-z0-9][a-z0-9_-]{0,63}(?:@[a-z0-9.]{1,16})?)\.([\w-]{21})\.(.+)$/;
+type SessionHeader = Omit<Session, 'rows'>;
+
+/** A stored bucket name, the number of shards, a writer id and the bounds. A shard's name contains a dot. */
+const ROW = /^(\*|[a-z0-9][a-z0-9_-]{0,63}(?:@[a-z0-9.*]{1,16})?)(?:~(\d{1,3}))?\.([\w-]{21}|\*)\.(.+)$/;
 
 const NEW_SESSION: Session = { cluster: '', isPruned: false, rows: new Map() };
 
-const toRowKey = ({ bucket, writerId }: SessionRow): string => `${bucket}.${writerId}`;
+export const isCoarse = ({ bucket }: SessionRow): boolean => bucket.endsWith('*');
+
+/** Whether a row names writes of a stored bucket. */
+export const coversBucket = (row: SessionRow, stored: string): boolean =>
+  row.bucket === stored || (isCoarse(row) && `${stored}@`.startsWith(row.bucket.slice(0, -1)));
+
+export const toRowKey = ({ bucket, writerId }: SessionRow): string => `${bucket}.${writerId}`;
 
 /** Returns the 32-bit FNV-1a hash of a text, in base 36. */
 export function hashText(text: string): string {
@@ -51,20 +70,44 @@ export function hashText(text: string): string {
   return (hash >>> 0).toString(36);
 }
 
-/** Returns the token, or `OVERFLOW_TOKEN` if it is longer than `maxLength`. */
-export const limitToken = (token: string, maxLength = MAX_TOKEN_LENGTH): string =>
-  token.length > maxLength ? OVERFLOW_TOKEN : token;
+export function formatRow({ bucket, shards, writerId, seqs }: SessionRow): string {
+  let text = shards ? `!${bucket}~${shards}.${writerId}` : `!${bucket}.${writerId}`;
+  for (const bound of seqs) text += `.${bound.toString(36)}`;
+  return text;
+}
 
-/** Formats a session. The result may have any length, so the caller must apply `limitToken`. */
-export function formatSession({ cluster, isPruned, rows }: Session): string {
-  if (!isPruned && rows.size === 0) return NEW_SESSION_TOKEN;
-  let text = `1${isPruned ? 'p' : 'e'}${cluster}`;
-  for (const [key, { seqs }] of rows) {
-    text += `!${key}`;
-    for (const bound of seqs) text += `.${bound.toString(36)}`;
-  }
+/** Formats some rows of a session exactly. The result may have any length. */
+export function formatSession({ cluster, isPruned }: SessionHeader, rows: readonly SessionRow[]): string {
+  if (!isPruned && rows.length === 0) return NEW_SESSION_TOKEN;
+  const text = `1${isPruned ? 'p' : 'e'}${cluster}${rows.map(formatRow).join('')}`;
   return `${text}!${hashText(text)}`;
 }
+
+/** Formats some rows of a session, and makes them coarse if the token would be longer than `maxLength`. */
+export function formatWithin(header: SessionHeader, rows: readonly SessionRow[], maxLength: number): string {
+  let token = formatSession(header, rows);
+  if (token.length <= maxLength) return token;
+  const id = parseInt(hashText(token), 36) + 1;
+  const seqs = [id, id];
+  const steps: ((row: SessionRow) => SessionRow)[] = [
+    (row) =>
+      row.shards || isCoarse(row)
+        ? { bucket: row.bucket.replace(/@.*/, '@*'), writerId: row.writerId, seqs }
+        : row,
+    ({ writerId }) => ({ bucket: ALL_BUCKETS, writerId, seqs }),
+    () => ({ bucket: ALL_BUCKETS, writerId: ALL_WRITERS, seqs }),
+  ];
+  for (const coarsen of steps) {
+    const distinct = new Map(rows.map(coarsen).map((row) => [toRowKey(row), row]));
+    token = formatSession(header, [...distinct.values()]);
+    if (token.length <= MAX_COARSE_LENGTH) break;
+  }
+  return token;
+}
+
+/** Returns the token of a whole session, by default for a cookie or a header. */
+export const toToken = (session: Session, maxLength = MAX_TOKEN_LENGTH): string =>
+  formatWithin(session, [...session.rows.values()], maxLength);
 
 export const createInvalidSessionError = (problem: string): RumeurError =>
   new RumeurError('SESSION_INVALID', `the session token ${problem}`, {
@@ -72,10 +115,8 @@ export const createInvalidSessionError = (problem: string): RumeurError =>
   });
 
 /** Parses untrusted input. @throws `SESSION_INVALID` */
-export function parseSession(token: unknown): Session {
+export function parseSession(token: unknown = NEW_SESSION_TOKEN): Session {
   if (token === NEW_SESSION_TOKEN) return NEW_SESSION;
-  if (token === OVERFLOW_TOKEN)
-    throw createInvalidSessionError('has overflowed: it depends on too many writes that some member lacks');
   const session = typeof token === 'string' && token.length <= MAX_WIRE_TOKEN_LENGTH && parseText(token);
   if (session) return session;
   throw createInvalidSessionError('is damaged or incomplete');
@@ -85,20 +126,20 @@ function parseText(token: string): Session | undefined {
   const end = token.lastIndexOf('!');
   const text = token.slice(0, end);
   const [header = '', ...texts] = text.split('!');
-  if (token.slice(end + 1) !== hashText(text) || !/^1[ep]\w{1,7}$/.test(header)) return undefined;
+  if (token.slice(end + 1) !== hashText(text) || !/^1[ep]\w{0,15}$/.test(header)) return undefined;
   const rows = new Map<string, SessionRow>();
   for (const rowText of texts) {
-    const [, bucket = '', writerId, bounds = ''] = ROW.exec(rowText) ?? [];
+    const [, bucket = '', shards, writerId, bounds = ''] = ROW.exec(rowText) ?? [];
     const seqs = bounds.split('.').map((bound) => parseInt(bound, 36));
     if (!writerId || !isIntervals(seqs)) return undefined;
-    const row = { bucket, writerId: writerId as WriterId, seqs };
+    const row = { bucket, shards: Number(shards) || undefined, writerId: writerId as WriterId, seqs };
     rows.set(toRowKey(row), row);
   }
   return { cluster: header.slice(2), isPruned: header[1] === 'p', rows };
 }
 
 /** Returns the session's writes for the bucket and writer of a row. */
-const getSeqs = ({ rows }: Session, row: SessionRow): Intervals =>
+export const getSeqs = ({ rows }: Session, row: SessionRow): Intervals =>
   rows.get(toRowKey(row))?.seqs ?? NO_INTERVALS;
 
 /** Returns the part of a row that the session does not contain. */
@@ -130,18 +171,4 @@ export function pruneSession(session: Session, findStable: (row: SessionRow) => 
     if (seqs.length > 0) rows.set(key, isShorter ? { ...row, seqs } : row);
   }
   return { cluster: session.cluster, isPruned, rows };
-}
-
-/**
- * Applies the reply of one call to a session that other calls have changed in the meantime. This is a
- * three-way merge: it adds the rows that the peer extended, and removes the writes that the peer pruned.
- */
-export function mergeReply(current: Session, sent: Session, received: Session): Session {
-  const { rows } = received.isPruned
-    ? pruneSession(current, (row) => subtract(getSeqs(sent, row), getSeqs(received, row)))
-    : current;
-  return addRows(
-    { cluster: received.cluster, isPruned: current.isPruned || received.isPruned, rows },
-    [...received.rows.values()].filter((row) => findUnseen(sent, row).length > 0),
-  );
 }

@@ -1,6 +1,7 @@
 import type { LinkSummary } from '../../contract/schemas/diagnostics.js';
 import type { PeerRef, WriteError } from '../../contract/schemas/shared-reply-fields.js';
 import type { BucketInfo, PeerInfo, Status } from '../../contract/schemas/status.js';
+import type { ClusterIdentity } from '../../contract/types/peer-report.js';
 import {
   type BucketName,
   CATALOG_BUCKET,
@@ -48,6 +49,7 @@ import {
   listPeers,
   describeOverlay,
 } from './peer-list.js';
+import { describeCluster } from './cluster-identity.js';
 import { findWriteError } from './write-health.js';
 
 /** The parts of `Status` that describe replication. */
@@ -192,6 +194,15 @@ export class ReplicaInspector {
   /** Returns the cluster members that count towards write quorums. */
   members(): PeerRef[] {
     return this.#replica.members.listActive().map(({ peer: id, name }) => ({ id, name }));
+  }
+
+  /** Returns the ids of all past and present members. */
+  listRecordedIds(): PeerId[] {
+    return [...this.#replica.members.all()].map(({ peer }) => peer);
+  }
+
+  describeCluster(): ClusterIdentity {
+    return describeCluster(this.#replica, this.#links);
   }
 
   get relayLinks(): RelayLinks {

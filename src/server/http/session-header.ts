@@ -1,7 +1,12 @@
 /** Carries session tokens in the header `Rumeur-Session`, in both directions. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Action, Reply } from '../../contract/operation.js';
-import { limitToken, NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
+import {
+  MAX_TOKEN_LENGTH,
+  NEW_SESSION_TOKEN,
+  parseSession,
+  toToken,
+} from '../../model/base/session-token.js';
 import type { HttpCall } from './request.js';
 
 export const SESSION_HEADER = 'rumeur-session';
@@ -17,6 +22,7 @@ export function addSession(call: HttpCall, { access }: Action, request: FastifyR
 
 /** Sends the new token, or repeats the request's token if the call has not changed it. */
 export function setSessionHeader(reply: FastifyReply, { session }: Pick<Reply, 'session'>): void {
-  const token = session ?? readSessionHeader(reply.request);
-  if (token !== undefined) reply.header(SESSION_HEADER, limitToken(token));
+  const isTooLong = session !== undefined && session.length > MAX_TOKEN_LENGTH;
+  const token = isTooLong ? toToken(parseSession(session)) : (session ?? readSessionHeader(reply.request));
+  if (token !== undefined) reply.header(SESSION_HEADER, token);
 }

@@ -8,6 +8,7 @@ import {
   findOperation,
   type AuthContext,
   type LocalOwner,
+  ConnectionSession,
   ConnectionWatches,
 } from '../../services/dispatcher.js';
 import type { WriteResult } from '../../contract/types/rows.js';
@@ -20,9 +21,10 @@ import {
   LIMITS_EVENT,
   NOT_STARTED,
   PROBE_EVENT,
+  SESSION_EVENT,
 } from '../../contract/client-handshake.js';
 import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/value-codec.js';
-import type { Reply } from '../../contract/operation.js';
+import { type Reply, usesSession } from '../../contract/operation.js';
 import type { Options } from '../../contract/shared-options.js';
 import { type ClusterClients, consumeExpiry } from './cluster-clients.js';
 import type { ConnectionLimiter } from './connection-limiter.js';
@@ -45,6 +47,9 @@ export interface ServerState {
   stopping: boolean;
 }
 
+/** A client that is being rate-limited still sends an update with some of its rejected calls. */
+const MAX_FREE_UPDATES = 64;
+
 type Ack = (body: object) => void;
 
 /** Handles the events of one client. It responds through the event's ack, or with a `failed` event. */
@@ -61,6 +66,10 @@ export class ClientConnection implements Caller {
   readonly #socket: Socket;
   readonly #outbox: Outbox;
   readonly #disconnected = new AbortController();
+  /** Present if the client has asked for it in its handshake. */
+  readonly #session: ConnectionSession | undefined;
+  /** The number of session updates since the last admitted request. */
+  #updates = 0;
   #owner: LocalOwner | undefined;
   #requests = 0;
   #bytes = 0;
@@ -95,9 +104,16 @@ export class ClientConnection implements Caller {
       if (this.#owner) this.service.ephemeral.closeOwner(this.#owner);
     });
     if (!isLibrary) return;
+    const timeoutMs: unknown = socket.handshake.auth['timeoutMs'];
+    if (typeof timeoutMs === 'number')
+      this.#session = new ConnectionSession(this.service.sessions, this, timeoutMs);
     const { keyBytes, valueBytes, valueDepth } = this.limits;
     const messageBytes = maxMessageBytes(this.limits);
-    socket.emit(LIMITS_EVENT, { keyBytes, valueBytes, valueDepth, messageBytes } satisfies LibraryLimits);
+    socket.emit(
+      LIMITS_EVENT,
+      { keyBytes, valueBytes, valueDepth, messageBytes } satisfies LibraryLimits,
+      this.service.status.reporter.identity,
+    );
   }
 
   getOwner(): LocalOwner {
@@ -156,20 +172,43 @@ export class ClientConnection implements Caller {
     const event = packet[0];
     const given = packet.slice(1, ack && -1);
     const name = typeof event === 'string' ? event.slice(0, 64) : String(event);
+    if (this.#session && event === SESSION_EVENT) return this.#updateSession(this.#session, given[0]);
     try {
       this.auth.countRequest();
+      this.#updates = 0;
       // A probe bypasses the limit on pending requests, the request metrics and the audit log.
       if (this.isClusterClient && event === PROBE_EVENT) return this.#probe(given[0] === true, ack);
       this.#admit();
       const operation = findOperation(event);
       const { args, options } = parseCall(operation, given);
       if (this.isClusterClient) consumeExpiry(options);
+      const session = usesSession(operation) ? this.#addSession(operation.name, args, options) : undefined;
+      const respond = (body: Reply): void => ack?.({ ok: true, ...(session?.recordReply(body) ?? body) });
       const reply = this.#shared.dispatcher.dispatch(this, operation, args, options);
-      if (reply instanceof Promise) this.#await(reply, name, ack);
-      else ack?.({ ok: true, ...reply });
+      if (reply instanceof Promise) this.#await(reply.then(respond), name, ack);
+      else respond(reply);
     } catch (thrown) {
       this.#fail(thrown, name, ack);
     }
+  }
+
+  /** An update cannot be rejected, because the next call relies on it. So a failure ends the connection. */
+  #updateSession(session: ConnectionSession, update: unknown): void {
+    try {
+      // An update is part of the call that follows it. Further updates count as requests.
+      if (this.#updates++ >= MAX_FREE_UPDATES) this.auth.countRequest();
+      session.receive(update);
+    } catch {
+      this.#outbox.terminate();
+    }
+  }
+
+  /** Sets the option `session` of a plain client's call, and then returns the session. */
+  #addSession(name: string, args: readonly unknown[], given: unknown): ConnectionSession | undefined {
+    if (!this.#session || typeof given !== 'object' || given === null || 'session' in given) return undefined;
+    const options = given as Record<string, unknown>;
+    options['session'] = this.#session.getToken({ name, args, options });
+    return this.#session;
   }
 
   #probe(listsPeers: boolean, ack: Ack | undefined): void {
@@ -202,10 +241,9 @@ export class ClientConnection implements Caller {
       });
   }
 
-  #await(reply: Promise<Reply>, name: string, ack: Ack | undefined): void {
+  #await(reply: Promise<void>, name: string, ack: Ack | undefined): void {
     this.#requests++;
     const done: Promise<void> = reply
-      .then((body) => ack?.({ ok: true, ...body }))
       .catch((thrown: unknown) => this.#fail(thrown, name, ack))
       .finally(() => {
         this.#requests--;

@@ -9,7 +9,6 @@ import { compareUtf8 } from '../../model/base/bytes.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
-import { mergeReply, OVERFLOW_TOKEN, parseSession } from '../../model/base/session-token.js';
 import { findHashTag, findShard } from '../../model/base/find-shard.js';
 import type { Caller, Operation, Router } from '../define-operation.js';
 
@@ -78,20 +77,7 @@ export async function gather(
     else throw outcome.reason;
   }
   const tokens = replies.flatMap(({ session }) => session ?? []);
-  return [replies, mergeSessions(caller, options, tokens)];
-}
-
-/** Merges the tokens that several holders have returned for the session in `options`. */
-export function mergeSessions(
-  caller: Caller,
-  options: Options,
-  tokens: readonly string[],
-): Pick<Reply, 'session'> {
-  if (tokens.length === 0) return {};
-  if (tokens.includes(OVERFLOW_TOKEN)) return { session: OVERFLOW_TOKEN };
-  const sent = parseSession(options.session);
-  const merged = tokens.reduce((session, token) => mergeReply(session, sent, parseSession(token)), sent);
-  return { session: caller.service.sessions.formatMerged(merged, caller) };
+  return [replies, caller.service.sessions.merge(caller, options, tokens)];
 }
 
 /** Routes `getMany`. Each shard answers from one consistent state of its own. */
@@ -104,7 +90,7 @@ export const routeKeyList: Router['route'] = (operation, caller, args, options, 
   const calls = [...groups].map(
     ([bucket, group]) =>
       () =>
-        caller.router.run(operation, caller, [group], { ...options, bucket }),
+        caller.router.run(operation, caller, [group], caller.service.sessions.narrow(options, bucket)),
   );
   return gather(caller, options, true, calls).then(([replies, rest]) => {
     const rows = new Map(replies.flatMap(({ value }) => value as Keyed[]).map((row) => [getKey(row), row]));
@@ -124,10 +110,11 @@ function fanOut(
   narrow: (shards: number) => [Caller, Options] = () => [caller, options],
 ): MaybePromise<Reply> {
   const shards = pickShards(caller.service.placement.resolve(name).stored, options.prefix);
-  const [partCaller, partOptions] = shards.length === 1 ? [caller, options] : narrow(shards.length);
+  if (shards.length === 1)
+    return caller.router.run(operation, caller, args, { ...options, bucket: shards[0] as BucketName });
+  const [partCaller, partOptions] = narrow(shards.length);
   const run = (bucket: BucketName): MaybePromise<Reply> =>
-    caller.router.run(operation, partCaller, args, { ...partOptions, bucket });
-  if (shards.length === 1) return run(shards[0] as BucketName);
+    caller.router.run(operation, partCaller, args, caller.service.sessions.narrow(partOptions, bucket));
   return gather(
     caller,
     options,

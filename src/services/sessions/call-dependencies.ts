@@ -1,5 +1,6 @@
 /** Determines the writes on which the result of a call depends. The session adds them to its token. */
 import type { OperationSpec, Reply } from '../../contract/operation.js';
+import { add, atMost } from '../../model/base/intervals.js';
 import type { Cell } from '../../model/cell.js';
 import { type Dot, dotFromText } from '../../model/vector/dot.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
@@ -13,6 +14,17 @@ export interface CompletedCall {
   /** For each key of a write, the version that the call wrote, if any. */
   readonly written: readonly (Dot | undefined)[];
 }
+
+type Causes = Pick<ReadCauses, 'addWrite' | 'findAll'>;
+
+/** A plain client depends only on writes that this peer has, so it never waits for a cause. */
+export const NO_CAUSES: Causes = {
+  addWrite(dots, { vector }, { writerId, seq }) {
+    // The writer's earlier writes keep the row short.
+    dots.addAll(writerId, add(atMost(vector.get(writerId), seq), seq, seq));
+  },
+  findAll: ({ vector }) => vector,
+};
 
 interface Versioned {
   readonly version?: string;
@@ -36,7 +48,7 @@ export function listWrittenDots({ value }: Reply): (Dot | undefined)[] {
 export function findDependencies(
   { operation, args: [subject], written }: CompletedCall,
   bucket: BucketState,
-  causes: ReadCauses,
+  causes: Causes,
   readCell: (key: string) => Cell,
   collected: VersionVector | undefined,
 ): VersionVector {

@@ -1,9 +1,10 @@
+import { randomInt } from 'node:crypto';
 import { waitAtMost } from '../../contract/abort.js';
 import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
 import type { OperationSpec, Reply } from '../../contract/operation.js';
 import { getBucket, type Options } from '../../contract/shared-options.js';
 import { getOrCreate } from '../../model/base/collections.js';
-import { RumeurError } from '../../model/base/errors.js';
+import type { RumeurError } from '../../model/base/errors.js';
 import { type BucketName, isSystemBucket } from '../../model/base/ids.js';
 import { LruMap } from '../../model/base/lru-map.js';
 import type { TableRegistry } from '../../model/base/table-size-metrics.js';
@@ -13,30 +14,35 @@ import type { Dot } from '../../model/vector/dot.js';
 import { highest, type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
 import {
   addRows,
-  createInvalidSessionError,
-  findUnseen,
+  ALL_WRITERS,
+  coversBucket,
   formatSession,
-  hashText,
-  limitToken,
+  isCoarse,
   MAX_TOKEN_LENGTH,
   MAX_WIRE_TOKEN_LENGTH,
   parseSession,
   pruneSession,
   type Session,
   type SessionRow,
+  toToken,
 } from '../../model/base/session-token.js';
+import { listUnseen } from '../../model/base/sessions/session-state.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
+import type { QueryResult } from '../diagnostics/cluster-status-query.js';
 import type { ReadContext } from '../kv/reads/reader-provider.js';
 import type { StatusService } from '../status/status-service.js';
-import { type CompletedCall, findDependencies, listWrittenDots } from './call-dependencies.js';
+import { type CompletedCall, findDependencies, listWrittenDots, NO_CAUSES } from './call-dependencies.js';
+import { CoarseBarriers } from './coarse-barriers.js';
+import { formatRequest, parseRequest, type SessionRequest } from './session-request.js';
+import { TokenScope } from './token-scope.js';
 import { ReadCauses } from './read-causes.js';
 import { MAX_SESSION_WAIT_MS, SessionWaiters } from './session-waiters.js';
 import { WriteCauses } from './write-causes.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
-import { MAX_SHARDS, parseStoredName } from '../../model/placement/stored-names.js';
+import { MAX_SHARDS, parseStoredName, toUserName } from '../../model/placement/stored-names.js';
 import { findCopyError } from '../kv/reads/serving-copy.js';
 
 /** A longer token is pruned. The rest of `MAX_TOKEN_LENGTH` leaves room for the rows of concurrent calls. */
@@ -46,6 +52,9 @@ const MAX_EXACT_WRITERS = 32;
 /** How long the service reuses its view of the writes that every member has, in milliseconds. */
 const STABLE_REFRESH_MS = 1_000;
 const MAX_CACHED_TOKENS = 128;
+/** How long a call with a coarse row waits. A status query takes up to 4 seconds if a peer is silent. */
+const MAX_COARSE_WAIT_MS = 5_000;
+const MAX_COARSE_ID = 2 ** 40;
 
 /** The part of a `Caller` that sessions use. */
 export interface SessionCaller {
@@ -63,6 +72,7 @@ export interface SessionDependencies {
   readonly status: StatusService;
   readonly tables: TableRegistry;
   readonly clusterName: string;
+  readonly queryPeers: () => Promise<QueryResult>;
 }
 
 /**
@@ -75,13 +85,14 @@ export interface SessionDependencies {
 export class SessionService implements EngineListener {
   readonly #engine: Engine;
   readonly #reads: ReadContext;
-  readonly #status: StatusService;
-  readonly #clusterName: string;
-  #hashed: { readonly generation: string; readonly hash: string } | undefined;
+  readonly #scope: TokenScope;
+  readonly #barriers: CoarseBarriers;
   readonly #waiters: SessionWaiters;
   readonly #readCauses: ReadCauses;
   readonly #writeCauses: WriteCauses;
-  readonly #parsed = new LruMap<string, Session>(MAX_CACHED_TOKENS);
+  readonly #parsed = new LruMap<string, SessionRequest>(MAX_CACHED_TOKENS);
+  /** A long token is needed again only by the other shards of its call. */
+  readonly #parsedLong = new LruMap<string, SessionRequest>(1);
   /** For each bucket, the writes that every member has. */
   readonly #stable = new Map<string, { readonly dots: VersionVector; refreshAt: number }>();
   /** Like `#stable`, for the buckets and shards that only other peers serve. */
@@ -90,13 +101,12 @@ export class SessionService implements EngineListener {
   );
   /** For each bucket, the last write of this peer that is known to be durable. */
   readonly #durable = new Map<BucketName, Dot>();
-  #hasSynced = false;
 
-  constructor({ engine, reads, status, tables, clusterName }: SessionDependencies) {
+  constructor({ engine, reads, status, tables, clusterName, queryPeers }: SessionDependencies) {
     this.#engine = engine;
     this.#reads = reads;
-    this.#status = status;
-    this.#clusterName = clusterName;
+    this.#scope = new TokenScope(engine, status, clusterName);
+    this.#barriers = new CoarseBarriers(engine, queryPeers);
     this.#waiters = new SessionWaiters(tables);
     this.#readCauses = new ReadCauses(engine);
     this.#writeCauses = new WriteCauses(engine);
@@ -113,42 +123,80 @@ export class SessionService implements EngineListener {
     options: Options,
     handle: (caller: C, args: readonly unknown[], options: Options) => MaybePromise<Reply>,
   ): MaybePromise<Reply> {
-    const session = this.#parse(options.session);
+    const request = this.#parse(options.session);
+    const { session } = request;
+    const isRecognized = this.#scope.recognizes(session);
     const bucket = this.#engine.bucket(getBucket(options));
     const { name, policy } = bucket;
     const isWrite = operation.access === 'write';
+    const recordsCauses = isWrite && !policy.usesConsensus && request.plainWaitMs === undefined;
     const extend = (reply: Reply): MaybePromise<Reply> => {
       const call = { operation, args, written: isWrite ? listWrittenDots(reply) : [] };
-      return this.#extendReply(reply, session, bucket, call, caller);
+      return this.#extendReply(reply, request, bucket, call, caller);
     };
     const execute = (): MaybePromise<Reply> => {
       const call = (): MaybePromise<Reply> => handle(caller, args, options);
-      const reply = isWrite && !policy.usesConsensus ? this.#writeAfter(session, name, call) : call();
+      const reply = recordsCauses ? this.#writeAfter(request, name, call) : call();
       // The changes that a stream delivers do not extend the session.
       if (operation.httpStream) return reply;
       return reply instanceof Promise ? reply.then(extend) : extend(reply);
     };
     // A leader orders each write after all earlier ones. Such a write must wait only if it could otherwise
     // overtake a waiting call.
-    const isOrderedByLeader = isWrite && policy.usesConsensus && this.#waiters.isEmpty;
+    const isOrderedByLeader = isWrite && policy.usesConsensus && isRecognized && this.#waiters.isEmpty;
     if (isOrderedByLeader || options.consistency !== undefined) return execute();
-    return this.#whenCaughtUp(session, name, options.session?.length ?? 0, caller, execute);
+    const coarseRows = request.coarseRows.filter((row) => coversBucket(row, name));
+    const wait = {
+      bucket: name,
+      callerId: caller.auth.callerId,
+      weight: Math.ceil((options.session?.length ?? 0) / MAX_TOKEN_LENGTH),
+      waitMs: request.plainWaitMs ?? (coarseRows.length > 0 ? MAX_COARSE_WAIT_MS : undefined),
+      isReady: this.#createReadyCheck(request, name, coarseRows),
+      onTimeout: () => this.#scope.rejectIfForeign(session),
+      getSignal: () => caller.signal ?? caller.disconnectSignal?.(),
+    };
+    return this.#waiters.run(wait, execute);
   }
 
-  /** Formats a session that was merged from the replies of several shards. A long token is pruned. */
-  formatMerged(session: Session, { auth }: SessionCaller): string {
-    return limitToken(
-      this.#format(session, (bucket) => mayUse(auth, bucket)),
-      MAX_WIRE_TOKEN_LENGTH,
-    );
+  /** Returns the options for one shard of a call, without the rows of other shards. Pass the replies to `merge`. */
+  narrow(options: Options, bucket: string): Options {
+    if (options.session === undefined) return { ...options, bucket };
+    const { session, plainWaitMs } = this.#parse(options.session);
+    const rows = [...session.rows.values()].filter((row) => coversBucket(row, bucket));
+    return { ...options, bucket, session: formatRequest(formatSession(session, rows), plainWaitMs) };
+  }
+
+  /** Merges the tokens that several holders have returned for the session in `options`. */
+  merge(caller: SessionCaller, options: Options, tokens: readonly string[]): Pick<Reply, 'session'> {
+    if (tokens.length === 0) return {};
+    const { session } = this.#parse(options.session);
+    const received = tokens.map((token) => parseSession(token));
+    const isPruned = [session, ...received].some((one) => one.isPruned);
+    const rows = received.flatMap((one) => [...one.rows.values()]);
+    const merged = addRows({ cluster: this.#scope.cluster, isPruned, rows: session.rows }, rows);
+    return { session: this.#format(merged, caller) };
+  }
+
+  /**
+   * Extends a token by everything that a scan will still read in a bucket. A streamed response needs this,
+   * because it sends its token first.
+   * @param isLocal whether the scan reads only this peer's copy
+   */
+  coverLaterPages(token: string, bucket: string, isLocal: boolean): string {
+    const id = randomInt(1, MAX_COARSE_ID);
+    const writerId = isLocal ? this.#engine.inspector.writerId : ALL_WRITERS;
+    const row = { bucket: `${toUserName(bucket)}@*`, writerId, seqs: [id, id] };
+    const { session } = this.#parse(token);
+    return toToken(addRows({ ...session, cluster: this.#scope.cluster }, [row]));
   }
 
   /** Returns a token for every write that this peer has now. */
   getPeerToken(): string {
     const buckets = this.#engine.buckets();
     const rows = buckets.flatMap((bucket) => this.#listRows(bucket, bucket.vector));
-    const session = { cluster: this.#cluster, isPruned: buckets.some(hasManyWriters), rows: new Map() };
-    return limitToken(this.#format(addRows(session, rows), () => true));
+    const isPruned = buckets.some((bucket) => this.#omitsStable(bucket));
+    const session = addRows({ cluster: this.#scope.cluster, isPruned, rows: new Map() }, rows);
+    return this.#format(session, { auth: { isAllowed: () => true } }, MAX_TOKEN_LENGTH);
   }
 
   onChanges(list: ChangeList): void {
@@ -168,39 +216,31 @@ export class SessionService implements EngineListener {
     this.#waiters.rejectAll(this.#engine.closedError as RumeurError);
   }
 
-  #parse(token = ''): Session {
-    const cached = this.#parsed.get(token);
-    const session = cached ?? parseSession(token);
-    this.#checkCluster(session);
-    if (!cached && token.length <= MAX_TOKEN_LENGTH) this.#parsed.set(token, session);
-    return session;
-  }
-
-  /** The hash of the cluster name and the generation. A rebuild has lost writes that older tokens name. */
-  get #cluster(): string {
-    const generation = this.#engine.inspector.generation?.id ?? '';
-    if (this.#hashed?.generation !== generation)
-      this.#hashed = { generation, hash: hashText(this.#clusterName + generation) };
-    return this.#hashed.hash;
-  }
-
-  #checkCluster({ cluster }: Session): void {
-    if (cluster === '' || cluster === this.#cluster) return;
-    if (this.#engine.inspector.isUnjoined && this.#status.readiness().sync !== undefined)
-      throw new RumeurError('SESSION_BEHIND', 'this peer has not joined its cluster yet', {
-        hint: 'retry, or use another peer',
-      });
-    throw createInvalidSessionError('belongs to a cluster with another name, or predates a rebuild');
+  #parse(text = ''): SessionRequest {
+    const cache = text.length <= MAX_TOKEN_LENGTH ? this.#parsed : this.#parsedLong;
+    const cached = cache.get(text);
+    if (cached) return cached;
+    const request = parseRequest(text);
+    cache.set(text, request);
+    return request;
   }
 
   /**
    * Runs a write that depends on the session. Readers infer the earlier writes of this peer by themselves.
    */
-  #writeAfter(session: Session, name: BucketName, write: () => MaybePromise<Reply>): MaybePromise<Reply> {
+  #writeAfter(
+    { session, coarseRows }: SessionRequest,
+    name: BucketName,
+    write: () => MaybePromise<Reply>,
+  ): MaybePromise<Reply> {
     const { writerId } = this.#engine.inspector;
-    const rows = [...session.rows.values()].filter((row) => row.bucket === name && row.writerId !== writerId);
+    const bucket = this.#engine.bucket(name);
+    // A coarse row may stand for any write that this peer has.
+    const isCoarseBucket = coarseRows.some((row) => coversBucket(row, name));
+    const seen = isCoarseBucket ? this.#listRows(bucket, bucket.vector) : [...session.rows.values()];
+    const rows = seen.filter((row) => row.bucket === name && row.writerId !== writerId);
     if (rows.length === 0) return write();
-    const stable = this.#getStable(this.#engine.bucket(name));
+    const stable = this.#getStable(bucket);
     // Without members, `stable` also counts the writes that were only sent to the neighbours.
     const isExact = this.#engine.inspector.members().length > 0;
     const unstable = rows.filter(
@@ -210,63 +250,51 @@ export class SessionService implements EngineListener {
     return causes.size === 0 ? write() : this.#writeCauses.run(name, causes, stable, write);
   }
 
-  #whenCaughtUp<T>(
-    session: Session,
-    bucket: string,
-    tokenLength: number,
-    caller: SessionCaller,
-    action: () => MaybePromise<T>,
-  ): MaybePromise<T> {
-    const request = {
-      bucket,
-      callerId: caller.auth.callerId,
-      weight: Math.ceil(tokenLength / MAX_TOKEN_LENGTH),
-      isReady: this.#createReadyCheck(session, bucket),
-      getSignal: () => caller.signal ?? caller.disconnectSignal?.(),
-    };
-    return this.#waiters.run(request, action);
-  }
-
   /** The check remembers one missing write, so that repeating it costs the same for a token of any length. */
-  #createReadyCheck(session: Session, bucket: string): () => boolean {
+  #createReadyCheck(
+    { session, plainWaitMs }: SessionRequest,
+    name: BucketName,
+    coarseRows: readonly SessionRow[],
+  ): () => boolean {
+    const needsCauses = plainWaitMs === undefined && session.rows.size > 0;
     let missing: Dot | undefined;
     return () => {
-      // This peer may join a generation while the call waits.
-      this.#checkCluster(session);
-      const error = findCopyError(this.#engine, bucket as BucketName);
-      const { vector } = this.#engine.bucket(bucket);
+      // This peer may join a cluster or a generation while the call waits.
+      if (!this.#scope.recognizes(session)) return false;
+      const error = findCopyError(this.#engine, name);
+      const bucket = this.#engine.bucket(name);
       if (error) throw error;
-      if (!missing || vector.covers(missing)) missing = findMissingWrite(session, bucket, vector);
+      if (!missing || bucket.vector.covers(missing)) missing = findMissingWrite(session, name, bucket.vector);
       if (missing) return false;
-      // Every member has the pruned writes. A new peer has them after its first sync.
-      return !session.isPruned || (this.#hasSynced ||= this.#status.readiness().sync === undefined);
+      // A write does not record the causes that every member has, and this peer may not have them yet.
+      if (needsCauses && this.#scope.isFetching) return false;
+      if (session.isPruned && !this.#scope.hasStableWrites) return false;
+      // Check every row, so that their queries start together.
+      return coarseRows.filter((row) => !this.#barriers.isPassed(row, bucket)).length === 0;
     };
   }
 
   #extendReply(
     reply: Reply,
-    session: Session,
+    { session, plainWaitMs }: SessionRequest,
     before: BucketState,
     call: CompletedCall,
-    { auth }: SessionCaller,
+    caller: SessionCaller,
   ): MaybePromise<Reply> {
     const { name } = before;
     // The call has succeeded, so a handover since then must not make it throw.
     const isServing = findCopyError(this.#engine, name) === undefined;
     const bucket = isServing ? this.#engine.bucket(name) : before;
-    const rows = this.#listRows(bucket, isServing ? this.#findDependencies(call, bucket) : bucket.vector);
-    const added = rows.filter((row) => findUnseen(session, row).length > 0);
-    const isPruned = session.isPruned || hasManyWriters(bucket);
+    const dots = isServing ? this.#findDependencies(call, bucket, plainWaitMs !== undefined) : bucket.vector;
+    const added = listUnseen(session, this.#listRows(bucket, dots));
+    const isPruned = session.isPruned || this.#omitsStable(bucket);
     if (added.length === 0 && isPruned === session.isPruned) return reply;
-    const token = this.#format(
-      addRows({ cluster: this.#cluster, isPruned, rows: session.rows }, added),
-      (other) => mayUse(auth, other),
-    );
-    const extended = Object.assign({ session: limitToken(token, MAX_WIRE_TOKEN_LENGTH) }, reply);
+    const next = addRows({ cluster: this.#scope.cluster, isPruned, rows: session.rows }, added);
+    const extended = Object.assign({ session: this.#format(next, caller) }, reply);
     return andThen(this.#whenDurable(name, added, call), () => extended);
   }
 
-  #findDependencies(call: CompletedCall, bucket: BucketState): VersionVector {
+  #findDependencies(call: CompletedCall, bucket: BucketState, isPlain: boolean): VersionVector {
     if (bucket.policy.usesConsensus) {
       const dots = new VersionVector();
       for (const dot of [this.#engine.consensusState(bucket.name).position, ...call.written])
@@ -275,32 +303,48 @@ export class SessionService implements EngineListener {
     }
     // The call has succeeded, so a store that has failed since then must not make it throw.
     if (this.#engine.state.error) return bucket.vector;
-    const collected = hasManyWriters(bucket) ? undefined : bucket.gcWatermark;
+    const collected = this.#omitsStable(bucket) ? undefined : bucket.gcWatermark;
     const readCell = (key: string): Cell => this.#reads.reader.cell(bucket, key);
-    return findDependencies(call, bucket, this.#readCauses, readCell, collected);
+    return findDependencies(call, bucket, isPlain ? NO_CAUSES : this.#readCauses, readCell, collected);
+  }
+
+  #omitsStable({ vector }: BucketState): boolean {
+    return vector.size > MAX_EXACT_WRITERS && this.#scope.hasStableWrites;
   }
 
   #listRows(bucket: BucketState, dots: VersionVector): SessionRow[] {
-    const needed = hasManyWriters(bucket) ? dots.minus(this.#getStable(bucket)) : dots;
+    const { name } = bucket;
+    const needed = this.#omitsStable(bucket) ? dots.minus(this.#getStable(bucket)) : dots;
+    const shards = this.#engine.placement.catalog.findOwner(name)?.shards;
     const rows: SessionRow[] = [];
-    for (const [writerId, seqs] of needed.entries()) rows.push({ bucket: bucket.name, writerId, seqs });
+    for (const [writerId, seqs] of needed.entries()) rows.push({ bucket: name, shards, writerId, seqs });
     return rows;
   }
 
-  #format(session: Session, mayPrune: (bucket: string) => boolean): string {
-    const token = formatSession(session);
-    if (token.length <= MAX_EXACT_LENGTH) return token;
+  /** Prunes a token that is long or coarse. */
+  #format(session: Session, caller: SessionCaller, maxLength = MAX_WIRE_TOKEN_LENGTH): string {
+    const rows = [...session.rows.values()];
+    const token = formatSession(session, rows);
+    if (token.length <= MAX_EXACT_LENGTH && !rows.some(isCoarse)) return token;
+    return toToken(this.prune(session, caller), maxLength);
+  }
+
+  /** Removes the writes that every member has, and those of deleted buckets. */
+  prune(session: Session, { auth }: SessionCaller): Session {
+    // This peer would reject its own token.
+    if (!this.#scope.hasStableWrites) return session;
     const { placement } = this.#engine;
-    const findUnneeded = ({ bucket, writerId, seqs }: SessionRow): Intervals => {
-      const name = bucket as BucketName;
-      if (placement.catalog.isDeleted(parseStoredName(name))) return seqs;
-      if (isSystemBucket(name) || !mayPrune(name)) return NO_INTERVALS;
+    const findStable = (name: BucketName): VersionVector => {
+      if (isSystemBucket(name) || !mayUse(auth, name)) return new VersionVector();
       const isServing = placement.getCopyState(name) === 'serving';
-      return (isServing ? this.#getStable(this.#engine.bucket(name)) : this.#getRemoteStable(name)).get(
-        writerId,
-      );
+      return isServing ? this.#getStable(this.#engine.bucket(name)) : this.#getRemoteStable(name);
     };
-    return formatSession(pruneSession(session, findUnneeded));
+    return pruneSession(session, (row): Intervals => {
+      const name = row.bucket as BucketName;
+      if (isCoarse(row)) return this.#barriers.isStable(row, findStable) ? row.seqs : NO_INTERVALS;
+      if (placement.catalog.isDeleted(parseStoredName(name))) return row.seqs;
+      return findStable(name).get(row.writerId);
+    });
   }
 
   /**
@@ -353,8 +397,6 @@ function findMissingWrite({ rows }: Session, name: string, vector: VersionVector
   }
   return undefined;
 }
-
-const hasManyWriters = ({ vector }: BucketState): boolean => vector.size > MAX_EXACT_WRITERS;
 
 /** Pruning reveals whether a write exists, so it must skip the buckets that the caller may not use. */
 const mayUse = (auth: SessionCaller['auth'], bucket: string): boolean =>

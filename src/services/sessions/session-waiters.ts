@@ -16,6 +16,10 @@ export interface WaitRequest {
   readonly callerId: string | undefined;
   /** How many waits the call counts as. A long token uses more memory. */
   readonly weight: number;
+  /** Default: `MAX_SESSION_WAIT_MS`. */
+  readonly waitMs?: number | undefined;
+  /** Runs when the wait has timed out. It may throw a more precise error. */
+  readonly onTimeout?: () => void;
   /** Whether this peer has the writes of the session. It runs after every commit, so keep it fast. */
   readonly isReady: () => boolean;
   /** Returns a signal that cancels the wait. It is called only if the call must wait. */
@@ -62,7 +66,7 @@ export class SessionWaiters {
     this.#share.charge(request.callerId, request.weight);
     this.#timer ??= setInterval(() => this.#check(), CHECK_INTERVAL_MS);
     return new Promise((resolve, reject) => {
-      const deadline = performance.now() + MAX_SESSION_WAIT_MS;
+      const deadline = performance.now() + (request.waitMs ?? MAX_SESSION_WAIT_MS);
       const start = (): void => resolve(action());
       this.#waiters.add({ ...request, signal: request.getSignal(), deadline, start, reject });
     });
@@ -88,6 +92,7 @@ export class SessionWaiters {
       if (isSelected?.(waiter) === false) continue;
       try {
         // Check the deadline first. If this peer was frozen, the client may have written a newer value since.
+        if (now >= waiter.deadline) waiter.onTimeout?.();
         if (waiter.signal?.aborted === true || now >= waiter.deadline) throw createBehindError(waiter);
         if (waiter.isReady()) this.#remove(waiter).start();
       } catch (thrown) {

@@ -1,4 +1,4 @@
-import type { PeerReport, ReportedLeader } from '../../contract/types/peer-report.js';
+import type { ClusterIdentity, PeerReport, ReportedLeader } from '../../contract/types/peer-report.js';
 import { listStoredNames, toUserName } from '../../model/placement/stored-names.js';
 import { type Access, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
@@ -25,15 +25,17 @@ type Summary = Required<Pick<PeerReport, 'zone' | 'isServing' | 'known' | 'reach
 export class PeerReporter {
   readonly #engine: Engine;
   readonly #consensus: ConsensusService;
-  readonly #cluster: string;
   readonly #readHealth: () => Readiness;
   #cached: { readonly summary: Summary; readonly until: number } | undefined;
 
-  constructor(engine: Engine, consensus: ConsensusService, cluster: string, readHealth: () => Readiness) {
+  constructor(engine: Engine, consensus: ConsensusService, readHealth: () => Readiness) {
     this.#engine = engine;
     this.#consensus = consensus;
-    this.#cluster = cluster;
     this.#readHealth = readHealth;
+  }
+
+  get identity(): ClusterIdentity {
+    return this.#engine.inspector.describeCluster();
   }
 
   report(auth: Permissions, listsPeers: boolean): PeerReport {
@@ -57,13 +59,12 @@ export class PeerReporter {
     const lockBucket = this.#consensus.findDefaultName();
     return {
       id: this.#engine.peerId,
-      cluster: this.#cluster,
       clockMs,
       ...summary,
       leaders: Object.fromEntries(leaders),
       ...(lockBucket !== undefined && leaders.has(lockBucket) && { lockBucket }),
       ...(copies.length > 0 && { copies: Object.fromEntries(copies) }),
-      ...(listsPeers && { peers }),
+      ...(listsPeers && { peers, identity: this.identity }),
     };
   }
 

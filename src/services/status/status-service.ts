@@ -48,8 +48,8 @@ export class StatusService {
   readonly #readiness: ReadinessWaiter;
 
   constructor(dependencies: StatusDependencies) {
-    const { engine, config, consensus } = dependencies;
-    this.reporter = new PeerReporter(engine, consensus, config.cluster.name, () => this.#checker.check());
+    const { engine, consensus } = dependencies;
+    this.reporter = new PeerReporter(engine, consensus, () => this.#checker.check());
     this.#dependencies = dependencies;
     this.#checker = new HealthChecker(dependencies);
     this.#readiness = new ReadinessWaiter(

@@ -21,7 +21,6 @@ import {
 import { estimateOpSize } from '../../model/write-op.js';
 import type { Caller } from '../define-operation.js';
 import { LIST_KEYS } from '../kv/operations.js';
-import { mergeSessions } from '../placement/route-call.js';
 import type { ParsedItem } from './parse-items.js';
 import { findMemberError, sendStep } from './send-step.js';
 
@@ -162,7 +161,7 @@ class CoordinatorRun {
   /** Returns a token that covers all writes. @throws `OUTCOME_UNKNOWN` if a bucket cannot confirm them */
   async extendSession(isCommitted: boolean): Promise<Pick<Reply, 'session'>> {
     if (isCommitted) await Promise.all(this.#unfinished.map((bucket) => this.#waitForRecovery(bucket)));
-    return mergeSessions(this.#caller, this.#options, this.#tokens);
+    return this.#caller.service.sessions.merge(this.#caller, this.#options, this.#tokens);
   }
 
   /** A linearizable scan waits until recovery has finished the transaction in this bucket. */

@@ -126,9 +126,8 @@ export async function findStart(
       (
         await callHolder(FIND_CURSOR, caller, [], {
           ...scope,
-          bucket,
+          ...caller.service.sessions.narrow(session === undefined ? {} : { session }, bucket),
           ...(position !== undefined && { since: position }),
-          ...(session !== undefined && { session }),
         })
       ).value,
     );

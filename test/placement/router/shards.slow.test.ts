@@ -95,7 +95,7 @@ test('a scan of many shards leaves a session token that fits in a cookie', async
   await eventually('the token of a scan is short', async () => {
     const session = b.session();
     expect(await session.bucket('wide').keys().toArray()).toEqual(KEYS);
-    return session.sessionToken() !== 'overflow';
+    return !session.sessionToken().includes('*');
   });
 }, 60_000);
 

@@ -89,7 +89,7 @@ describe('a sharded bucket', () => {
       await eventually('the token is short', async () => {
         await session.bucket('events').set('last', 1);
         const token = session.sessionToken();
-        return token !== 'overflow' && token.length <= 1200;
+        return !token.includes('*') && token.length <= 1200;
       });
       const later = b.session(session.sessionToken()).bucket('events');
       expect(await later.getMany(keys)).toEqual(keys.map(() => 1));

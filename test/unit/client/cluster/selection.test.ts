@@ -1,10 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import { averageRtt, chooseEndpoint } from '../../../../src/client/cluster/balancer.js';
-import {
-  findMismatch,
-  listDialablePeers,
-  type PeerListing,
-} from '../../../../src/client/cluster/discovery.js';
+import { averageRtt, Balancer, chooseEndpoint } from '../../../../src/client/cluster/balancer.js';
+import { listDialablePeers } from '../../../../src/client/cluster/discovery.js';
 import {
   isFrozen,
   judgeState,
@@ -39,6 +35,17 @@ describe('balancing', () => {
     expect(countChoices('latency', [{ inFlight: 0 }, { inFlight: 1 }, { inFlight: 9 }], 12)).toEqual([
       8, 4, 0,
     ]);
+  });
+
+  test('by latency stays with an endpoint until that one fails, and then does not return', () => {
+    const [a, b] = [1, 2].map((rttMs) => ({ weight: 1, rttMs, inFlight: 0, credit: 0 }));
+    if (!a || !b) throw new Error('two endpoints are needed');
+    const balancer = new Balancer('latency', () => 0);
+    expect(balancer.choose([a, b])).toBe(a);
+    expect(balancer.choose([b])).toBe(b);
+    expect(balancer.choose([b, a])).toBe(a);
+    balancer.keepOnly([b]);
+    expect(balancer.choose([a, b])).toBe(b);
   });
 
   test('gives the newest round trip a weight of one fifth', () => {
@@ -102,15 +109,11 @@ describe('health', () => {
 });
 
 describe('discovery', () => {
-  const list = (id: string, others: string[], fields: object = {}): PeerListing => {
-    const [peers, known] = [others.map((other) => ({ id: other, url: null })), others.length + 1];
-    return { url: id, report: { id, cluster: 'rumeur', known, reachable: known, peers, ...fields } };
-  };
   const dial = (url: string, needsTls: boolean): string[] => {
     const peers = ['http://10.0.0.2:1', 'http://127.0.0.1:2', 'http://[::1]:3', 'ftp://x:4', null].map(
       (one) => ({ id: 'b', url: one }),
     );
-    return listDialablePeers({ ...list('a', [], { peers }), url }, needsTls).map((peer) => peer.url);
+    return listDialablePeers({ url, report: { peers } }, needsTls).map((peer) => peer.url);
   };
 
   test('dials a loopback address only if a local peer reports it', () => {
@@ -125,16 +128,5 @@ describe('discovery', () => {
       'https:',
     ]);
     expect(dial('https://db:1', false)).toEqual(['https://10.0.0.2:1']);
-  });
-
-  test.each([
-    ['another cluster name', list('c', ['a'], { cluster: 'other' }), false, true],
-    ['a complete cluster with other peers', list('c', ['d']), false, true],
-    ['a partitioned peer', list('b', ['a'], { reachable: 1 }), false, false],
-    ['a new peer that has not reached its seed', list('c', [], { known: 2 }), false, false],
-    ['a stranger at a discovered address', list('c', [], { known: 2 }), true, true],
-  ])('checks the cluster of %s', (_case, newcomer, isDiscovered, isForeign) => {
-    const error = findMismatch(newcomer, [list('a', ['b'])], isDiscovered);
-    expect(error?.code).toBe(isForeign ? 'CLUSTER_MISMATCH' : undefined);
   });
 });

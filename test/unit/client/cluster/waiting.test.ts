@@ -6,7 +6,7 @@ import { ClusterInvoker } from '../../../../src/client/cluster/cluster-invoker.j
 import type { EndpointPool } from '../../../../src/client/cluster/endpoint-pool.js';
 import { createDatabase } from '../../../../src/client/create-database.js';
 import { EphemeralKeys } from '../../../../src/client/ephemeral-keys.js';
-import { SessionInvoker } from '../../../../src/client/sessions/session-invoker.js';
+import * as features from '../../../../src/client/on-demand.js';
 import type { StreamItem } from '../../../../src/contract/invoker.js';
 import { StreamBuffer } from '../../../../src/contract/stream-buffer.js';
 import { RumeurError } from '../../../../src/model/base/errors.js';
@@ -41,10 +41,7 @@ function openClient() {
   const limits = { keyBytes: 1e3, valueBytes: 1e3, valueDepth: 8, messageBytes: 1e6 };
   const pool = { limits, pinnedListeners: new Set(), select: () => endpoint, close: () => undefined };
   const invoker = new EphemeralKeys(new ClusterInvoker(pool as unknown as EndpointPool, 60_000));
-  const db = createDatabase(
-    new CallGuard(new SessionInvoker(invoker), new Lifetime()),
-    () => import('../../../../src/client/on-demand.js'),
-  );
+  const db = createDatabase(new CallGuard(invoker, new Lifetime()), features);
   const finish = async (calls: Promise<unknown>[] = []): Promise<void> => {
     reply();
     for (const { push } of streams) push({ cursor: 'last' });
@@ -96,7 +93,7 @@ test('a resuming watch delays no write, and waits for its cursor instead of its 
   await nextTurn();
   expect([sent, streams.map(({ options }) => options)]).toEqual([
     ['set k 1'],
-    [{ session: 'new' }, { since: 'first' }],
+    [{}, { since: 'first', session: 'new' }],
   ]);
   await finish([write]);
 });
@@ -107,8 +104,8 @@ test('a resuming feed depends on its session until it has been up to date', asyn
   await deliver(streams[0], { cursor: 'old' }, LOST);
   await deliver(streams[1], { cursor: 'old' }, { upToDate: true, cursor: 'current' }, LOST);
   expect(streams.slice(1).map(({ options }) => options)).toEqual([
-    { session: 'new', since: 'old' },
-    { since: 'current' },
+    { since: 'old' },
+    { since: 'current', session: 'new' },
   ]);
   await finish();
 });

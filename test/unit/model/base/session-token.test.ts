@@ -4,15 +4,17 @@ import { fromAscending, NO_INTERVALS, subtract } from '../../../../src/model/bas
 import {
   addRows,
   findUnseen,
-  formatSession,
+  coversBucket,
   hashText,
-  limitToken,
-  mergeReply,
+  isCoarse,
+  toToken,
   parseSession,
   pruneSession,
   type Session,
   type SessionRow,
 } from '../../../../src/model/base/session-token.js';
+import { findShard } from '../../../../src/model/base/find-shard.js';
+import { selectRows, SessionState } from '../../../../src/model/base/sessions/session-state.js';
 import fc from '../../../tools/properties.js';
 
 const EMPTY: Session = { cluster: hashText('rumeur'), isPruned: false, rows: new Map() };
@@ -26,17 +28,51 @@ const anyRow: fc.Arbitrary<SessionRow> = fc.record({
     .map((seqs) => fromAscending(seqs.sort((a, b) => a - b))),
 });
 const anyRows = fc.array(anyRow, { minLength: 1, maxLength: 6 });
-const anyToken = anyRows.map((rows) => formatSession(addRows(EMPTY, rows)));
+const anyToken = anyRows.map((rows) => toToken(addRows(EMPTY, rows)));
 
 const findIn = (stable: Session) => (row: SessionRow) =>
   stable.rows.get(`${row.bucket}.${row.writerId}`)?.seqs ?? NO_INTERVALS;
+
+function mergeReply(current: Session, sent: Session, received: Session): Session {
+  const state = new SessionState();
+  state.add(current);
+  state.mergeReply(sent, received);
+  return state;
+}
+
+const range = (length: number): number[] => Array.from({ length }, (_, i) => i);
+
+function listShardRows(buckets: number, shards: number, writers: number): SessionRow[] {
+  const names = range(buckets).flatMap((i) => range(shards).map((shard) => `b${i}@id.${shard}`));
+  const writerIds = range(writers).map((i) => String(i).padStart(21, '0') as WriterId);
+  return names.flatMap((bucket) => writerIds.map((writerId) => ({ bucket, shards, writerId, seqs: [1, 9] })));
+}
+
+describe('a call needs the rows', () => {
+  const rows = listShardRows(11, 16, 1);
+  const select = (name: string, ...args: unknown[]): string[] =>
+    selectRows(rows, { name, args, options: { bucket: 'b1' } }).map(({ bucket }) => bucket);
+
+  test.each([
+    ['get', 'key'],
+    ['getMany', ['key']],
+    ['setMany', [['key', '1']]],
+    ['batch', [{ key: 'key' }]],
+  ])('of one shard for %s', (name, subject) => {
+    expect(select(name, subject)).toEqual([`b1@id.${findShard('key', 16)}`]);
+  });
+
+  test('of its whole bucket for a scan', () => {
+    expect(select('keys')).toHaveLength(16);
+  });
+});
 
 describe('a session token', () => {
   test('round-trips, and needs no escaping in a cookie or a URL', () => {
     fc.assert(
       fc.property(anyRows, fc.boolean(), (rows, isPruned) => {
         const session = addRows({ ...EMPTY, isPruned }, rows);
-        const token = formatSession(session);
+        const token = toToken(session);
         expect(parseSession(token)).toEqual(session);
         expect(encodeURIComponent(token)).toBe(token);
       }),
@@ -62,8 +98,18 @@ describe('a session token', () => {
     },
   );
 
-  test('that is too long is replaced by one that fails by name', () => {
-    expect(() => parseSession(limitToken('x'.repeat(2001)))).toThrow(/overflowed/);
+  test.each([
+    [2, 256, 3, 6],
+    [100, 4, 3, 3],
+    [1, 4, 100, 1],
+  ])('of %i buckets, %i shards and %i writers becomes %i coarse rows', (buckets, shards, writers, count) => {
+    const rows = listShardRows(buckets, shards, writers);
+    const token = toToken(addRows(EMPTY, rows));
+    const coarse = [...parseSession(token).rows.values()].filter(isCoarse);
+    expect(token.length).toBeLessThan(2000);
+    expect(encodeURI(token)).toBe(token);
+    expect(coarse).toHaveLength(count);
+    expect(rows.filter(({ bucket }) => !coarse.some((row) => coversBucket(row, bucket)))).toEqual([]);
   });
 });
 

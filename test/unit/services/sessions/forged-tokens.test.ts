@@ -3,7 +3,7 @@ import type { Database } from '../../../../src/contract/database.js';
 import { sessionFromCookie } from '../../../../src/client/sessions/session-cookie.js';
 import { RumeurError } from '../../../../src/model/base/errors.js';
 import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.js';
-import { addRows, formatSession, hashText, parseSession } from '../../../../src/model/base/session-token.js';
+import { formatSession, parseSession } from '../../../../src/model/base/session-token.js';
 import { TableRegistry } from '../../../../src/model/base/table-size-metrics.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { findOperation } from '../../../../src/services/dispatcher.js';
@@ -19,7 +19,7 @@ const listWriters = (count: number): WriterId[] =>
 
 function forge(writers: readonly WriterId[]): string {
   const rows = writers.map((writerId) => ({ bucket: 'b', writerId, seqs: [1, 1] }));
-  return formatSession(addRows({ cluster: hashText('c'), isPruned: false, rows: new Map() }, rows));
+  return formatSession({ cluster: '', isPruned: false }, rows);
 }
 
 test('a commit does not compare the whole token of each waiting call again', async () => {
@@ -29,10 +29,15 @@ test('a commit does not compare the whole token of each waiting call again', asy
   const engine = {
     bucket: () => ({ name: 'b', vector }),
     placement: { getCopyState: () => 'serving' },
-    inspector: {},
+    inspector: { members: () => [], listRecordedIds: () => [], measureCatchUp: () => ({}) },
     closedError: new RumeurError('CLOSED', 'closed'),
   };
-  const dependencies = { engine, tables: new TableRegistry(), clusterName: 'c' };
+  const dependencies = {
+    engine,
+    status: { readiness: () => ({}) },
+    tables: new TableRegistry(),
+    clusterName: 'c',
+  };
   const service = new SessionService(dependencies as unknown as SessionDependencies);
   const options = { bucket: 'b', session: forge(writers) };
   const waiting = service.run(

@@ -1,0 +1,82 @@
+/** The options that the client of one peer and the cluster client share, and their validation. */
+import { parsePeerUrl } from '../contract/client-handshake.js';
+import { checkString } from '../contract/key-value-validation.js';
+import { RumeurError } from '../model/base/errors.js';
+
+const DEFAULT_TIMEOUT_MS = 10_000;
+const TLS_FIELDS = ['ca', 'cert', 'key', 'agent'];
+const LOOPBACK = /^http:\/\/(localhost|127(\.\d+){3}|\[::1\]):/;
+
+/** The options of `connect`. */
+export interface ConnectOptions {
+  /**
+   * A token from `createToken`, for a secure peer. The client sends it only if the connection uses TLS or the
+   * peer is on the same machine.
+   */
+  readonly token?: string | undefined;
+  /** TLS settings, in Node.js only. A browser uses its own trusted certificates. */
+  readonly tls?: TlsOptions | undefined;
+  /**
+   * Time limit for connecting and for each reply, in milliseconds. Default 10,000. If a call has its own
+   * `timeoutMs` option, that time is added to this limit. There is no limit for calls whose duration grows
+   * with the amount of data, such as `clear` and `verify`.
+   */
+  readonly timeoutMs?: number | undefined;
+  /**
+   * Receives the problems that fail no call. The code is `SESSION_BEHIND` if no peer has had the client's writes
+   * for `timeoutMs`, so that the client continues without them. Default: `console.warn`.
+   */
+  readonly onWarning?: ((error: RumeurError) => void) | undefined;
+}
+
+/**
+ * Certificates for verifying a secure peer, and for authenticating the client to a proxy. All values are in
+ * PEM format.
+ */
+export interface TlsOptions {
+  /** The peer's certificate (`rumeur <config> fingerprint --pem`) or its CA. Default: the CAs of Node.js. */
+  readonly ca?: string | Uint8Array | readonly (string | Uint8Array)[];
+  /** A client certificate. */
+  readonly cert?: string | Uint8Array;
+  /** The private key of `cert`. */
+  readonly key?: string | Uint8Array;
+  /** An `https.Agent` that verifies the peer instead of `ca`. `trustFingerprint` from `rumeur/tls` sets it. */
+  readonly agent?: object;
+}
+
+/**
+ * Returns the time limit.
+ * @param others the names of further valid options, for the hint
+ * @throws `ARGUMENT_INVALID`
+ */
+export function checkOptions(
+  { token, tls, timeoutMs = DEFAULT_TIMEOUT_MS, onWarning, ...unknown }: ConnectOptions,
+  others = '',
+): number {
+  const name = Object.keys(unknown)[0] ?? Object.keys(tls ?? {}).find((field) => !TLS_FIELDS.includes(field));
+  if (name !== undefined)
+    throw invalid(`unknown option "${name}"`, `valid options: ${others}token, tls, timeoutMs, onWarning`);
+  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs >= 2 ** 31)
+    throw invalid('option "timeoutMs" must be a positive integer', 'specify it in milliseconds');
+  if (onWarning !== undefined && typeof onWarning !== 'function')
+    throw invalid('option "onWarning" must be a function', 'it receives a RumeurError');
+  if (token !== undefined) checkString(token, 'a token');
+  return timeoutMs;
+}
+
+export function resolveUrl(given: string, { token, tls }: ConnectOptions): string {
+  checkString(given, 'the URL of a peer');
+  // Strip a trailing `/rumeur`. A peer on a shared HTTP server serves its console and API under that path, so
+  // users often include it in the URL.
+  const url = parsePeerUrl(given.replace(/(?<=[^/])\/rumeur\/?$/, ''));
+  const needsTls = tls !== undefined || (token !== undefined && !LOOPBACK.test(url));
+  if (!needsTls || url.startsWith('https:')) return url;
+  if (!given.includes('://')) return url.replace('http:', 'https:');
+  throw invalid(
+    `${url} is not encrypted, but the "token" or "tls" option was given`,
+    'use https:// on the same port',
+  );
+}
+
+const invalid = (message: string, hint: string): RumeurError =>
+  new RumeurError('ARGUMENT_INVALID', message, { hint });

@@ -1,0 +1,48 @@
+import { describeType } from '../../contract/json-validation.js';
+import type { Lock, LockOptions } from '../../contract/types/locks.js';
+import { RumeurError } from '../../model/base/errors.js';
+import { getAbortSignal } from '../../contract/abort.js';
+import { type CallGuard, WRITE } from '../close-and-abort-guard.js';
+import { isRecord } from '../connection-errors.js';
+import { createLockClient } from './lock-client.js';
+import { LockSession } from './lock-session.js';
+
+/**
+ * How long to keep retrying a request. The limit applies to releasing a lock, and to acquiring a lock when
+ * the caller does not want to wait for it.
+ */
+const RETRY_MS = 5_000;
+const MAX_TIMEOUT_MS = 2 ** 31 - 1;
+
+/** Implements `Locks.request`. */
+export async function requestLock(
+  guard: CallGuard,
+  name: string,
+  ...rest: readonly unknown[]
+): Promise<unknown> {
+  const [options = {}, callback] = rest.length < 2 ? [undefined, ...rest] : rest;
+  guard.lifetime.check();
+  checkRequest(options, callback);
+  const { bucket } = options;
+  // The `lock` operation validates the remaining options, and rejects unknown ones.
+  const others = { ...options, signal: undefined, ifAvailable: undefined, timeoutMs: undefined };
+  const client = createLockClient(RETRY_MS, (event, own) =>
+    guard.call(WRITE, event, [name], event === 'lock' ? others : { bucket }, undefined, own),
+  );
+  const session = new LockSession(client, name, options);
+  const removeListener = guard.lifetime.onClose(() => session.close());
+  return session.hold(callback as (lock: Lock | null) => unknown).finally(removeListener);
+}
+
+/** Validates the arguments that only the client uses. @throws `ARGUMENT_INVALID` */
+function checkRequest(options: unknown, callback: unknown): asserts options is LockOptions {
+  const invalid = (what: string, expected: string, given: unknown): RumeurError =>
+    new RumeurError('ARGUMENT_INVALID', `${what} must be ${expected}, not ${describeType(given)}`);
+  if (!isRecord(options)) throw invalid('the options', 'an object', options);
+  const { ifAvailable = false, timeoutMs = 1 } = options;
+  getAbortSignal(options);
+  if (typeof ifAvailable !== 'boolean') throw invalid('option "ifAvailable"', 'true or false', ifAvailable);
+  if (!Number.isInteger(timeoutMs) || Number(timeoutMs) < 1 || Number(timeoutMs) > MAX_TIMEOUT_MS)
+    throw invalid('option "timeoutMs"', `an integer from 1 to ${MAX_TIMEOUT_MS}`, timeoutMs);
+  if (typeof callback !== 'function') throw invalid('the callback of a lock', 'a function', callback);
+}

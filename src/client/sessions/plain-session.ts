@@ -1,0 +1,165 @@
+/**
+ * Gives a remote client read-your-writes and monotonic reads, without a token in its calls.
+ *
+ * The peer remembers what each connection has seen, and reports every change in a reply. The client collects
+ * these changes. Before it uses another connection, it sends the rows that the call needs and that this
+ * connection lacks. See docs/internals/sessions.md.
+ *
+ * `attach` each connection before it opens, and send its calls through `call`.
+ */
+import { SESSION_EVENT, type SessionUpdate } from '../../contract/client-handshake.js';
+import type { Reply } from '../../contract/operation.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import {
+  formatWithin,
+  MAX_WIRE_TOKEN_LENGTH,
+  parseSession,
+  type SessionRow,
+  toRowKey,
+} from '../../model/base/session-token.js';
+import {
+  listUnseen,
+  selectRows,
+  type SessionCall,
+  SessionState,
+} from '../../model/base/sessions/session-state.js';
+import type { Connection } from '../connection.js';
+import { isRecord } from '../connection-errors.js';
+import { KnownCluster } from './known-cluster.js';
+
+/** The rejections that show that a peer has had the client's writes. */
+const EXECUTED_CODES = ['PRECONDITION_FAILED', 'EXISTS'];
+
+/** A call that failed with `SESSION_BEHIND`, and has not succeeded at any peer since. */
+interface Stall {
+  readonly call: SessionCall;
+  readonly cause: RumeurError;
+  /** When the client stops waiting. */
+  readonly until: number;
+  /** What the client had seen at the time of the failure. */
+  readonly rows: readonly SessionRow[];
+}
+
+/** Calls with the same description wait for the same writes of a stall. */
+function describeWait(call: SessionCall, { rows }: Stall): string {
+  const { bucket, consistency, prefix } = call.options;
+  return JSON.stringify([call.name, bucket, consistency, prefix, selectRows(rows, call)]);
+}
+
+export class PlainSession {
+  readonly state = new SessionState();
+  readonly cluster = new KnownCluster();
+  readonly onWarning: (error: RumeurError) => void;
+  readonly #timeoutMs: number;
+  /** For each open connection, what its peer remembers. */
+  readonly #remembered = new Map<Connection, SessionState>();
+  #stall: Stall | undefined;
+
+  constructor(timeoutMs: number, onWarning: (error: RumeurError) => void = console.warn) {
+    this.#timeoutMs = timeoutMs;
+    this.onWarning = onWarning;
+  }
+
+  attach(connection: Connection): void {
+    const { socket } = connection;
+    socket.on('connect', () => this.#remembered.set(connection, new SessionState()));
+    socket.on('disconnect', () => this.#remembered.delete(connection));
+    // The peer reports each change once, so the reply to a call that has timed out counts too.
+    socket.io.on('packet', ({ data }: { data?: { seen?: SessionUpdate }[] }) => {
+      const update = data?.[0]?.seen;
+      if (update) this.#receive(connection, update);
+    });
+  }
+
+  #receive(connection: Connection, update: SessionUpdate): void {
+    try {
+      const added = parseSession(update.added);
+      const removed = parseSession(update.removed);
+      // The other peers must learn that they may lack writes which no row names.
+      if (added.isPruned) for (const other of this.#remembered.values()) other.isPruned = false;
+      for (const state of [this.state, this.#remembered.get(connection)]) {
+        state?.add(added);
+        state?.remove(removed.rows.values());
+      }
+    } catch {
+      // An exception in this listener would end the process. The pending calls fail instead.
+      connection.socket.disconnect();
+    }
+  }
+
+  /** Like `Connection.callWithin`. A call that has the option `session` belongs to an explicit session. */
+  async call(
+    connection: Connection,
+    timeoutMs: number,
+    name: string,
+    args: readonly unknown[],
+    options: unknown,
+  ): Promise<Reply> {
+    const send = (): Promise<Reply> => connection.callWithin(timeoutMs, name, ...args, options);
+    if (!isRecord(options) || 'session' in options) return send();
+    const call = { name, args, options };
+    const startedAt = performance.now();
+    if (this.#stall && startedAt >= this.#stall.until) this.#giveUp(this.#stall);
+    this.#sendRows(connection, call);
+    const stallBefore = this.#stall;
+    try {
+      const reply = await send();
+      this.#recordExecution(call);
+      return reply;
+    } catch (thrown) {
+      const cause = toRumeurError(thrown);
+      if (EXECUTED_CODES.includes(cause.code)) this.#recordExecution(call);
+      // A call that has waited for the writes of an earlier stall must not start another one.
+      if (cause.code === 'SESSION_BEHIND' && !stallBefore)
+        this.#stall ??= {
+          call,
+          cause,
+          until: startedAt + this.#timeoutMs,
+          rows: [...this.state.rows.values()],
+        };
+      throw cause;
+    }
+  }
+
+  #sendRows(connection: Connection, call: SessionCall): void {
+    const { state } = this;
+    const remembered = this.#remembered.get(connection);
+    if (!remembered) return;
+    const rows = listUnseen(remembered, selectRows(state.rows.values(), call));
+    if (rows.length === 0 && (remembered.isPruned || !state.isPruned)) return;
+    remembered.add(state, rows);
+    connection.socket.emit(SESSION_EVENT, { added: formatWithin(state, rows, MAX_WIRE_TOKEN_LENGTH) });
+  }
+
+  #recordExecution(call: SessionCall): void {
+    const stall = this.#stall;
+    if (stall && describeWait(call, stall) === describeWait(stall.call, stall)) this.#stall = undefined;
+  }
+
+  /**
+   * Forgets all writes from before the failure, because a lost peer takes writes of many buckets with it. The
+   * writes that are not lost have had `timeoutMs` to replicate.
+   */
+  #giveUp({ rows, cause }: Stall): void {
+    this.#forget(rows);
+    const message = `the client continues without writes that it had seen: ${cause.message}`;
+    this.onWarning(new RumeurError('SESSION_BEHIND', message, { cause }));
+  }
+
+  reset(): void {
+    this.cluster.acceptRefused();
+    this.#forget([...this.state.rows.values()]);
+  }
+
+  #forget(rows: readonly SessionRow[]): void {
+    this.#stall = undefined;
+    this.state.remove(rows);
+    this.state.isPruned = false;
+    for (const [{ socket }, remembered] of this.#remembered) {
+      const removed = [...remembered.rows.values()].filter((row) => !this.state.rows.has(toRowKey(row)));
+      remembered.remove(removed);
+      remembered.isPruned = false;
+      socket.emit(SESSION_EVENT, { removed: formatWithin(remembered, removed, MAX_WIRE_TOKEN_LENGTH) });
+    }
+  }
+}

@@ -1,0 +1,93 @@
+import { findShard } from '../find-shard.js';
+import { DEFAULT_BUCKET } from '../ids.js';
+import { subtract, union } from '../intervals.js';
+import {
+  ALL_BUCKETS,
+  findUnseen,
+  getSeqs,
+  type Session,
+  type SessionRow,
+  toRowKey,
+} from '../session-token.js';
+
+/** A call whose arguments and options have not been validated yet. */
+export interface SessionCall {
+  readonly name: string;
+  readonly args: readonly unknown[];
+  readonly options: Readonly<Record<string, unknown>>;
+}
+
+/** The operations whose first argument names all keys that they use. */
+const KEYED_CALLS = /^(get|entry|smembers|set|delete|touch|incr|sadd|srem|getMany|setMany|batch)$/;
+
+/** A session that changes in place. Its rows are ordered by their last change, oldest first. */
+export class SessionState implements Session {
+  cluster = '';
+  isPruned = false;
+  readonly rows = new Map<string, SessionRow>();
+
+  /**
+   * Adds some rows of another session. Returns those that had new writes.
+   * @param rows by default all rows of `from`
+   */
+  add(from: Session, rows: Iterable<SessionRow> = from.rows.values()): SessionRow[] {
+    this.cluster = from.cluster || this.cluster;
+    this.isPruned ||= from.isPruned;
+    const added = listUnseen(this, rows);
+    for (const row of added) {
+      const seqs = union(getSeqs(this, row), row.seqs);
+      this.rows.delete(toRowKey(row));
+      this.rows.set(toRowKey(row), { ...row, seqs });
+    }
+    return added;
+  }
+
+  /** Removes the given writes, wherever that shortens a row. */
+  remove(rows: Iterable<SessionRow>): void {
+    for (const row of rows) {
+      const before = getSeqs(this, row);
+      const seqs = subtract(before, row.seqs);
+      if (seqs.length === 0) this.rows.delete(toRowKey(row));
+      else if (seqs.length < before.length) this.rows.set(toRowKey(row), { ...row, seqs });
+    }
+  }
+
+  /**
+   * Applies the reply of one call, although other calls may have changed the session in the meantime. This is
+   * a three-way merge: it removes the writes that the peer pruned, and adds the rows that the peer extended.
+   */
+  mergeReply(sent: Session, received: Session): void {
+    if (received.isPruned) this.remove(listDifference(sent, received));
+    this.add(received, listUnseen(sent, received.rows.values()));
+  }
+}
+
+/** Lists the rows that have writes which the session lacks. */
+export const listUnseen = (session: Session, rows: Iterable<SessionRow>): SessionRow[] =>
+  [...rows].filter((row) => findUnseen(session, row).length > 0);
+
+/** Lists the writes of `session` that `other` lacks. */
+export const listDifference = (session: Session, other: Session): SessionRow[] =>
+  listUnseen(other, session.rows.values()).map((row) => ({ ...row, seqs: findUnseen(other, row) }));
+
+/** Returns the rows of the buckets and shards that a call may use. If in doubt, it includes a row. */
+export function selectRows(rows: Iterable<SessionRow>, { name, args, options }: SessionCall): SessionRow[] {
+  // The items of a transaction name their own buckets, none of which is sharded.
+  if (name === 'txn') return [...rows].filter(({ shards }) => !shards);
+  const given = typeof options['bucket'] === 'string' ? options['bucket'] : DEFAULT_BUCKET;
+  const [bucket] = given.split('@');
+  const prefix = `${bucket}@`;
+  const selected = [...rows].filter(
+    (row) => row.bucket === bucket || row.bucket === ALL_BUCKETS || row.bucket.startsWith(prefix),
+  );
+  const shards = selected.find((row) => row.shards)?.shards;
+  if (!shards || !KEYED_CALLS.test(name)) return selected;
+  const used = new Set([args[0]].flat().map((item) => findShard(getKey(item), shards)));
+  return selected.filter((row) => row.shards !== shards || used.has(Number(row.bucket.split('.')[1])));
+}
+
+/** An item is a key, a pair that starts with a key, or an object that has one. */
+function getKey(item: unknown): string {
+  const { key, 0: first } = Object(item) as Record<string, unknown>;
+  return [item, key, first].find((one) => typeof one === 'string') ?? '';
+}

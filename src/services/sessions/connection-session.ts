@@ -1,0 +1,113 @@
+import type { SessionUpdate } from '../../contract/client-handshake.js';
+import type { Reply } from '../../contract/operation.js';
+import {
+  formatSession,
+  formatWithin,
+  isCoarse,
+  MAX_WIRE_TOKEN_LENGTH,
+  parseSession,
+} from '../../model/base/session-token.js';
+import {
+  listDifference,
+  selectRows,
+  type SessionCall,
+  SessionState,
+} from '../../model/base/sessions/session-state.js';
+import { formatRequest } from './session-request.js';
+import type { SessionCaller, SessionService } from './session-service.js';
+import { MAX_SESSION_WAIT_MS } from './session-waiters.js';
+
+/** With more rows, a connection forgets the writes that every member has. */
+const MAX_EXACT_ROWS = 32;
+const PRUNE_INTERVAL_MS = 1_000;
+/** A client must have time to ask this many peers, or it would get `TIMEOUT` instead of `SESSION_BEHIND`. */
+const WAITS_PER_TIMEOUT = 4;
+
+/**
+ * What a plain client has seen, as far as one connection needs it. It supplies the tokens that the client
+ * does not send, so that forwarded calls and moving shards keep the guarantees too. `PlainSession` is the
+ * client's side.
+ */
+export class ConnectionSession {
+  readonly #sessions: SessionService;
+  readonly #caller: SessionCaller;
+  readonly #waitMs: number;
+  readonly #state = new SessionState();
+  /** Whether the client's rows were pruned elsewhere. This peer has the writes that it prunes itself. */
+  #isPrunedElsewhere = false;
+  #pruneAt = 0;
+  /** The total length of the tokens that were added since the size was last checked. */
+  #addedLength = 0;
+
+  /** @param timeoutMs how long the client waits for a reply */
+  constructor(sessions: SessionService, caller: SessionCaller, timeoutMs: number) {
+    this.#sessions = sessions;
+    this.#caller = caller;
+    this.#waitMs = Math.min(MAX_SESSION_WAIT_MS, Math.max(1, Math.floor(timeoutMs / WAITS_PER_TIMEOUT)));
+  }
+
+  /** Applies an untrusted `SessionUpdate` of the client. @throws `SESSION_INVALID` */
+  receive(update: unknown): void {
+    const { added = '', removed } = Object(update) as SessionUpdate;
+    if (removed !== undefined) return this.#forget(removed);
+    const session = parseSession(added);
+    this.#state.add(session);
+    this.#isPrunedElsewhere ||= session.isPruned;
+    this.#limitSize(added);
+  }
+
+  #forget(token: string): void {
+    const state = this.#state;
+    const rows = [...parseSession(token).rows.values()];
+    // The client does not know which rows a coarse row has replaced, nor this peer which rows the client means.
+    if (rows.some(isCoarse)) state.rows.clear();
+    state.remove([...rows, ...[...state.rows.values()].filter(isCoarse)]);
+    state.isPruned = false;
+    this.#isPrunedElsewhere = false;
+  }
+
+  /** Returns the option `session` for a call. */
+  getToken(call: SessionCall): string {
+    // The client has checked the identity of the cluster, so the token needs none.
+    const header = { cluster: '', isPruned: this.#isPrunedElsewhere };
+    const rows = selectRows(this.#state.rows.values(), call);
+    return formatRequest(formatWithin(header, rows, MAX_WIRE_TOKEN_LENGTH), this.#waitMs);
+  }
+
+  /** Replaces the token in a reply with what is new for the client. Send the result at once, to keep the order. */
+  recordReply(reply: Reply): Reply & { readonly seen?: SessionUpdate } {
+    if (reply.session === undefined) return reply;
+    const { session: token, ...rest } = reply;
+    const state = this.#state;
+    const wasPruned = state.isPruned;
+    const rows = state.add(parseSession(token));
+    const removed = this.#prune();
+    if (rows.length === 0 && removed === undefined && wasPruned === state.isPruned) return rest;
+    const added = formatSession(state, rows);
+    this.#limitSize(added);
+    return Object.assign(rest, { seen: { added, removed } });
+  }
+
+  /** Returns a token of the pruned writes, if there are any. */
+  #prune(): string | undefined {
+    const state = this.#state;
+    if (state.rows.size <= MAX_EXACT_ROWS || performance.now() < this.#pruneAt) return undefined;
+    this.#pruneAt = performance.now() + PRUNE_INTERVAL_MS;
+    const rows = listDifference(state, this.#sessions.prune(state, this.#caller));
+    if (rows.length === 0) return undefined;
+    state.remove(rows);
+    state.isPruned = true;
+    return formatWithin(state, rows, MAX_WIRE_TOKEN_LENGTH);
+  }
+
+  /** Makes the rows coarse if they no longer fit in a token. It measures them only now and then. */
+  #limitSize(added: string): void {
+    this.#addedLength += added.length;
+    if (this.#addedLength < MAX_WIRE_TOKEN_LENGTH) return;
+    this.#addedLength = 0;
+    const state = this.#state;
+    const limited = parseSession(formatWithin(state, [...state.rows.values()], MAX_WIRE_TOKEN_LENGTH));
+    state.rows.clear();
+    state.add(limited);
+  }
+}

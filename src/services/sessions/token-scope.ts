@@ -1,0 +1,108 @@
+import { RumeurError } from '../../model/base/errors.js';
+import { createInvalidSessionError, hashText, type Session } from '../../model/base/session-token.js';
+import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { StatusService } from '../status/status-service.js';
+
+/** How long a view is reused, in milliseconds. Its cost grows with the number of peers. */
+const REFRESH_MS = 100;
+
+interface MembershipSnapshot {
+  readonly until: number;
+  /** The hash of the smallest id of a member, or an empty text if there is no member. */
+  readonly clusterId: string;
+  /** The hashed ids of all past and present members. */
+  readonly knownIds: ReadonlySet<string>;
+  readonly isMember: boolean;
+  readonly isFetching: boolean;
+  readonly hasStableWrites: boolean;
+}
+
+/** Decides which tokens this peer may serve at all, given its cluster and its place in that cluster. */
+export class TokenScope {
+  readonly #engine: Engine;
+  readonly #status: StatusService;
+  readonly #clusterName: string;
+  #snapshot: MembershipSnapshot | undefined;
+  #hasSynced = false;
+
+  constructor(engine: Engine, status: StatusService, clusterName: string) {
+    this.#engine = engine;
+    this.#status = status;
+    this.#clusterName = clusterName;
+  }
+
+  /** The field `cluster` of the tokens that this peer issues. */
+  get cluster(): string {
+    return `${this.#nameHash}_${this.#view.clusterId}`;
+  }
+
+  /** Whether this peer has the writes that every member has. Only then may it serve or issue a pruned token. */
+  get hasStableWrites(): boolean {
+    return this.#view.hasStableWrites;
+  }
+
+  /** Whether this peer is new, restarted or no member, and is still fetching writes from a neighbour. */
+  get isFetching(): boolean {
+    return this.#view.isFetching;
+  }
+
+  /**
+   * Whether a token is known to come from this cluster. If not, the record of a new member may be on its way.
+   * @throws `SESSION_INVALID` for another name or generation
+   */
+  recognizes({ cluster }: Session): boolean {
+    if (cluster === '') return true;
+    const [nameHash, id] = cluster.split('_');
+    if (nameHash === this.#nameHash) return !id || this.#view.knownIds.has(id);
+    if (this.#engine.inspector.isUnjoined && this.#status.readiness().sync !== undefined)
+      throw new RumeurError('SESSION_BEHIND', 'this peer has not joined its cluster yet', {
+        hint: 'retry, or use another peer',
+      });
+    throw createInvalidSessionError('belongs to a cluster with another name, or predates a rebuild');
+  }
+
+  /**
+   * Call this after a wait has failed. A member that reaches all of its peers has every record by then.
+   * @throws `SESSION_INVALID`
+   */
+  rejectIfForeign(session: Session): void {
+    if (this.recognizes(session) || !this.#view.isMember) return;
+    if (this.#engine.inspector.knownPeers().every(({ state }) => state === 'connected'))
+      throw createInvalidSessionError('belongs to another cluster with the same name');
+  }
+
+  /** It includes the generation, because a rebuild has lost writes that older tokens name. */
+  get #nameHash(): string {
+    return hashText(this.#clusterName + (this.#engine.inspector.generation?.id ?? ''));
+  }
+
+  get #view(): MembershipSnapshot {
+    if (!this.#snapshot || performance.now() >= this.#snapshot.until) this.#snapshot = this.#observe();
+    return this.#snapshot;
+  }
+
+  #observe(): MembershipSnapshot {
+    const { inspector, peerId } = this.#engine;
+    const members = inspector.members().map(({ id }) => id);
+    const [smallest] = members.sort();
+    const isMember = members.includes(peerId);
+    this.#hasSynced ||= this.#status.readiness().sync === undefined;
+    // A write becomes stable only once every member has it. Nothing waits for another peer in that way.
+    const progress = isMember && this.#hasSynced ? undefined : inspector.measureCatchUp();
+    const isFetching = progress?.source !== undefined;
+    return {
+      until: performance.now() + REFRESH_MS,
+      clusterId: smallest === undefined ? '' : hashText(smallest),
+      knownIds: new Set(inspector.listRecordedIds().map(hashText)),
+      isMember,
+      isFetching,
+      hasStableWrites: this.#hasSynced && !isFetching && (!progress || !this.#isCutOff(progress.isIsolated)),
+    };
+  }
+
+  /** A silent link stays open until the ping timeout. */
+  #isCutOff(isIsolated: boolean): boolean {
+    const { inspector } = this.#engine;
+    return isIsolated || (inspector.linkCount > 0 && inspector.responsiveLinks().length === 0);
+  }
+}
