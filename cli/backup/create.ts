@@ -3,6 +3,7 @@ import { addPrivateKey, PRIVATE_KEY_SECTION } from '../../src/backup/format/key-
 import { type BackupSummary, passVerified } from '../../src/backup/format/read-backup.js';
 import { openDestination } from '../../src/backup/targets/locations.js';
 import type { Connection } from '../../src/client/connection.js';
+import type { BackupOptions } from '../../src/contract/types/options.js';
 import { computeFingerprint } from '../../src/model/security/key-fingerprint.js';
 import { getKeyFilePaths, readIfExists } from '../../src/security/key-files.js';
 import { KeyPair } from '../../src/security/key-pair.js';
@@ -13,10 +14,11 @@ import { FORCED_EXIT_CODE, handleInterrupts } from '../shutdown.js';
 import { printSummary, showProgress } from './summary.js';
 
 /** Downloads a backup and verifies it on the way, so that only a valid backup gets its final name. */
-export async function createBackup(session: CliSession, to: string, withKeys: boolean): Promise<void> {
+export async function createBackup(session: CliSession, to: string, options: BackupOptions): Promise<void> {
+  const { withKeys = false } = options;
   const client = await session.connect();
   const key = withKeys ? await readPrivateKey(session) : undefined;
-  const { value } = await client.call('startBackup', { withKeys });
+  const { value } = await client.call('startBackup', options);
   const { id, cluster } = value as { id: string; cluster: string };
   const destination = await openDestination(to, cluster);
   // Closing the connection fails the download, and the destination then removes its partial file.

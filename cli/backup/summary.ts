@@ -1,4 +1,4 @@
-import { listMissing } from '../../src/backup/format/header.js';
+import { INCONSISTENT_WARNING, listMissing } from '../../src/backup/format/header.js';
 import { PRIVATE_KEY_SECTION } from '../../src/backup/format/key-sections.js';
 import type { BackupSummary } from '../../src/backup/format/read-backup.js';
 import { formatTable } from '../format/table.js';
@@ -53,6 +53,7 @@ export async function printSummary(
     unreachable,
     unconfirmed,
     missing,
+    inconsistent: header.inconsistent,
     sections,
   };
   const rows = Object.entries(buckets).map(([name, { policy, keys }]) => [
@@ -73,6 +74,7 @@ export async function printSummary(
     warn(
       `the backup may lack writes of these buckets, which have no leader or which the peer does not replicate: ${stale.join(', ')}`,
     );
+  if (header.inconsistent) warn(INCONSISTENT_WARNING);
   if (sections.includes(PRIVATE_KEY_SECTION))
     warn('the backup contains the private key of a member: anyone who can read it can join the cluster');
 }

@@ -11,6 +11,10 @@ export const command: CommandModule = {
         '--with-keys',
         "create: include the members and tokens of a secure cluster, and the peer's private key if it is on this machine",
       ],
+      [
+        '--allow-inconsistent',
+        'create: if a leader bucket is unavailable, accept a backup that may hold half of a transaction',
+      ],
     ],
     details: `create takes a consistent snapshot of all buckets of a running peer, while writes continue. It
       contains every write that any peer had acknowledged, and names the peers that were unreachable. It needs
@@ -30,11 +34,16 @@ export const command: CommandModule = {
     const { session, options } = context;
     const [action, location] = [getArgument(context, 0), getArgument(context, 1)];
     const withKeys = options['withKeys'] === true;
+    const allowInconsistent = options['allowInconsistent'] === true;
     if (session.options.bucket !== undefined)
       throw usageError('backup', 'a backup contains all buckets; pass --bucket to restore instead');
     if (withKeys && action !== 'create') throw usageError('backup', '--with-keys applies only to create');
+    if (allowInconsistent && action !== 'create')
+      throw usageError('backup', '--allow-inconsistent applies only to create');
     if (action === 'create')
-      await (await import('../backup/create.js')).createBackup(session, location, withKeys);
+      await (
+        await import('../backup/create.js')
+      ).createBackup(session, location, { withKeys, allowInconsistent });
     else if (action === 'verify') await (await import('../backup/verify.js')).verifySource(session, location);
     else if (action === 'list') await (await import('../backup/list.js')).printBackups(session, location);
     else throw usageError('backup', 'expected create, verify or list, followed by a location');

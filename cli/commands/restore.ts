@@ -1,4 +1,4 @@
-import { listMissing } from '../../src/backup/format/header.js';
+import { INCONSISTENT_WARNING, listMissing } from '../../src/backup/format/header.js';
 import { readHeader } from '../../src/backup/format/read-backup.js';
 import { openSource } from '../../src/backup/targets/locations.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
@@ -50,6 +50,7 @@ export const command: CommandModule = {
       printDiagnostic(`reading ${source.location}, taken at ${new Date(header.createdAt).toISOString()}`);
     if (header.unreachable.length + header.unconfirmed.length > 0)
       printDiagnostic('warning: this backup may lack the latest writes; "backup verify" shows why');
+    if (header.inconsistent) printDiagnostic(`warning: ${INCONSISTENT_WARNING}`);
     const job = new RestoreJob(plan);
     try {
       await job.verify();

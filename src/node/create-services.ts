@@ -3,6 +3,7 @@ import { CONNECTORS_BUCKET } from '../model/base/ids.js';
 import type { TableRegistry } from '../model/base/table-size-metrics.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';
 import type { Engine } from '../runtime/replica-engine-interface.js';
+import type { BackupDependencies } from '../services/backup/backup-dependencies.js';
 import { BackupStreams } from '../services/backup/backup-streams.js';
 import { ClusterService, requireSecurity } from '../services/cluster/cluster-service.js';
 import { ConsensusService } from '../services/consensus/consensus-service.js';
@@ -76,9 +77,13 @@ export function createServices(environment: ServiceEnvironment): Services {
   });
   const sessions = new SessionService({ ...shared, status, queryPeers, clusterName: config.cluster.name });
   const getTrustStore = () => requireSecurity(security).keyring.trustStore;
-  const createParts = async () =>
-    new (await import('../services/backup/fetch-parts.js')).PartFetcher(getDispatcher().defaultCaller);
-  const backupStreams = new BackupStreams({ ...shared, status, diagnostics, getTrustStore, createParts });
+  const backupStreams = new BackupStreams({
+    ...shared,
+    status,
+    diagnostics,
+    getTrustStore,
+    ...routeBackups(getDispatcher),
+  });
 
   // The watch service is added last, because it runs callbacks that expect the other services to be up to
   // date.
@@ -132,3 +137,18 @@ const readConnectors = async (
   placement.find(CONNECTORS_BUCKET).length === 0
     ? []
     : (await import('./connector-host.js')).readConnectors(dispatcher);
+
+/** Returns the calls that a backup makes to other peers. Their code is loaded on first use. */
+const routeBackups = (
+  getDispatcher: () => Dispatcher,
+): Pick<BackupDependencies, 'createParts' | 'sendStep'> => ({
+  async createParts() {
+    const { PartFetcher } = await import('../services/backup/fetch-parts.js');
+    return new PartFetcher(getDispatcher().defaultCaller);
+  },
+  async sendStep(step) {
+    const { sendStep } = await import('../services/transactions/send-step.js');
+    const { reply } = await sendStep(getDispatcher().defaultCaller, step, {});
+    return reply;
+  },
+});

@@ -63,7 +63,8 @@ export interface Peer extends Database {
    * ```ts
    * await pipeline(peer.backup(), createWriteStream('today.backup'));
    * ```
-   * @throws `CATCHING_UP` if the peer cannot catch up; `DISK_FAILED`; `SECURITY_DISABLED` for `withKeys`
+   * @throws `CATCHING_UP` if the peer cannot catch up; `BUCKET_UNAVAILABLE` (see `allowInconsistent`);
+   *   `DISK_FAILED`; `SECURITY_DISABLED` for `withKeys`
    *   with security off
    */
   backup(options?: BackupOptions): AsyncIterable<Uint8Array>;

@@ -11,6 +11,7 @@ import type {
 } from '../model/consensus/leader-command-types.js';
 import { isStoredName } from '../model/placement/stored-names.js';
 import {
+  MAX_PAUSE_MS,
   MAX_TRANSACTION_BUCKETS,
   MAX_TRANSACTION_ITEMS,
   type TransactionCommand,
@@ -95,6 +96,7 @@ export function createTransactionCommandSchema(): z.ZodType<TransactionCommand> 
     z.object({ do: z.literal('decide'), id, verdict: createVerdictSchema(), idempotency }),
     z.object({ do: z.literal('finish'), id, commit: z.boolean(), lazy: z.literal(true).exactOptional() }),
     z.object({ do: z.literal('forget'), id }),
+    z.object({ do: z.literal('pause'), id, durationMs: ms.max(MAX_PAUSE_MS) }),
     z.object({ do: z.literal('resolve'), id, startedAt: z.number() }),
     z.object({ do: z.literal('inquire'), id }),
   ]);
@@ -168,6 +170,8 @@ export function createResponseSchema(): z.ZodType<CommandResponse> {
     locks: boundedList(lock, MAX_LOCK_ROWS).exactOptional(),
     verdict: createVerdictSchema().exactOptional(),
     replayOf: text,
+    isPaused: z.boolean().exactOptional(),
+    prepareIndex: number,
     isCommitted: z.boolean().exactOptional(),
     isPrepared: z.boolean().exactOptional(),
     error: z.object({ code, message: z.string(), hint: text, details }).exactOptional(),

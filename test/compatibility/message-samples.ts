@@ -62,6 +62,7 @@ const COMMANDS: Record<LeaderCommand['do'], LeaderCommand> = {
   },
   decide: { do: 'decide', id: 't', verdict: { rows: [{ found: true, sum: 2 }] }, idempotency },
   finish: { do: 'finish', id: 't', commit: true, lazy: true },
+  pause: { do: 'pause', id: 'b', durationMs: 2000 },
   forget: { do: 'forget', id: 't' },
   resolve: { do: 'resolve', id: 't', startedAt: 7 },
   inquire: { do: 'inquire', id: 't' },
@@ -103,6 +104,7 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
   forward: Object.values(COMMANDS).map((command) => ({ command })),
   forwardResult: [
     { response: { verdict: { failed: [0] }, replayOf: 't' } },
+    { response: { isPaused: true, prepareIndex: 7 } },
     { response: { verdict: { invalid: 'm' }, isCommitted: false, isPrepared: true } },
     { response: { error: { code: 'NOT_LEADER', message: 'm', hint: 'h', details: { term: 2 } } } },
   ],

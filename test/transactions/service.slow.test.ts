@@ -216,7 +216,7 @@ test('a rebuild from a backup drops a prepared transaction and its locks', async
     socket.emit('txn', transfer('k'));
     await reached;
     // The read barriers of the backup time out, so its snapshot contains the prepare records.
-    const file = await old.backUp(peer);
+    const file = await old.backUp(peer, { allowInconsistent: true });
     socket.close();
     await old.stopAll();
     const rebuilt = await old.open('new', { leader }, file);

@@ -34,6 +34,8 @@ export interface BackupBucket {
   readonly droppedUpTo: Stamp;
   /** The peer's own hash of the bucket, in hex. A reader computes it again from the entries. */
   readonly hash: string;
+  /** The buckets with which a leader bucket has shared a transaction, if there are any. */
+  readonly partners?: readonly BucketName[];
 }
 
 export interface BackupHeader {
@@ -48,12 +50,17 @@ export interface BackupHeader {
   readonly unreachable: readonly string[];
   /** The buckets that may lack writes: no leader confirmed them, or no peer supplied them. */
   readonly unconfirmed: readonly string[];
+  /** Set if the backup may hold half of a transaction. See `BackupOptions.allowInconsistent`. */
+  readonly inconsistent?: true;
   /** The bucket definitions, and the deletes of buckets that the config still declares. */
   readonly catalog: readonly CatalogStatement[];
   readonly buckets: readonly BackupBucket[];
   /** Named texts that the format does not interpret. See `key-sections.ts`. */
   readonly sections: Readonly<Record<string, string>>;
 }
+
+export const INCONSISTENT_WARNING =
+  'the backup may hold half of a transaction, because it was taken with --allow-inconsistent';
 
 /** A list that is rejected at its first invalid item. `z.array` would build an error for each of them. */
 const failFastListOf = <T>(isItem: (item: unknown) => boolean): z.ZodType<T[]> =>
@@ -73,6 +80,9 @@ const bucket = z.object({
     .transform(stampFromText)
     .pipe(z.custom<Stamp>((stamp) => stamp !== undefined)),
   hash: z.string().regex(/^[0-9a-f]{32}$/),
+  partners: failFastListOf<BucketName>(isStoredName)
+    .refine(({ length }) => length <= MAX_BUCKETS)
+    .exactOptional(),
 });
 
 const HEADER = z.object({
@@ -85,6 +95,7 @@ const HEADER = z.object({
   peer: z.object({ id: z.custom<string>(isId), name: z.string() }),
   unreachable: failFastListOf<string>((name) => typeof name === 'string'),
   unconfirmed: failFastListOf<string>((name) => typeof name === 'string'),
+  inconsistent: z.literal(true).exactOptional(),
   catalog: failFastListOf<unknown>((item) => catalogStatement.safeParse(item).success)
     .pipe(z.array(catalogStatement))
     .default([]),

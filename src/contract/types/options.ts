@@ -366,4 +366,9 @@ export interface BackupOptions {
    * private key and no token. Default: `false`
    */
   readonly withKeys?: boolean | undefined;
+  /**
+   * Takes the backup even if a bucket that shares transactions with others is unavailable. The backup may
+   * then hold half of a transaction. Default: `false`
+   */
+  readonly allowInconsistent?: boolean | undefined;
 }

@@ -160,8 +160,10 @@ const toResult = (reply: StepReply | undefined, bucket: BucketName): StepResult 
 
 /** Interprets the reply to a step that cannot commit. If its outcome is unknown, the coordinator aborts. */
 function toVote(result: StepResult | RumeurError): StepResult | RumeurError {
-  if (!(result instanceof RumeurError))
+  if (!(result instanceof RumeurError)) {
+    if (result.isPaused) return createAbortedError('a backup has paused one of its buckets');
     return result.verdict ? result : createAbortedError('a vote is missing');
+  }
   const isUnknown = result.code === 'OUTCOME_UNKNOWN' || result.code === 'TIMEOUT';
   return isUnknown ? createAbortedError('one of its buckets did not respond') : result;
 }

@@ -6,6 +6,8 @@ import type { OpResultRow } from '../consensus/op-result-row.js';
 /** The protocol's limit on checks, and separately on ops. The `txn` operation also limits their sum. */
 export const MAX_TRANSACTION_ITEMS = 1000;
 export const MAX_TRANSACTION_BUCKETS = 16;
+/** The longest time for which one `pause` command stops new prepares, in milliseconds. */
+export const MAX_PAUSE_MS = 8000;
 
 /** Requires that a key has this version. `null` requires that the key has no value. */
 export interface VersionCheck {
@@ -94,6 +96,8 @@ export type TransactionCommand =
   | { readonly do: 'forget'; readonly id: string }
   /** Aborts at the decider, unless the transaction has committed. */
   | { readonly do: 'resolve'; readonly id: string; readonly startedAt: number }
+  /** Refuses new prepares for `durationMs`. It replaces a pause with the same id, so 0 ends that pause. */
+  | { readonly do: 'pause'; readonly id: string; readonly durationMs: number }
   /** Asks whether a participant is still prepared. */
   | { readonly do: 'inquire'; readonly id: string };
 
@@ -103,6 +107,10 @@ export interface StepResult {
   readonly verdict?: TransactionVerdict;
   /** If `verdict` was recorded earlier for the same idempotency key, the id of that earlier attempt. */
   readonly replayOf?: string;
+  /** Replaces the verdict of a `prepare` that a pause has refused. */
+  readonly isPaused?: boolean;
+  /** For `pause`: a log index that rises with every prepare and with every new leader. */
+  readonly prepareIndex?: number;
   /** For `resolve`. */
   readonly isCommitted?: boolean;
   /** For `inquire`. */

@@ -4,7 +4,12 @@
  */
 import { hash } from 'node:crypto';
 import { resolve } from 'node:path';
-import { type BackupHeader, findDefinition, listMissing } from '../../backup/format/header.js';
+import {
+  type BackupHeader,
+  findDefinition,
+  INCONSISTENT_WARNING,
+  listMissing,
+} from '../../backup/format/header.js';
 import { TRUST_SECTION } from '../../backup/format/key-sections.js';
 import { readBackup, readHeader, verifyBackup } from '../../backup/format/read-backup.js';
 import { openSource, type Source } from '../../backup/targets/locations.js';
@@ -142,6 +147,8 @@ class Rebuild {
       TRUST_SECTION in header.sections && !security ? ', without its keys because security is off' : '';
     const message = `restored backup ${header.id} of ${new Date(header.createdAt).toISOString()}${keys}; locks and ephemeral keys are not restored`;
     onLog({ level: 'info', event: 'restored', message });
+    if (header.inconsistent)
+      onLog({ level: 'warn', event: 'restore-incomplete', message: INCONSISTENT_WARNING });
     for (const bucket of listMissing(header)) {
       const warning = `the backup lacks data of '${bucket}'; \`bucket update ${bucket} --recover\` continues without it`;
       onLog({ level: 'warn', event: 'restore-incomplete', message: warning, fields: { bucket } });

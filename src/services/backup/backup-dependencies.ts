@@ -3,6 +3,7 @@ import type { Config } from '../../config/config.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { TableRegistry } from '../../model/base/table-size-metrics.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
+import type { StepReply, TransactionStep } from '../../model/transactions/transaction-types.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { DiagnosticsService } from '../diagnostics/diagnostics-service.js';
@@ -25,6 +26,8 @@ export interface BackupDependencies {
   readonly status: StatusService;
   readonly diagnostics: DiagnosticsService;
   createParts(): Promise<BackupParts>;
+  /** Sends a command to the leader of any bucket. An error becomes the reply. */
+  sendStep(step: TransactionStep): Promise<StepReply>;
   /** @throws RumeurError `SECURITY_DISABLED` */
   getTrustStore(): TrustStore;
 }

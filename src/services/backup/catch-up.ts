@@ -5,7 +5,6 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BackupHeader } from '../../backup/format/header.js';
-import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.js';
 import {
@@ -24,13 +23,13 @@ export const POLL_MS = 10;
 /** A status query is repeated while a connected peer has not answered, up to this number of rounds. */
 const MAX_ROUNDS = 4;
 
-interface CatchUpResult extends Pick<BackupHeader, 'unreachable' | 'unconfirmed'> {
+export interface CatchUpResult extends Pick<BackupHeader, 'unreachable' | 'unconfirmed'> {
   /** The selected buckets that this peer serves, and for which it has caught up. */
   readonly served: ReadonlySet<BucketName>;
 }
 
 /** Whether a stored bucket belongs in the backup. */
-export type BucketFilter = (name: BucketName) => boolean;
+type BucketFilter = (name: BucketName) => boolean;
 
 const createCatchingUpError = (reason: string): RumeurError =>
   new RumeurError('CATCHING_UP', `this peer cannot take a backup yet: ${reason}`, {
@@ -39,33 +38,50 @@ const createCatchingUpError = (reason: string): RumeurError =>
 
 /**
  * Returns the peers and the stored buckets for which this peer could not confirm that it is up to date.
+ * @param selected the stored buckets that belong in the backup. Default: all
  * @throws RumeurError `CATCHING_UP`
  */
 export async function catchUp(
   dependencies: BackupDependencies,
-  isSelected: BucketFilter,
+  selected: readonly string[] | undefined,
 ): Promise<CatchUpResult> {
   const { engine, status, consensus } = dependencies;
   await status.whenReady(MAX_STALL_MS).catch((error: unknown) => {
     const { store, sync } = status.health();
     throw engine.state.error ?? createCatchingUpError(store ?? sync ?? String(error));
   });
-  const barriers = new Map<string, Promise<string[]>>();
-  const takeBarriers = (): void => {
-    for (const bucket of consensus.buckets.values())
-      if (isSelected(bucket.name) && isServed(engine, bucket.name))
-        void getOrCreate(barriers, bucket.name, () =>
-          bucket.readBarrier().then(
-            () => [],
-            () => [bucket.name],
-          ),
-        );
-  };
-  takeBarriers();
-  const { unconfirmed, ...rest } = await fetchWrites(dependencies, isSelected);
+  const isSelected: BucketFilter = (name) => selected?.includes(name) ?? true;
+  const barriers = takeBarriers(dependencies, isSelected);
+  // Transactions may be paused for this part of a backup, so it must not wait for unrelated peers.
+  if (selected?.every((name) => consensus.buckets.has(name))) return barriers;
+  const fetched = await fetchWrites(dependencies, isSelected);
+  const early = await barriers;
   // This peer may have learned of more leader buckets in the meantime.
-  takeBarriers();
-  return { ...rest, unconfirmed: unconfirmed.concat(...(await Promise.all(barriers.values()))) };
+  const late = await takeBarriers(dependencies, (name) => isSelected(name) && !early.served.has(name));
+  return { ...fetched, unconfirmed: [fetched, early, late].flatMap(({ unconfirmed }) => unconfirmed) };
+}
+
+/**
+ * Brings the selected leader buckets that this peer serves up to date. That includes the outcome of every
+ * transaction that is prepared now. The promise never rejects.
+ */
+export async function takeBarriers(
+  { engine, consensus }: BackupDependencies,
+  isSelected: BucketFilter,
+): Promise<CatchUpResult> {
+  const buckets = [...consensus.buckets.values()].filter(
+    ({ name }) => isSelected(name) && isServed(engine, name),
+  );
+  const outcomes = await Promise.allSettled(
+    buckets.map(async (bucket) => {
+      await bucket.readBarrier();
+      // At a follower, the leader's reply can arrive before the writes.
+      await bucket.whenReadable(() => undefined);
+    }),
+  );
+  const names = buckets.map(({ name }) => name);
+  const unconfirmed = names.filter((_, i) => outcomes[i]?.status === 'rejected');
+  return { unreachable: [], unconfirmed, served: new Set(names) };
 }
 
 /** Fetches the current writes of all peers. Returns the peers and buckets for which that failed. */
@@ -124,7 +140,7 @@ const isUnknownToCatalog = ({ placement: { catalog } }: Engine, name: BucketName
   !catalog.findOwner(name) && !catalog.isDeleted(parseStoredName(name));
 
 /** Whether only config files declare a stored bucket. */
-const isPlain = (engine: Engine, name: BucketName): boolean =>
+export const isPlain = (engine: Engine, name: BucketName): boolean =>
   parseStoredName(name).id === CONFIG_ID && isUnknownToCatalog(engine, name);
 
 /** Whether this peer serves a bucket, and has its definition if a rebuild needs one. */

@@ -1,30 +1,22 @@
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { nanoid } from 'nanoid';
-import { type BackupBucket, type BackupHeader, listMissing } from '../../backup/format/header.js';
+import { type BackupHeader, listMissing } from '../../backup/format/header.js';
 import { TRUST_SECTION } from '../../backup/format/key-sections.js';
 import type { OpenBackup } from '../../backup/format/read-backup.js';
 import { type EntryGroup, writeBackup } from '../../backup/format/write-backup.js';
 import type { BackupOptions } from '../../contract/types/options.js';
-import { assert, RumeurError } from '../../model/base/errors.js';
+import { RumeurError } from '../../model/base/errors.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
 import { toConfigRef } from '../../model/placement/config-buckets.js';
 import type { CatalogStatement } from '../../model/placement/statements.js';
-import {
-  CONFIG_ID,
-  listStoredNames,
-  parseStoredName,
-  toStoredName,
-  toUserName,
-} from '../../model/placement/stored-names.js';
+import { CONFIG_ID, parseStoredName, toStoredName, toUserName } from '../../model/placement/stored-names.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import { estimateSize } from '../../protocol/atomic-batch-size.js';
 import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
-import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { StoreSnapshot } from '../../replica/state/store-interface.js';
-import type { ReadableState } from '../../runtime/replica-engine-interface.js';
-import { createRecoveringError } from '../kv/reads/reader-provider.js';
 import type { BackupDependencies } from './backup-dependencies.js';
-import { catchUp, MAX_STALL_MS, POLL_MS } from './catch-up.js';
+import { catchUp } from './catch-up.js';
+import { takeConsistentCut } from './consistent-cut.js';
+import { type BackupSnapshots, type LocalSnapshot, takeSnapshots } from './take-snapshots.js';
 
 /** How long the backup reads before it lets other work run, in milliseconds. */
 const SLICE_MS = 0.25;
@@ -37,7 +29,7 @@ export interface CreateOptions extends BackupOptions {
 /** See `BackupStreams.create`. */
 export async function* createBackup(
   dependencies: BackupDependencies,
-  { withKeys = false, buckets: selected }: CreateOptions,
+  { withKeys = false, allowInconsistent = false, buckets: selected }: CreateOptions,
 ): AsyncGenerator<Uint8Array, void> {
   const { engine } = dependencies;
   const trustStore = withKeys ? dependencies.getTrustStore() : undefined;
@@ -46,62 +38,29 @@ export async function* createBackup(
     throw new RumeurError('FORBIDDEN', 'the keys of a peer with the role "member" cannot rebuild a cluster', {
       hint: 'omit --with-keys, or take the backup at a peer with the role "admin"',
     });
-  const local = await catchUp(dependencies, (name) => selected?.includes(name) ?? true);
+  const caughtUp = await catchUp(dependencies, selected);
   // Holders supply parts only to admins.
-  const defined = selected || hasMemberRole ? [] : engine.placement.catalog.list().flatMap(listStoredNames);
-  const parts = await dependencies.createParts();
-  let snapshot: StoreSnapshot | undefined;
-  let state: ReadableState | undefined;
+  const scope = { caughtUp, isLocal: selected !== undefined || hasMemberRole };
+  // The peer that asks for a part is responsible for the cut.
+  const snapshots = selected
+    ? await takeSnapshots(dependencies, scope, [])
+    : await takeConsistentCut(dependencies, scope, allowInconsistent);
+  const { local, parts, sources, inconsistent } = snapshots;
   try {
-    await parts.open(defined.filter((name) => !local.served.has(name)));
-    // A follower may have stored only a part of a transaction. The rest usually arrives within milliseconds.
-    for (let waitedMs = 0; ; waitedMs += POLL_MS) {
-      const error = findReadError(dependencies, local.served);
-      if (!error) break;
-      if (error.code !== 'CATCHING_UP' || waitedMs >= MAX_STALL_MS) throw error;
-      await sleep(POLL_MS);
-    }
-    // That check, the header and the snapshot must see the same commit, so there is no `await` between them.
-    state = engine.state;
-    const own = engine.buckets().filter(({ name, copy }) => local.served.has(name) && copy !== 'joining');
-    const sources = [
-      { ...local, buckets: own.map(describeBucket) },
-      ...parts.opened.map(({ header }) => header),
-    ];
     const found = buildHeader(dependencies, sources, trustStore);
     const unconfirmed = [...new Set([...found.unconfirmed, ...(selected ? [] : listMissing(found))])];
-    const header = { ...found, unconfirmed };
-    snapshot = state.view.openSnapshot?.();
-    assert(snapshot !== undefined, 'the store must support snapshots');
-    yield* writeBackup(header, appendParts(readGroups(own, snapshot, state), header, parts.opened));
+    const header = { ...found, unconfirmed, ...(inconsistent && { inconsistent }) };
+    yield* writeBackup(header, appendParts(readGroups(local, header), header, parts));
   } catch (error) {
-    throw state?.error ?? error;
+    throw local.state.error ?? error;
   } finally {
-    snapshot?.close();
-    parts.close();
+    snapshots.close();
   }
 }
 
-const describeBucket = ({
-  name,
-  policy,
-  vector,
-  gcWatermark,
-  droppedUpTo,
-  stateHash,
-}: BucketState): BackupBucket => ({
-  name,
-  policy: policy.name,
-  vector: vector.clone(),
-  gcWatermark: gcWatermark.clone(),
-  droppedUpTo,
-  hash: stateHash.toText(),
-});
-
-/** @param sources what this peer and each holder contribute, in the order of their entries */
 function buildHeader(
   dependencies: BackupDependencies,
-  sources: readonly Pick<BackupHeader, 'unreachable' | 'unconfirmed' | 'buckets'>[],
+  sources: BackupSnapshots['sources'],
   trustStore: TrustStore | undefined,
 ): BackupHeader {
   const { engine, config } = dependencies;
@@ -150,15 +109,6 @@ function listStatements({ engine: { placement }, config }: BackupDependencies): 
   return [...definitions, ...deletes.filter((one) => catalog.isDeleted(one))];
 }
 
-function findReadError(
-  { engine: { state }, consensus }: BackupDependencies,
-  served: ReadonlySet<string>,
-): RumeurError | undefined {
-  if (!state.isComplete) return createRecoveringError();
-  const leaderBuckets = [...consensus.buckets.values()].filter(({ name }) => served.has(name));
-  return state.error ?? leaderBuckets.find(({ readError }) => readError)?.readError;
-}
-
 async function* appendParts(
   groups: AsyncIterable<EntryGroup>,
   { buckets }: BackupHeader,
@@ -171,16 +121,15 @@ async function* appendParts(
 }
 
 async function* readGroups(
-  buckets: readonly BucketState[],
-  snapshot: StoreSnapshot,
-  state: ReadableState,
+  { buckets, snapshot, state }: LocalSnapshot,
+  header: BackupHeader,
 ): AsyncIterable<EntryGroup> {
   let until = 0;
   const pause = async (): Promise<void> => {
     await nextTurn();
     until = performance.now() + SLICE_MS;
   };
-  for (const { name: bucket } of buckets) {
+  for (const { name: bucket } of buckets.filter((one) => header.buckets.includes(one))) {
     let [entries, bytes]: [Entry[], number] = [[], 0];
     for (const cells of snapshot.read(bucket)) {
       if (state.error) throw state.error;

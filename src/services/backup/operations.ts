@@ -22,6 +22,9 @@ export const BACKUP_OPERATIONS: readonly Operation[] = [
     summary: 'starts a backup of all buckets, and returns the id to pass to `readBackup`',
     options: {
       withKeys: flagOption('include the signed records of members and tokens, but never a private key'),
+      allowInconsistent: flagOption(
+        'if a leader bucket is unavailable, accept a backup that may hold half of a transaction',
+      ),
       buckets: defineOption<readonly string[]>(
         'only these local copies, by stored name. A peer uses it to complete its own backup',
         () => z.array(boundedString(100)).max(MAX_LIST),

@@ -1,4 +1,5 @@
 /** Drives the coordinator of a transaction. See docs/internals/transactions.md. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { nanoid } from 'nanoid';
 import type { Reply } from '../../contract/operation.js';
 import { resolveExpiry } from '../../contract/shared-arguments.js';
@@ -10,6 +11,7 @@ import { toUserName } from '../../model/placement/stored-names.js';
 import { coordinate } from '../../model/transactions/coordinator.js';
 import {
   type InBucket,
+  MAX_PAUSE_MS,
   MAX_TRANSACTION_BUCKETS,
   type StepReply,
   type TransactionOp,
@@ -24,6 +26,9 @@ import { LIST_KEYS } from '../kv/operations.js';
 import type { ParsedItem } from './parse-items.js';
 import { findMemberError, sendStep } from './send-step.js';
 
+/** The interval between the attempts of a commit while a backup pauses one of its buckets. */
+const PAUSED_RETRY_MS = 25;
+
 /** Runs an authorized transaction. The last steps may continue after the reply. */
 export function commitTransaction(
   caller: Caller,
@@ -36,10 +41,19 @@ export function commitTransaction(
     0,
   );
   return caller.trackWrite(bytes, async () => {
-    const run = new CoordinatorRun(caller, options);
-    const outcome = await run.start(plan);
-    const value = toResult(outcome, items, options);
-    return plan.repliesEarly ? { value } : { value, ...(await run.extendSession(value.ok)) };
+    const deadline = performance.now() + (options.timeoutMs ?? MAX_PAUSE_MS);
+    for (let attempt = plan; ; attempt = buildPlan(caller, items, options)) {
+      const run = new CoordinatorRun(caller, options);
+      try {
+        const value = toResult(await run.start(attempt), items, options);
+        return plan.repliesEarly ? { value } : { value, ...(await run.extendSession(value.ok)) };
+      } catch (thrown) {
+        // A backup must only delay a commit. The refused attempt has written nothing.
+        const isDelayed = run.wasPaused && toRumeurError(thrown).retryable;
+        if (!isDelayed || performance.now() >= deadline) throw thrown;
+      }
+      await sleep(PAUSED_RETRY_MS);
+    }
   });
 }
 
@@ -106,6 +120,8 @@ function toResult(
 
 /** Sends the steps of one transaction, and collects their session tokens. */
 class CoordinatorRun {
+  /** Whether a pause has refused one of the prepares. */
+  wasPaused = false;
   readonly #caller: Caller;
   readonly #options: Options;
   readonly #tokens: string[] = [];
@@ -155,6 +171,7 @@ class CoordinatorRun {
     });
     if (sent.session !== undefined) this.#tokens.push(sent.session);
     if (command.do === 'finish' && sent.reply instanceof RumeurError) this.#unfinished.push(bucket);
+    if (sent.reply !== 'deleted' && 'isPaused' in sent.reply) this.wasPaused = true;
     return sent.reply;
   }
 

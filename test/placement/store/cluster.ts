@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type ConfigInput, Peer } from '../../../src/index.js';
+import { type BackupOptions, type ConfigInput, Peer } from '../../../src/index.js';
 import { saveBackup } from '../../restore/fixture.js';
 
 /** In-process peers that can be backed up and rebuilt, under a cluster name that no other test uses. */
@@ -29,8 +29,8 @@ export class BackupCluster {
   }
 
   /** Returns the path of a new backup. */
-  backUp(peer: Peer): Promise<string> {
-    return saveBackup(peer, this.folder);
+  backUp(peer: Peer, options?: BackupOptions): Promise<string> {
+    return saveBackup(peer, this.folder, options);
   }
 
   async stopAll(): Promise<void> {

@@ -88,6 +88,27 @@ test('a retry waits for the prepared attempt, and a plain write cannot reuse its
   expect(run({ do: 'write', ops, leaderOnlyAck: false })).toMatchObject({ code: 'ARGUMENT_INVALID' });
 });
 
+test('a pause refuses only new prepares, until the last pause ends', () => {
+  const { run } = start();
+  run(prepare('early', set('a')));
+  const before = run({ do: 'pause', id: 'one', durationMs: 5000 });
+  run({ do: 'pause', id: 'two', durationMs: 5000 });
+  run({ do: 'finish', id: 'early', commit: true });
+  expect(run({ do: 'commit', checks: [], ops: [{ key: 'a', value: '2' }] })).toMatchObject(PREPARED);
+  expect(run({ do: 'pause', id: 'one', durationMs: 0 })).toEqual(before);
+  expect(run(prepare('late', set('a')))).toEqual({ isPaused: true });
+  run({ do: 'pause', id: 'two', durationMs: 0 });
+  expect(run(prepare('late', set('a')))).toMatchObject(PREPARED);
+});
+
+test('a pause expires, and the next prepare changes the index that it reports', () => {
+  const { cluster, run } = start();
+  const before = run({ do: 'pause', id: 'one', durationMs: 100 });
+  cluster.within(200);
+  expect(run(prepare('t', set('a')))).toMatchObject(PREPARED);
+  expect(run({ do: 'pause', id: 'one', durationMs: 0 })).not.toEqual(before);
+});
+
 test('a lazy finish shares its round with the next request', () => {
   const { cluster, peer, run } = start();
   run(prepare('t', set('a')));

@@ -95,6 +95,7 @@ export class ProposalHandler {
       case 'decide':
       case 'finish':
       case 'forget':
+      case 'pause':
       case 'resolve':
       case 'inquire':
         return this.participant.execute(turn, command, proposal);

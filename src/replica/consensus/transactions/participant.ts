@@ -17,6 +17,7 @@ import type { GroupContext } from '../group-context.js';
 import type { PendingProposal } from '../proposals/proposal-queue.js';
 import { checkAndWeigh, type PendingState } from '../proposals/uncommitted-view.js';
 import { evaluatePart } from './evaluate-part.js';
+import { PrepareGate } from './prepare-gate.js';
 import { RecordTable } from './record-table.js';
 import {
   extendFence,
@@ -40,11 +41,13 @@ export class Participant {
   readonly records: RecordTable;
   readonly #context: GroupContext;
   readonly #pending: PendingState;
+  readonly #gate: PrepareGate;
 
   /** The store must contain all committed writes. */
   constructor(context: GroupContext, pending: PendingState, turn: Turn) {
     this.#context = context;
     this.#pending = pending;
+    this.#gate = new PrepareGate(context, pending, turn);
     this.records = new RecordTable(context, pending, turn);
   }
 
@@ -64,7 +67,11 @@ export class Participant {
       case 'commit':
         return this.#commit(turn, command);
       case 'prepare':
+        // A waiting prepare would keep its locks in other buckets, and the backup waits for those locks.
+        if (this.#gate.isPaused(turn)) return { isPaused: true };
         return this.#prepare(turn, command);
+      case 'pause':
+        return { prepareIndex: this.#gate.pause(turn, command.id, command.durationMs) };
       case 'decide':
         return this.#decide(turn, command);
       case 'resolve':
@@ -116,6 +123,7 @@ export class Participant {
       shared: [...shared],
       writes,
     });
+    this.#gate.onPrepared(header.buckets);
     // The writes get their versions only when they are applied.
     return {
       verdict: { rows: verdict.rows.map(({ found, sum }) => ({ found, ...(sum !== undefined && { sum }) })) },

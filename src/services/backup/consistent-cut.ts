@@ -1,0 +1,72 @@
+/*
+ * Ensures that a backup holds each transaction in all of its buckets or in none. "Backups" in
+ * docs/internals/transactions.md explains why this is safe.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { toRumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import { parseStoredName } from '../../model/placement/stored-names.js';
+import { MAX_PAUSE_MS } from '../../model/transactions/transaction-types.js';
+import type { BackupDependencies } from './backup-dependencies.js';
+import { isPlain } from './catch-up.js';
+import { type BackupScope, type BackupSnapshots, takeSnapshots } from './take-snapshots.js';
+
+/** The limit for the pause in each attempt. The first is short, because a crash lets a pause run to its end. */
+const PAUSES_MS = [MAX_PAUSE_MS / 4, MAX_PAUSE_MS / 2, MAX_PAUSE_MS];
+/** Lets the delayed transactions commit between two attempts. */
+const RETRY_MS = 250;
+
+/**
+ * The first snapshots pause nothing. They are final unless they show buckets that share transactions.
+ * @throws RumeurError `BUCKET_UNAVAILABLE` unless `allowInconsistent` is set; `CATCHING_UP`
+ */
+export async function takeConsistentCut(
+  dependencies: BackupDependencies,
+  scope: BackupScope,
+  allowInconsistent: boolean,
+): Promise<BackupSnapshots> {
+  const exists = (name: BucketName): boolean => existsInScope(dependencies, scope, name);
+  const cut = new Set<BucketName>();
+  for (let failures = 0; ;) {
+    try {
+      const snapshots = await takeSnapshots(
+        dependencies,
+        scope,
+        [...cut].filter(exists),
+        PAUSES_MS[failures],
+      );
+      const unpaused = listPartnered(snapshots, exists).filter((name) => !cut.has(name));
+      if (unpaused.length === 0) return snapshots;
+      snapshots.close();
+      for (const name of unpaused) cut.add(name);
+    } catch (error) {
+      if (toRumeurError(error).code !== 'BUCKET_UNAVAILABLE') throw error;
+      if (allowInconsistent) return { ...(await takeSnapshots(dependencies, scope, [])), inconsistent: true };
+      failures++;
+      if (failures === PAUSES_MS.length) throw error;
+      await sleep(RETRY_MS);
+    }
+  }
+}
+
+/** Lists each bucket of the snapshots that has partners, and those partners. */
+function listPartnered({ sources }: BackupSnapshots, exists: (name: BucketName) => boolean): BucketName[] {
+  return sources
+    .flatMap(({ buckets }) => buckets)
+    .map(({ name, partners = [] }) => [name, ...partners].filter(exists))
+    .filter((group) => group.length > 1)
+    .flat();
+}
+
+function existsInScope(
+  { engine }: BackupDependencies,
+  { caughtUp, isLocal }: BackupScope,
+  name: BucketName,
+): boolean {
+  if (engine.placement.catalog.isDeleted(parseStoredName(name))) return false;
+  if (caughtUp.served.has(name)) return true;
+  if (isLocal) return false;
+  // A bucket without a definition exists only while some peer declares it.
+  if (isPlain(engine, name)) return caughtUp.unconfirmed.includes(name);
+  return true;
+}

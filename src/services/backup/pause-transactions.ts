@@ -1,0 +1,59 @@
+import { nanoid } from 'nanoid';
+import { RumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import { toUserName } from '../../model/placement/stored-names.js';
+import type { BackupDependencies } from './backup-dependencies.js';
+
+export const createCutError = (bucket: BucketName, reason: string): RumeurError =>
+  new RumeurError(
+    'BUCKET_UNAVAILABLE',
+    `cannot back up '${toUserName(bucket)}' together with the buckets that share its transactions: ${reason}`,
+    {
+      hint: 'retry at a peer that reaches its leader. To accept half of a transaction, use `backup create --allow-inconsistent`',
+    },
+  );
+
+/**
+ * Runs `work` while the leaders of `buckets` refuse new prepares, which they do for at most `pauseMs`.
+ * If it resolves, none of these buckets has prepared a transaction while `work` ran.
+ * @throws RumeurError `BUCKET_UNAVAILABLE`, even after `work` has succeeded; the errors of `work`
+ */
+export async function whilePaused<T>(
+  dependencies: BackupDependencies,
+  buckets: readonly BucketName[],
+  pauseMs: number,
+  work: () => Promise<T>,
+): Promise<T> {
+  const id = nanoid();
+  const pauseFor = (durationMs: number): Promise<number[]> =>
+    Promise.all(buckets.map((bucket) => sendPause(dependencies, bucket, id, durationMs)));
+  // Find all leaders first, so that no bucket stays paused while another one holds an election.
+  await pauseFor(0);
+  try {
+    const before = await pauseFor(pauseMs);
+    const result = await work();
+    const after = await pauseFor(0);
+    const changed = buckets.find((_, i) => before[i] !== after[i]);
+    if (changed !== undefined)
+      throw createCutError(changed, `its leader changed, or the snapshots took more than ${pauseMs} ms`);
+    return result;
+  } catch (error) {
+    // If this fails too, the pauses expire.
+    await Promise.allSettled([pauseFor(0)]);
+    throw error;
+  }
+}
+
+/** Returns the bucket's `prepareIndex`. */
+async function sendPause(
+  dependencies: BackupDependencies,
+  bucket: BucketName,
+  id: string,
+  durationMs: number,
+): Promise<number> {
+  const reply = await dependencies.sendStep({ bucket, command: { do: 'pause', id, durationMs } });
+  if (reply === 'deleted') throw createCutError(bucket, 'it was deleted');
+  if (reply instanceof RumeurError) throw createCutError(bucket, reply.message);
+  if (reply.prepareIndex === undefined) throw createCutError(bucket, 'its leader did not pause');
+  return reply.prepareIndex;
+}
