@@ -32,7 +32,7 @@ export const command: CommandModule = {
     ],
     details: `Restores every bucket of the backup, unless --bucket selects one. The values become new writes, which
       replicate to all peers. Nothing is written unless the whole backup is valid and fits the cluster. You can
-      interrupt a restore and run it again at the same peer. The exit code is 4 if --mode replace could not
+      interrupt a restore and run it again at any peer. The exit code is 4 if --mode replace could not
       change a key of a first-writer-wins bucket.`,
     examples: [
       'config1 restore backups/ --prefix user: --dry-run',
@@ -57,8 +57,7 @@ export const command: CommandModule = {
       if (options['allowUnsynced'] !== true)
         await waitUntilCaughtUp(client, [...plan.buckets.keys()], prefix, timeoutMs);
       await job.write().catch((thrown: unknown) => {
-        if (!dryRun)
-          printDiagnostic('the restore is incomplete; to finish it, run it again at the same peer');
+        if (!dryRun) printDiagnostic('the restore is incomplete; to finish it, run it again');
         throw toRumeurError(thrown);
       });
     } finally {

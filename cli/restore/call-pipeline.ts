@@ -18,17 +18,11 @@ const TRANSIENT_ERRORS: ReadonlySet<ErrorCode> = new Set([
   'CATCHING_UP',
   'BUCKET_UNAVAILABLE',
   'TIMEOUT',
+  'OUTCOME_UNKNOWN',
 ]);
 
-/**
- * Repeats a call for up to `timeoutMs` after its first transient error.
- * @param isRepeatable whether to repeat it after `OUTCOME_UNKNOWN` too
- */
-export async function callWithRetries<T>(
-  timeoutMs: number,
-  call: () => Promise<T>,
-  isRepeatable = true,
-): Promise<T> {
+/** Repeats a call for up to `timeoutMs` after its first transient error. */
+export async function callWithRetries<T>(timeoutMs: number, call: () => Promise<T>): Promise<T> {
   let deadline: number | undefined;
   for (let pauseMs = 5; ; pauseMs = Math.min(2 * pauseMs, 500)) {
     try {
@@ -36,8 +30,7 @@ export async function callWithRetries<T>(
     } catch (error) {
       deadline ??= performance.now() + timeoutMs;
       const { code } = toRumeurError(error);
-      const isTransient = TRANSIENT_ERRORS.has(code) || (isRepeatable && code === 'OUTCOME_UNKNOWN');
-      if (!isTransient || performance.now() > deadline) throw error;
+      if (!TRANSIENT_ERRORS.has(code) || performance.now() > deadline) throw error;
     }
     await pause(pauseMs);
   }

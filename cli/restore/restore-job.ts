@@ -6,7 +6,7 @@
  * the sorted keys of the backup, and the peer deletes the keys between them.
  */
 import { readBackup } from '../../src/backup/format/read-backup.js';
-import type { BackupHeader } from '../../src/backup/format/header.js';
+import type { BackupBucket, BackupHeader } from '../../src/backup/format/header.js';
 import type { Source } from '../../src/backup/targets/locations.js';
 import type { Connection } from '../../src/client/connection.js';
 import { compareUtf8 } from '../../src/model/base/bytes.js';
@@ -37,6 +37,8 @@ import { KeySorter } from './key-sorter.js';
 /** One call is one commit, which delays the peer's other clients. It should take about a millisecond. */
 const MAX_CALL_ENTRIES = 200;
 const MAX_CALL_BYTES = 128 * 2 ** 10;
+/** The largest JSON text of one total of a counter. */
+const TOTAL_BYTES = 90;
 
 export interface RestorePlan {
   readonly client: Connection;
@@ -54,6 +56,8 @@ export interface RestorePlan {
 
 /** The selected keys of one chunk of the backup. */
 interface SelectedKeys {
+  /** The stored name in the backup. */
+  readonly source: string;
   readonly bucket: string;
   readonly policy: Policy;
   /** The entries of each key that can be restored. */
@@ -122,10 +126,10 @@ export class RestoreJob {
 
   async write(): Promise<void> {
     const { replace, dryRun } = this.#plan;
-    for await (const { bucket, keys } of this.#read(dryRun ? 'compare' : 'restore'))
+    for await (const { source, bucket, keys } of this.#read(dryRun ? 'compare' : 'restore'))
       for (const { entries, bytes } of splitIntoCalls(keys))
         await this.#pipeline.add(bytes, async () => {
-          await this.#call('restore', bucket, entries, { replace });
+          await this.#call('restore', bucket, entries, { replace, source });
         });
     await this.#pipeline.drain();
     if (replace) await this.#prune();
@@ -164,11 +168,9 @@ export class RestoreJob {
   }
 
   async #call(event: string, bucket: string, list: readonly unknown[], more: object): Promise<RestoreResult> {
-    const { client, buckets, prefix, dryRun, timeoutMs } = this.#plan;
+    const { client, prefix, dryRun, timeoutMs } = this.#plan;
     const options = { bucket, prefix, dryRun, ...more };
-    // The retry could reach another holder, which would add the value of a counter a second time.
-    const isRepeatable = !getPolicy(buckets.get(bucket)?.policy ?? 'lww').aggregate;
-    const reply = await callWithRetries(timeoutMs, () => client.call(event, list, options), isRepeatable);
+    const reply = await callWithRetries(timeoutMs, () => client.call(event, list, options));
     const result = reply.value as RestoreResult;
     addOutcomes(this.reports.get(bucket) ?? {}, result.outcomes);
     return result;
@@ -189,7 +191,7 @@ export class RestoreJob {
     try {
       for await (const { bucket, cells } of chunks) {
         const target = targets.get(bucket.name);
-        if (target !== undefined) yield this.#select(target, getPolicy(bucket.policy), cells);
+        if (target !== undefined) yield this.#select(target, bucket, cells);
         progress.update(position, (count += cells.length));
       }
     } finally {
@@ -197,7 +199,8 @@ export class RestoreJob {
     }
   }
 
-  #select(bucket: string, policy: Policy, cells: readonly Cell[]): SelectedKeys {
+  #select(bucket: string, source: BackupBucket, cells: readonly Cell[]): SelectedKeys {
+    const policy = getPolicy(source.policy);
     const { prefix = '', peer } = this.#plan;
     const [keys, skipped]: [SelectedKeys['keys'][number][], SelectedKeys['skipped'][number][]] = [[], []];
     const now = (): number => peer.now;
@@ -209,7 +212,7 @@ export class RestoreJob {
       else if (visible.length > 0) keys.push(toRestoreEntries(policy, visible) as [RestoreEntry]);
       else if (withoutShadowed(cell).some(hasValue)) skipped.push(['expired', key]);
     }
-    return { bucket, policy, keys, skipped };
+    return { source: source.name, bucket, policy, keys, skipped };
   }
 
   close(): void {
@@ -222,8 +225,8 @@ function* splitIntoCalls(keys: SelectedKeys['keys']): Generator<{ entries: Resto
   let call = { entries: new Array<RestoreEntry>(), bytes: 0 };
   for (const entries of keys) {
     let bytes = 0;
-    for (const { key, value, tags } of entries)
-      bytes += key.length + value.length + (tags?.join().length ?? 0);
+    for (const { key, value, tags, totals = [] } of entries)
+      bytes += key.length + value.length + (tags?.join().length ?? 0) + totals.length * TOTAL_BYTES;
     const isFull =
       call.entries.length + entries.length > MAX_CALL_ENTRIES || call.bytes + bytes > MAX_CALL_BYTES;
     if (isFull && call.bytes > 0) {

@@ -3,6 +3,7 @@ import type { Dependencies, Owner } from './entry-metadata.js';
 import type { Stamp } from './timestamp.js';
 import type { VersionVector } from './vector/version-vector.js';
 import { RumeurError } from './base/errors.js';
+import type { WriterId } from './base/ids.js';
 import type { Cell } from './cell.js';
 import { dotToText } from './vector/dot.js';
 
@@ -59,6 +60,8 @@ export interface PutOp {
   readonly expiresAt?: number;
   /** The tags by which the value can be invalidated. Requires the policy feature `metadata`. */
   readonly tags?: readonly string[];
+  /** See `EntryMeta.fromBackup`. Only for `siblings` buckets. */
+  readonly fromBackup?: true;
   /** Makes the value ephemeral. Requires the policy feature `ephemeral`. */
   readonly owner?: Owner;
   /** With `owner`: makes the write a restore that ranks by this version. See `ephemeral-keys.ts`. */
@@ -72,10 +75,22 @@ export interface PutOp {
   readonly idempotencyKey?: string;
 }
 
+/** The sum of the increments that one writer has made to a key, up to the sequence number `seq`. */
+export interface WriterTotal {
+  readonly writerId: WriterId;
+  readonly seq: number;
+  readonly total: number;
+}
+
 export interface IncrementOp {
   readonly key: string;
   /** A safe integer, negative to decrement. */
   readonly increment: number;
+  /**
+   * Sets the counter to `increment`, for a restore. That value replaces the current totals, and also these
+   * totals, which it includes although this peer may not have received them. Not for leader buckets.
+   */
+  readonly resets?: readonly WriterTotal[];
   /** The expiry time, in milliseconds since 1970. It applies only if this increment creates the counter. */
   readonly expiresAt?: number;
   /** See `PutOp.ifVersion`. Not for leader buckets. */

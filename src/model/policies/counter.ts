@@ -5,7 +5,7 @@ import { hasValue, findLastExpiry } from '../ttl.js';
 import { RumeurError } from '../base/errors.js';
 import { highest } from '../base/intervals.js';
 import { buildMeta } from '../entry-metadata.js';
-import type { IncrementOp, PutOp } from '../write-op.js';
+import type { IncrementOp, PutOp, WriterTotal } from '../write-op.js';
 import {
   BASIC_CAPABILITIES,
   type WriteContent,
@@ -26,7 +26,7 @@ import { greatestStamp } from './client-causal-context.js';
 
 /**
  * The content of one counter write. Its JSON form is `[total, base]`. If `takenOver` is not empty, it is
- * added as a third item: `[[writerId, seq, total], ...]`.
+ * added as a third item: `[[writerId, seq, total], ...]`. `offsets` is a fourth item of the same form.
  */
 export interface CounterTotal {
   /** The sum of all increments that the author of this write has made to the key under its writer id. */
@@ -38,14 +38,17 @@ export interface CounterTotal {
    * store detects that its writer id was reused.
    */
   readonly takenOver: readonly WriterTotal[];
+  /** The totals that a restore has replaced. Only what their writers have added since then counts. */
+  readonly offsets?: readonly WriterTotal[];
 }
 
-/** The sum of the increments that one writer has made to a key, up to the sequence number `seq`. */
-export interface WriterTotal {
-  readonly writerId: WriterId;
-  readonly seq: number;
-  readonly total: number;
-}
+/**
+ * The value that a restore sets is a total of this writer id, which no peer has. It is listed in `takenOver`.
+ * Only the latest total of a writer id counts, so concurrent restores do not add up.
+ */
+const RESTORE_WRITER = '-restored-from-backup' as WriterId;
+/** A restore can offset this many current totals, and as many from its backup, within `MAX_TOTAL_LENGTH`. */
+export const MAX_RESET_TOTALS = 100;
 
 const ZERO: CounterTotal = { total: 0, base: 0, takenOver: [] };
 /**
@@ -54,26 +57,29 @@ const ZERO: CounterTotal = { total: 0, base: 0, takenOver: [] };
  */
 const MAX_TOTAL_LENGTH = 16_384;
 
-export const formatTotal = ({ total, base, takenOver }: CounterTotal): string =>
-  JSON.stringify(
-    takenOver.length === 0
-      ? [total, base]
-      : [total, base, takenOver.map((former) => [former.writerId, former.seq, former.total])],
-  );
+export function formatTotal({ total, base, takenOver, offsets }: CounterTotal): string {
+  if (offsets) return JSON.stringify([total, base, takenOver.map(toItem), offsets.map(toItem)]);
+  return JSON.stringify(takenOver.length === 0 ? [total, base] : [total, base, takenOver.map(toItem)]);
+}
+
+const toItem = ({ writerId, seq, total }: WriterTotal): unknown[] => [writerId, seq, total];
 
 /** Parses a total. Values from other peers may be malformed. Every peer treats a malformed value as 0. */
 export function parseTotal(value: string): CounterTotal {
   const list = value.length > MAX_TOTAL_LENGTH ? undefined : parseJson(value);
-  if (!Array.isArray(list) || list.length < 2 || list.length > 3) return ZERO;
-  const [total, base, takenOverItems = []] = list as unknown[];
-  if (!isSafe(total) || !isSafe(base) || !Array.isArray(takenOverItems)) return ZERO;
-  const takenOver: WriterTotal[] = [];
-  for (const former of takenOverItems as unknown[]) {
-    const read = parseWriterTotal(former);
-    if (!read) return ZERO;
-    takenOver.push(read);
-  }
-  return { total, base, takenOver };
+  if (!Array.isArray(list) || list.length < 2 || list.length > 4) return ZERO;
+  const [total, base, takenOverItems = [], offsetItems] = list as unknown[];
+  const takenOver = parseWriterTotals(takenOverItems);
+  if (!isSafe(total) || !isSafe(base) || !takenOver) return ZERO;
+  if (offsetItems === undefined) return { total, base, takenOver };
+  const offsets = parseWriterTotals(offsetItems);
+  return offsets ? { total, base, takenOver, offsets } : ZERO;
+}
+
+function parseWriterTotals(items: unknown): WriterTotal[] | undefined {
+  if (!Array.isArray(items)) return undefined;
+  const totals = items.map(parseWriterTotal);
+  return totals.every((total) => total !== undefined) ? totals : undefined;
 }
 
 function parseWriterTotal(item: unknown): WriterTotal | undefined {
@@ -96,25 +102,62 @@ function parseJson(value: string): unknown {
 
 const readTotal = (entry: Entry | undefined): CounterTotal => (entry?.value ? parseTotal(entry.value) : ZERO);
 
-/** Sums the latest total of each writer id, including the totals listed in `takenOver`. */
-function exactSum(cell: Cell): bigint {
-  const latest = new Map<WriterId, WriterTotal>();
+type TotalsByWriter = Map<WriterId, WriterTotal>;
+
+interface CounterState {
+  /** The latest total of each writer id, including the totals listed in `takenOver`. */
+  readonly totals: TotalsByWriter;
+  /** The latest offset of each writer id. Absent unless the counter was restored. */
+  readonly offsets: TotalsByWriter | undefined;
+}
+
+function readState(cell: Cell): CounterState {
+  const totals: TotalsByWriter = new Map();
+  let offsets: TotalsByWriter | undefined;
   for (const entry of cell.filter(hasValue)) {
-    const { total, takenOver } = readTotal(entry);
-    for (const candidate of [{ writerId: entry.writerId, seq: entry.seq, total }, ...takenOver]) {
-      const known = latest.get(candidate.writerId);
-      if (!known || isLater(candidate, known)) latest.set(candidate.writerId, candidate);
-    }
+    const stored = readTotal(entry);
+    const own = { writerId: entry.writerId, seq: entry.seq, total: stored.total };
+    keepLatest(totals, [own, ...stored.takenOver], isLater);
+    if (!stored.offsets) continue;
+    offsets ??= new Map();
+    keepLatest(offsets, stored.offsets, isLaterOffset);
   }
+  return { totals, offsets };
+}
+
+function keepLatest(
+  latest: TotalsByWriter,
+  candidates: Iterable<WriterTotal>,
+  replaces: typeof isLater,
+): void {
+  for (const candidate of candidates) {
+    const known = latest.get(candidate.writerId);
+    if (!known || replaces(candidate, known)) latest.set(candidate.writerId, candidate);
+  }
+}
+
+function exactSum({ totals, offsets }: CounterState): bigint {
   let sum = 0n;
-  for (const { total } of latest.values()) sum += BigInt(total);
+  for (const { writerId, seq, total } of totals.values()) {
+    const offset = offsets?.get(writerId);
+    if (!offset) sum += BigInt(total);
+    else if (seq > offset.seq) sum += BigInt(total) - BigInt(offset.total);
+  }
   return sum;
 }
+
+/** Returns the latest total of each writer id. */
+export const listTotals = (visible: Cell): WriterTotal[] => [...readState(visible).totals.values()];
+
+/** With equal sequence numbers, the offset 0 of `markRestart` wins, because it follows that total. */
+const isLaterOffset = (a: WriterTotal, b: WriterTotal): boolean =>
+  a.seq > b.seq || (a.seq === b.seq && a.total === 0);
 
 /**
  * Whether total `a` replaces total `b`. Both totals belong to the same writer id. They can have the same
  * sequence number, because two copies of a store may both list the same total in `takenOver`. If the sequence
- * numbers are equal but the amounts differ, one of the totals is forged, and the greater amount wins.
+ * numbers are equal but the amounts differ, they come from concurrent restores or one is forged, and the
+ * greater amount wins.
  */
 const isLater = (a: WriterTotal, b: WriterTotal): boolean =>
   a.seq > b.seq || (a.seq === b.seq && a.total > b.total);
@@ -139,8 +182,11 @@ export const counter: Policy = {
   },
   superseder: 'newer',
   admit: createAdmit(supersedes),
-  prepare: (cell, op, writer, visible = cell) =>
-    'increment' in op ? increment(cell, visible.filter(hasValue), op, writer) : remove(cell, asPut(op)),
+  prepare(cell, op, writer, visible = cell) {
+    if (!('increment' in op)) return remove(cell, asPut(op));
+    const values = visible.filter(hasValue);
+    return op.resets ? reset(cell, values, op, writer) : increment(cell, values, op, writer);
+  },
   rewrite: rewriteTotal,
 };
 
@@ -149,10 +195,13 @@ export const counter: Policy = {
  * the safe integer range.
  * @param visible the key's stored entries, excluding expired totals
  */
-export const counterValue = (visible: Cell): number => Number(exactSum(visible));
+export const counterValue = (visible: Cell): number => Number(exactSum(readState(visible)));
 
-/** Returns the total in one write, or 0 if the value is malformed. */
-export const parseTotalValue = (value: string): number => parseTotal(value).total;
+/** Returns the total in one write, including a restored value, or 0 if the value is malformed. */
+export function parseTotalValue(value: string): number {
+  const { total, takenOver } = parseTotal(value);
+  return total + (takenOver.find(({ writerId }) => writerId === RESTORE_WRITER)?.total ?? 0);
+}
 
 function supersedes(later: Entry, earlier: Entry): boolean {
   return comesAfter(later, earlier) && compareWrites(later, earlier) > 0 && includesContext(later, earlier);
@@ -179,8 +228,10 @@ function increment(
   const before = readTotal(previous);
   const isOfThisSession = previous !== undefined && previous.seq >= writer.firstSeq;
   const next = { ...before, total: before.total + by, base: isOfThisSession ? before.base : before.total };
+  const state = readState(visible);
+  if (!previous && state.offsets?.has(writer.writerId)) next.offsets = [markRestart(cell, writer)];
   const isSafe = [by, next.total, next.total - next.base].every(Number.isSafeInteger);
-  if (!isSafe || !isSafeSum(exactSum(visible) + BigInt(by))) {
+  if (!isSafe || !isSafeSum(exactSum(state) + BigInt(by))) {
     throw new RumeurError(
       'VALUE_INVALID',
       `cannot change '${key}' by ${by}: the amount and the result must be safe integers`,
@@ -194,6 +245,41 @@ function increment(
   const context = findOwnTotal(cell, writer.writerId)?.context;
   const meta = buildMeta(findWindowEnd(previous ? [previous] : visible, expiresAt));
   return { value: formatTotal(next), ...(context && { context }), ...(meta && { meta }) };
+}
+
+/**
+ * Sets the counter to a restored value. Any number of peers may do that concurrently, because the value and
+ * each offset count once. Unlike after a delete, a concurrent increment adds only its own amount.
+ */
+function reset(
+  cell: Cell,
+  visible: Cell,
+  { increment: value, resets = [], expiresAt }: IncrementOp,
+  writer: WriterState,
+): WriteContent {
+  const { totals: replaced, offsets: earlier } = readState(visible);
+  // A received total is either current or deleted. After a delete, its writer starts again from zero.
+  const inTransit = resets.filter((total) => !writer.vector.covers(total));
+  keepLatest(replaced, [...inTransit, ...(earlier?.values() ?? [])], isLaterOffset);
+  const round = (replaced.get(RESTORE_WRITER)?.seq ?? 0) + 1;
+  replaced.delete(RESTORE_WRITER);
+  replaced.delete(writer.writerId);
+  const others = [...replaced.values()].slice(0, 2 * MAX_RESET_TOTALS);
+  const next = {
+    ...ZERO,
+    takenOver: [{ writerId: RESTORE_WRITER, seq: round, total: value }],
+    offsets: [markRestart(cell, writer), ...others],
+  };
+  const context = findOwnTotal(cell, writer.writerId)?.context;
+  const meta = buildMeta(expiresAt);
+  return { value: formatTotal(next), ...(context && { context }), ...(meta && { meta }) };
+}
+
+/** Returns the offset that replaces all earlier offsets of this writer, whose total starts again from zero. */
+function markRestart(cell: Cell, { writerId, vector }: WriterState): WriterTotal {
+  // The vector does not include the writes of the current commit yet.
+  const stored = cell.filter((entry) => entry.writerId === writerId).map(({ seq }) => seq);
+  return { writerId, seq: Math.max(highest(vector.get(writerId)), ...stored), total: 0 };
 }
 
 /**
@@ -245,8 +331,10 @@ function remove(cell: Cell, op: PutOp): WriteContent | undefined {
 function rewriteTotal(entry: Entry, writer: WriterState): WriteContent {
   if (!hasValue(entry)) return rewriteCausalEntry(entry, writer);
   const context = contextWithoutOwn(entry, writer);
-  const { total, base, takenOver } = readTotal(entry);
+  const { total, base, takenOver, offsets } = readTotal(entry);
   const last = writer.firstSeq - 1;
+  // At other peers, the reused sequence numbers name other totals.
+  const kept = offsets?.filter(({ writerId, seq }) => writerId !== entry.writerId || seq <= last);
   if (last > 0) context.add(entry.writerId, 1, last);
   const former: WriterTotal = { writerId: entry.writerId, seq: last, total: base };
   return {
@@ -254,6 +342,7 @@ function rewriteTotal(entry: Entry, writer: WriterState): WriteContent {
       total: total - base,
       base: 0,
       takenOver: base === 0 ? takenOver : [...takenOver, former],
+      ...(kept && { offsets: kept }),
     }),
     above: entry.stamp,
     ...(entry.meta && { meta: entry.meta }),

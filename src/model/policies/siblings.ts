@@ -20,6 +20,10 @@ export const siblings: Policy = {
   superseder: 'newer',
   hasTooManySiblings,
   admit: createAdmit(supersedesCausally),
-  prepare: (cell, op, { vector }) => prepareCausalWrite(cell, asPut(op), vector),
+  prepare(cell, op, { vector }) {
+    const put = asPut(op);
+    const content = prepareCausalWrite(cell, put, vector);
+    return content && put.fromBackup ? { ...content, meta: { fromBackup: true } } : content;
+  },
   rewrite: rewriteCausalEntry,
 };

@@ -27,6 +27,7 @@ const VALIDATORS: { readonly [Field in keyof EntryMeta]-?: (value: unknown) => b
   amends: isVersionRef,
   owner: isOwner,
   follows: isVersionRef,
+  fromBackup: (value) => value === true,
   after: (value) => Array.isArray(value) && value.length <= MAX_DEPENDENCIES && value.every(isDependency),
 };
 const FIELDS = Object.entries(VALIDATORS);

@@ -1,9 +1,11 @@
 import { copyString } from '../../model/base/bytes.js';
 import { type Cell, EMPTY_CELL, isLive, getCellKey } from '../../model/cell.js';
+import { withoutRestoredCopies } from '../../model/policies/restored-siblings.js';
 import { SortedKeys } from './sorted-keys.js';
 import type { IndexRange } from '../../model/key-range.js';
 
-const isConflict = (cell: Cell): boolean => cell.length > 1 && cell.filter(isLive).length > 1;
+const isConflict = (cell: Cell): boolean =>
+  cell.length > 1 && withoutRestoredCopies(cell.filter(isLive)).length > 1;
 
 /**
  * Indexes the keys of a bucket that have several concurrent values, so that they can be counted and listed

@@ -9,19 +9,30 @@ import {
   textOption,
 } from '../../contract/parameter-builders.js';
 import { getBucket, OPTIONS, pickOptions } from '../../contract/shared-options.js';
-import { MAX_KEY_BYTES } from '../../model/base/ids.js';
+import { isId, MAX_KEY_BYTES, type WriterId } from '../../model/base/ids.js';
+import { MAX_RESET_TOTALS } from '../../model/policies/counter.js';
 import { MAX_SHARDS } from '../../model/placement/stored-names.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 import { checkSelectors } from '../kv/writes/bulk-delete-checks.js';
 import { routeCheck, routeEntries, routePrune } from './restore-routes.js';
 import { RESTORE_OUTCOMES, type RestoreEntry } from './restore-types.js';
 
+/** Leaves room for the restores that continue a sequence number. */
+const MAX_TOTAL_SEQ = 2 ** 52;
+
+const buildTotalSchema = () =>
+  z.strictObject({
+    writerId: z.string().refine(isId) as unknown as z.ZodType<WriterId>,
+    seq: z.int().min(0).max(MAX_TOTAL_SEQ),
+    total: z.int(),
+  });
+
 const ENTRIES = defineArgument<readonly RestoreEntry[]>({
   name: 'entries',
   description:
     'the values from the backup, each as stored JSON text. Repeat a key for its siblings. A member of a set has the key `<key>\\u0000<member>` and the value `true`',
   example: [{ key: 'city', value: '"Lyon"' }],
-  expected: `a list of at most ${MAX_LIST} objects with key, value, and optionally expiresAt and tags`,
+  expected: `a list of at most ${MAX_LIST} objects with key, value, and optionally expiresAt, tags and totals`,
   schema: () =>
     z
       .array(
@@ -30,6 +41,7 @@ const ENTRIES = defineArgument<readonly RestoreEntry[]>({
           value: z.string(),
           expiresAt: OPTIONS.expiresAt.schema().optional(),
           tags: OPTIONS.tags.schema().optional(),
+          totals: z.array(buildTotalSchema()).max(MAX_RESET_TOTALS).optional(),
         }),
       )
       .max(MAX_LIST),
@@ -83,6 +95,9 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
     args: [ENTRIES],
     options: {
       ...pickOptions('bucket', 'prefix'),
+      source: textOption(
+        'the stored name of the bucket in the backup. The `totals` of counters apply only to that bucket',
+      ),
       replace: flagOption('also replace the values that differ', { destructive: true }),
       dryRun: DRY_RUN,
     },

@@ -1,5 +1,6 @@
 /* Decides what a restore does to one key. After the plan is applied, a second plan writes nothing. */
 import type { Cell } from '../../model/cell.js';
+import { listTotals, MAX_RESET_TOTALS } from '../../model/policies/counter.js';
 import type { Policy } from '../../model/policies/policy.js';
 import { STAMP_ZERO } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
@@ -38,12 +39,11 @@ export function planKey(
   const remove = { key: present.key, value: null };
   if (!first) return { outcome: 'deleted', ops: [remove] };
   if (!policy.aggregate) return { outcome: 'replaced', ops: toOps(policy, wanted) };
-  // Add the difference to a counter if possible. After a delete, a concurrent increment at another peer
-  // would bring back that peer's whole total. However, only a delete can change the expiry.
-  const increment = Number(first.value) - Number(present.value);
-  return first.expiresAt === present.expiresAt && Number.isSafeInteger(increment)
-    ? { outcome: 'replaced', ops: [{ key: first.key, increment, ifVersion: '*' }] }
-    : { outcome: 'replaced', ops: [remove, ...toOps(policy, wanted)] };
+  // Avoid deleting a counter, because a concurrent increment at another peer would bring back that peer's
+  // whole total. However, only a delete changes the expiry of all totals, and removes any number of them.
+  const needsDelete = first.expiresAt !== present.expiresAt || listTotals(visible).length > MAX_RESET_TOTALS;
+  const ops = toOps(policy, wanted);
+  return { outcome: 'replaced', ops: needsDelete ? [remove, ...ops] : ops };
 }
 
 const isEqual = (a: RestoreEntry, b: RestoreEntry | undefined): boolean =>
@@ -54,11 +54,11 @@ const toOps = (
   entries: readonly RestoreEntry[],
   condition?: { ifVersion: null },
 ): LocalOp[] =>
-  entries.map(({ key, value, expiresAt, tags }, i) =>
-    Object.assign(
-      policy.aggregate ? { key, increment: Number(value) } : { key, value },
-      i === 0 ? condition : { context: EMPTY_CONTEXT },
-      expiresAt === undefined ? undefined : { expiresAt },
-      tags && { tags },
-    ),
-  );
+  entries.map(({ key, value, expiresAt, tags, totals = [] }, i) => ({
+    key,
+    ...(policy.aggregate ? { increment: Number(value), resets: totals } : { value }),
+    ...(i === 0 ? condition : { context: EMPTY_CONTEXT }),
+    ...(policy.keepsSiblings && { fromBackup: true }),
+    ...(expiresAt !== undefined && { expiresAt }),
+    ...(tags && { tags }),
+  }));

@@ -4,6 +4,8 @@ import { invalidArgument } from '../../contract/parameter-builders.js';
 import { STORED_CODEC } from '../../contract/value-codec.js';
 import type { Cell } from '../../model/cell.js';
 import type { Policy } from '../../model/policies/policy.js';
+import { listTotals, MAX_RESET_TOTALS } from '../../model/policies/counter.js';
+import { withoutRestoredCopies } from '../../model/policies/restored-siblings.js';
 import { findLastExpiry } from '../../model/ttl.js';
 import type { RestoreEntry } from './restore-types.js';
 
@@ -16,7 +18,7 @@ export interface RestoreLimits extends ValueLimits {
 export function toRestoreEntries({ aggregate }: Policy, visible: Cell): RestoreEntry[] {
   const [first] = visible;
   if (!aggregate || !first)
-    return visible.map(({ key, value, meta }) => ({
+    return withoutRestoredCopies(visible).map(({ key, value, meta }) => ({
       key,
       value: value as string,
       expiresAt: meta?.expiresAt,
@@ -24,7 +26,8 @@ export function toRestoreEntries({ aggregate }: Policy, visible: Cell): RestoreE
     }));
   const expiry = findLastExpiry(visible);
   const expiresAt = expiry < Infinity ? expiry : undefined;
-  return [{ key: first.key, value: aggregate.combine(visible), expiresAt }];
+  const totals = listTotals(visible).slice(-MAX_RESET_TOTALS);
+  return [{ key: first.key, value: aggregate.combine(visible), expiresAt, totals }];
 }
 
 /**
@@ -42,13 +45,13 @@ export function parseKeyEntries(
       `a key has ${entries.length} concurrent values; the limit is ${max}`,
       'only a siblings bucket accepts several values, up to limits.siblings',
     );
-  return entries.map(({ key, value, expiresAt, tags }) => {
+  return entries.map(({ key, value, expiresAt, tags, totals }) => {
     checkKey(key, limits);
     if ((expiresAt !== undefined && !policy.canExpire) || (tags && !policy.features.has('metadata')))
       throw invalidArgument(`the policy "${policy.name}" does not support the TTL or the tags of an entry`);
     const text = STORED_CODEC.encode(value, limits, {});
     if (policy.aggregate && !Number.isSafeInteger(Number(text)))
       throw invalidArgument('the value of a counter must be a safe integer');
-    return { key, value: text, expiresAt, tags };
+    return { key, value: text, expiresAt, tags, totals };
   });
 }

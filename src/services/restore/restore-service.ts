@@ -30,6 +30,7 @@ interface RestoreOptions {
   readonly after?: string;
   /** The inclusive upper bound of the range. */
   readonly through?: string;
+  readonly source?: string;
   readonly replace?: boolean;
   readonly dryRun?: boolean;
 }
@@ -109,7 +110,10 @@ export class RestoreService {
     const bucket = this.#peer.engine.bucket(getBucket(options));
     return this.#apply(bucket, options, () => {
       const wanted = new Map<string, RestoreEntry[]>();
-      for (const entry of entries) getOrCreate(wanted, entry.key, () => []).push(entry);
+      // In another bucket, the versions of the backup name other writes.
+      const usable =
+        options.source === bucket.name ? entries : entries.map((entry) => ({ ...entry, totals: [] }));
+      for (const entry of usable) getOrCreate(wanted, entry.key, () => []).push(entry);
       for (const [key, group] of wanted) {
         // The authorizer has checked only the prefix.
         if (!key.startsWith(options.prefix ?? '') || key < bucket.policy.firstKey)
@@ -162,7 +166,7 @@ export class RestoreService {
     };
     if (policy.usesConsensus) await kv.readBarrier(name);
     // Run one call per event-loop turn, so that other clients wait for one short commit at a time. Each call
-    // also sees the writes of the previous one, so a repeated call cannot increment a counter twice.
+    // also sees the writes of the previous one, so a repeated call writes nothing.
     const run = (): Promise<Submitted> => nextTurn().then(() => kv.whenReadable(bucket, submit));
     const submitted = (this.#lastCalls.get(name) ?? Promise.resolve()).then(run, run);
     this.#lastCalls.set(name, submitted);

@@ -1,4 +1,5 @@
 /* The entries of a restore request, and the report in its reply. */
+import type { WriterTotal } from '../../model/write-op.js';
 
 /** One value of a key. A key with siblings has several entries, oldest first. */
 export interface RestoreEntry {
@@ -8,6 +9,8 @@ export interface RestoreEntry {
   readonly value: string;
   readonly expiresAt?: number | undefined;
   readonly tags?: readonly string[] | undefined;
+  /** For a counter: the totals that the sum includes. They must not count again if they arrive later. */
+  readonly totals?: readonly WriterTotal[] | undefined;
 }
 
 /**

@@ -7,6 +7,7 @@ import type { Entry } from '../../../model/entry.js';
 import { EPHEMERAL_EXPIRY, isRelease } from '../../../model/ephemeral-keys.js';
 import { excludeIdempotencyRecords, toRecordId } from '../../../model/idempotency-record-keys.js';
 import { type ReadClock, findLastExpiry, filterVisible } from '../../../model/ttl.js';
+import { withoutRestoredCopies } from '../../../model/policies/restored-siblings.js';
 import { contextToText, buildReadContext } from '../../../model/policies/client-causal-context.js';
 import { parseSetMembers } from '../../../model/policies/leader.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
@@ -172,9 +173,8 @@ export class Reader {
   /** Returns the concurrent values of a key. The bucket must have the policy `siblings`. */
   siblings(bucket: BucketState, key: string): Siblings {
     const cell = this.#checkComplete().cell(bucket, key);
-    const values = cell.flatMap((entry) =>
-      entry.value ? [{ value: entry.value, ...formatWriteId(entry) }] : [],
-    );
+    const current = withoutRestoredCopies(cell.filter(({ value }) => value !== null));
+    const values = current.map((entry) => ({ value: entry.value as string, ...formatWriteId(entry) }));
     return { values, context: encodeReadContext(bucket, cell) };
   }
 
@@ -273,7 +273,7 @@ export const encodeReadContext = ({ policy }: BucketState, cell: Cell): string |
 function readVisibleMetadata(policy: Policy, cell: Cell, now: ReadClock): VisibleValue | undefined {
   const visible = filterVisible(cell, now);
   const entry = visible.at(-1);
-  const siblings = policy.keepsSiblings ? visible.length : 1;
+  const siblings = policy.keepsSiblings ? withoutRestoredCopies(visible).length : 1;
   return entry && { value: '', entry, siblings, expiresAt: findLastExpiry(visible) };
 }
 

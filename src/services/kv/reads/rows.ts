@@ -3,6 +3,7 @@ import type { Cell } from '../../../model/cell.js';
 import type { Entry } from '../../../model/entry.js';
 import { type ReadClock, getExpiry, findLastExpiry, filterVisible } from '../../../model/ttl.js';
 import { FrameEntry } from '../../../protocol/frame/write-frame.js';
+import { withoutRestoredCopies } from '../../../model/policies/restored-siblings.js';
 import type { Policy } from '../../../model/policies/policy.js';
 import { dotToText } from '../../../model/vector/dot.js';
 import { stampToText } from '../../../model/timestamp.js';
@@ -35,7 +36,8 @@ export function readVisibleValue(policy: Policy, cell: Cell, now: ReadClock): Vi
       siblings: 1,
       expiresAt: findLastExpiry(visible),
     };
-  return { value: entry.value as string, entry, siblings: visible.length, expiresAt: getExpiry(entry) };
+  const siblings = withoutRestoredCopies(visible).length;
+  return { value: entry.value as string, entry, siblings, expiresAt: getExpiry(entry) };
 }
 
 /**

@@ -1,0 +1,25 @@
+import { getOrCreate } from '../base/collections.js';
+import type { Cell } from '../cell.js';
+import type { Entry } from '../entry.js';
+
+const isFromBackup = ({ meta }: Entry): boolean => meta?.fromBackup === true;
+
+/**
+ * Hides the siblings that only repeat a value because of a restore: two peers have restored the key
+ * concurrently, or one has restored it before the original arrived. The newest copy stays.
+ *
+ * The copies remain stored, and a read context covers them. A merge must not drop them, because its result
+ * would then depend on whether a copy arrives before or after a delete of the other copy.
+ * @param values the key's values, without tombstones
+ */
+export function withoutRestoredCopies(values: Cell): Cell {
+  if (values.length < 2 || !values.some(isFromBackup)) return values;
+  const newest = new Map<string | null, Entry>();
+  const kept = values.toReversed().filter((entry) => {
+    const other = getOrCreate(newest, entry.value, () => entry);
+    // The backup itself may have equal siblings.
+    if (other.writerId === entry.writerId) return true;
+    return !isFromBackup(entry) && !isFromBackup(other);
+  });
+  return kept.reverse();
+}
