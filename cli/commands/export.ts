@@ -1,7 +1,9 @@
 import { AtomicFile } from '../../src/backup/targets/atomic-file.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
+import type { PolicyName } from '../../src/model/policies/policy.js';
 import type { Connection } from '../../src/client/connection.js';
+import { isControlBucket } from '../../src/services/restore/control-state.js';
 import { CONSISTENCY, getArgument, getTextOption, type CommandModule } from '../command.js';
 import { getSignalExitCode } from '../lock/run-with-lock.js';
 import { printDiagnostic, print } from '../output.js';
@@ -28,7 +30,8 @@ export const command: CommandModule = {
       ['--prefix <prefix>', 'export only keys with this prefix, for example with a restricted token'],
       CONSISTENCY,
     ],
-    details: `Exports all buckets, or only the one given by --bucket. NDJSON has a header with the buckets and
+    details: `Exports all buckets except the state of connectors, or
+      only the one given by --bucket. NDJSON has a header with the buckets and
       their policies, then one {"key":...,"value":...} per line with its bucket, expiry and tags. A trailer
       lets import detect truncation. JSON is one object that maps keys to values. A JSON file holds one bucket and no
       metadata, and the command warns about anything left out. An existing file is replaced only after the
@@ -97,10 +100,13 @@ async function selectBuckets(
         hint: `use a token with "read *:*", or select one bucket with --bucket: ${[...buckets.keys()].join(', ')}`,
       },
     );
-  if (requestedBucket === undefined && format === 'ndjson') return buckets;
+  const userBuckets = [...buckets].filter(
+    ([name, { policy }]) => !isControlBucket(name, policy as PolicyName),
+  );
+  if (requestedBucket === undefined && format === 'ndjson') return new Map(userBuckets);
   const name = requestedBucket ?? DEFAULT_BUCKET;
   const bucket = requireBucket(buckets, name);
-  const others = [...buckets].filter(([other, { keys }]) => other !== name && keys !== 0);
+  const others = userBuckets.filter(([other, { keys }]) => other !== name && keys !== 0);
   if (requestedBucket === undefined && others.length > 0)
     printDiagnostic(
       formatJsonWarning(

@@ -30,7 +30,8 @@ export const command: CommandModule = {
       ['--allow-other-cluster', 'accept a backup of a cluster with another name'],
       ['--allow-unsynced', 'do not wait until the peer has caught up with the other peers'],
     ],
-    details: `Restores every bucket of the backup, unless --bucket selects one. The values become new writes, which
+    details: `Restores every bucket of the backup except the state of connectors,
+      unless --bucket selects one. The values become new writes, which
       replicate to all peers. Nothing is written unless the whole backup is valid and fits the cluster. You can
       interrupt a restore and run it again at any peer. The exit code is 4 if --mode replace could not
       change a key of a first-writer-wins bucket.`,

@@ -4,6 +4,7 @@ import { type BackupHeader, getDisplayName, listMissing } from '../../src/backup
 import type { Connection } from '../../src/client/connection.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { parseStoredName, toQualifiedName, toUserName } from '../../src/model/placement/stored-names.js';
+import { isControlBucket } from '../../src/services/restore/control-state.js';
 import type { RestoreCheck } from '../../src/services/restore/restore-service.js';
 import { printDiagnostic } from '../output.js';
 import type { RestorePlan } from './restore-job.js';
@@ -44,11 +45,13 @@ export async function checkBuckets(
   { bucket, prefix }: Selection,
   target: string | undefined,
 ): Promise<Pick<RestorePlan, 'targets' | 'buckets'>> {
-  const all = header.buckets.map(({ name, policy }) => ({
-    name,
-    policy,
-    displayName: getDisplayName(header, name),
-  }));
+  const all = header.buckets
+    .filter(({ name, policy }) => !isControlBucket(name, policy))
+    .map(({ name, policy }) => ({
+      name,
+      policy,
+      displayName: getDisplayName(header, name),
+    }));
   const selected = all.filter(
     ({ name, displayName }) =>
       bucket === undefined ||

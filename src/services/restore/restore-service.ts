@@ -17,6 +17,7 @@ import type { KvDependencies } from '../kv/engines/bucket-engine.js';
 import type { KvService } from '../kv/kv-service.js';
 import { writeInParts } from '../kv/writes/split-batch.js';
 import { addOutcome, type RestoreEntry, type RestoreReport } from './restore-types.js';
+import { createControlBucketError, isControlBucket } from './control-state.js';
 import { planKey } from './plan-key.js';
 import { parseKeyEntries, type RestoreLimits } from './restore-entries.js';
 
@@ -80,11 +81,11 @@ export class RestoreService {
     this.#peer = dependencies;
   }
 
-  /** @throws RumeurError `BUCKET_UNKNOWN` */
+  /** @throws RumeurError `BUCKET_UNKNOWN`; `ARGUMENT_INVALID` for the state of connectors */
   async check(name: string): Promise<RestoreCheck> {
     const { engine, config } = this.#peer;
     const { keyBytes, valueBytes, valueDepth, siblings } = config.limits;
-    const { policy, name: stored } = engine.bucket(name);
+    const { policy, name: stored } = this.#getTarget(name);
     const { timedOut = 0 } = await engine.request({ kind: 'compare' });
     const { placement } = engine;
     const holders = placement.isPlaced(stored) ? placement.listCopies(stored) : undefined;
@@ -107,7 +108,7 @@ export class RestoreService {
    *   client has written a key since the comparison, in which case the caller should repeat the call
    */
   restore(entries: readonly RestoreEntry[], options: RestoreOptions): Promise<RestoreResult> {
-    const bucket = this.#peer.engine.bucket(getBucket(options));
+    const bucket = this.#getTarget(getBucket(options));
     return this.#apply(bucket, options, () => {
       const wanted = new Map<string, RestoreEntry[]>();
       // In another bucket, the versions of the backup name other writes.
@@ -127,7 +128,7 @@ export class RestoreService {
   /** Deletes the keys at the start of a range that are not in `keep`. */
   async prune(keep: readonly string[], options: RestoreOptions): Promise<RestoreResult> {
     const { prefix = '', after = '', through } = options;
-    const bucket = this.#peer.engine.bucket(getBucket(options));
+    const bucket = this.#getTarget(getBucket(options));
     const range = excludeIdempotencyRecords<IndexRange>({ prefix, after, from: bucket.policy.firstKey });
     await this.#peer.reads.whenOrdered(bucket.name);
     return this.#apply(bucket, { ...options, replace: true }, (view) => {
@@ -141,6 +142,12 @@ export class RestoreService {
       }
       return { wanted };
     });
+  }
+
+  #getTarget(name: string): BucketState {
+    const bucket = this.#peer.engine.bucket(name);
+    if (isControlBucket(bucket.name, bucket.policy.name)) throw createControlBucketError();
+    return bucket;
   }
 
   /** Compares the selected keys with the store, and commits the difference. */

@@ -1,0 +1,21 @@
+import { RumeurError } from '../../model/base/errors.js';
+import { CONNECTORS_BUCKET } from '../../model/base/ids.js';
+import { toUserName } from '../../model/placement/stored-names.js';
+import type { PolicyName } from '../../model/policies/policy.js';
+import { getPolicy } from '../../model/policies/registry.js';
+
+/**
+ * Whether a bucket holds the state of connectors. An old copy of that state would repeat requests, such as a
+ * pause, and move checkpoints back. All other control state is in internal buckets or under reserved keys.
+ */
+export const isControlBucket = (name: string, policy: PolicyName): boolean =>
+  toUserName(name) === CONNECTORS_BUCKET && getPolicy(policy).usesConsensus;
+
+export const createControlBucketError = (): RumeurError =>
+  new RumeurError(
+    'ARGUMENT_INVALID',
+    `cannot restore '${CONNECTORS_BUCKET}', which holds the current state of the connectors`,
+    {
+      hint: 'restore the source buckets: connectors deliver the restored values. `connector resync` copies everything again',
+    },
+  );
