@@ -14,6 +14,10 @@ export const command: CommandModule = {
         '--restore-from <source>',
         'rebuild a lost cluster from a backup file, a directory or s3://bucket/prefix (default: $RUMEUR_RESTORE_FROM)',
       ],
+      [
+        '--generation <name>',
+        'with --restore-from: a new name separates this rebuild from earlier ones (default: $RUMEUR_GENERATION)',
+      ],
     ],
     details: `Prints "ready <name> <url> <peer id>" and runs until Ctrl-C or SIGTERM. It then flushes its data
       and notifies the other peers. A second Ctrl-C exits immediately. Logs go to stderr. RUMEUR_* environment
@@ -41,7 +45,8 @@ export const command: CommandModule = {
     if (config.temporary) allowHandover(MAX_DRAIN_MS + config.handoverTimeoutMs);
     const { Peer } = await import('../../src/index.js');
     const source = getTextOption(context, 'restoreFrom') ?? process.env['RUMEUR_RESTORE_FROM'];
-    const peer = await Peer.open(config, { restoreFrom: source === '' ? undefined : source });
+    const generation = getTextOption(context, 'generation') ?? process.env['RUMEUR_GENERATION'];
+    const peer = await Peer.open(config, { restoreFrom: source === '' ? undefined : source, generation });
     const { name, id } = peer;
     // A secure peer serves both protocols on one port, but accepts remote clients only over TLS.
     const url = isSecure(config) ? peer.url.replace(/^http:/, 'https:') : peer.url;

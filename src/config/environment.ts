@@ -25,9 +25,15 @@ const PREFIX = 'RUMEUR_';
  * The environment variables that the CLI reads. They are not config fields, but they are listed here so that
  * a misspelled one causes a warning.
  */
-const CLI_VARIABLES = ['URL', 'TOKEN_FILE', 'FINGERPRINT', 'CA_FILE', 'FENCING_TOKEN', 'RESTORE_FROM'].map(
-  (name) => PREFIX + name,
-);
+const CLI_VARIABLES = [
+  'URL',
+  'TOKEN_FILE',
+  'FINGERPRINT',
+  'CA_FILE',
+  'FENCING_TOKEN',
+  'RESTORE_FROM',
+  'GENERATION',
+].map((name) => PREFIX + name);
 /**
  * Kubernetes injects variables that match this pattern for a service named `rumeur`. It also sets
  * `RUMEUR_PORT` to a URL. Neither is a config setting, so both are ignored.

@@ -51,6 +51,8 @@ export interface NodeEnvironment {
   readonly server?: Server | undefined;
   /** The location of a backup from which to rebuild the cluster. */
   readonly restoreFrom?: string | undefined;
+  /** The operator's name for that rebuild. */
+  readonly generation?: string | undefined;
   /** Demo only: injects faults, and wraps the transport to disconnect or delay links. */
   readonly faultInjector?: FaultInjector;
   readonly wrapTransport?: TransportWrapper;
@@ -171,7 +173,7 @@ export class PeerNode {
   }
 
   static async #open(config: Config, clock: () => number, environment: NodeEnvironment): Promise<PeerNode> {
-    const { server, restoreFrom } = environment;
+    const { server, restoreFrom, generation } = environment;
     // Preload the HTTP module if this peer can become a leader. Loading the module on the first request can
     // block the event loop long enough for the peer to lose its leadership.
     const mayLead =
@@ -210,7 +212,7 @@ export class PeerNode {
           ? undefined
           : await (
               await import('./rebuild/open-rebuilt-store.js')
-            ).openRebuiltStore(restoreFrom, { config, opener, security, clock, onLog });
+            ).openRebuiltStore(restoreFrom, { config, opener, security, clock, onLog, generation });
       let decommissionStage: DecommissionStage | undefined;
       const listen = async (): Promise<void> => {
         decommissionStage = await readDecommissionStage(config);

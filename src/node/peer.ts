@@ -94,8 +94,8 @@ export const Peer = {
    */
   async open(config: string | ConfigInput | AttachedServerConfig, options: OpenOptions = {}): Promise<Peer> {
     const { config: own, server } = extractServer(config);
-    const { clock = Date.now, restoreFrom } = options;
-    return createPeer(await PeerNode.open(await loadConfig(own), clock, { server, restoreFrom }));
+    const { clock = Date.now, restoreFrom, generation } = options;
+    return createPeer(await PeerNode.open(await loadConfig(own), clock, { server, restoreFrom, generation }));
   },
 };
 

@@ -8,11 +8,11 @@ import { MAX_BUCKETS } from './limits.js';
  * format.
  */
 export interface Generation {
-  /** The id of the backup. Peers that restore the same backup therefore get the same generation. */
+  /** The id of the backup, followed by `/<name>` if the operator has named the rebuild. */
   readonly id: string;
   /** When the backup was taken, in milliseconds since 1970. */
   readonly createdAt: number;
-  /** A hash of the location that the operator gave. It stays the same when a directory gets newer backups. */
+  /** A hash of the operator's location and name. It stays the same when a directory gets newer backups. */
   readonly source: string;
   /** The restored leader buckets. A peer must have their data before it bootstraps them. */
   readonly leaderBuckets: readonly BucketName[];

@@ -13,6 +13,7 @@ config:
 existingSecret: own-secret
 backup: { to: 's3://backups/shop', everyMs: 86400000, keep: 7 }
 restoreFrom: s3://backups/old
+generation: second
 s3Secret: s3
 persistence: { size: 100Gi, storageClass: fast }
 resources:

@@ -141,7 +141,11 @@ test(
       buckets: { seats: { policy: 'leader', forward: false }, visits: { policy: 'counter' } },
       limits: { valueBytes: 2_097_152 },
       backup: { to: 's3://backups/shop', everyMs: 86_400_000, keep: 7 },
-      variables: { NODE_OPTIONS: '--max-old-space-size=900', RUMEUR_RESTORE_FROM: 's3://backups/old' },
+      variables: {
+        NODE_OPTIONS: '--max-old-space-size=900',
+        RUMEUR_RESTORE_FROM: 's3://backups/old',
+        RUMEUR_GENERATION: 'second',
+      },
     });
     expect(await readBudget('b-rumeur')).toBe(2);
     await expect(readData('secrets/b-rumeur')).rejects.toThrow('does not exist');

@@ -121,6 +121,44 @@ test('a cursor of a leader bucket expires, even if it is newer than the backup',
   expect(await rebuilt.keys().toArray()).toEqual(['new', 'seat']);
 });
 
+const openNamed = (name: string, config: Partial<ConfigInput>, restoreFrom: string, generation: string) =>
+  peers.open(
+    name,
+    { security: { mode: 'off' }, storage: 'disk', buckets: BUCKETS, ...config },
+    { restoreFrom, generation },
+  );
+
+test('a named generation refuses the peers, tokens and cursors of an earlier rebuild', async () => {
+  const file = await backUp(await openOld());
+  const survivor = await open('first', {}, file);
+  const cursor = await readCursor(survivor, 'default');
+  await survivor.set('city', 'Paris');
+  const second = await openNamed('second', { peers: [survivor.url] }, file, 'two');
+  await eventually('the survivor is refused', async () => (await second.status()).refusedPeers);
+  expect(await second.get('city')).toBe('Lyon');
+  await expect(second.session(survivor.sessionToken()).get('city')).rejects.toMatchObject({
+    code: 'SESSION_INVALID',
+  });
+  await expect(readCursor(second, 'default', cursor)).rejects.toMatchObject({ code: 'CURSOR_EXPIRED' });
+  const joiner = await openNamed('joiner', { peers: [second.url] }, backups, 'two');
+  await second.set('city', 'Nice');
+  await eventually('the same name joins', async () => (await joiner.get('city')) === 'Nice');
+  await expect(openNamed('bad', {}, file, 'a/b')).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+});
+
+test('a named generation refuses a cursor of a leader bucket from an earlier rebuild', async () => {
+  const config = { buckets: { default: { policy: 'leader', voters: 1 } } } as const;
+  const old = await open('old', config);
+  await eventually('the write commits', () => old.set('seat', 1));
+  const file = await backUp(old);
+  const first = await open('first', config, file);
+  await eventually('the write commits', () => first.set('lost', 1));
+  const cursor = await readCursor(first, 'default');
+  const second = await openNamed('second', config, file, 'two');
+  await eventually('the write commits', () => second.set('new', 1));
+  await expect(readCursor(second, 'default', cursor)).rejects.toMatchObject({ code: 'CURSOR_EXPIRED' });
+});
+
 test('both sides report a survivor, and the status says what to do', async () => {
   const old = await openOld();
   const file = await backUp(old);

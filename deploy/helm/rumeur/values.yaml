@@ -32,6 +32,8 @@ backup:
 
 # A backup, or a location of backups, from which pods with empty volumes rebuild a lost cluster.
 restoreFrom: ''
+# A new name separates this rebuild from earlier rebuilds from the same location.
+generation: ''
 
 # The name of a Secret with the AWS_* variables for `backup.to` and `restoreFrom`.
 s3Secret: ''

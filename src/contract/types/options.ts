@@ -47,6 +47,11 @@ export interface OpenOptions {
    * not load the backup again. Progress goes to the log.
    */
   readonly restoreFrom?: string | undefined;
+  /**
+   * With `restoreFrom`: names this rebuild, in up to 64 letters, digits, dots, dashes and underscores. Give all
+   * peers the same name. A new name refuses the peers and session tokens of earlier rebuilds from that source.
+   */
+  readonly generation?: string | undefined;
 }
 
 /** Makes a call cancellable. */

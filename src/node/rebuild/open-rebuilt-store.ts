@@ -26,24 +26,37 @@ import { discardPartialRestore, setRestoreMarker } from '../../storage/restore-m
 import type { ReadableStore, Store } from '../../storage/store-types.js';
 import type { SecurityModule } from '../security-module.js';
 import { probeSeeds } from './probe-seeds.js';
-import { buildCatalogBatch, buildEntryBatch, buildFinalBatch, EMPTY_BATCH } from './restore-batches.js';
+import {
+  buildCatalogBatch,
+  buildEntryBatch,
+  buildFinalBatch,
+  EMPTY_BATCH,
+  toGenerationId,
+} from './restore-batches.js';
 import { restoreTrust } from './restore-trust.js';
 
 /** Loading pauses while more than this many bytes wait for the disk. */
 const MAX_BACKLOG_BYTES = 4 * 2 ** 20;
 const PROGRESS_INTERVAL_MS = 1000;
+const GENERATION_NAME = /^[\w.-]{0,64}$/;
 
 interface RebuildContext {
   readonly config: Config;
   readonly opener: StoreOpener;
   readonly security: SecurityModule | undefined;
+  /** See `OpenOptions.generation`. */
+  readonly generation: string | undefined;
   readonly clock: () => number;
   readonly onLog: (event: LogEvent) => void;
 }
 
 /** Like `opener.open`, but first fills an empty store. See `Peer.open` for the errors. */
 export async function openRebuiltStore(location: string, context: RebuildContext): Promise<ReadableStore> {
-  const { config, opener } = context;
+  const { config, opener, generation = '' } = context;
+  if (!GENERATION_NAME.test(generation))
+    throw new RumeurError('ARGUMENT_INVALID', `invalid generation ${JSON.stringify(generation)}`, {
+      hint: 'use up to 64 letters, digits, dots, dashes and underscores',
+    });
   const directory = config.storage === 'memory' ? undefined : config.dataDir;
   if (directory !== undefined) await discardPartialRestore(directory);
   const rebuild = new Rebuild(location, context);
@@ -76,7 +89,8 @@ class Rebuild {
   constructor(location: string, context: RebuildContext) {
     this.#location = location;
     const normalized = location.includes('://') ? location.replace(/\/+$/, '') : resolve(location);
-    this.#sourceHash = hash('sha256', normalized, 'base64url').slice(0, 16);
+    const named = context.generation ? `${normalized}\0${context.generation}` : normalized;
+    this.#sourceHash = hash('sha256', named, 'base64url').slice(0, 16);
     this.#context = context;
   }
 
@@ -110,11 +124,13 @@ class Rebuild {
   }
 
   /**
-   * Whether a generation was rebuilt from this location or this backup. It compares the location first, so
-   * that a restart works after the backup is deleted.
+   * Whether a generation was rebuilt from this location or this backup, under this name. It compares the
+   * location first, so that a restart works after the backup is deleted.
    */
   async #isSourceOf({ source, id }: Generation): Promise<boolean> {
-    return source === this.#sourceHash || id === (await readHeader(this.#read('reading'))).id;
+    if (source === this.#sourceHash) return true;
+    const header = await readHeader(this.#read('reading'));
+    return id === toGenerationId(header.id, this.#context.generation);
   }
 
   async *#read(action: string): AsyncIterable<Uint8Array> {
@@ -142,7 +158,7 @@ class Rebuild {
     }
     if (security) await restoreTrust(security.keyring, header);
     store.commit(buildCatalogBatch(header));
-    store.commit(buildFinalBatch(header, this.#sourceHash));
+    store.commit(buildFinalBatch(header, this.#sourceHash, this.#context.generation));
     const keys =
       TRUST_SECTION in header.sections && !security ? ', without its keys because security is off' : '';
     const message = `restored backup ${header.id} of ${new Date(header.createdAt).toISOString()}${keys}; locks and ephemeral keys are not restored`;

@@ -2,6 +2,7 @@
  * Converts a backup to the batches that load it into an empty store. The entries keep their versions, and the
  * result depends only on the backup. Peers that load the same backup therefore have nothing to exchange.
  */
+import { hash } from 'node:crypto';
 import { type BackupBucket, type BackupHeader, findDefinition } from '../../backup/format/header.js';
 import type { BackupChunk } from '../../backup/format/read-backup.js';
 import { CATALOG_BUCKET, type WriterId } from '../../model/base/ids.js';
@@ -53,12 +54,18 @@ export function buildCatalogBatch(
   return { ...EMPTY_BATCH, puts, copies };
 }
 
+export const toGenerationId = (backupId: string, name: string | undefined): string =>
+  name ? `${backupId}/${name}` : backupId;
+
 /** Builds the last batch. The GC watermarks equal the vectors, which makes all older feed cursors expire. */
 export function buildFinalBatch(
-  { id, createdAt, buckets }: Pick<BackupHeader, 'id' | 'createdAt' | 'buckets'>,
+  { id: backupId, createdAt, buckets }: Pick<BackupHeader, 'id' | 'createdAt' | 'buckets'>,
   source: Generation['source'],
+  generationName?: string,
 ): StoreBatch {
-  const vectors = buckets.flatMap((bucket) => buildVectorRows(bucket, id));
+  const id = toGenerationId(backupId, generationName);
+  const extraWriter = hash('sha256', id, 'base64url').slice(0, backupId.length) as WriterId;
+  const vectors = buckets.flatMap((bucket) => buildVectorRows(bucket, extraWriter));
   const leaderBuckets = buckets
     .filter(({ policy, vector }) => getPolicy(policy).usesConsensus && vector.size > 0)
     .map(({ name }) => name);
@@ -75,9 +82,9 @@ export function buildFinalBatch(
  * Returns the bucket's vector with one extra version, which no older feed cursor covers. A leader bucket must
  * keep a single writer id without gaps, so its extra version is the next index.
  */
-function buildVectorRows({ name: bucket, policy, vector }: BackupBucket, backupId: string): VectorRow[] {
+function buildVectorRows({ name: bucket, policy, vector }: BackupBucket, extraWriter: WriterId): VectorRow[] {
   const rows = Array.from(vector.entries(), ([writerId, intervals]) => ({ bucket, writerId, intervals }));
   return getPolicy(policy).usesConsensus
     ? rows.map((row) => ({ ...row, intervals: [1, highest(row.intervals) + 1] }))
-    : [...rows, { bucket, writerId: backupId as WriterId, intervals: [1, 1] }];
+    : [...rows, { bucket, writerId: extraWriter, intervals: [1, 1] }];
 }

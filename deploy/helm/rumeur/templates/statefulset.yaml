@@ -54,6 +54,10 @@ spec:
             - name: RUMEUR_RESTORE_FROM
               value: {{ quote . }}
             {{- end }}
+            {{- with .Values.generation }}
+            - name: RUMEUR_GENERATION
+              value: {{ quote . }}
+            {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
