@@ -123,6 +123,13 @@ export class RumeurAdapter extends ClusterAdapter {
     super.broadcastWithAck(packet, toLocal(opts), onClientCount, onAck);
   }
 
+  /** A socket joins its own room after the middlewares, just before Socket.IO sends its CONNECT packet. */
+  override addAll(id: string, rooms: Set<string>): Promise<void> | void {
+    const socket = this.nsp.sockets.get(id);
+    if (socket?.recovered) this.#host.recovery?.sendMissed(socket);
+    return super.addAll(id, rooms);
+  }
+
   override addSockets(opts: BroadcastOptions, rooms: string[]): Promise<void> {
     this.#send(MessageType.SOCKETS_JOIN, opts, { rooms });
     return super.addSockets(toLocal(opts), rooms);

@@ -46,6 +46,8 @@ export class Recovery {
   readonly #senders = new Map<string, { readonly position: number; readonly at: number }>();
   /** The offsets of the last packets that were sent to each socket. */
   #histories = new WeakMap<Socket, string[]>();
+  /** The recovered sockets to which the missed packets were sent. */
+  readonly #caughtUp = new WeakSet<Socket>();
   #lastIndex = 0;
 
   constructor(group: AdapterGroup, maxDisconnectionMs: number) {
@@ -112,7 +114,7 @@ export class Recovery {
     });
   }
 
-  /** Returns the session without its missed packets, which `onConnect` sends. */
+  /** Returns the session without its missed packets, which `sendMissed` sends. */
   async restore(nsp: string, pid: string, offset: string): Promise<Session | null> {
     // After this round trip, the session and all earlier packets have arrived, or are known to be lost.
     if (await this.#group.request({ type: 'sync', data: {} })) return null;
@@ -127,14 +129,21 @@ export class Recovery {
     return { ...message.data.session, missedPackets: [] };
   }
 
-  /** Sends the missed packets. It runs after the middlewares, so that no packet is missed while they run. */
   onConnect(socket: Socket): void {
-    if (!socket.recovered) return;
+    // A gap has appeared since `restore`. The client reconnects, and then gets a new session.
+    if (socket.recovered && !this.#caughtUp.has(socket)) socket.conn.close();
+  }
+
+  /**
+   * Sends the missed packets, once. Call it after the middlewares, so that no packet is missed while they run,
+   * and before the CONNECT packet, which is the order of the built-in adapter.
+   */
+  sendMissed(socket: Socket): void {
     const claim = this.#claims.get(socket.id);
     const missed = claim && this.#findMissed(claim);
     this.#claims.delete(socket.id);
-    // A gap has appeared since `restore`. The client reconnects, and then gets a new session.
-    if (!claim || !missed) return socket.conn.close();
+    if (!claim || !missed) return;
+    this.#caughtUp.add(socket);
     this.#histories.set(socket, [claim.offset]);
     for (const { offset, text } of missed) {
       const packet = decodeMessage(text).data.packet as { data: unknown[] };

@@ -90,7 +90,10 @@ describe.each(MODES)('connection state recovery, %s', (mode) => {
       await eventually('the client notices the disconnection', () => first.client.disconnected);
       first.events.length = 0;
       b.io.emit('missed');
-      await new Promise<void>((resolve) => first.client.once('connect', resolve).connect());
+      const eventsAtConnect = await new Promise<number>((resolve) =>
+        first.client.once('connect', () => resolve(first.events.length)).connect(),
+      );
+      expect(eventsAtConnect).toBe(2);
       a.io.emit('end');
       expect([first.client.recovered, await readNames(first)]).toEqual([true, ['missed', 'middleware']]);
     }
