@@ -15,10 +15,12 @@ export interface RestoreLimits extends ValueLimits {
 }
 
 /** Converts the visible writes of a key to what a reader sees: each sibling, or the sum of a counter. */
-export function toRestoreEntries({ aggregate }: Policy, visible: Cell): RestoreEntry[] {
+export function toRestoreEntries({ aggregate, keepsSiblings }: Policy, visible: Cell): RestoreEntry[] {
   const [first] = visible;
+  // A member of a set has one write for each peer that has added it concurrently.
+  const values = keepsSiblings ? withoutRestoredCopies(visible) : visible.slice(-1);
   if (!aggregate || !first)
-    return withoutRestoredCopies(visible).map(({ key, value, meta }) => ({
+    return values.map(({ key, value, meta }) => ({
       key,
       value: value as string,
       expiresAt: meta?.expiresAt,
