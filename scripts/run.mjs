@@ -53,7 +53,11 @@ const PROGRAMS = {
       'the cluster client while three real peers fail and restart',
     ],
     chaos: ['scripts/chaos.mjs', 'six real peers under random network and process faults'],
-    cluster: ['dist/test/e2e/cluster/main.js', 'a mesh of 20 real peers, idle and under kill -9'],
+    cluster: [
+      'dist/test/torture/cluster/main.js',
+      'every feature and operator action, at random and under faults',
+    ],
+    mesh: ['dist/test/e2e/cluster/main.js', 'a mesh of 20 real peers, idle and under kill -9'],
   },
   generate: {
     'api-docs': ['node_modules/typedoc/bin/typedoc', 'the API reference, in docs/api'],

@@ -6,7 +6,7 @@ import { type Counts, countLinks, minus, sumCounts } from './cluster/write-cost.
 import { LogEvents } from './cluster/log-events.js';
 import { Mesh } from './cluster/mesh.js';
 
-/** A small cluster. `npm run torture -- cluster` runs a larger test with 20 peers. */
+/** A small cluster. `npm run torture -- mesh` runs a larger test with 20 peers. */
 const PEERS = 6;
 const ROUNDS = 4;
 const IDLE_MS = 1000;

@@ -1,4 +1,11 @@
-import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
+import {
+  connect,
+  createServer,
+  type AddressInfo,
+  type Server,
+  type Socket,
+  type TcpNetConnectOpts,
+} from 'node:net';
 import { Transform, type Writable } from 'node:stream';
 
 /** The direction of traffic: towards the target port, or back from it. */
@@ -7,7 +14,7 @@ type Direction = 'towards' | 'back';
 /** A TCP proxy for one port that simulates partitions and latency between two peers. */
 export class Proxy {
   readonly #server: Server;
-  readonly #target: number;
+  readonly #target: TcpNetConnectOpts;
   /** Maps each socket to the stream that receives its incoming data. */
   readonly #flows = new Map<Socket, { readonly to: Writable; readonly way: Direction }>();
   readonly #held = new Set<Direction>();
@@ -19,13 +26,13 @@ export class Proxy {
   /** Decides whether a new connection gets the delay, based on the connection's source port. */
   isSlow: (port: number) => boolean = () => true;
 
-  private constructor(target: number) {
+  private constructor(target: TcpNetConnectOpts) {
     this.#target = target;
-    this.#server = createServer((near) => this.#forward(near));
+    this.#server = createServer({ noDelay: target.noDelay }, (near) => this.#forward(near));
   }
 
-  static async to(target: number): Promise<Proxy> {
-    const proxy = new Proxy(target);
+  static async to(port: number, options: Partial<TcpNetConnectOpts> = {}): Promise<Proxy> {
+    const proxy = new Proxy({ host: '127.0.0.1', ...options, port });
     proxy.#server.listen(0, '127.0.0.1');
     await new Promise((resolve) => proxy.#server.once('listening', resolve));
     return proxy;
@@ -40,7 +47,7 @@ export class Proxy {
       near.destroy();
       return;
     }
-    const far = connect(this.#target, '127.0.0.1');
+    const far = connect(this.#target);
     const isSlow = this.isSlow(near.remotePort ?? 0);
     for (const [socket, other, direction] of [
       [near, far, 'towards'],

@@ -37,7 +37,7 @@ export function estimateMinutes({ peers, phases, calm, seconds }: ClusterOptions
 export function parseOptions(argv: readonly string[]): ClusterOptions | { text: string; code: number } {
   let text = '';
   const write = (part: string): void => void (text += part);
-  const command = new Command('npm run torture -- cluster')
+  const command = new Command('npm run torture -- mesh')
     .description(
       'Starts peer processes with one seed each, and measures the cost of their mesh: idle, under a light load (compared with the simulator), with a stalled peer, with a slow peer, and while half of the peers are killed and restarted. Takes about 8 minutes with the default options.',
     )

@@ -6,7 +6,7 @@ const getMessage = (...argv: string[]): string => {
   return 'text' in options ? options.text : '';
 };
 
-describe('the options of `npm run torture -- cluster`', () => {
+describe('the options of `npm run torture -- mesh`', () => {
   test('are rejected when invalid, with an error that names the option', () => {
     expect(getMessage('--peers', 'abc')).toContain('--peers takes a whole number from 4 to 50, not "abc"');
     expect(getMessage('--kill-every', '1.5')).toContain('--kill-every takes a whole number, not "1.5"');

@@ -1,0 +1,162 @@
+/** After each step, the cluster must recover, converge, and agree with the model and with every reader. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { BucketDetails, Leadership, PeerInfo, SyncCheck } from '../../../src/index.js';
+import type { Choices } from './choices.js';
+import { findDifferences } from './model.js';
+import { describeError } from './recorder.js';
+import type { Deployment } from './testbed/deployment.js';
+import type { ManagedPeer } from './testbed/managed-peer.js';
+import type { TestApplication } from './work/application.js';
+import { allowLossOfEphemeralKeys, MAX_TTL_MS } from './work/keys.js';
+import type { ClusterContents } from './work/workload.js';
+
+/** Longer than the longest backoff of a peer, a client or a connector. */
+const MAX_RECOVERY_MS = 40_000;
+const FIRST_POLL_MS = 100;
+const MAX_POLL_MS = 2000;
+
+export interface RunContext {
+  readonly deployment: Deployment;
+  readonly application: TestApplication;
+  readonly choose: Choices;
+}
+
+/** Ends a seed. The recorder already has the violations. */
+export class SeedFailure extends Error {}
+
+/** Repeats a check until it finds no violation. */
+export async function waitForNoViolation(
+  { recorder }: Deployment,
+  check: () => Promise<string[]>,
+): Promise<void> {
+  const deadline = Date.now() + MAX_RECOVERY_MS;
+  for (let pollMs = FIRST_POLL_MS; ; pollMs = Math.min(pollMs * 1.3, MAX_POLL_MS)) {
+    const violations = await check().catch((error: unknown) => [`no recovery: ${describeError(error)}`]);
+    if (violations.length === 0) return;
+    recorder.log(`# waiting: ${String(violations[0])}`);
+    if (Date.now() > deadline) {
+      for (const violation of violations) recorder.fail(violation);
+      throw new SeedFailure();
+    }
+    await sleep(pollMs);
+  }
+}
+
+/** @throws unless the peer is linked and ready, and sees no bucket move */
+async function assertStable(deployment: Deployment, peer: ManagedPeer): Promise<void> {
+  const { admin } = peer;
+  const links = await admin.send<PeerInfo[]>('GET', '/peers');
+  for (const other of deployment.permanentPeers) {
+    const isLinked = links.some(({ name, state }) => name === other.name && state === 'connected');
+    if (other !== peer && !isLinked) throw new Error(`no link to ${other.name}`);
+  }
+  await admin.send('GET', '/readyz', { writes: true, verbose: true });
+  const permanentNames = deployment.permanentPeers.map(({ name }) => name);
+  const temporaryNames = deployment.peers.filter((other) => other.isTemporary).map(({ name }) => name);
+  for (const { name, policy } of deployment.buckets) {
+    const { placement } = await admin.send<BucketDetails>('GET', `/buckets/${name}`);
+    for (const { holders } of placement) {
+      const counted = holders.filter((holder) => !temporaryNames.includes(holder.name ?? ''));
+      // If no peer matches the selectors, the former holders keep the bucket.
+      const hasAssigned = counted.some(({ assigned }) => assigned);
+      const isStable = counted.every(
+        (holder) => holder.state === 'serving' && holder.reachable && holder.assigned === hasAssigned,
+      );
+      if (!isStable) throw new Error(`${name} is moving: ${JSON.stringify(counted)}`);
+    }
+    if (policy !== 'leader') continue;
+    const { leader, nextVoters } = await admin.send<Leadership>('GET', '/voters', { bucket: name });
+    if (nextVoters || !permanentNames.includes(leader?.name ?? ''))
+      throw new Error(`${name} has no stable leader`);
+  }
+}
+
+export async function waitUntilStable(deployment: Deployment): Promise<void> {
+  await waitForNoViolation(deployment, async () => {
+    for (const peer of deployment.peers) {
+      try {
+        await assertStable(deployment, peer);
+      } catch (error) {
+        return [`no recovery: ${peer.name}: ${describeError(error)}`];
+      }
+    }
+    return [];
+  });
+}
+
+async function findBrokenClients({ deployment, choose }: RunContext): Promise<string[]> {
+  await deployment.clients.connectMissing(deployment.peers, choose);
+  for (const { name, db } of deployment.clients.all) {
+    for (const { name: bucket, policy } of deployment.buckets) {
+      try {
+        await db.get('probe', policy === 'leader' ? { bucket, consistency: 'linearizable' } : { bucket });
+      } catch (error) {
+        return [`no recovery of a client: ${name} ${bucket}: ${describeError(error)}`];
+      }
+    }
+  }
+  return [];
+}
+
+/** Reads every bucket at every peer. @throws unless the peers are in sync and agree */
+async function readContents({ peers, buckets }: Deployment): Promise<ClusterContents> {
+  const contents = new Map<string, Map<string, string>>();
+  for (const peer of peers) {
+    const sync = await peer.admin.send<SyncCheck>('GET', '/check-sync');
+    if (peers.length > 1 && !sync.inSync)
+      throw new Error(`${peer.name} is not in sync: ${JSON.stringify(sync)}`);
+  }
+  for (const peer of peers) {
+    for (const { name } of buckets) {
+      const entries = await peer.admin.readBucket(name);
+      const [difference] = findDifferences(entries, contents.get(name) ?? entries);
+      if (difference) throw new Error(`${peer.name} differs from another peer: ${name} ${difference}`);
+      contents.set(name, entries);
+    }
+  }
+  return contents;
+}
+
+export async function waitUntilConverged(deployment: Deployment): Promise<void> {
+  await waitForNoViolation(deployment, async () => {
+    await readContents(deployment);
+    return [];
+  });
+}
+
+async function compareWithModel({ deployment, application }: RunContext): Promise<string[]> {
+  const contents = await readContents(deployment);
+  const violations: string[] = [];
+  for (const workload of application.workloads) {
+    const found = await workload.findViolations?.(contents);
+    violations.push(...(found ?? []));
+  }
+  for (const { name, model } of deployment.buckets) {
+    const wrongKeys = model.findViolations(contents.get(name) ?? new Map());
+    violations.push(...wrongKeys.map((text) => `wrong value: ${name} ${text}`));
+  }
+  if (violations.length > 0) return violations;
+  for (const { name, model } of deployment.buckets) model.settle(contents.get(name) ?? new Map());
+  for (const workload of application.workloads) workload.settle?.(contents);
+  return [];
+}
+
+/** Leaves the application paused, and every write at all holders. @throws SeedFailure */
+export async function checkpoint(context: RunContext): Promise<void> {
+  const { deployment, application, choose } = context;
+  const { recorder, plan } = deployment;
+  // The work continues while the cluster recovers and its buckets move.
+  await waitUntilStable(deployment);
+  await application.pause();
+  await waitForNoViolation(deployment, () => findBrokenClients(context));
+  await application.connector?.start(choose);
+  if (!recorder.isHealthy) allowLossOfEphemeralKeys(deployment);
+  // The model must not settle on a value that is about to expire.
+  if (plan.workloads.includes('ttls'))
+    await sleep(Math.max(0, application.lastCallAt + MAX_TTL_MS - Date.now()));
+  await waitUntilStable(deployment);
+  await waitForNoViolation(deployment, () => compareWithModel(context));
+  if (recorder.violations.length > 0) throw new SeedFailure();
+  recorder.log('# checkpoint passed');
+  recorder.isHealthy = true;
+}

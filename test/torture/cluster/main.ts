@@ -1,0 +1,80 @@
+/** The cluster test. docs/internals/cluster-test.md explains it. */
+import { randomInt } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { Command } from 'commander';
+import { parsePositive } from '../../tools/parse-positive.js';
+import { createPlan, type PlannedStep } from './plan.js';
+import { formatCoverage, formatFailure, formatSteps, getKind } from './report.js';
+import { type PlanResult, runPlan } from './run-plan.js';
+import { shorten } from './shorten.js';
+
+const MAX_RANDOM_SEED = 1e9;
+
+const options = new Command('npm run torture -- cluster')
+  .description('Runs random work, operator actions and faults against real peers, and checks the history.')
+  .option('--minutes <n>', 'begin no further seed after this time', parsePositive, 3)
+  .option('--seed <n>', 'the first seed (default: random)', parsePositive)
+  .option('--seeds <n>', 'run at most this many seeds', parsePositive)
+  .option('--steps <list>', 'run only these steps of each seed, such as 2,5', (list) =>
+    list.split(',').map(Number),
+  )
+  .option('--no-shorten', 'do not repeat a failed seed with fewer steps')
+  .option('--json', 'print the result as JSON')
+  .parse()
+  .opts<{
+    minutes: number;
+    seed?: number;
+    seeds?: number;
+    steps?: number[];
+    shorten: boolean;
+    json?: boolean;
+  }>();
+
+async function findNecessarySteps({ plan, recorder }: PlanResult): Promise<PlannedStep[]> {
+  const executed = plan.steps.slice(0, recorder.steps);
+  if (!options.shorten) return executed;
+  const kinds = recorder.violations.map(getKind);
+  return shorten(executed, async (steps) => {
+    console.error(`  Trying the steps ${steps.map(({ number }) => number).join()}`);
+    const result = await runPlan({ ...plan, steps });
+    rmSync(result.folder, { recursive: true, force: true });
+    return result.recorder.violations.some((violation) => kinds.includes(getKind(violation)));
+  });
+}
+
+// An exit kills the peers, which the default handler of a signal would leave running.
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
+
+const firstSeed = options.seed ?? randomInt(1, MAX_RANDOM_SEED);
+const endSeed = firstSeed + (options.seeds ?? Infinity);
+const deadline = Date.now() + options.minutes * 60_000;
+const coveredPairs = new Set<string>();
+const failures: object[] = [];
+let passed = 0;
+
+console.error(`Starting at seed ${firstSeed}. A seed takes about half a minute.`);
+for (let seed = firstSeed; seed < endSeed && Date.now() < deadline; seed++) {
+  const plan = createPlan(seed);
+  const steps = plan.steps.filter(({ number }) => options.steps?.includes(number) ?? true);
+  const startedAt = Date.now();
+  const result = await runPlan({ ...plan, steps });
+  const { recorder, folder } = result;
+  const seconds = Math.round((Date.now() - startedAt) / 1000);
+  const size = `${plan.peers.length} peers, ${recorder.steps} steps, ${recorder.calls} calls, ${seconds} s`;
+  for (const pair of recorder.coveredPairs) coveredPairs.add(pair);
+  if (recorder.violations.length === 0) {
+    console.error(`seed ${seed} passed: ${size}`);
+    passed++;
+    continue;
+  }
+  console.error(`seed ${seed} FAILED: ${size}\n${formatFailure(result)}`);
+  const necessarySteps = await findNecessarySteps(result);
+  console.error(formatSteps(seed, necessarySteps));
+  failures.push({ seed, violations: recorder.violations, steps: necessarySteps, folder });
+}
+
+const summary = options.json
+  ? JSON.stringify({ firstSeed, passed, failures, coveredPairs: [...coveredPairs].sort() })
+  : `${formatCoverage(coveredPairs)}\n${passed} passed, ${failures.length} failed`;
+// A call that hangs has failed its seed, and must not keep the process alive.
+process.stdout.write(`${summary}\n`, () => process.exit(failures.length === 0 ? 0 : 1));

@@ -1,0 +1,144 @@
+/**
+ * The reference model. A workload writes each key with one call at a time, and all peers share one clock, so
+ * the last write must win. Only unknown outcomes leave a choice, which the next checkpoint resolves.
+ */
+import type { CallOutcome } from './recorder.js';
+
+/** The JSON text of a value, or `undefined` for an absent key. */
+export type KeyState = string | undefined;
+type Status = CallOutcome<unknown>['status'];
+
+export const toKeyState = (value: unknown): KeyState =>
+  value === undefined ? undefined : JSON.stringify(value);
+
+export class RegisterModel {
+  /** The result of the last acknowledged write. */
+  #acknowledged: KeyState;
+  /** The results of writes that may take effect at any time before the next checkpoint, or never. */
+  readonly #possible = new Set<KeyState>();
+  /** Every state since the last checkpoint. A lagging peer may return any of them. */
+  #recent = new Set<KeyState>([undefined]);
+  /** Every state that a backup may hold. */
+  readonly #all = new Set<KeyState>();
+
+  /** Whether every peer is known to have the same state. */
+  get isSettled(): boolean {
+    return this.#recent.size === 1;
+  }
+
+  write(state: KeyState, status: Status): void {
+    if (status === 'rejected') return;
+    this.#recent.add(state);
+    this.#all.add(state);
+    if (status === 'acknowledged') this.#acknowledged = state;
+    else this.#possible.add(state);
+  }
+
+  /** Records a value that ends by itself before the next checkpoint. */
+  writeTransient(state: KeyState, status: Status): void {
+    if (status === 'rejected') return;
+    this.#recent.add(state);
+    this.write(undefined, status);
+  }
+
+  /** Records a call that removes only the values that its peer has received, such as `srem`. */
+  removeObserved(status: Status): void {
+    if (status === 'rejected') return;
+    if (!this.isSettled) {
+      for (const state of this.#recent) this.#possible.add(state);
+    }
+    this.write(undefined, status);
+  }
+
+  /** Records a restore of the absent keys from an earlier backup. */
+  restore(): void {
+    if (this.#acknowledged !== undefined) return;
+    for (const state of this.#all) this.write(state, 'unknown');
+  }
+
+  allowsStaleRead(state: KeyState): boolean {
+    return this.#recent.has(state);
+  }
+
+  /** Whether the peers may converge on this state. */
+  allows(state: KeyState): boolean {
+    return state === this.#acknowledged || this.#possible.has(state);
+  }
+
+  settle(state: KeyState): void {
+    this.#acknowledged = state;
+    this.#possible.clear();
+    this.#recent = new Set([state]);
+  }
+
+  toString(): string {
+    return [...new Set([this.#acknowledged, ...this.#possible])].map(String).join(' or ');
+  }
+}
+
+export class CounterModel {
+  #lowest = 0;
+  #highest = 0;
+
+  add(amount: number, status: Status): void {
+    if (status === 'rejected') return;
+    const isCertain = status === 'acknowledged';
+    if (isCertain || amount < 0) this.#lowest += amount;
+    if (isCertain || amount > 0) this.#highest += amount;
+  }
+
+  allows(state: KeyState): boolean {
+    const sum = Number(state ?? 0);
+    return sum >= this.#lowest && sum <= this.#highest;
+  }
+
+  settle(state: KeyState): void {
+    this.#lowest = Number(state ?? 0);
+    this.#highest = this.#lowest;
+  }
+
+  toString(): string {
+    return `${this.#lowest} to ${this.#highest}`;
+  }
+}
+
+/** The models of the keys of one bucket. */
+export class BucketModel {
+  readonly registers = new Map<string, RegisterModel>();
+  readonly counters = new Map<string, CounterModel>();
+
+  register(key: string): RegisterModel {
+    const register = this.registers.get(key) ?? new RegisterModel();
+    this.registers.set(key, register);
+    return register;
+  }
+
+  counter(key: string): CounterModel {
+    const counter = this.counters.get(key) ?? new CounterModel();
+    this.counters.set(key, counter);
+    return counter;
+  }
+
+  findViolations(contents: ReadonlyMap<string, string>): string[] {
+    const keys = new Set([...contents.keys(), ...this.registers.keys(), ...this.counters.keys()]);
+    return [...keys].flatMap((key) => {
+      const model = this.counters.get(key) ?? this.register(key);
+      const state = contents.get(key);
+      return model.allows(state) ? [] : [`${key} is ${String(state)} instead of ${model.toString()}`];
+    });
+  }
+
+  settle(contents: ReadonlyMap<string, string>): void {
+    for (const [key, model] of [...this.registers, ...this.counters]) model.settle(contents.get(key));
+  }
+}
+
+export function findDifferences(
+  copy: ReadonlyMap<string, string>,
+  original: ReadonlyMap<string, string>,
+): string[] {
+  const keys = new Set([...copy.keys(), ...original.keys()]);
+  return [...keys]
+    .filter((key) => copy.get(key) !== original.get(key))
+    .map((key) => `${key} is ${String(copy.get(key))} instead of ${String(original.get(key))}`);
+}

@@ -1,0 +1,155 @@
+/**
+ * Derives a set-up, the work and the steps from a seed. Each seed uses only a subset of the features, because
+ * a frequent feature can hide the faults of another (Groce et al., "Swarm Testing", 2012).
+ */
+import { Choices } from './choices.js';
+
+export const POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader'] as const;
+export const LAYOUTS = ['config', 'everywhere', 'placed', 'sharded'] as const;
+export const INTERFACES = ['embedded', 'one-url', 'cluster-client', 'http'] as const;
+export const WORKLOADS = [
+  'values',
+  'ttls',
+  'tags',
+  'ephemeral',
+  'counters',
+  'sessions',
+  'locks',
+  'transactions',
+  'watch',
+  'feed',
+  'consumer',
+  'connector',
+] as const;
+export const ACTIONS = [
+  'wait',
+  'join',
+  'restart',
+  'relabel',
+  'edit-config',
+  'decommission',
+  'decommission-dead',
+  'evict',
+  'create-bucket',
+  'change-bucket',
+  'delete-bucket',
+  'recreate-bucket',
+  'back-up',
+  'restore',
+  'restore-old',
+  'rebuild',
+] as const;
+export const FAULTS = [
+  'kill',
+  'freeze',
+  'partition',
+  'stall',
+  'slow-links',
+  'pause-connector',
+  'stop-connector',
+] as const;
+/** The values of the label `rack`, by which buckets are placed. */
+export const RACKS = ['a', 'b', 'c'];
+export const MAX_PEERS = 6;
+const STEPS_PER_SEED = 6;
+const USUAL_VOTERS = 3;
+
+export type InterfaceName = (typeof INTERFACES)[number];
+export type WorkloadName = (typeof WORKLOADS)[number];
+export type ActionName = (typeof ACTIONS)[number];
+export type FaultName = (typeof FAULTS)[number];
+
+export interface PlannedPeer {
+  readonly rack: string;
+  readonly isTemporary: boolean;
+  readonly isEmbedded: boolean;
+}
+
+export interface PlannedBucket {
+  readonly name: string;
+  readonly policy: (typeof POLICIES)[number];
+  readonly layout: (typeof LAYOUTS)[number];
+}
+
+/** One operator action, and the fault that is active meanwhile. */
+export interface PlannedStep {
+  readonly number: number;
+  readonly action: ActionName;
+  readonly fault: FaultName | undefined;
+  /** Each step has its own seed, so that it makes the same choices in a shortened plan. */
+  readonly seed: number;
+}
+
+export interface ClusterPlan {
+  readonly seed: number;
+  readonly isSecure: boolean;
+  readonly hasDiscovery: boolean;
+  readonly peers: readonly PlannedPeer[];
+  /** The number of voters of the leader buckets in the configs. */
+  readonly voters: number;
+  readonly buckets: readonly PlannedBucket[];
+  readonly interfaces: readonly InterfaceName[];
+  readonly workloads: readonly WorkloadName[];
+  readonly steps: readonly PlannedStep[];
+}
+
+export function createPlan(seed: number): ClusterPlan {
+  const choose = new Choices(seed);
+  const interfaces = choose.subset(INTERFACES);
+  const workloads = choose.subset(WORKLOADS);
+  const peers = planPeers(choose, interfaces.includes('embedded'));
+  const permanentPeers = peers.filter((peer) => !peer.isTemporary);
+  return {
+    seed,
+    isSecure: choose.chance(0.4),
+    hasDiscovery: choose.chance(0.6),
+    peers,
+    voters: Math.min(USUAL_VOTERS, permanentPeers.length),
+    buckets: planBuckets(choose, workloads),
+    interfaces,
+    workloads,
+    steps: planSteps(choose, workloads.includes('connector')),
+  };
+}
+
+function planPeers(choose: Choices, hasEmbedded: boolean): PlannedPeer[] {
+  // Small clusters are more likely, because they find most faults in less time.
+  const length = choose.one([1, 2, 2, 3, 3, 3, 4, 4, 5, MAX_PEERS]);
+  return Array.from({ length }, (_, index) => ({
+    rack: choose.one(RACKS),
+    isTemporary: index > 0 && choose.chance(0.15),
+    isEmbedded: hasEmbedded && index === length - 1,
+  }));
+}
+
+function planBuckets(choose: Choices, workloads: readonly WorkloadName[]): PlannedBucket[] {
+  const policies: PlannedBucket['policy'][] = ['lww', choose.one(POLICIES), choose.one(POLICIES)];
+  if (workloads.includes('counters')) policies.push('counter');
+  if (workloads.includes('locks')) policies.push('leader');
+  if (workloads.includes('transactions')) policies.push('leader', 'leader');
+  const buckets = policies.map((policy, index) => ({
+    name: `data-${index}`,
+    policy,
+    layout: choose.one(listLayouts(policy)),
+  }));
+  return [{ name: 'default', policy: 'lww', layout: 'config' }, ...buckets];
+}
+
+export function listLayouts(policy: PlannedBucket['policy']): PlannedBucket['layout'][] {
+  return LAYOUTS.filter((layout) => layout !== 'sharded' || policy !== 'leader');
+}
+
+function planSteps(choose: Choices, hasConnector: boolean): PlannedStep[] {
+  const actions = choose.subset(ACTIONS);
+  const faults = choose.subset(FAULTS.filter((fault) => hasConnector || !fault.endsWith('connector')));
+  return Array.from({ length: STEPS_PER_SEED }, (_, index) => ({
+    number: index + 1,
+    action: choose.one(actions),
+    fault: choose.chance(0.65) ? choose.one(faults) : undefined,
+    seed: choose.nextSeed(),
+  }));
+}
+
+export function describeStep({ number, action, fault }: PlannedStep): string {
+  return fault ? `step ${number}: ${action} during ${fault}` : `step ${number}: ${action}`;
+}

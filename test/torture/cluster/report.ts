@@ -1,0 +1,61 @@
+import {
+  ACTIONS,
+  describeStep,
+  FAULTS,
+  INTERFACES,
+  LAYOUTS,
+  type PlannedStep,
+  POLICIES,
+  WORKLOADS,
+} from './plan.js';
+import type { PlanResult } from './run-plan.js';
+
+const FEATURES = [...WORKLOADS, ...POLICIES, ...LAYOUTS, ...INTERFACES, 'secure', 'temporary'];
+const EVENTS = [...ACTIONS, ...FAULTS];
+const MAX_EXAMPLES = 2;
+const MAX_HISTORY_LINES = 30;
+const MAX_LINE_LENGTH = 400;
+
+/** A violation begins with its kind, such as `wrong value`. */
+export const getKind = (violation: string): string => violation.slice(0, violation.indexOf(':'));
+
+/** Returns the operator's part of the history, and the calls on the key of the first violation. */
+function selectHistory({ recorder }: PlanResult): string[] {
+  const bucketAndKey = /(default|data-\w+) \w+\/\S+/.exec(recorder.violations[0] ?? '')?.[0];
+  const isOnKey = (line: string): boolean => bucketAndKey !== undefined && line.includes(`${bucketAndKey} `);
+  const events = recorder.history.filter((line) => !line.includes('# waiting'));
+  return events.filter((line) => line.includes(' # ') || isOnKey(line)).slice(-MAX_HISTORY_LINES);
+}
+
+export function formatFailure(result: PlanResult): string {
+  const { violations } = result.recorder;
+  const kinds = [...new Set(violations.map(getKind))];
+  const examples = kinds.flatMap((kind) =>
+    violations.filter((each) => getKind(each) === kind).slice(0, MAX_EXAMPLES),
+  );
+  const lines = [
+    ...examples.map((violation) => `  ! ${violation}`),
+    `  From ${result.folder}/history.txt:`,
+    ...selectHistory(result).map((line) => `    ${line}`),
+  ];
+  return lines.map((line) => line.slice(0, MAX_LINE_LENGTH)).join('\n');
+}
+
+export function formatSteps(seed: number, steps: readonly PlannedStep[]): string {
+  const numbers = steps.map(({ number }) => number).join() || '0';
+  const command = `  Repeat with: npm run torture -- cluster --seed ${seed} --seeds 1 --steps ${numbers}`;
+  return [...steps.map((step) => `  ${describeStep(step)}`), command].join('\n');
+}
+
+export function formatCoverage(pairs: ReadonlySet<string>): string {
+  const lines = [
+    `Covered ${pairs.size} of ${FEATURES.length * EVENTS.length} pairs of a feature and an action or fault.`,
+  ];
+  for (const event of EVENTS) {
+    const missing = FEATURES.filter((feature) => !pairs.has(`${feature} ${event}`));
+    if (missing.length === 0) lines.push(`  ${event}: all features`);
+    else if (missing.length === FEATURES.length) lines.push(`  ${event}: none`);
+    else lines.push(`  ${event}: all except ${missing.join(', ')}`);
+  }
+  return lines.join('\n');
+}

@@ -1,0 +1,141 @@
+/** Runs one plan against real peers. Each step is: work in a healthy cluster, a fault and an action, a checkpoint. */
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  checkpoint,
+  type RunContext,
+  SeedFailure,
+  waitUntilConverged,
+  waitUntilStable,
+} from './checkpoint.js';
+import { Choices } from './choices.js';
+import { type ActionName, type ClusterPlan, describeStep, type PlannedStep } from './plan.js';
+import { describeError, type HistoryRecorder } from './recorder.js';
+import * as backupActions from './steps/backup-actions.js';
+import * as bucketActions from './steps/bucket-actions.js';
+import { BEGIN_FAULT } from './steps/faults.js';
+import type { OperatorAction, StepContext, TakenBackup } from './steps/operator.js';
+import * as peerActions from './steps/peer-actions.js';
+import { Deployment } from './testbed/deployment.js';
+import { TestApplication } from './work/application.js';
+
+const HEALTHY_WORK_MS = 700;
+/** The longest fault outlasts an election, a lock and the host of an ephemeral key. */
+const FAULT_DURATIONS_MS = [500, 1500, 3000, 5500];
+const MAX_STEP_MS = 180_000;
+const MAX_CLOSE_MS = 30_000;
+
+const PREPARE_ACTION: Record<ActionName, OperatorAction> = {
+  wait: () => ({ run: () => Promise.resolve() }),
+  join: peerActions.join,
+  restart: peerActions.restart,
+  relabel: peerActions.relabel,
+  'edit-config': peerActions.editConfig,
+  decommission: peerActions.decommission,
+  'decommission-dead': peerActions.decommissionDead,
+  evict: peerActions.evict,
+  'create-bucket': bucketActions.createBucket,
+  'change-bucket': bucketActions.changeBucket,
+  'delete-bucket': bucketActions.deleteBucket,
+  'recreate-bucket': bucketActions.recreateBucket,
+  'back-up': backupActions.backUp,
+  restore: backupActions.restore,
+  'restore-old': backupActions.restoreOld,
+  rebuild: backupActions.rebuild,
+};
+
+export interface PlanResult {
+  readonly plan: ClusterPlan;
+  readonly recorder: HistoryRecorder;
+  /** After a failure, this folder keeps the history, and the config, log and data of each peer. */
+  readonly folder: string;
+}
+
+async function setUp(context: RunContext): Promise<void> {
+  const { deployment } = context;
+  await deployment.network.open();
+  const peers = deployment.addPeers(deployment.plan.peers);
+  await Promise.all(peers.map((peer) => peer.start()));
+  await waitUntilStable(deployment);
+  await waitUntilConverged(deployment);
+  for (const bucket of deployment.plan.buckets) {
+    if (bucket.layout !== 'config') await bucketActions.create(context, bucket);
+    deployment.addBucket(bucket);
+  }
+  // The runner may be at a temporary peer, which cannot create the bucket for its state.
+  if (context.application.connector)
+    await bucketActions.create(context, { name: 'connectors', policy: 'leader', layout: 'everywhere' });
+  await checkpoint(context);
+}
+
+async function workWhileHealthy({ application, choose }: RunContext): Promise<void> {
+  application.resume(choose);
+  await sleep(HEALTHY_WORK_MS);
+}
+
+async function runStep(context: StepContext, step: PlannedStep): Promise<void> {
+  const { deployment, choose } = context;
+  const { recorder } = deployment;
+  recorder.steps++;
+  recorder.log(`# ${describeStep(step)}`);
+  await workWhileHealthy(context);
+
+  const action = await PREPARE_ACTION[step.action](context);
+  const events: string[] = action ? [step.action] : [];
+  let faultEnded: Promise<unknown> | undefined;
+  if (step.fault) {
+    recorder.isHealthy = false;
+    const idlePeers = deployment.peers.filter((peer) => peer.isProcess && !action?.peers?.includes(peer));
+    const endFault = await BEGIN_FAULT[step.fault](context, idlePeers);
+    if (endFault) {
+      events.push(step.fault);
+      faultEnded = sleep(choose.one(FAULT_DURATIONS_MS)).then(() => {
+        recorder.log('# the fault ends');
+        return endFault();
+      });
+    }
+  }
+  // The fault must end even if the action fails, or it would restart a peer after the seed has ended.
+  const outcomes = await Promise.allSettled([action?.run(), faultEnded]);
+  const rejection = outcomes.find((outcome) => outcome.status === 'rejected');
+  if (rejection) throw rejection.reason;
+  await action?.finish?.();
+
+  await checkpoint(context);
+  recorder.endStep(events);
+}
+
+async function limitTime(what: string, limitMs: number, task: Promise<void>): Promise<void> {
+  const timeout = sleep(limitMs, 'late', { ref: false });
+  if ((await Promise.race([task, timeout])) === 'late') throw new Error(`${what} hangs`);
+}
+
+export async function runPlan(plan: ClusterPlan): Promise<PlanResult> {
+  const deployment = new Deployment(plan);
+  const application = new TestApplication(deployment);
+  const { recorder, folder } = deployment;
+  const backups: TakenBackup[] = [];
+  const context = { deployment, application, backups, choose: new Choices(plan.seed) };
+  const onError = (error: unknown): void => {
+    if (!(error instanceof SeedFailure)) recorder.fail(`error: ${describeError(error)}`);
+  };
+  recorder.log(`# ${JSON.stringify(plan)}`);
+  try {
+    await limitTime('the set-up', MAX_STEP_MS, setUp(context));
+    for (const step of plan.steps) {
+      const running = runStep({ ...context, choose: new Choices(step.seed) }, step);
+      await limitTime(describeStep(step), MAX_STEP_MS, running);
+    }
+    await workWhileHealthy(context);
+    await limitTime('the last checkpoint', MAX_STEP_MS, checkpoint(context));
+  } catch (error) {
+    onError(error);
+  }
+  recorder.isHealthy = false;
+  await limitTime('the application', MAX_CLOSE_MS, application.stop()).catch(onError);
+  await limitTime('the shutdown', MAX_CLOSE_MS, deployment.close()).catch(onError);
+  if (recorder.violations.length === 0) rmSync(folder, { recursive: true, force: true });
+  else writeFileSync(join(folder, 'history.txt'), `${recorder.history.join('\n')}\n`);
+  return { plan, recorder, folder };
+}

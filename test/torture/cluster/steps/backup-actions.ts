@@ -1,0 +1,96 @@
+/** The operator actions that take and use backups. */
+import { randomUUID } from 'node:crypto';
+import { join } from 'node:path';
+import { checkpoint, type RunContext, waitUntilConverged } from '../checkpoint.js';
+import { ACCOUNT_PREFIX, adoptBalances, listBankBuckets } from '../work/bank.js';
+import { operate, type OperatorAction, type TakenBackup } from './operator.js';
+
+/** A backup that splits a transaction is a race, so one step takes several. */
+const BACKUPS_PER_STEP = 3;
+
+/** Returns `undefined` if the backup reports that it lacks a bucket, which only a fault may cause. */
+async function takeBackup(context: RunContext): Promise<TakenBackup | undefined> {
+  const { deployment, choose } = context;
+  const file = join(deployment.folder, `${randomUUID()}.backup`);
+  const output = await operate(context, choose.one(deployment.peers), ['backup', 'create', file, '--json']);
+  const { missing = [] } = JSON.parse(output) as { missing?: unknown[] };
+  if (missing.length === 0) return { file, buckets: [...deployment.buckets] };
+  if (deployment.recorder.isHealthy) deployment.recorder.fail(`incomplete backup: ${output}`);
+  return undefined;
+}
+
+/** Takes backups during the work. Then restores the accounts from each, to check its totals. */
+export const backUp: OperatorAction = (context) => {
+  const { deployment, choose } = context;
+  const taken: TakenBackup[] = [];
+  return {
+    async run() {
+      for (let count = 0; count < BACKUPS_PER_STEP; count++) {
+        const backup = await takeBackup(context);
+        if (backup) taken.push(backup);
+      }
+      context.backups.push(...taken);
+    },
+    async finish() {
+      if (listBankBuckets(deployment).length === 0) return;
+      for (const { file } of taken) {
+        await checkpoint(context);
+        const args = ['restore', file, '--mode', 'replace', '--prefix', ACCOUNT_PREFIX];
+        await operate(context, choose.one(deployment.peers), args);
+        await adoptBalances(deployment, choose);
+      }
+    },
+  };
+};
+
+/** Clears buckets by mistake, and restores them at several peers at once. No value may change. */
+export const restore: OperatorAction = async (context) => {
+  const { deployment, choose } = context;
+  await checkpoint(context);
+  const backup = await takeBackup(context);
+  if (!backup) return undefined;
+  for (const { name } of choose.subset(deployment.buckets.filter(({ policy }) => policy !== 'fww'))) {
+    const { admin } = choose.one(deployment.peers);
+    // The two ranges leave out the ephemeral keys, which no backup holds.
+    await admin.send('DELETE', '/keys', { bucket: name, to: 'e' });
+    await admin.send('DELETE', '/keys', { bucket: name, from: 'f' });
+  }
+  await waitUntilConverged(deployment);
+  const peers = choose.subset(deployment.peers);
+  return {
+    run: () => Promise.all(peers.map((peer) => operate(context, peer, ['restore', backup.file]))),
+  };
+};
+
+/** Restores the absent keys from the backup of an earlier step. */
+export const restoreOld: OperatorAction = async (context) => {
+  const { deployment, choose } = context;
+  const usable = context.backups.filter(({ buckets }) => buckets.every((bucket) => !bucket.isDeleted));
+  const backup = choose.oneIfAny(usable) ?? (await takeBackup(context));
+  if (!backup) return undefined;
+  await checkpoint(context);
+  for (const { model } of backup.buckets) {
+    for (const register of model.registers.values()) register.restore();
+  }
+  return { run: () => operate(context, choose.one(deployment.peers), ['restore', backup.file]) };
+};
+
+/** Destroys every peer, and starts them all from a backup. The application restarts too. */
+export const rebuild: OperatorAction = async (context) => {
+  const { deployment, application } = context;
+  const { peers, permanentPeers } = deployment;
+  // The leader buckets of the configs wait for their number of voters.
+  if (permanentPeers.length < deployment.plan.voters) return undefined;
+  await checkpoint(context);
+  const backup = await takeBackup(context);
+  if (!backup) return undefined;
+  deployment.recorder.isHealthy = false;
+  await application.stop();
+  await deployment.clients.disconnectAll();
+  for (const peer of peers) {
+    await peer.stop('SIGKILL');
+    peer.wipe();
+    peer.configure({ peers: permanentPeers.map(({ url }) => url) });
+  }
+  return { peers, run: () => Promise.all(peers.map((peer) => peer.start(backup.file))) };
+};

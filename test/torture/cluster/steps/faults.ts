@@ -1,0 +1,80 @@
+import type { Proxy } from '../../../tools/proxy.js';
+import type { RunContext } from '../checkpoint.js';
+import type { FaultName } from '../plan.js';
+import type { ManagedPeer } from '../testbed/managed-peer.js';
+import { APPLICATION_HOST } from '../testbed/routed-network.js';
+import { CONNECTOR_NAME } from '../work/connector.js';
+import { operate } from './operator.js';
+
+type EndFault = () => unknown;
+
+/**
+ * Begins a fault, and returns the function that ends it. Returns `undefined` if the fault is impossible.
+ * @param idlePeers the peers whose processes the action of the step leaves alone
+ */
+type BeginFault = (
+  context: RunContext,
+  idlePeers: ManagedPeer[],
+) => EndFault | undefined | Promise<EndFault | undefined>;
+
+/** Applies a fault to the links between two groups of hosts. */
+function splitNetwork(
+  { deployment, choose }: RunContext,
+  apply: (proxy: Proxy) => void,
+): EndFault | undefined {
+  const hosts = deployment.peers.map(({ host }) => host).filter((host) => host !== APPLICATION_HOST);
+  if (hosts.length === 0) return undefined;
+  const side = choose.chance(0.6) ? [choose.one(hosts)] : choose.subset(hosts);
+  // Clients that reach both sides can write on both.
+  const sparesClients = choose.chance(0.6) && side.length < hosts.length;
+  const spared = sparesClients ? deployment.network.listCrossings([APPLICATION_HOST]) : [];
+  const proxies = deployment.network.listCrossings(side).filter((proxy) => !spared.includes(proxy));
+  deployment.recorder.log(
+    `# the fault separates the hosts ${side.join()}; it spares the application: ${sparesClients}`,
+  );
+  for (const proxy of proxies) apply(proxy);
+  return () => {
+    for (const proxy of proxies) {
+      proxy.delayMs = 0;
+      proxy.heal();
+    }
+  };
+}
+
+export const BEGIN_FAULT: Record<FaultName, BeginFault> = {
+  async kill({ choose }, idlePeers) {
+    if (idlePeers.length === 0) return undefined;
+    const peers = choose.chance(0.7) ? [choose.one(idlePeers)] : choose.subset(idlePeers);
+    await Promise.all(peers.map((peer) => peer.stop('SIGKILL')));
+    return () => Promise.all(peers.map((peer) => peer.start()));
+  },
+
+  freeze({ choose }, idlePeers) {
+    const peer = choose.oneIfAny(idlePeers);
+    if (!peer) return undefined;
+    peer.signal('SIGSTOP');
+    return () => peer.signal('SIGCONT');
+  },
+
+  partition: (context) => splitNetwork(context, (proxy) => proxy.partition()),
+
+  stall: (context) => splitNetwork(context, (proxy) => proxy.hold('both')),
+
+  'slow-links': (context) =>
+    splitNetwork(context, (proxy) => {
+      proxy.delayMs = context.choose.integer(30, 200);
+    }),
+
+  async 'pause-connector'(context, idlePeers) {
+    const peer = context.choose.oneIfAny(idlePeers);
+    if (!peer) return undefined;
+    await operate(context, peer, ['connector', 'pause', CONNECTOR_NAME]);
+    return () => operate(context, peer, ['connector', 'resume', CONNECTOR_NAME]);
+  },
+
+  async 'stop-connector'({ application }) {
+    await application.connector?.stop();
+    // The next checkpoint starts a new runner.
+    return () => undefined;
+  },
+};

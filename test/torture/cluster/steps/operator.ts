@@ -1,0 +1,56 @@
+import { type RunContext, SeedFailure, waitForNoViolation } from '../checkpoint.js';
+import type { LiveBucket } from '../testbed/deployment.js';
+import type { ManagedPeer } from '../testbed/managed-peer.js';
+
+export interface TakenBackup {
+  readonly file: string;
+  readonly buckets: readonly LiveBucket[];
+}
+
+export interface StepContext extends RunContext {
+  /** The complete backups of the earlier steps. */
+  readonly backups: TakenBackup[];
+}
+
+/** An action whose peers and buckets are chosen. */
+export interface PreparedAction {
+  /** The peers that the action starts or stops. The fault leaves their processes alone. */
+  readonly peers?: readonly ManagedPeer[];
+  /** Runs while the fault is active. */
+  run(): Promise<unknown>;
+  /** Runs after the fault has ended. */
+  finish?(): Promise<unknown>;
+}
+
+/** Returns `undefined` if the action is impossible in the current cluster. */
+export type OperatorAction = (
+  context: StepContext,
+) => PreparedAction | undefined | Promise<PreparedAction | undefined>;
+
+/**
+ * Runs a command, and returns its output. In a healthy cluster, the first attempt must succeed. Otherwise
+ * the operator repeats the command, which must succeed once the fault has ended.
+ * @param doneCode the error which shows that an earlier attempt has taken effect
+ */
+export async function operate(
+  { deployment }: RunContext,
+  peer: ManagedPeer,
+  args: readonly string[],
+  doneCode?: string,
+): Promise<string> {
+  let result = await peer.runCommand(args);
+  const describe = (): string =>
+    `${peer.name} ${args.join(' ')}: ${JSON.stringify(result.stderr + result.stdout)}`;
+  if (result.code === 0) return result.stdout;
+  if (deployment.recorder.isHealthy) {
+    deployment.recorder.fail(`command failed in a healthy cluster: ${describe()}`);
+    throw new SeedFailure();
+  }
+  const wasDoneBefore = doneCode !== undefined && result.stderr.includes(doneCode);
+  await waitForNoViolation(deployment, async () => {
+    result = await peer.runCommand(args);
+    const isDone = doneCode !== undefined && !wasDoneBefore && result.stderr.includes(doneCode);
+    return result.code === 0 || isDone ? [] : [`command keeps failing: ${describe()}`];
+  });
+  return result.stdout;
+}

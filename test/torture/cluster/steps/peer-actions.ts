@@ -1,0 +1,156 @@
+/** The operator actions that add, restart and remove peers. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { BucketDetails, Leadership } from '../../../../src/index.js';
+import { checkpoint } from '../checkpoint.js';
+import { MAX_PEERS, RACKS } from '../plan.js';
+import type { Deployment } from '../testbed/deployment.js';
+import type { ManagedPeer } from '../testbed/managed-peer.js';
+import { operate, type OperatorAction, type PreparedAction, type StepContext } from './operator.js';
+
+const MAX_JOINING_PEERS = 3;
+/** How long the application works before a restart, and with an edited config. */
+const MAX_DELAY_MS = 1500;
+const CONFIG_EDITS = [
+  { shards: 4 },
+  { on: ['rack=a'] },
+  { on: ['rack=none'] },
+  { policy: 'siblings' as const },
+];
+
+export const join: OperatorAction = (context) => {
+  const { deployment, choose } = context;
+  const room = Math.min(MAX_JOINING_PEERS, MAX_PEERS - deployment.peers.length, deployment.freeHosts);
+  if (room === 0) return undefined;
+  const temporaryPeers = deployment.peers.filter((peer) => peer.isTemporary);
+  const planned = Array.from({ length: choose.integer(1, room) }, () => ({
+    rack: choose.one(RACKS),
+    isTemporary: choose.chance(0.15),
+    isEmbedded: false,
+  }));
+  const peers = deployment.addPeers(planned);
+  return {
+    peers,
+    async run() {
+      // No peer dials a temporary peer. Without discovery, the operator must give it the new addresses.
+      for (const temporary of deployment.plan.hasDiscovery ? [] : temporaryPeers) {
+        for (const { url } of peers.filter((peer) => !peer.isTemporary))
+          await operate(context, temporary, ['addPeer', url]);
+      }
+      await Promise.all(peers.map((peer) => peer.start()));
+    },
+  };
+};
+
+/** Stops a peer, calls `whileStopped`, and starts the peer again. */
+function prepareRestart(
+  { deployment, choose }: StepContext,
+  whileStopped?: (peer: ManagedPeer) => unknown,
+): PreparedAction | undefined {
+  const peer = choose.oneIfAny(deployment.peers.filter(({ isProcess }) => isProcess));
+  if (!peer) return undefined;
+  return {
+    peers: [peer],
+    async run() {
+      await sleep(choose.integer(0, MAX_DELAY_MS));
+      deployment.recorder.isHealthy = false;
+      await peer.stop('SIGTERM');
+      await whileStopped?.(peer);
+      await peer.start();
+    },
+  };
+}
+
+export const restart: OperatorAction = (context) => prepareRestart(context);
+
+export const relabel: OperatorAction = (context) =>
+  prepareRestart(context, (peer) => {
+    const rack = context.choose.one(RACKS.filter((other) => other !== peer.config.labels?.['rack']));
+    context.deployment.recorder.log(`# ${peer.name} moves to rack ${rack}`);
+    peer.configure({ labels: { rack } });
+  });
+
+/** Tries a careless edit of a bucket at one peer, and undoes it. The peer may refuse to start with the edit. */
+export const editConfig: OperatorAction = (context) =>
+  prepareRestart(context, async (peer) => {
+    const { deployment, choose } = context;
+    const original = peer.config;
+    const { name, policy } = choose.one(deployment.buckets);
+    const edited = { policy, ...original.buckets?.[name], ...choose.one(CONFIG_EDITS) };
+    deployment.recorder.log(`# ${peer.name} declares ${name} as ${JSON.stringify(edited)}`);
+    peer.configure({ buckets: { ...original.buckets, [name]: edited } });
+    try {
+      await peer.start();
+      await sleep(MAX_DELAY_MS);
+    } catch (error) {
+      deployment.recorder.log(`# ${String(error)}`);
+    }
+    await peer.stop('SIGTERM');
+    peer.configure(original);
+  });
+
+/** Whether every bucket keeps a copy without this peer, and, if the peer dies, a majority of its voters. */
+async function isDispensable(peer: ManagedPeer, isDead: boolean, deployment: Deployment): Promise<boolean> {
+  const others = deployment.permanentPeers.filter((other) => other !== peer).map(({ name }) => name);
+  for (const bucket of Object.keys(await peer.admin.send<object>('GET', '/buckets'))) {
+    const { placement, policy, shards, on } = await peer.admin.send<BucketDetails>(
+      'GET',
+      `/buckets/${bucket}`,
+    );
+    const canMove = !isDead && shards !== null && on.length === 0;
+    const hasOtherCopy = placement.every(({ holders }) =>
+      holders.some(({ name }) => others.includes(name ?? '')),
+    );
+    if (!hasOtherCopy && !canMove) return false;
+    if (policy !== 'leader' || !isDead) continue;
+    const { voters } = await peer.admin.send<Leadership>('GET', '/voters', { bucket });
+    const remaining = voters.filter(({ name }) => others.includes(name));
+    if (remaining.length <= voters.length / 2) return false;
+  }
+  return others.length > 0;
+}
+
+async function chooseDispensable(
+  { deployment, choose }: StepContext,
+  isDead: boolean,
+): Promise<ManagedPeer | undefined> {
+  const candidates: ManagedPeer[] = [];
+  for (const peer of deployment.permanentPeers) {
+    if (peer.isProcess && (await isDispensable(peer, isDead, deployment))) candidates.push(peer);
+  }
+  return choose.oneIfAny(candidates);
+}
+
+export const decommission: OperatorAction = async (context) => {
+  const { deployment } = context;
+  const peer = await chooseDispensable(context, false);
+  if (!peer) return undefined;
+  return {
+    peers: [peer],
+    async run() {
+      deployment.recorder.isHealthy = false;
+      await operate(context, peer, ['decommission']);
+      await deployment.removePeer(peer);
+    },
+  };
+};
+
+/** Destroys a peer, and removes it with a command at another peer. */
+async function prepareLoss(
+  context: StepContext,
+  command: readonly string[],
+): Promise<PreparedAction | undefined> {
+  const { deployment, application, choose } = context;
+  const peer = await chooseDispensable(context, true);
+  if (!peer) return undefined;
+  // A limit: a write is lost with its only copy. After a checkpoint, no write has only one.
+  await checkpoint(context);
+  deployment.recorder.isHealthy = false;
+  await deployment.removePeer(peer);
+  application.resume(choose);
+  const survivor = choose.one(deployment.permanentPeers);
+  return { run: () => operate(context, survivor, [...command, peer.name], 'NOT_FOUND') };
+}
+
+export const decommissionDead: OperatorAction = (context) => prepareLoss(context, ['decommission']);
+
+export const evict: OperatorAction = (context) => prepareLoss(context, ['removePeer', '--evict']);

@@ -1,0 +1,86 @@
+import { connect } from '../../../../src/client/connect.js';
+import type { Database } from '../../../../src/index.js';
+import type { Choices } from '../choices.js';
+import type { ClusterPlan, InterfaceName } from '../plan.js';
+import { type DataCalls, HttpDataClient } from './http-data-client.js';
+import type { ManagedPeer } from './managed-peer.js';
+
+export interface PooledClient<Calls = DataCalls> {
+  readonly name: string;
+  readonly kind: InterfaceName;
+  readonly db: Calls;
+  /** Absent for a cluster client. */
+  readonly peer?: ManagedPeer;
+}
+
+/** The clients of the application. A client stays open through all faults, for as long as its peer exists. */
+export class ClientPool {
+  /** The clients that implement all of `Database`. */
+  library: PooledClient<Database>[] = [];
+  #http: PooledClient[] = [];
+  #token: string | undefined;
+  readonly #plan: ClusterPlan;
+
+  constructor(plan: ClusterPlan) {
+    this.#plan = plan;
+  }
+
+  get all(): PooledClient[] {
+    return [...this.library, ...this.#http];
+  }
+
+  /** Connects the missing clients. Call it again after a failure. */
+  async connectMissing(peers: readonly ManagedPeer[], choose: Choices): Promise<void> {
+    const { interfaces, isSecure } = this.#plan;
+    const permanentPeers = peers.filter((peer) => !peer.isTemporary);
+    if (isSecure) this.#token ??= await createToken(choose.one(permanentPeers));
+    // Streams, locks and transactions need a library client.
+    const needsOneUrl = interfaces.includes('one-url') || interfaces.every((kind) => kind === 'http');
+    for (const peer of peers) {
+      if (this.all.some((client) => client.peer === peer)) continue;
+      const describe = (kind: InterfaceName) => ({ name: `${kind}@${peer.name}`, kind, peer });
+      if (needsOneUrl) this.library.push({ ...describe('one-url'), db: await this.connectTo(peer) });
+      if (peer.embedded) this.library.push({ ...describe('embedded'), db: peer.embedded });
+      if (interfaces.includes('http'))
+        this.#http.push({ ...describe('http'), db: new HttpDataClient(peer.url, this.#token) });
+    }
+    const kind = 'cluster-client';
+    if (!interfaces.includes(kind) || this.library.some((client) => client.kind === kind)) return;
+    const endpoints = permanentPeers.map((peer) => peer.url);
+    const balance = choose.chance(0.5) ? 'round-robin' : undefined;
+    this.library.push({ name: kind, kind, db: await connect({ endpoints, balance, token: this.#token }) });
+  }
+
+  /** Returns a new client, which the caller must close. */
+  connectTo(peer: ManagedPeer): Promise<Database> {
+    return connect(peer.url, { token: this.#token });
+  }
+
+  async disconnectFrom(peer: ManagedPeer): Promise<void> {
+    await this.#close((client) => client.peer === peer);
+  }
+
+  async disconnectAll(): Promise<void> {
+    this.#token = undefined;
+    await this.#close(() => true);
+  }
+
+  async #close(isSelected: (client: PooledClient) => boolean): Promise<void> {
+    const remote = this.library.filter((client) => isSelected(client) && client.kind !== 'embedded');
+    this.library = this.library.filter((client) => !isSelected(client));
+    this.#http = this.#http.filter((client) => !isSelected(client));
+    await Promise.all(remote.map(({ db }) => db.close()));
+  }
+}
+
+async function createToken(peer: ManagedPeer): Promise<string> {
+  const result = await peer.runCommand([
+    'token',
+    'create',
+    'application',
+    '--grant',
+    'read,write,admin *:*',
+    '--json',
+  ]);
+  return (JSON.parse(result.stdout) as { token: string }).token;
+}

@@ -1,0 +1,122 @@
+import { randomBytes } from 'node:crypto';
+import { mkdtempSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { ConfigInput } from '../../../../src/index.js';
+import { BucketModel } from '../model.js';
+import type { ClusterPlan, PlannedBucket, PlannedPeer } from '../plan.js';
+import { type CallOutcome, HistoryRecorder } from '../recorder.js';
+import { ClientPool, type PooledClient } from './client-pool.js';
+import { ManagedPeer } from './managed-peer.js';
+import { APPLICATION_HOST, MAX_HOSTS, RoutedNetwork } from './routed-network.js';
+
+/** One lifetime of a bucket. A bucket that is created again gets a new object. */
+export interface LiveBucket extends PlannedBucket {
+  readonly model: BucketModel;
+  /** True from the moment at which an operator begins to delete the bucket. */
+  isDeleted: boolean;
+}
+
+interface CallTarget {
+  readonly feature: string;
+  readonly client: PooledClient;
+  readonly bucket: LiveBucket;
+  /** The errors with which the call may lose against a concurrent call on the same key. */
+  readonly conflictCodes?: readonly string[];
+}
+
+/** The peers, buckets and clients of one seed. */
+export class Deployment {
+  readonly plan: ClusterPlan;
+  readonly folder = mkdtempSync(join(tmpdir(), 'rumeur-cluster-test-'));
+  readonly network = new RoutedNetwork();
+  readonly recorder = new HistoryRecorder();
+  readonly clients: ClientPool;
+  peers: ManagedPeer[] = [];
+  buckets: LiveBucket[] = [];
+  readonly #secretFile = join(this.folder, 'secret');
+  #nextHost = APPLICATION_HOST + 1;
+
+  constructor(plan: ClusterPlan) {
+    this.plan = plan;
+    this.clients = new ClientPool(plan);
+    writeFileSync(this.#secretFile, randomBytes(32).toString('base64'), { mode: 0o600 });
+  }
+
+  get permanentPeers(): ManagedPeer[] {
+    return this.peers.filter((peer) => !peer.isTemporary);
+  }
+
+  get freeHosts(): number {
+    return MAX_HOSTS - this.#nextHost;
+  }
+
+  /** Configures new peers, which know all permanent peers. The caller starts them. */
+  addPeers(planned: readonly PlannedPeer[]): ManagedPeer[] {
+    const added = planned.map((peer) => {
+      const host = peer.isEmbedded ? APPLICATION_HOST : this.#nextHost++;
+      return new ManagedPeer(this, host, this.#buildConfig(peer));
+    });
+    this.peers.push(...added);
+    for (const peer of added) peer.configure({ peers: this.permanentPeers.map(({ url }) => url) });
+    return added;
+  }
+
+  #buildConfig({ rack, isTemporary }: PlannedPeer): Partial<ConfigInput> {
+    const { isSecure, hasDiscovery, voters } = this.plan;
+    const buckets: Record<string, NonNullable<ConfigInput['buckets']>[string]> = {};
+    for (const { name, policy, layout } of this.plan.buckets) {
+      if (layout !== 'config') continue;
+      buckets[name] = policy === 'leader' ? { policy, voters, forward: true } : { policy };
+    }
+    return {
+      ...(isSecure && { cluster: { secretFile: this.#secretFile } }),
+      buckets,
+      labels: { rack },
+      temporary: isTemporary,
+      handoverTimeoutMs: 2000,
+      // With these intervals, tombstones are collected and buckets move within one step.
+      gossip: {
+        discovery: hasDiscovery,
+        durableWatermarkIntervalMs: 300,
+        dialBackoffMs: [100, 500],
+        antiEntropyMs: [500, 2000],
+      },
+      // All peers share one machine, whose load must not cause elections.
+      leader: { heartbeatMs: 200, electionTimeoutMs: 1000 },
+    };
+  }
+
+  async removePeer(peer: ManagedPeer): Promise<void> {
+    this.peers = this.peers.filter((other) => other !== peer);
+    await peer.stop('SIGKILL');
+    await this.clients.disconnectFrom(peer);
+  }
+
+  addBucket(planned: PlannedBucket): void {
+    this.buckets.push({ ...planned, model: new BucketModel(), isDeleted: false });
+  }
+
+  listBuckets(policies: readonly PlannedBucket['policy'][]): LiveBucket[] {
+    return this.buckets.filter(({ policy }) => policies.includes(policy));
+  }
+
+  /** Makes and records one call of a workload. */
+  call<T>(
+    { feature, client, bucket, conflictCodes = [] }: CallTarget,
+    text: string,
+    send: () => Promise<T>,
+  ): Promise<CallOutcome<T>> {
+    const features = [feature, client.kind, bucket.policy, bucket.layout];
+    if (this.plan.isSecure) features.push('secure');
+    if (client.peer?.isTemporary) features.push('temporary');
+    const mayFailWith = (code: string): boolean => bucket.isDeleted || conflictCodes.includes(code);
+    return this.recorder.call({ text: `${client.name} ${bucket.name} ${text}`, features, mayFailWith }, send);
+  }
+
+  async close(): Promise<void> {
+    await this.clients.disconnectAll();
+    await Promise.all(this.peers.map((peer) => peer.stop('SIGKILL')));
+    await this.network.close();
+  }
+}

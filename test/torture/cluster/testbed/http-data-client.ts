@@ -1,0 +1,127 @@
+import { Agent, type IncomingMessage, request } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { type ErrorCode, RumeurError } from '../../../../src/index.js';
+
+const TIMEOUT_MS = 20_000;
+const agent = new Agent({ keepAlive: true, timeout: TIMEOUT_MS });
+
+interface Options {
+  readonly bucket: string;
+}
+type Change = { key: string; value: string } | { key: string; deleted: true };
+
+/** The part of `Database` that the workloads also use over HTTP. */
+export interface DataCalls {
+  get(key: string, options: Options & { consistency?: 'linearizable' }): Promise<unknown>;
+  set(key: string, value: string, options: Options & { ttlMs?: number; tags?: string[] }): Promise<unknown>;
+  delete(key: string, options: Options): Promise<unknown>;
+  touch(key: string, options: Options & { ttlMs: number }): Promise<unknown>;
+  batch(changes: Change[], options: Options): Promise<unknown>;
+  clear(range: Options & { prefix: string }): Promise<unknown>;
+  invalidate(filter: Options & { tag: string }): Promise<unknown>;
+  incr(key: string, by: number, options: Options): Promise<unknown>;
+  sadd(key: string, member: string, options: Options): Promise<unknown>;
+  srem(key: string, member: string, options: Options): Promise<unknown>;
+}
+
+function formatQuery(options: object): string {
+  const query = new URLSearchParams();
+  for (const [name, value] of Object.entries(options)) {
+    if (name === 'ttlMs') query.set('ttl', String(Number(value) / 1000));
+    else if (value !== undefined) query.set(name, String(value));
+  }
+  return query.toString();
+}
+
+const keyPath = (key: string): string => `/key/${encodeURIComponent(key)}`;
+
+function ignoreAbsence(error: unknown): undefined {
+  if (error instanceof RumeurError && error.code === 'NOT_FOUND') return undefined;
+  throw error;
+}
+
+export class HttpDataClient implements DataCalls {
+  readonly #url: string;
+  readonly #token: string | undefined;
+
+  constructor(url: string, token: string | undefined) {
+    this.#url = url;
+    this.#token = token;
+  }
+
+  /** @throws the error of the response, or `OUTCOME_UNKNOWN` without a response */
+  async send<T>(method: string, path: string, options: object = {}, body?: unknown): Promise<T> {
+    const headers = this.#token ? { authorization: `Bearer ${this.#token}` } : {};
+    const url = `${this.#url}${path}?${formatQuery(options)}`;
+    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    let response: IncomingMessage;
+    let content: string;
+    try {
+      response = await new Promise((resolve, reject) => {
+        request(url, { method, headers, agent, signal }, resolve)
+          .on('error', reject)
+          .end(JSON.stringify(body));
+      });
+      content = await text(response);
+    } catch (error) {
+      throw new RumeurError('OUTCOME_UNKNOWN', String(error));
+    }
+    const isJson = response.headers['content-type']?.includes('json');
+    const reply = (isJson ? JSON.parse(content) : {}) as { code?: ErrorCode; error?: string };
+    if (reply.code) throw new RumeurError(reply.code, reply.error ?? content);
+    if (Number(response.statusCode) >= 400) throw new Error(`${path}: ${JSON.stringify(content)}`);
+    return reply as T;
+  }
+
+  /** Returns the JSON text of each value of a bucket. */
+  async readBucket(bucket: string): Promise<Map<string, string>> {
+    const contents = new Map<string, string>();
+    let page: { entries: { key: string; value: unknown }[]; more?: boolean; after?: string } | undefined;
+    do {
+      page = await this.send('GET', '/entries', { bucket, after: page?.after });
+      for (const { key, value } of page?.entries ?? []) contents.set(key, JSON.stringify(value));
+    } while (page?.more);
+    return contents;
+  }
+
+  async get(key: string, options: Options): Promise<unknown> {
+    const reply = await this.send<{ value: unknown }>('GET', keyPath(key), options).catch(ignoreAbsence);
+    return reply?.value;
+  }
+
+  set(key: string, value: string, options: Options): Promise<unknown> {
+    return this.send('PUT', keyPath(key), options, value);
+  }
+
+  delete(key: string, options: Options): Promise<unknown> {
+    return this.send('DELETE', keyPath(key), options).catch(ignoreAbsence);
+  }
+
+  touch(key: string, options: Options): Promise<unknown> {
+    return this.send('POST', `${keyPath(key)}/touch`, options).catch(ignoreAbsence);
+  }
+
+  batch(changes: Change[], options: Options): Promise<unknown> {
+    return this.send('POST', '/batch', options, changes);
+  }
+
+  clear(range: Options): Promise<unknown> {
+    return this.send('DELETE', '/keys', range);
+  }
+
+  invalidate(filter: Options): Promise<unknown> {
+    return this.send('POST', '/invalidate', filter);
+  }
+
+  incr(key: string, by: number, options: Options): Promise<unknown> {
+    return this.send('POST', `${keyPath(key)}/incr`, options, by);
+  }
+
+  sadd(key: string, member: string, options: Options): Promise<unknown> {
+    return this.send('POST', `${keyPath(key)}/members`, options, [member]);
+  }
+
+  srem(key: string, member: string, options: Options): Promise<unknown> {
+    return this.send('POST', `${keyPath(key)}/members/remove`, options, [member]);
+  }
+}

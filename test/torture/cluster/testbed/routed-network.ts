@@ -1,0 +1,51 @@
+import { findFreePorts } from '../../../tools/ports.js';
+import { Proxy } from '../../../tools/proxy.js';
+import { PEER_HOST, PROXY_HOST, type ProxyRoutes, setRoutes } from './routes.js';
+
+/** The host of the test process, which runs the clients and the embedded peer. */
+export const APPLICATION_HOST = 0;
+/** Each peer gets a host that no earlier peer has used. */
+export const MAX_HOSTS = 10;
+
+interface Route {
+  readonly from: number;
+  readonly to: number;
+  readonly proxy: Proxy;
+}
+
+/** Numbered hosts, with a proxy from each host to each other host. */
+export class RoutedNetwork {
+  readonly #routes: Route[] = [];
+  #ports: number[] = [];
+
+  async open(): Promise<void> {
+    this.#ports = await findFreePorts(MAX_HOSTS, 0, PEER_HOST);
+    for (const from of this.#ports.keys()) {
+      for (const [to, port] of this.#ports.entries()) {
+        if (from === to) continue;
+        const proxy = await Proxy.to(port, { host: PEER_HOST, localAddress: PROXY_HOST, noDelay: true });
+        this.#routes.push({ from, to, proxy });
+      }
+    }
+    setRoutes(this.getRoutes(APPLICATION_HOST));
+  }
+
+  getPort(host: number): number {
+    return this.#ports[host] as number;
+  }
+
+  getRoutes(host: number): ProxyRoutes {
+    const outgoing = this.#routes.filter(({ from }) => from === host);
+    return Object.fromEntries(outgoing.map(({ to, proxy }) => [this.getPort(to), proxy.port]));
+  }
+
+  /** Returns the proxies between these hosts and all others. */
+  listCrossings(side: readonly number[]): Proxy[] {
+    const crossing = this.#routes.filter(({ from, to }) => side.includes(from) !== side.includes(to));
+    return crossing.map(({ proxy }) => proxy);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#routes.map(({ proxy }) => proxy.close()));
+  }
+}

@@ -1,0 +1,77 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Choices } from '../choices.js';
+import type { WorkloadName } from '../plan.js';
+import type { Deployment } from '../testbed/deployment.js';
+import { createBankWorkloads } from './bank.js';
+import { ConnectorWorkload } from './connector.js';
+import { createKeyWorkloads } from './keys.js';
+import { createLockWorkloads } from './locks.js';
+import { createReaderWorkloads } from './readers.js';
+import type { ClusterWorkload } from './workload.js';
+
+/** A caller pauses for up to this long for each peer and each caller, so that any plan fits into two cores. */
+const THINK_MS = 3;
+const MIN_CALLERS = 8;
+
+const FACTORIES: Record<WorkloadName, (deployment: Deployment) => ClusterWorkload[]> = {
+  values: (deployment) => createKeyWorkloads(deployment, 'values'),
+  ttls: (deployment) => createKeyWorkloads(deployment, 'ttls'),
+  tags: (deployment) => createKeyWorkloads(deployment, 'tags'),
+  ephemeral: (deployment) => createKeyWorkloads(deployment, 'ephemeral'),
+  counters: (deployment) => createKeyWorkloads(deployment, 'counters'),
+  sessions: (deployment) => createKeyWorkloads(deployment, 'sessions'),
+  locks: createLockWorkloads,
+  transactions: createBankWorkloads,
+  watch: (deployment) => createReaderWorkloads(deployment, 'watch'),
+  feed: (deployment) => createReaderWorkloads(deployment, 'feed'),
+  consumer: (deployment) => createReaderWorkloads(deployment, 'consumer'),
+  connector: (deployment) => [new ConnectorWorkload(deployment)],
+};
+
+/** Runs the workloads of a plan side by side. */
+export class TestApplication {
+  readonly workloads: readonly ClusterWorkload[];
+  readonly connector: ConnectorWorkload | undefined;
+  /** When the last call ended, in milliseconds since 1970. */
+  lastCallAt = 0;
+  readonly #deployment: Deployment;
+  #loops: Promise<void>[] = [];
+  #isWorking = false;
+
+  constructor(deployment: Deployment) {
+    this.#deployment = deployment;
+    this.workloads = deployment.plan.workloads.flatMap((name) => FACTORIES[name](deployment));
+    this.connector = this.workloads.find((workload) => workload instanceof ConnectorWorkload);
+  }
+
+  resume(choose: Choices): void {
+    if (this.#isWorking) return;
+    this.#isWorking = true;
+    this.#loops = this.workloads.map((workload) => this.#repeat(workload, new Choices(choose.nextSeed())));
+  }
+
+  async #repeat(workload: ClusterWorkload, choose: Choices): Promise<void> {
+    try {
+      while (this.#isWorking && workload.work) {
+        await workload.work(choose);
+        this.lastCallAt = Date.now();
+        const maxPauseMs =
+          THINK_MS * this.#deployment.peers.length * Math.max(MIN_CALLERS, this.workloads.length);
+        await sleep(choose.integer(0, maxPauseMs));
+      }
+    } catch (error) {
+      this.#deployment.recorder.fail(`workload ended: ${String(error)}`);
+    }
+  }
+
+  /** Resolves when no call is in flight. The readers and the connector continue. */
+  async pause(): Promise<void> {
+    this.#isWorking = false;
+    await Promise.all(this.#loops);
+  }
+
+  async stop(): Promise<void> {
+    await this.pause();
+    for (const workload of this.workloads) await workload.stop?.();
+  }
+}

@@ -1,0 +1,320 @@
+/** The workloads that write single keys. Each has its own keys, and writes a new value each time. */
+import type { Database } from '../../../../src/index.js';
+import type { Choices } from '../choices.js';
+import { type KeyState, toKeyState } from '../model.js';
+import type { PlannedBucket, WorkloadName } from '../plan.js';
+import type { CallOutcome } from '../recorder.js';
+import type { PooledClient } from '../testbed/client-pool.js';
+import type { Deployment, LiveBucket } from '../testbed/deployment.js';
+import type { ClusterWorkload } from './workload.js';
+
+/** Few enough that a key is often written on both sides of a partition. */
+const KEYS_AT_A_TIME = 3;
+const NEW_KEY_INTERVAL_MS = 400;
+const CALLERS = 3;
+const WRITE_GAP_MS = 5;
+const SET_MEMBER = 'member';
+let lastValue = 0;
+
+/** Most keys are in use only briefly, so that no later write hides a wrong value. The others span all steps. */
+function chooseKeyNumber(choose: Choices): number {
+  const first = choose.chance(0.75) ? Math.floor(performance.now() / NEW_KEY_INTERVAL_MS) : 0;
+  return first + choose.integer(1, KEYS_AT_A_TIME);
+}
+
+/** One round of a workload: a key, a new value, and the clients that it may use. */
+class Round {
+  readonly deployment: Deployment;
+  readonly choose: Choices;
+  readonly bucket: LiveBucket;
+  readonly options: { readonly bucket: string };
+  readonly value = `v${++lastValue}`;
+  readonly #feature: WorkloadName;
+  key: string;
+  client: PooledClient;
+
+  constructor(deployment: Deployment, choose: Choices, feature: WorkloadName, bucket: LiveBucket) {
+    this.deployment = deployment;
+    this.choose = choose;
+    this.bucket = bucket;
+    this.options = { bucket: bucket.name };
+    this.#feature = feature;
+    this.key = `${feature}/{${chooseKeyNumber(choose)}}a`;
+    this.client = choose.one(deployment.clients.all);
+  }
+
+  get model() {
+    return this.bucket.model.register(this.key);
+  }
+
+  useLibraryClient(): Database {
+    const client = this.choose.one(this.deployment.clients.library);
+    this.client = client;
+    return client.db;
+  }
+
+  useNewKey(): void {
+    this.key = `${this.#feature}/${this.value}`;
+  }
+
+  call<T>(operation: string, send: () => Promise<T>): Promise<CallOutcome<T>> {
+    const target = { feature: this.#feature, client: this.client, bucket: this.bucket };
+    return this.deployment.call(target, `${this.key} ${operation}`, send);
+  }
+
+  /** Makes a call that leaves `value` at each of the keys. Returns whether it was acknowledged. */
+  async write(
+    operation: string,
+    value: unknown,
+    send: () => Promise<unknown>,
+    keys = [this.key],
+  ): Promise<boolean> {
+    const state = toKeyState(value);
+    const { status } = await this.call(`${operation} ${state ?? ''}`, send);
+    for (const key of keys) {
+      const model = this.bucket.model.register(key);
+      model.write(state, status);
+      // A limit: tombstones do not wait for a temporary peer, so its write may outlive a later delete.
+      if (status === 'acknowledged' && this.client.peer?.isTemporary) model.write(state, 'unknown');
+    }
+    return status === 'acknowledged';
+  }
+
+  async removeObserved(operation: string, send: () => Promise<unknown>): Promise<void> {
+    const { status } = await this.call(operation, send);
+    // A bulk delete that fails may be partly done.
+    this.model.removeObserved(status === 'rejected' ? 'unknown' : status);
+  }
+
+  async read(
+    operation: string,
+    send: () => Promise<unknown>,
+    isAllowed: (state: KeyState) => boolean,
+  ): Promise<void> {
+    const outcome = await this.call(operation, send);
+    if (outcome.status !== 'acknowledged' || this.bucket.isDeleted) return;
+    const state = toKeyState(outcome.value);
+    if (isAllowed(state)) return;
+    const call = `${this.client.name} ${this.bucket.name} ${this.key} ${operation}`;
+    this.deployment.recorder.fail(
+      `wrong read: ${call} returned ${String(state)} instead of ${this.model.toString()}`,
+    );
+  }
+}
+
+async function get(round: Round): Promise<void> {
+  const { client, key, options, model } = round;
+  await round.read(
+    'get',
+    () => client.db.get(key, options),
+    (state) => model.allowsStaleRead(state),
+  );
+}
+
+async function getMany(round: Round): Promise<void> {
+  const { key, options, model } = round;
+  const db = round.useLibraryClient();
+  const send = async (): Promise<unknown> => (await db.getMany([key, 'absent'], options))[0];
+  await round.read('getMany', send, (state) => model.allowsStaleRead(state));
+}
+
+async function scan(round: Round): Promise<void> {
+  const { key, options, model } = round;
+  const db = round.useLibraryClient();
+  const send = async (): Promise<unknown> => {
+    const entries = await db.entries({ ...options, prefix: 'values/{' }).toArray();
+    return entries.find((entry) => entry.key === key)?.value;
+  };
+  await round.read('entries', send, (state) => model.allowsStaleRead(state));
+}
+
+async function getLinearizable(round: Round): Promise<void> {
+  const { client, key, options, model } = round;
+  const send = () => client.db.get(key, { ...options, consistency: 'linearizable' });
+  await round.read('linearizable get', send, (state) => model.allows(state));
+}
+
+async function set(round: Round): Promise<void> {
+  const { client, key, value, options } = round;
+  await round.write('set', value, () => client.db.set(key, value, options));
+}
+
+async function setOnce(round: Round): Promise<void> {
+  round.useNewKey();
+  await set(round);
+}
+
+async function setIfAbsent(round: Round): Promise<void> {
+  round.useNewKey();
+  const { key, value, options } = round;
+  const db = round.useLibraryClient();
+  const conditions = { ifVersion: null, idempotencyKey: value, acks: 'majority' } as const;
+  await round.write('set if absent', value, () => db.set(key, value, { ...options, ...conditions }));
+}
+
+async function load(round: Round): Promise<void> {
+  round.useNewKey();
+  const { key, value, options } = round;
+  const db = round.useLibraryClient();
+  await round.call('getOrSet', () => db.getOrSet(key, () => value, options));
+  // A cache may return a loaded value without storing it.
+  round.model.write(toKeyState(value), 'unknown');
+}
+
+async function batch(round: Round): Promise<void> {
+  const { client, key, options, choose } = round;
+  const keys = [key, key.replace(/a$/, 'b')];
+  const value = choose.chance(0.7) ? round.value : undefined;
+  const changes = keys.map((each) => (value ? { key: each, value } : { key: each, deleted: true as const }));
+  await round.write('batch', value, () => client.db.batch(changes, options), keys);
+}
+
+async function remove(round: Round): Promise<void> {
+  const { client, key, options } = round;
+  await round.write('delete', undefined, () => client.db.delete(key, options));
+}
+
+async function removeObserved(round: Round): Promise<void> {
+  const { client, key, options } = round;
+  await round.removeObserved('delete', () => client.db.delete(key, options));
+}
+
+async function clear(round: Round): Promise<void> {
+  const { client, key, options } = round;
+  await round.removeObserved('clear', () => client.db.clear({ ...options, prefix: key }));
+}
+
+async function addMember(round: Round): Promise<void> {
+  const { client, key, options } = round;
+  await round.write('sadd', [SET_MEMBER], () => client.db.sadd(key, SET_MEMBER, options));
+}
+
+async function removeMember(round: Round): Promise<void> {
+  const { client, key, options } = round;
+  await round.removeObserved('srem', () => client.db.srem(key, SET_MEMBER, options));
+}
+
+export const MAX_TTL_MS = 1000;
+const chooseTtl = (choose: Choices): number => choose.one([125, 250, 500, MAX_TTL_MS]);
+
+async function setWithTtl(round: Round): Promise<void> {
+  // A later write of the same key would hide an expiry that a reader has missed.
+  if (round.choose.chance(0.7)) round.useNewKey();
+  const { client, key, value, options } = round;
+  const ttlMs = chooseTtl(round.choose);
+  const send = () => client.db.set(key, value, { ...options, ttlMs });
+  const { status } = await round.call(`set ${value} for ${ttlMs} ms`, send);
+  round.model.writeTransient(toKeyState(value), status);
+}
+
+async function touch(round: Round): Promise<void> {
+  const { client, key, options } = round;
+  const ttlMs = chooseTtl(round.choose);
+  await round.removeObserved(`touch for ${ttlMs} ms`, () => client.db.touch(key, { ...options, ttlMs }));
+}
+
+async function setWithTag(round: Round): Promise<void> {
+  const { client, key, value, options } = round;
+  await round.write('set', value, () => client.db.set(key, value, { ...options, tags: [key] }));
+}
+
+async function invalidate(round: Round): Promise<void> {
+  const { client, key, options } = round;
+  const send = () => client.db.invalidate({ ...options, tag: key });
+  const isAcknowledged = await round.write('invalidate', undefined, send);
+  // A bulk delete that fails may be partly done.
+  if (!isAcknowledged) round.model.write(undefined, 'unknown');
+}
+
+async function setEphemeral(round: Round): Promise<void> {
+  const { key, value, options } = round;
+  const db = round.useLibraryClient();
+  await round.write('set', value, () => db.set(key, value, { ...options, ephemeral: true }));
+}
+
+async function setEphemeralAndClose(round: Round): Promise<void> {
+  const { client, deployment, key, value, options } = round;
+  const { peer } = client;
+  if (!peer) return;
+  const { status } = await round.call(`set ${value} and close`, async () => {
+    const db = await deployment.clients.connectTo(peer);
+    return db.set(key, value, { ...options, ephemeral: true }).finally(() => db.close());
+  });
+  round.model.writeTransient(toKeyState(value), status);
+}
+
+async function increment(round: Round): Promise<void> {
+  const { client, key, options } = round;
+  const amount = round.choose.one([-2, 1, 3]);
+  const { status } = await round.call(`incr ${amount}`, () => client.db.incr(key, amount, options));
+  round.bucket.model.counter(key).add(amount, status);
+}
+
+/** Writes in a session, and continues that session through another client. */
+async function continueSession(round: Round): Promise<void> {
+  round.useNewKey();
+  const { key, value, options } = round;
+  const session = round.useLibraryClient().session();
+  if (!(await round.write('set', value, () => session.set(key, value, options)))) return;
+  const other = round.useLibraryClient();
+  const send = () => other.session(session.sessionToken()).get(key, options);
+  await round.read('get in the session', send, (state) => state === toKeyState(value));
+}
+
+type Operations = Partial<Record<PlannedBucket['policy'], ((round: Round) => Promise<void>)[]>>;
+
+const READS = [get, getMany, scan];
+const VALUES = [...READS, set, set, set, batch, remove, remove, clear, setIfAbsent, load];
+const TTLS = [get, set, setWithTtl, setWithTtl, setWithTtl, touch];
+const TAGS = [get, setWithTag, setWithTag, invalidate];
+
+/** The operations of each workload, by policy. An operation that is listed twice is twice as frequent. */
+const OPERATIONS = {
+  values: {
+    lww: VALUES,
+    leader: [...VALUES, getLinearizable, getLinearizable],
+    fww: [setOnce],
+    siblings: [...READS, set, set, removeObserved],
+    set: [...READS, addMember, addMember, removeMember, removeObserved],
+  },
+  ttls: { lww: TTLS, leader: TTLS },
+  tags: { lww: TAGS, leader: TAGS },
+  ephemeral: { lww: [setEphemeral, setEphemeral, setEphemeral, remove, remove, setEphemeralAndClose] },
+  counters: { counter: [increment], leader: [increment] },
+  sessions: {
+    lww: [continueSession],
+    fww: [continueSession],
+    siblings: [continueSession],
+    leader: [continueSession],
+  },
+} satisfies Record<string, Operations>;
+
+export function createKeyWorkloads(
+  deployment: Deployment,
+  feature: keyof typeof OPERATIONS,
+): ClusterWorkload[] {
+  const operations: Operations = OPERATIONS[feature];
+  const busyKeys = new Set<string>();
+  const work = async (choose: Choices): Promise<void> => {
+    const bucket = choose.oneIfAny(deployment.buckets.filter(({ policy }) => policy in operations));
+    if (!bucket) return;
+    const round = new Round(deployment, choose, feature, bucket);
+    const busyKey = `${bucket.name} ${round.key}`;
+    if (busyKeys.has(busyKey)) return;
+    busyKeys.add(busyKey);
+    await choose.one(operations[bucket.policy] ?? [])(round);
+    // Timestamps count milliseconds, so the next write of the key must wait to be the later one.
+    setTimeout(() => busyKeys.delete(busyKey), WRITE_GAP_MS);
+  };
+  // With several callers, the work continues while one of them waits for an unreachable peer.
+  return Array.from({ length: CALLERS }, () => ({ work }));
+}
+
+/** A limit: an ephemeral key ends when a fault separates its writer from its host. */
+export function allowLossOfEphemeralKeys(deployment: Deployment): void {
+  for (const { model } of deployment.buckets) {
+    for (const [key, register] of model.registers) {
+      if (key.startsWith('ephemeral/')) register.write(undefined, 'unknown');
+    }
+  }
+}

@@ -1,0 +1,43 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Lock } from '../../../../src/index.js';
+import type { Choices } from '../choices.js';
+import type { Deployment } from '../testbed/deployment.js';
+import type { ClusterWorkload } from './workload.js';
+
+const TTL_MS = 3000;
+const MAX_WAIT_MS = 1000;
+const MAX_HOLD_MS = 80;
+
+/** Two callers compete for one lock in each leader bucket. The lock excludes, and its fencing token rises. */
+export function createLockWorkloads(deployment: Deployment): ClusterWorkload[] {
+  const { recorder } = deployment;
+  // Both tables use the name of the bucket, because a fenced resource outlives the bucket.
+  const holders = new Map<string, Lock>();
+  const lastTokens = new Map<string, number>();
+
+  async function hold(bucket: string, lock: Lock, holdMs: number): Promise<number> {
+    const token = lock.fencingToken;
+    const lastToken = lastTokens.get(bucket) ?? 0;
+    if (holders.get(bucket)?.signal.aborted === false) recorder.fail(`two lock holders: ${bucket}`);
+    if (token <= lastToken)
+      recorder.fail(`fencing token did not rise: ${bucket} gave ${token} after ${lastToken}`);
+    lastTokens.set(bucket, token);
+    holders.set(bucket, lock);
+    await sleep(holdMs);
+    if (holders.get(bucket) === lock) holders.delete(bucket);
+    return token;
+  }
+
+  async function work(choose: Choices): Promise<void> {
+    const bucket = choose.oneIfAny(deployment.listBuckets(['leader']));
+    if (!bucket) return;
+    const client = choose.one(deployment.clients.library);
+    const options = { bucket: bucket.name, ttlMs: TTL_MS, timeoutMs: MAX_WAIT_MS, ifAvailable: true };
+    const holdMs = choose.integer(0, MAX_HOLD_MS);
+    await deployment.call({ feature: 'locks', client, bucket }, 'lock', () =>
+      client.db.locks.request('job', options, (lock) => lock && hold(bucket.name, lock, holdMs)),
+    );
+  }
+
+  return [{ work }, { work }];
+}

@@ -1,0 +1,133 @@
+/** Watches, feeds and durable consumers. Each keeps a copy of a bucket, which must end equal to the database. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Database, type FeedItem, RumeurError } from '../../../../src/index.js';
+import { Choices } from '../choices.js';
+import { findDifferences } from '../model.js';
+import { describeError } from '../recorder.js';
+import type { Deployment, LiveBucket } from '../testbed/deployment.js';
+import type { ClusterContents, ClusterWorkload } from './workload.js';
+
+const REOPEN_DELAY_MS = 200;
+
+type ReaderKind = 'watch' | 'feed' | 'consumer';
+
+class BucketReader {
+  readonly #deployment: Deployment;
+  readonly #bucket: LiveBucket;
+  readonly #kind: ReaderKind;
+  readonly #stopper = new AbortController();
+  readonly #finished: Promise<void>;
+  #copy = new Map<string, string>();
+  #cursor = 'start';
+  #name = '';
+  /** A watch reports only changes. Its copy is complete from the first checkpoint after it has reported one. */
+  #isComplete = false;
+  #hasItems = false;
+
+  constructor(deployment: Deployment, bucket: LiveBucket, kind: ReaderKind, choose: Choices) {
+    this.#deployment = deployment;
+    this.#bucket = bucket;
+    this.#kind = kind;
+    this.#finished = this.#follow(choose);
+  }
+
+  async #follow(choose: Choices): Promise<void> {
+    while (!this.#stopper.signal.aborted) {
+      const client = choose.one(this.#deployment.clients.library);
+      this.#name = `${this.#kind} ${client.name} ${this.#bucket.name}`;
+      try {
+        for await (const item of await this.#open(client.db)) this.#apply(item);
+        this.#onEnd('no error');
+      } catch (error) {
+        this.#onEnd(error);
+      }
+      await sleep(REOPEN_DELAY_MS);
+    }
+  }
+
+  async #open(db: Database): Promise<AsyncIterable<FeedItem>> {
+    const options = { bucket: this.#bucket.name, signal: this.#stopper.signal };
+    this.#deployment.recorder.log(`${this.#name} opens at ${this.#cursor}`);
+    if (this.#cursor === 'start') this.#copy.clear();
+    if (this.#kind === 'watch') return db.watch(options);
+    this.#isComplete = true;
+    if (this.#kind === 'feed') return db.changes({ ...options, since: this.#cursor });
+    const { cursor } = await db.retainChanges('reader', { ...options, since: this.#cursor });
+    return db.changes({ ...options, since: cursor });
+  }
+
+  #apply(item: FeedItem): void {
+    this.#hasItems = true;
+    if (this.#kind !== 'watch') this.#cursor = item.cursor ?? this.#cursor;
+    if (item.key === undefined) return;
+    // Each set of the workloads has at most one member.
+    const value = item.added ? [item.member] : item.value;
+    if (value === undefined) this.#copy.delete(item.key);
+    else this.#copy.set(item.key, JSON.stringify(value));
+    this.#deployment.recorder.log(`${this.#name} ${item.key} is ${JSON.stringify(value)}`);
+    this.#deployment.recorder.use([this.#kind]);
+  }
+
+  #onEnd(error: unknown): void {
+    const { recorder } = this.#deployment;
+    if (this.#stopper.signal.aborted || this.#bucket.isDeleted) return;
+    const text = `${this.#name} ended with ${describeError(error)}`;
+    const isExpired = error instanceof RumeurError && error.code === 'CURSOR_EXPIRED';
+    // No seed deletes as many keys as a peer remembers, so a cursor may only be ahead of a lagging peer.
+    if (isExpired && error.details?.['reason'] !== 'behind') {
+      recorder.fail(`expired cursor: ${text}`);
+      this.#cursor = 'start';
+    } else if (recorder.isHealthy) {
+      recorder.fail(`stream ended in a healthy cluster: ${text}`);
+    } else {
+      recorder.log(text);
+    }
+    if (this.#kind !== 'watch') return;
+    this.#isComplete = false;
+    this.#hasItems = false;
+    this.#copy.clear();
+  }
+
+  findViolations(contents: ClusterContents): string[] {
+    const entries = [...(contents.get(this.#bucket.name) ?? [])];
+    const expected = new Map(entries.filter(([key]) => this.#isComplete || this.#copy.has(key)));
+    return findDifferences(this.#copy, expected).map((text) => `wrong copy: ${this.#name} ${text}`);
+  }
+
+  settle(contents: ClusterContents): void {
+    if (this.#isComplete || !this.#hasItems) return;
+    this.#copy = new Map(contents.get(this.#bucket.name));
+    this.#isComplete = true;
+  }
+
+  stop(): Promise<void> {
+    this.#stopper.abort();
+    return this.#finished;
+  }
+}
+
+/** Keeps one reader on each bucket. */
+export function createReaderWorkloads(deployment: Deployment, kind: ReaderKind): ClusterWorkload[] {
+  const readers = new Map<LiveBucket, BucketReader>();
+  const listLive = (): BucketReader[] => deployment.buckets.flatMap((bucket) => readers.get(bucket) ?? []);
+  const workload: ClusterWorkload = {
+    async work(choose) {
+      for (const [bucket, reader] of readers) {
+        if (!deployment.buckets.includes(bucket)) await reader.stop();
+      }
+      for (const bucket of deployment.buckets) {
+        if (readers.has(bucket)) continue;
+        readers.set(bucket, new BucketReader(deployment, bucket, kind, new Choices(choose.nextSeed())));
+      }
+    },
+    findViolations: (contents) => listLive().flatMap((reader) => reader.findViolations(contents)),
+    settle(contents) {
+      for (const reader of listLive()) reader.settle(contents);
+    },
+    async stop() {
+      await Promise.all([...readers.values()].map((reader) => reader.stop()));
+      readers.clear();
+    },
+  };
+  return [workload];
+}

@@ -1,0 +1,16 @@
+import type { Choices } from '../choices.js';
+
+/** The JSON text of each value, by bucket name and key. */
+export type ClusterContents = ReadonlyMap<string, ReadonlyMap<string, string>>;
+
+/** One use of the cluster by the application. A workload records its writes in the models of the buckets. */
+export interface ClusterWorkload {
+  /** Makes a few calls. It runs in a loop, except during checkpoints. */
+  work?(choose: Choices): Promise<void>;
+  /** Compares the workload's own state with the database. A checkpoint repeats it until it finds nothing. */
+  findViolations?(contents: ClusterContents): string[] | Promise<string[]>;
+  /** Runs after each successful checkpoint. */
+  settle?(contents: ClusterContents): void;
+  /** Ends all background activity. */
+  stop?(): Promise<void>;
+}
