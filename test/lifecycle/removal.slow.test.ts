@@ -112,14 +112,19 @@ test('the dry run reports shards that cannot move', async () => {
 });
 
 test('the last admin cannot retire, but a peer with the role "member" can', async () => {
-  const hq = await cluster.open('hq');
-  const shop = await cluster.open('shop');
+  const [hq, dead] = await cluster.openMesh('hq', 'dead');
+  let shop = await cluster.open('shop');
   const { invitation } = await hq.invite({ role: 'member' });
   await shop.join(invitation);
   await hq.createBucket('catalogue');
-  for (const peer of [hq, shop]) await waitForHolders(peer, 'catalogue', 2);
+  for (const peer of [hq, shop]) await waitForHolders(peer, 'catalogue', 3);
+  await stop(dead, hq);
+  expect(await cluster.run(hq, 'decommission', 'dead')).toMatchObject({ code: 0 });
+  await stop(shop, hq);
   const refused = await cluster.run(hq, 'decommission');
   expect(refused.stderr).toContain('last running admin');
+  shop = await cluster.open('shop');
+  await waitUntilLinked(hq, shop);
   expect(await cluster.run(shop, 'decommission')).toMatchObject({ code: 0 });
   await waitForHolders(hq, 'catalogue', ['hq']);
 });

@@ -79,8 +79,12 @@ export function checkShardCanMove(
 }
 
 /** Without an admin, no peer could ever invite, evict, create a token or change a bucket again. */
-export function checkOtherAdmin({ placement }: Engine, { responsive }: Survey, self: NamedPeer): void {
-  if (!responsive.some(({ id }) => id !== self.id && placement.getRole(id) === 'member')) return;
+export function checkOtherAdmin(
+  { placement }: Engine,
+  { responsive, silent }: Survey,
+  self: NamedPeer,
+): void {
+  if (![...responsive, ...silent].some(({ id }) => placement.getRole(id) === 'member')) return;
   if (placement.getRole(self.id) !== 'admin') return;
   if (responsive.some(({ id }) => id !== self.id && placement.getRole(id) === 'admin')) return;
   throw new RumeurError('INVALID_STATE', `${self.name} is the last running admin of the cluster`, {
