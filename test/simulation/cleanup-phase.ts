@@ -9,6 +9,7 @@ import { flushedVector } from './checks/tombstones.js';
 import { isFullMesh } from './mesh.js';
 import type { Setup } from './plan/plan.js';
 import { Violation } from './violation.js';
+import { findCurrentPeer } from '../../src/replica/sync/outdated-neighbours.js';
 
 /**
  * How often the simulated operator acts. The interval is long enough for peers to reconnect and compare
@@ -29,13 +30,15 @@ export function startOperator(world: World): void {
 
 /**
  * Finds the members whose disks were lost and evicts them from the cluster, so that tombstone garbage
- * collection does not wait for them.
+ * collection and interrupted syncs do not wait for them.
  */
 function evictLost(world: World): void {
   const present = new Set(world.running.map(({ replica }) => replica.peerId));
   const lost = new Map<PeerId, SimPeer>();
   for (const peer of world.running) {
-    for (const record of peer.replica.members.listActive()) {
+    const { core, members } = peer.replica;
+    const awaited = [...core.buckets.values()].flatMap((bucket) => findCurrentPeer(core, bucket) ?? []);
+    for (const record of [...members.listActive(), ...awaited]) {
       if (!present.has(record.peer) && !lost.has(record.peer)) lost.set(record.peer, peer);
     }
   }

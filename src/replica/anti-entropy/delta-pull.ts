@@ -19,6 +19,7 @@ import { isReplicationPaused } from '../core/memory-pressure.js';
 import type { ActiveSync } from '../sync/sync-fairness.js';
 import type { Turn } from '../core/turn-context.js';
 import type { DigestRounds } from './digest-round-tracker.js';
+import { isOutdatedNeighbour } from '../sync/outdated-neighbours.js';
 
 /** A delta that delivers no chunk for this long is cancelled and requested from another neighbour. */
 const STALL_MS = 15_000;
@@ -62,7 +63,7 @@ interface Pull extends ActiveSync {
  *
  * Besides entries, each chunk carries *claims*: the versions of superseded writes, which this peer may add to
  * its version vector without receiving them. The vector is correct after every chunk, so an interrupted delta
- * can be resumed from any neighbour. The rules are in docs/internals/replication.md.
+ * can be resumed from any neighbour that is not outdated. The rules are in docs/internals/replication.md.
  */
 export class DeltaPull {
   readonly #core: ReplicaCore;
@@ -133,6 +134,9 @@ export class DeltaPull {
     if (chunk.n !== pull.nextChunk++) throw new MalformedMessage('delta chunk out of order');
     if (chunk.frames.length > 0 && isReplicationPaused(this.#core, bucket))
       return this.#cancel(turn, pull, 'out of memory');
+    // This peer may have learned of a current peer since it sent the request.
+    if (isOutdatedNeighbour(this.#core, link, bucket))
+      return this.#cancel(turn, pull, 'the source is outdated');
     checkBucket(chunk.frames, bucket.name);
     const frameDots = collectDots(chunk.frames);
     const incoming = frameDots.clone();

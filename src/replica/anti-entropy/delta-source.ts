@@ -18,6 +18,7 @@ import { Heap } from '../../model/base/binary-heap.js';
 import { type Intervals, subtract, atLeast, atMost } from '../../model/base/intervals.js';
 import type { Policy } from '../../model/policies/policy.js';
 import type { DotOrder, StoreView } from '../state/store-interface.js';
+import { isOutdatedNeighbour } from '../sync/outdated-neighbours.js';
 
 /** The approximate size of an entry without its key and value, in bytes. */
 const ENTRY_OVERHEAD = 20;
@@ -71,12 +72,7 @@ export class DeltaSource {
     if (request.vector.intervalCount() > MAX_REMOTE_INTERVALS)
       throw new MalformedMessage('version vector has too many intervals');
     mergeRemoteVector(link, bucket.name, request.vector);
-    if (this.#mayRestoreDeleted(bucket, request))
-      return turn.send(link, {
-        type: 'cancel',
-        request: request.request,
-        reason: 'this peer is also behind that GC watermark',
-      });
+    if (lacksRequiredLog(bucket, request)) return refuseOutdated(turn, link, request);
     this.stop(link, bucket);
     this.#serving.push({
       link,
@@ -89,25 +85,6 @@ export class DeltaSource {
       exact: false,
       deferredUntil: 0,
     });
-  }
-
-  /**
-   * Whether one peer has adopted a GC watermark that names tombstones which neither peer has received. The
-   * other peer may then store deleted values, and neither would detect it. See "Outdated source" in
-   * docs/internals/replication.md.
-   */
-  #mayRestoreDeleted(bucket: BucketState, request: DeltaRequest): boolean {
-    const { placement, members } = this.#core;
-    const theirs = request.gcWatermark.minus(request.vector).minus(bucket.vector);
-    if (bucket.policy.usesConsensus) return theirs.size > 0;
-    if (!placement.catalog.findOwner(bucket.name)) return false;
-    const ours = bucket.gcWatermark.minus(bucket.vector).minus(request.vector);
-    // Without a member that has those writes, waiting would stop the replication for ever.
-    const isAnnounced = (dots: VersionVector): boolean =>
-      members
-        .listActive()
-        .some(({ vectors }) => vectors.some(([name, vector]) => name === bucket.name && dots.within(vector)));
-    return [theirs, ours].some((dots) => dots.size > 0 && isAnnounced(dots));
   }
 
   /** Stops serving the delta of a bucket on a link, if there is one. */
@@ -142,7 +119,11 @@ export class DeltaSource {
 
   /** Sends the next chunk of a delta, and returns whether more chunks follow. */
   #serveOne(turn: Turn, serving: OutgoingDelta): boolean {
-    const { link, request } = serving;
+    const { link, bucket, request } = serving;
+    if (isOutdatedNeighbour(this.#core, link, bucket)) {
+      refuseOutdated(turn, link, request);
+      return false;
+    }
     // Check before every chunk, because tombstones may be garbage-collected during a delta (rule "watermark
     // check").
     if (isBehindGcWatermark(serving)) {
@@ -213,6 +194,13 @@ export class DeltaSource {
     return { entries, exhausted: true };
   }
 }
+
+/** Whether the requester has adopted a GC watermark of a leader bucket, with writes that this peer lacks too. */
+const lacksRequiredLog = ({ policy, vector }: BucketState, request: DeltaRequest): boolean =>
+  policy.usesConsensus && !request.gcWatermark.minus(request.vector).within(vector);
+
+const refuseOutdated = (turn: Turn, link: Link, { request }: DeltaRequest): void =>
+  turn.send(link, { type: 'cancel', request, reason: 'this peer is also behind that GC watermark' });
 
 const matchesRequest = (serving: OutgoingDelta, link: Link, request: number): boolean =>
   serving.link === link && serving.request.request === request;

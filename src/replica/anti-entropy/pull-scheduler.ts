@@ -6,6 +6,8 @@ import { isReplicationPaused } from '../core/memory-pressure.js';
 import { findYieldReason } from '../sync/sync-fairness.js';
 import type { Turn } from '../core/turn-context.js';
 import type { DeltaPull } from './delta-pull.js';
+import { LogThrottle } from '../core/rate-limits.js';
+import { findCurrentPeer, isOutdatedNeighbour } from '../sync/outdated-neighbours.js';
 
 /**
  * How often to check whether a running delta or repair session must be interrupted so that this peer can sync
@@ -50,6 +52,7 @@ export class PullScheduler {
   #resumeAt = 0;
   /** When each bucket last requested a delta while its replication was paused. */
   readonly #pausedRequestAt = new WeakMap<BucketState, number>();
+  readonly #logThrottle = new LogThrottle();
 
   constructor(core: ReplicaCore, pull: DeltaPull) {
     this.#core = core;
@@ -95,19 +98,34 @@ export class PullScheduler {
     if (isPaused && turn.now < (this.#pausedRequestAt.get(bucket) ?? -Infinity) + PAUSED_REQUEST_MS)
       return undefined;
     let best: { link: Link; count: number; rank: number } | undefined;
+    let hasOutdatedSource = false;
     for (const link of running.keys()) {
       if (!link.shared.has(bucket.name)) continue;
       const count = weighSource(link, bucket);
+      if (count === 0) continue;
+      if (isOutdatedNeighbour(this.#core, link, bucket)) {
+        hasOutdatedSource = true;
+        continue;
+      }
       const rank = bucket.backoff.rank(link, turn.now);
       const isBetter = !best || rank < best.rank || (rank === best.rank && count > best.count);
-      if (count > 0 && isBetter) best = { link, count, rank };
+      if (isBetter) best = { link, count, rank };
     }
+    if (!best && hasOutdatedSource) this.#logWait(turn, bucket);
     if (!best) return undefined;
     if ((running.get(best.link) ?? 0) >= MAX_PULLS_PER_LINK) return 'waiting';
     if (isPaused) this.#pausedRequestAt.set(bucket, turn.now);
     countPull(running, best.link);
     this.#pull.start(turn, best.link, bucket);
     return 'started';
+  }
+
+  #logWait(turn: Turn, bucket: BucketState): void {
+    const current = findCurrentPeer(this.#core, bucket);
+    if (!current) return;
+    const message = `sync of bucket '${bucket.name}' is waiting for '${current.name}', because the neighbours may store deleted values; connect that peer, or evict it if its data is lost`;
+    const level = this.#logThrottle.level(current.peer, 'outdated', turn.now);
+    turn.log(level, 'outdated-neighbour', message, { peer: current.peer });
   }
 
   /**
@@ -138,7 +156,10 @@ export class PullScheduler {
     const weight = weighSource(current, bucket);
     return activeLinks(this.#core).some(
       (link) =>
-        !isCrossZone(link) && bucket.backoff.rank(link, now) === 0 && weighSource(link, bucket) > weight,
+        !isCrossZone(link) &&
+        bucket.backoff.rank(link, now) === 0 &&
+        weighSource(link, bucket) > weight &&
+        !isOutdatedNeighbour(this.#core, link, bucket),
     );
   }
 
@@ -150,7 +171,7 @@ export class PullScheduler {
     const rank = bucket.backoff.rank(slow, now);
     return activeLinks(this.#core).some((link) => {
       if (link.hello?.peer === slow.hello?.peer || bucket.backoff.rank(link, now) > rank) return false;
-      return findMissingDots(link, bucket).size > 0;
+      return findMissingDots(link, bucket).size > 0 && !isOutdatedNeighbour(this.#core, link, bucket);
     });
   }
 

@@ -32,6 +32,7 @@ import type { LazyPush } from './lazy-push.js';
 import type { GraftRequester } from './graft-requester.js';
 import { isInOwnZone, isZoneRouted, listZoneTargets } from './zone-routes.js';
 import type { SentFrames } from './recent-write-ids.js';
+import { isOutdatedNeighbour } from '../sync/outdated-neighbours.js';
 
 interface PushedWrites {
   readonly frames: PushFrames;
@@ -143,6 +144,7 @@ export class EagerPush {
       return true;
     }
     if (seqs.length > 0 && this.#wouldFragment(bucket, frame)) return true;
+    if (this.#mayBeDeleted(link, bucket, frame, seqs)) return true;
     // Add only the accepted writes to the local copy of the sender's version vector. Writes with future
     // timestamps may be forged.
     addRemoteDots(link, bucket, writerId, subset?.acceptedSeqs ?? seqs);
@@ -223,6 +225,13 @@ export class EagerPush {
   #wouldFragment({ vector }: BucketState, { writerId, first }: Frame): boolean {
     const leavesGap = first > 1 && !has(vector.get(writerId), first - 1);
     return leavesGap && isFragmented(vector);
+  }
+
+  /** Whether a collected tombstone that the sender has missed may have deleted one of the new writes. */
+  #mayBeDeleted(link: Link, bucket: BucketState, { writerId }: Frame, seqs: Intervals): boolean {
+    const collected = bucket.gcWatermark.get(writerId);
+    if (collected.length === 0 || equal(subtract(seqs, collected), seqs)) return false;
+    return isOutdatedNeighbour(this.#core, link, bucket);
   }
 
   #count(link: Link, operations: number, duplicates: number): void {

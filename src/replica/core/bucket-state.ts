@@ -129,3 +129,7 @@ export function openBucket(
  */
 export const hasUncoveredDeletes = ({ consistentFrom, vector }: BucketState): boolean =>
   consistentFrom > 0 && consistentFrom > vector.count();
+
+/** Whether this peer has adopted a GC watermark, and has not received all of the writes in it yet. */
+export const isBehindOwnWatermark = ({ gcWatermark, vector }: BucketState): boolean =>
+  !gcWatermark.within(vector);

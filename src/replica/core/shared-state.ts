@@ -128,6 +128,8 @@ export interface MemberDirectory {
   /** Increases whenever a record changes. */
   readonly version: number;
   get(peer: PeerId): MemberRecord | undefined;
+  /** Returns all records, including those of evicted members. */
+  all(): Iterable<MemberRecord>;
   /** Whether the member was confirmed down and has not announced itself since. `false` for non-members. */
   isDown(peer: PeerId): boolean;
   /**
@@ -146,6 +148,7 @@ export interface MemberDirectory {
 export const NO_MEMBERS: MemberDirectory = {
   version: 0,
   get: () => undefined,
+  all: () => [],
   isDown: () => false,
   isBanned: () => false,
   hasOthers: false,

@@ -252,10 +252,10 @@ export const MUTANTS: readonly PlacementMutant[] = [
   ]),
   // A fresh purge alone protects a delta of one chunk, and this simulation has no longer ones.
   mutant(
-    'outdated source: a copy that has adopted a watermark pulls from any holder',
+    'outdated neighbour: a copy that has adopted a watermark pulls from any holder',
     /resurrected/,
     203,
-    ['replica/anti-entropy/delta-source', 'dots.size > 0 && isAnnounced(dots)', 'false'],
+    ['replica/sync/outdated-neighbours', '!findCurrentPeer(core, bucket)', 'true'],
     NO_FRESH_PURGE,
   ),
   mutant(

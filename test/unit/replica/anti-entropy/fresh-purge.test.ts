@@ -3,6 +3,7 @@ import type { LinkId } from '../../../../src/model/base/ids.js';
 import type { UnsealedEntry } from '../../../../src/model/entry.js';
 import { answer, BUCKET, chunk, op, TestReplica, vector } from '../builders.js';
 import { TestStore } from '../store.js';
+import { member, receiveMembers } from '../membership/builders.js';
 
 /** The current holders have collected the tombstone `a:3` of `DELETED`. An outdated holder has only `a:1`. */
 const [DELETED, KEPT] = [op('a', 1, 1, 'deleted'), op('a', 2, 2, 'kept')];
@@ -67,6 +68,14 @@ describe('a peer that has adopted a GC watermark', () => {
     const subject = adoptWatermark();
     serveDelta(subject, subject.connect('C'), CURRENT, KEPT);
     expect(subject.covered).toBe(CURRENT);
+  });
+
+  test('takes only new writes from an outdated neighbour while a member covers the watermark', () => {
+    const subject = adoptWatermark();
+    const link = subject.connect('B');
+    receiveMembers(subject, link, member('C', 1, CURRENT));
+    subject.receiveWrites(link, DELETED, op('b', 1, 9, 'new'));
+    expect(subject.data).toEqual({ new: 'new' });
   });
 
   test.each([
