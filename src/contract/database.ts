@@ -142,6 +142,7 @@ export interface KeyValueStore extends KeyReader {
   /**
    * Deletes a key. `found` reports whether the key existed. Deleting a set removes the members that this peer
    * currently stores, 1,000 per commit. An error or a crash can therefore leave a larger set partly deleted.
+   * In an `lww` bucket, the delete also wins against older writes that have not reached this peer yet.
    * @throws the errors of `set`, and `UNSUPPORTED_BY_POLICY` in a first-write-wins bucket
    */
   delete(key: string, options?: Omit<WriteOptions, 'ttlMs' | 'tags'>): Promise<MutationResult>;

@@ -100,10 +100,7 @@ export class RumeurStore extends Store {
   destroy(id: string, callback?: Callback): void {
     const [active, data] = this.#getKeys(id);
     this.#rememberMissing(id);
-    // Deleting an absent key writes no tombstone, and the session may not have reached this peer yet. The
-    // first change ensures that there is a value to delete.
     const deleted = this.#bucket.batch([
-      { key: active, value: false, ttlMs: this.#ttlMs },
       { key: active, deleted: true },
       { key: data, deleted: true },
     ]);

@@ -80,7 +80,10 @@ describe('a client in a browser', () => {
       found: true,
     });
     expect(await call('delete', 'city')).toEqual({ ok: true, value: { found: true, ...written } });
-    expect(await call('delete', 'city')).toEqual({ ok: true, value: { found: false } });
+    expect(await call('delete', 'city')).toEqual({
+      ok: true,
+      value: { found: false, version: expect.any(String), timestamp: expect.any(String) },
+    });
   });
 
   test('supports setMany, keys and entries', async () => {

@@ -86,7 +86,11 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
     expect(await db.touch('gone')).toEqual({ found: true, ...WRITTEN });
     expect(await db.entry('gone')).not.toHaveProperty('expiresAt');
     expect(await db.delete('gone')).toEqual({ found: true, ...WRITTEN });
-    expect(await db.delete('gone')).toEqual({ found: false });
+    expect(await db.delete('gone')).toEqual({
+      found: false,
+      version: expect.any(String),
+      timestamp: expect.any(String),
+    });
     expect([await db.get('gone'), await db.entry('gone')]).toEqual([undefined, undefined]);
     expect(await db.has('gone')).toBe(false);
   });
@@ -128,7 +132,11 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
       { key: 'b:3', deleted: true },
     ] as const;
     const found = { found: true, ...WRITTEN };
-    expect(await db.batch(changes)).toEqual([found, found, { found: false }]);
+    expect(await db.batch(changes)).toEqual([
+      found,
+      found,
+      { found: false, version: expect.any(String), timestamp: expect.any(String) },
+    ]);
     expect(await db.getMany(['b:1', 'b:2'])).toEqual([BYTES, undefined]);
     expect([await db.setMany([]), await db.batch([]), await db.getMany([])]).toEqual([[], [], []]);
   });

@@ -36,7 +36,11 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
 
     test('sets, gets and deletes a key', async () => {
       expect(await call(socket, 'get', 'city')).toEqual({ ok: true, value: null, found: false });
-      expect(await value('delete', 'city')).toEqual({ found: false });
+      expect(await value('delete', 'city')).toEqual({
+        found: false,
+        version: expect.any(String),
+        timestamp: expect.any(String),
+      });
       const written = {
         version: expect.stringMatching(/^[\w-]{21}\.\d+$/),
         timestamp: expect.stringMatching(/^[0-9a-f]{16}$/),

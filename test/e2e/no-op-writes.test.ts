@@ -84,6 +84,7 @@ describe('a write that changes nothing', () => {
     const deleted = await peers[1].delete('unknown', { bucket, acks: 'all' });
     expect(deleted).toEqual({
       found: false,
+      ...(bucket === 'default' && { version: expect.any(String), timestamp: expect.any(String) }),
       ackedBy: [expect.anything(), expect.anything(), expect.anything()],
     });
   });

@@ -98,7 +98,10 @@ describe('commands on a running peer', () => {
         stderr: 'rumeur: no such key: "none" (NOT_FOUND)\n',
       });
     }
-    expect(await run('delete', 'none', '--json')).toMatchObject({ code: 1, stdout: '{"found":false}\n' });
+    expect(await run('delete', 'none', '--json')).toMatchObject({
+      code: 1,
+      stdout: expect.stringMatching(/^\{"found":false,"version":/),
+    });
   });
 
   test('keys lists all keys in byte order, across pages', async () => {

@@ -66,7 +66,7 @@ describe('in buckets without a leader', () => {
   const CASES: readonly (readonly [string, Request, (peer: Peer) => Promise<unknown>])[] = [
     ['set', (p, idempotencyKey) => p.set('k', 1, { idempotencyKey, ttlMs: 60_000, tags: ['t'] }), (p) => p.set('k', 2)],
     ['delete', (p, idempotencyKey) => p.delete('k', { idempotencyKey }), (p) => p.set('k', 3)],
-    ['no-op', (p, idempotencyKey) => p.delete('absent', { idempotencyKey }), (p) => p.set('absent', 1)],
+    ['no-op', (p, idempotencyKey) => p.delete('absent', { idempotencyKey, ifVersion: null }), (p) => p.set('absent', 1)],
     ['PRECONDITION_FAILED', (p, idempotencyKey) => p.set('k', 4, { idempotencyKey, ifVersion: null }), (p) => p.delete('k')],
     ['batch', (p, idempotencyKey) => p.setMany([['x', 1], ['y', 1]], { idempotencyKey }), (p) => p.delete('x')],
     ['fww', (p, idempotencyKey) => p.set('k', 1, { idempotencyKey, bucket: 'fww' }), (p) => p.set('l', 1, { bucket: 'fww' })],
@@ -167,7 +167,7 @@ describe('in buckets without a leader', () => {
   });
 
   test('the acks option also waits for the idempotency record of a no-op to be replicated', async () => {
-    const options = { idempotencyKey: 'confirmed no-op', acks: 2 };
+    const options = { idempotencyKey: 'confirmed no-op', acks: 2, ifVersion: null };
     await a.delete('never set', options);
     await b.set('never set', 1);
     expect(await b.delete('never set', options)).toMatchObject({ found: false });

@@ -46,7 +46,11 @@ describe('Peer', () => {
     expect(timestamp).toMatch(/^[0-9a-f]{16}$/);
     expect(await peer.get('city')).toEqual(value);
     expect(await peer.get('nothing')).toBeUndefined();
-    expect(await peer.delete('nothing')).toEqual({ found: false });
+    expect(await peer.delete('nothing')).toEqual({
+      found: false,
+      version: expect.any(String),
+      timestamp: expect.any(String),
+    });
     await peer.set('gone', 1);
     expect(await peer.delete('gone')).toMatchObject({ found: true });
     await peer.close();

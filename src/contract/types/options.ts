@@ -149,7 +149,7 @@ export interface CommitOptions {
    *
    * `zones:2` waits for holders with two different `zone` labels. A holder without that label does not count.
    *
-   * Deleting a key that has no value writes nothing, but the call still waits. It resolves once the key's
+   * If a delete has nothing to write, as for an absent counter, the call still waits. It resolves once the key's
    * existing entries are replicated, or once the quorum responds.
    *
    * In a leader bucket the default is a majority of the voters. With `acks: 1`, the call resolves once the

@@ -9,7 +9,7 @@ import type { Cell } from '../cell.js';
 import { isSameDot } from '../vector/dot.js';
 import { compareEntries, compareWrites, type Entry } from '../entry.js';
 import { buildMeta, type EntryMeta, type Owner } from '../entry-metadata.js';
-import { createRestoreError, EPHEMERAL_EXPIRY, rankRestore } from '../ephemeral-keys.js';
+import { createRestoreError, EPHEMERAL_EXPIRY, isDeletable, rankRestore } from '../ephemeral-keys.js';
 import { hasValue } from '../ttl.js';
 import type { InvalidateOp, PutOp, TouchOp } from '../write-op.js';
 import {
@@ -53,8 +53,10 @@ export const lww: Policy = {
     }
     const put = asPut(op);
     rejectContext(put);
-    // A delete also replaces the release of an ephemeral value, so that the owner cannot restore the value.
-    if (put.value === null && !(cell[0] && (hasValue(cell[0]) || cell[0].meta?.owner))) return undefined;
+    // A delete leaves a tombstone even if the key is absent, because an older write may still be in transit.
+    // With `ifVersion: null`, the caller only checks that the key has no value.
+    const isCheck = put.value === null && put.ifVersion === null;
+    if (isCheck && !cell.some(isDeletable)) return undefined;
     const meta = put.restores
       ? buildRestoreMeta(cell, put, put.restores, writer)
       : buildValueMeta(put, put.owner);

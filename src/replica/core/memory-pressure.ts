@@ -40,7 +40,7 @@ export const isReplicationPaused = ({ memory }: ReplicaCore, { name }: BucketSta
   memory === 'critical' && name !== TRUST_BUCKET && name !== CATALOG_BUCKET;
 
 /**
- * Checks that there is enough memory for a local write that stores a value. Deletes need no check.
+ * Checks that there is enough memory for a local write that stores a value.
  * @param cell the current entries of the key. A key that has only a tombstone counts as an existing key,
  *   because it is still in the index.
  * @throws RumeurError `MEMORY_FULL`
@@ -48,6 +48,14 @@ export const isReplicationPaused = ({ memory }: ReplicaCore, { name }: BucketSta
 export function checkMemory(state: MemoryState, cell: Cell): void {
   const error = state === 'full' && cell.length > 0 ? undefined : findMemoryError(state);
   if (error) throw error;
+}
+
+/**
+ * Checks that there is enough memory for a delete. Only the tombstone of an absent key adds to the index.
+ * @throws RumeurError `MEMORY_FULL`
+ */
+export function checkDeleteMemory(state: MemoryState, cell: Cell): void {
+  if (state === 'critical' && cell.length === 0) checkMemory(state, cell);
 }
 
 /**

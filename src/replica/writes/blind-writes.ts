@@ -4,7 +4,7 @@ import type { Entry } from '../../model/entry.js';
 import { computeChecksum } from '../../model/entry-checksum.js';
 import { buildMeta, type EntryMeta } from '../../model/entry-metadata.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
-import { filterVisible, hasValue } from '../../model/ttl.js';
+import { filterVisible } from '../../model/ttl.js';
 import type { LocalOp, PutOp } from '../../model/write-op.js';
 import { estimateSize } from '../../protocol/atomic-batch-size.js';
 import { packTexts } from '../../protocol/frame/encode.js';
@@ -75,8 +75,6 @@ class FrameDraft {
   readonly #checks: number[] = [];
   /** The entries of each key before this frame. */
   readonly #stored: Cell[] = [];
-  /** The latest value of each key in this draft. Only deletes need it, so the first delete creates it. */
-  #latest: Map<string, string | undefined> | undefined;
   #bytes = 0;
 
   constructor(core: ReplicaCore, turn: Turn, bucket: BucketState, outcomes: WriteOutcome[]) {
@@ -100,17 +98,7 @@ class FrameDraft {
     if (cell.length > 1 || above > clock.last) return false;
     // If the clock is beyond the horizon, so is an earlier write of the same key in this draft.
     if (clock.isBeyondHorizon(clock.last, this.#turn.wall)) return false;
-    if (value === null) {
-      this.#latest ??= new Map(this.#keys.map((earlier, i) => [earlier, this.#values[i]]));
-      if (this.#latest.get(key) === '') return false;
-      if (!this.#latest.has(key) && !cell.some(hasValue)) {
-        if (cell[0]?.meta?.owner) return false;
-        this.#outcomes.push([{ found: false, cell }]);
-        return true;
-      }
-    }
     const meta = this.#buildMeta(op);
-    this.#latest?.set(key, value ?? '');
     this.#positions.push(this.#outcomes.push(PENDING) - 1);
     this.#keys.push(key);
     this.#values.push(value ?? '');

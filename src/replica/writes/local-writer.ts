@@ -26,7 +26,7 @@ import type { BucketState } from '../core/bucket-state.js';
 import { isExhausted } from '../core/hybrid-clock.js';
 import { getClockOffset, findClockError } from '../core/clock-offset.js';
 import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
-import { checkMemory } from '../core/memory-pressure.js';
+import { checkDeleteMemory, checkMemory } from '../core/memory-pressure.js';
 import { reportFailure } from '../core/component.js';
 import type { LocalWrite, OpResult, WriteOutcome } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn-context.js';
@@ -273,6 +273,8 @@ export class LocalWriter {
     // An invalidation frees memory, so a full heap must not reject its rule.
     if (typeof content?.value === 'string' && !isSystemBucket(bucket.name) && !isIdempotencyRecordKey(op.key))
       checkMemory(this.#core.memory, cell);
+    if ('value' in op && content?.value === null && !isSystemBucket(bucket.name))
+      checkDeleteMemory(this.#core.memory, cell);
     const after = findDependencies(op, visible, bucket, this.#core.writerId);
     return {
       cell,

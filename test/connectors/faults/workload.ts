@@ -50,7 +50,6 @@ export class SourceWorkload {
     const write = this.writes.push(entry) - 1;
     const options = kind === 'expire' ? { ttlMs: this.#random.integer(100, 3000) } : {};
     const { timestamp } = await (kind === 'delete' ? db.delete(key) : db.set(key, { write }, options));
-    // A delete of an absent key writes nothing, and so explains no change at the target.
     entry.timestamp = timestamp ?? '';
   }
 

@@ -24,9 +24,9 @@ describe('lww', () => {
     expect(lww.rewrite(write(7n, PUT.value), state)).toEqual({ value: PUT.value, above: 7n });
   });
 
-  test('a delete writes nothing if the key has no value', () => {
-    expect(lww.prepare([], REMOVE, state)).toBeUndefined();
-    expect(lww.prepare([write(1n, null)], REMOVE, state)).toBeUndefined();
+  test('a delete writes a tombstone even if the key has no value', () => {
+    expect(lww.prepare([], REMOVE, state)).toMatchObject({ value: null });
+    expect(lww.prepare([write(1n, null)], REMOVE, state)).toEqual({ value: null, above: 1n });
     expect(lww.prepare([write(1n, PUT.value)], REMOVE, state)).toEqual({ value: null, above: 1n });
   });
 });

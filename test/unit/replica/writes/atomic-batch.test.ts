@@ -39,7 +39,13 @@ describe('the writer', () => {
   test('gives a batch one timestamp and one seq range, excluding no-ops', () => {
     const subject = new TestReplica();
     subject.write(['single', 'x']);
-    subject.write(['a', 'x'], ['missing', null], ['b', 'x'], ['a', 'y']);
+    const ops = [
+      { key: 'a', value: '"x"' },
+      { key: 'missing', value: null, ifVersion: null },
+      { key: 'b', value: '"x"' },
+      { key: 'a', value: '"y"' },
+    ];
+    subject.handle({ kind: 'writes', writes: [{ bucket: subject.bucket.name, ops }] });
     expect(subject.get('single')?.batch).toBeUndefined();
     expect(subject.get('a')).toMatchObject({ seq: 4, value: '"y"', batch: { first: 2, last: 4 } });
     expect(subject.get('b')).toMatchObject({ stamp: subject.get('a')?.stamp, batch: { first: 2, last: 4 } });

@@ -51,16 +51,28 @@ describe('writing', () => {
     const found = unwrap(subject.write(['k', 'a'], ['k', null], ['k', null], ['k', 'b'])).map((r) => r.found);
     expect(found).toEqual([false, true, false, false]);
     expect(subject.data).toEqual({ k: 'b' });
-    expect(subject.covered).toBe('m:1-3');
+    expect(subject.covered).toBe('m:1-4');
   });
 
-  test('writes nothing when deleting a missing key', () => {
+  test.each([
+    ['alone', []],
+    ['in a batch', [['other', null] as const]],
+  ])('a delete of a missing key %s wins against an older write that arrives later', (_, others) => {
     const subject = new TestReplica();
-    expect(unwrap(subject.write(['k', null]))).toEqual([{ found: false, cell: [] }]);
-    subject.write(['k', 'v'], ['k', null]);
-    expect(unwrap(subject.write(['k', null]))).toMatchObject([{ found: false, cell: [{ seq: 2 }] }]);
-    expect(unwrap(subject.write(['k', null]))[0]).not.toHaveProperty('entry');
-    expect(subject.covered).toBe('m:1-2');
+    subject.write(['again', null]);
+    subject.advance(10);
+    for (const key of ['once', 'again'])
+      expect(unwrap(subject.write([key, null], ...others))[0]).toMatchObject({ found: false });
+    subject.receiveWrites(subject.connect('A'), op('a', 1, 5, 'once'), op('a', 2, 6, 'again'));
+    expect(subject.data).toEqual({});
+  });
+
+  test('deletes only stored keys while memory is critical', () => {
+    const subject = new TestReplica();
+    subject.write(['k', 'v']);
+    subject.handle({ kind: 'memory', state: 'critical' });
+    expect(subject.write(['missing', null])).toMatchObject({ code: 'MEMORY_FULL' });
+    expect(subject.write(['k', null])).toMatchObject([{ found: true }]);
     expect(subject.bucket.keys).toBe(0);
   });
 
