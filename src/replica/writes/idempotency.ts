@@ -11,7 +11,7 @@ import {
 } from '../../model/idempotency-record-keys.js';
 import type { LocalOp } from '../../model/write-op.js';
 import type { WriteContent } from '../../model/policies/policy.js';
-import { stampFromText, stampToText, STAMP_ZERO } from '../../model/timestamp.js';
+import { stampFromText, stampMillis, stampToText, STAMP_ZERO } from '../../model/timestamp.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { getClockOffset } from '../core/clock-offset.js';
 import type { ReplicaCore } from '../core/shared-state.js';
@@ -30,6 +30,9 @@ import type { BucketName } from '../../model/base/ids.js';
 import { type Cell, isLive } from '../../model/cell.js';
 import { getExpiry } from '../../model/ttl.js';
 import { FrameEntry } from '../../protocol/frame/write-frame.js';
+import { subtract } from '../../model/base/intervals.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
+import { findPeerWithWrites } from '../sync/outdated-neighbours.js';
 
 /** A write with an idempotency key, to any bucket other than a leader bucket. */
 export interface IdempotentWrite {
@@ -52,6 +55,8 @@ export function writeIdempotent(core: ReplicaCore, turn: Turn, write: Idempotent
   const known = findOutcome(readRecords(core, turn, bucket, recordId), fingerprint);
   if (known instanceof RumeurError) return known;
   if (known) return known.map((row, i) => toResult(row, ops[i]?.key ?? ''));
+  const unsure = ops.find((op) => 'increment' in op && mayLackRecord(core, turn, bucket, op.key));
+  if (unsure) return createMissingRecordError(unsure.key);
   const written = core.idempotency.checkCapacity(recordId) ?? write.execute();
   const outcome = written instanceof RumeurError ? written : written.map(toRow);
   if (written instanceof RumeurError && !isFinalRejection(written)) return written;
@@ -61,6 +66,31 @@ export function writeIdempotent(core: ReplicaCore, turn: Turn, write: Idempotent
   write.append(key, encodeRecord({ fingerprint, outcome }, turn.wall + getClockOffset(core, turn)));
   return written;
 }
+
+/**
+ * Whether a counter may include an increment whose record is still in transit. A total includes all earlier
+ * increments of its writer, and a delta delivers the newest total first.
+ */
+function mayLackRecord(core: ReplicaCore, turn: Turn, bucket: BucketState, key: string): boolean {
+  const expiredBefore = turn.wall - RECORD_TTL_MS - core.options.maxClockDriftMs;
+  const missing = new VersionVector();
+  for (const { writerId, seq, stamp } of turn.get(bucket, key)) {
+    if (writerId === core.writerId || stampMillis(stamp) < expiredBefore) continue;
+    const gaps = subtract([1, seq], bucket.vector.get(writerId));
+    if (gaps.length > 0) missing.addAll(writerId, gaps);
+  }
+  if (missing.size === 0) return false;
+  return findPeerWithWrites(core, bucket, (vector) => vector.intersect(missing).size > 0) !== undefined;
+}
+
+const createMissingRecordError = (key: string): RumeurError =>
+  new RumeurError(
+    'CATCHING_UP',
+    `this peer lacks earlier writes, and cannot tell whether '${key}' already includes this increment`,
+    {
+      hint: 'retry with the same idempotency key, later or at another peer',
+    },
+  );
 
 /** Returns the records of an idempotency key, oldest first. */
 const readRecords = (

@@ -39,6 +39,7 @@ import { collectDots, type QuorumOutcome, type QuorumTarget } from './writes/wri
 import type { CopyChange } from '../../model/placement/placement-view.js';
 import { findCopyError } from './reads/serving-copy.js';
 import { createNotServingError } from '../../model/placement/not-serving-error.js';
+import { retryWhileCatchingUp } from './retry-while-catching-up.js';
 
 const USE_PLAIN_GET = 'or read this bucket with a plain get';
 
@@ -370,7 +371,9 @@ class GossipEngine implements BucketEngine {
 
   increment(op: IncrementOp, options?: CommitOptions): Promise<IncrementResult> {
     const ops = withIdempotencyKey([op], options?.idempotencyKey);
-    return this.#latency.track(this.#engine.write(this.#bucket, ops, toIncrementResult));
+    const write = (): Promise<IncrementResult> => this.#engine.write(this.#bucket, ops, toIncrementResult);
+    if (options?.idempotencyKey === undefined) return this.#latency.track(write());
+    return this.#latency.track(Promise.resolve(retryWhileCatchingUp(write)));
   }
 
   async runBulkDelete(run: () => Promise<number>): Promise<number> {

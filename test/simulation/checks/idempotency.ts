@@ -21,7 +21,7 @@ const TEN_MINUTES_MS = 600_000;
 const DELETED_AFTER_MS = TEN_MINUTES_MS + 70_000;
 /** Each idempotency record counts as at least this many bytes towards the `idempotencyBytes` limit. */
 const MIN_RECORD_BYTES = 768;
-const TRANSIENT_CODES: readonly string[] = ['CLOCK_DRIFT', 'IDEMPOTENCY_LIMIT'];
+const TRANSIENT_CODES: readonly string[] = ['CATCHING_UP', 'CLOCK_DRIFT', 'IDEMPOTENCY_LIMIT'];
 
 /** An attempt that a peer actually executed, rather than answering it from an idempotency record. */
 interface Execution {

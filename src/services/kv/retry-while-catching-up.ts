@@ -1,0 +1,28 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { MaybePromise } from '../../contract/maybe-promise.js';
+import { RumeurError } from '../../model/base/errors.js';
+
+/** How long a call waits for writes that are in transit, in milliseconds. */
+export const MAX_CATCH_UP_WAIT_MS = 2_000;
+const RETRY_MS = 20;
+
+/**
+ * Repeats `attempt` while it fails with `CATCHING_UP`, for at most `MAX_CATCH_UP_WAIT_MS`. The first attempt
+ * is synchronous. A failed attempt must have no effect.
+ */
+export function retryWhileCatchingUp<T>(attempt: () => MaybePromise<T>, deadline?: number): MaybePromise<T> {
+  const retry = (error: unknown): Promise<T> => {
+    if (!(error instanceof RumeurError) || error.code !== 'CATCHING_UP') throw error;
+    const until = deadline ?? performance.now() + MAX_CATCH_UP_WAIT_MS;
+    return sleep(RETRY_MS).then(() => {
+      if (performance.now() >= until) throw error;
+      return retryWhileCatchingUp(attempt, until);
+    });
+  };
+  try {
+    const result = attempt();
+    return result instanceof Promise ? result.catch(retry) : result;
+  } catch (error) {
+    return retry(error);
+  }
+}
