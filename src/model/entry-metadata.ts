@@ -24,6 +24,8 @@ export interface EntryMeta {
   readonly tags?: readonly string[];
   /** The version that this renewal or invalidation applies to. See `renewals-and-invalidations.ts`. */
   readonly amends?: VersionRef;
+  /** Marks the renewal of a value that an atomic batch wrote. */
+  readonly renewsBatch?: true;
   /** Marks an ephemeral value, or the release of one. See `ephemeral-keys.ts`. */
   readonly owner?: Owner;
   /** For the restore of an ephemeral value, the owner's last acknowledged write of that value. */

@@ -92,7 +92,8 @@ function prepareRenewal([current]: Cell, { expiresAt }: TouchOp): WriteContent |
   if (!current || !hasValue(current)) return undefined;
   const { tags, owner } = current.meta ?? {};
   const meta = { ...buildValueMeta({ expiresAt, tags }, owner), amends: toVersionRef(getVersion(current)) };
-  return { value: current.value, meta };
+  const renewsBatch = current.batch !== undefined || current.meta?.renewsBatch;
+  return { value: current.value, meta: renewsBatch ? { ...meta, renewsBatch } : meta };
 }
 
 function prepareInvalidation(cell: Cell, { invalidates, owner }: InvalidateOp): WriteContent | undefined {

@@ -23,6 +23,7 @@ const MAX_HOST_LENGTH = 64;
 /** A validator for each known field. Unknown fields are accepted, so that later versions can add fields. */
 const VALIDATORS: { readonly [Field in keyof EntryMeta]-?: (value: unknown) => boolean } = {
   expiresAt: isPositiveInteger,
+  renewsBatch: (value) => value === true,
   tags: (value) => Array.isArray(value) && value.length > 0 && value.every((tag) => typeof tag === 'string'),
   amends: isVersionRef,
   owner: isOwner,

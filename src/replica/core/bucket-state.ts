@@ -54,6 +54,8 @@ export interface BucketState {
   /** The last purge, while it may still permit claims in the GC watermark (rule "fresh purge"). */
   lastPurge: PurgeRecord | undefined;
   readonly removals: RemovalHistory;
+  /** Whether a repair may have removed values. It is not stored, so a peer that restarts during a sync assumes so. */
+  mayHavePurged: boolean;
   /** The hash of the live entries. */
   readonly stateHash: SetHash;
   /** The hashes of the live entries, one for each block of consecutive versions. */
@@ -108,6 +110,7 @@ export function openBucket(
     consistentFrom: stored?.raftLog?.hardState.consistentFrom ?? 0,
     lastPurge: undefined,
     removals: new RemovalHistory(gcWatermark, stored?.removals),
+    mayHavePurged: stored !== undefined && !gcWatermark.within(stored.vector),
     stateHash: hashTree.total,
     hashTree,
     keys: stored?.keys ?? 0,

@@ -52,17 +52,29 @@ export function applyAnswer(
     recordDifference(session.stats, item, superseded.has(item) ? 'superseded' : 'absent');
     if (!waiting.has(item) && purge(turn, session, item)) dropped.push(item);
   }
-  // Add the versions of the removed entries to the local GC watermark now, because the remote GC watermark is
-  // adopted only at the end of the session. This peer stores neither the removed entries nor their
-  // tombstones. Without the update, a delta that this peer serves during the session could mark those
-  // versions as delivered.
+  // Add the versions of the removed entries to the local GC watermark, because the remote one may lack them.
+  // This peer stores neither the removed entries nor their tombstones. Without the update, a delta that this
+  // peer serves could mark those versions as delivered.
   const { gcWatermark, vector } = session.bucket;
   turn.raiseGcWatermark(
     session.bucket,
     widenGcWatermark(gcWatermark, VersionVector.fromDots(dropped), vector),
   );
-  if (dropped.length > 0) turn.emit({ kind: 'purge', bucket: session.bucket, remote: session.start });
+  if (dropped.length > 0) recordPurge(turn, session);
   return answered;
+}
+
+/**
+ * Adopts the remote watermark in the commit that removes values, so that this peer knows even after a crash
+ * which writes its data anticipates (rule "whole reads"). Claims in that watermark still need a finished purge
+ * (rule "fresh purge").
+ */
+function recordPurge(turn: Turn, { bucket, mode, start }: StartedSession): void {
+  turn.emit({ kind: 'purge', bucket, remote: start });
+  if (mode !== 'purge' || bucket.policy.usesConsensus) return;
+  bucket.mayHavePurged = true;
+  bucket.lastPurge = undefined;
+  turn.raiseGcWatermark(bucket, start.gcWatermark);
 }
 
 /**
@@ -102,8 +114,9 @@ function applyCompeting(
   const { bucket, stats } = session;
   if (mustWait(core, turn, bucket, entry)) {
     stats.deferred++;
-    // If the deferred entry is a tombstone whose version is in the remote GC watermark, do not adopt that
-    // watermark in this session. Otherwise the remote peer could garbage-collect the tombstone, and the local
+    // If the deferred entry is a tombstone whose version is in the remote GC watermark, this session
+    // must not count as a finished purge.
+    // Otherwise the remote peer could garbage-collect the tombstone, and the local
     // peer would never learn of the delete.
     if (!isLive(entry) && session.start.gcWatermark.covers(entry)) session.isDeferred = true;
     return false;

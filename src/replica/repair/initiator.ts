@@ -33,8 +33,8 @@ import { type RepairQuery, HashTreeWalk } from './hash-tree-walk.js';
  * have been superseded. This peer therefore removes the entry too. The remote peer repairs its own copy in a
  * separate session.
  *
- * A session can be interrupted safely. Each response can be applied on its own, and the remote GC watermark
- * is adopted only at the end.
+ * A session can be interrupted safely. Each response can be applied on its own, and only a finished session
+ * lets this peer cover the collected tombstones.
  */
 export class RepairInitiator {
   readonly #core: ReplicaCore;

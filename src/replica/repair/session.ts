@@ -29,7 +29,7 @@ export interface RepairSession extends ActiveSync {
   start: RepairStart | undefined;
   /**
    * Set if the local peer had to postpone applying a tombstone that is included in the remote peer's GC
-   * watermark. The local peer must then not adopt that watermark.
+   * watermark. The session then does not count as a finished purge.
    */
   isDeferred: boolean;
   /** Whether this repair pass has already logged that two different writes have the same dot (write id). */

@@ -51,6 +51,7 @@ import {
 } from './peer-list.js';
 import { describeCluster } from './cluster-identity.js';
 import { findWriteError } from './write-health.js';
+import { findPeerWithWrites } from '../../replica/sync/outdated-neighbours.js';
 
 /** The parts of `Status` that describe replication. */
 export type ReplicationStatus = Pick<
@@ -352,6 +353,11 @@ export class ReplicaInspector {
     return Object.fromEntries(
       [[core.options.name, own] as const, ...others].filter(([, writes]) => writes > 0),
     );
+  }
+
+  /** Returns the name of another peer that has all of these writes. That peer may be unreachable. */
+  findPeerWith(bucket: BucketState, dots: VersionVector): string | undefined {
+    return findPeerWithWrites(this.#replica.core, bucket, (vector) => dots.within(vector))?.name;
   }
 
   /** Whether a neighbour is known to have writes that this peer lacks. */

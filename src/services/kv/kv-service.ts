@@ -40,6 +40,7 @@ import type { CopyChange } from '../../model/placement/placement-view.js';
 import { findCopyError } from './reads/serving-copy.js';
 import { createNotServingError } from '../../model/placement/not-serving-error.js';
 import { retryWhileCatchingUp } from './retry-while-catching-up.js';
+import { createRenewalCheck, findRepairError } from './reads/partial-batches.js';
 
 const USE_PLAIN_GET = 'or read this bucket with a plain get';
 
@@ -76,7 +77,11 @@ export class KvService implements Reads, EngineListener {
       view: () => reads.reader.completeView(),
       whenOrdered: (bucket: BucketName) => reads.whenOrdered(bucket),
     };
-    this.#snapshots = new Snapshots({ ...source, bucket: (name) => engine.bucket(name) });
+    this.#snapshots = new Snapshots({
+      ...source,
+      bucket: (name) => engine.bucket(name),
+      checkRenewal: createRenewalCheck(engine),
+    });
     this.#invalidations = new Invalidations({
       ...source,
       view: (bucket) => reads.reader.completeView(bucket),
@@ -105,17 +110,17 @@ export class KvService implements Reads, EngineListener {
 
   read(name: string, key: string): MaybePromise<string | undefined> {
     const bucket = this.#engine.bucket(name);
-    return this.whenReadable(bucket, () => this.#reads.reader.read(bucket, key));
+    return this.#readKey(bucket, () => this.#reads.reader.read(bucket, key));
   }
 
   readMany(name: string, keys: readonly string[]): MaybePromise<(string | undefined)[]> {
     const bucket = this.#engine.bucket(name);
-    return this.whenReadable(bucket, () => this.#reads.reader.readMany(bucket, keys));
+    return this.#readWhole(bucket, (current) => this.#reads.reader.readMany(current, keys));
   }
 
   entry(name: string, key: string): MaybePromise<Row | undefined> {
     const bucket = this.#engine.bucket(name);
-    return this.whenReadable(bucket, () => this.#reads.reader.entry(bucket, key));
+    return this.#readKey(bucket, () => this.#reads.reader.entry(bucket, key));
   }
 
   siblings(name: string, key: string): MaybePromise<Siblings> {
@@ -125,16 +130,36 @@ export class KvService implements Reads, EngineListener {
 
   members(name: string, key: string, range: MemberRange): MaybePromise<Page<string>> {
     const bucket = requireFeature(this.#engine, name, 'sets', USE_PLAIN_GET);
-    return this.whenReadable(bucket, () => this.#reads.reader.members(bucket, key, range));
+    return this.#readWhole(bucket, () => this.#reads.reader.members(bucket, key, range));
   }
 
   scan(name: string, range: ScanRange): MaybePromise<Page<Row>> {
     const bucket = this.#engine.bucket(name);
-    return this.whenReadable(bucket, () => {
+    const read = (current = bucket): MaybePromise<Page<Row>> => {
       const building = range.conflicts === true ? undefined : this.#reads.whenOrdered(bucket.name);
       // Start over after the build, because a leader bucket may no longer be readable by then.
-      return building ? building.then(() => this.scan(name, range)) : this.#reads.reader.scan(bucket, range);
-    });
+      return building ? building.then(() => this.scan(name, range)) : this.#reads.reader.scan(current, range);
+    };
+    // A bulk delete shows no data, and must be able to free memory at a peer that cannot catch up.
+    return range.withExpired ? this.whenReadable(bucket, () => read()) : this.#readWhole(bucket, read);
+  }
+
+  /** A set consists of several stored keys. */
+  #readKey<T>(bucket: BucketState, read: () => MaybePromise<T>): MaybePromise<T> {
+    return bucket.policy.storesMembers ? this.#readWhole(bucket, read) : this.whenReadable(bucket, read);
+  }
+
+  /** Runs a read of several keys once it cannot show part of a batch. @throws `CATCHING_UP` */
+  #readWhole<T>(bucket: BucketState, read: (current: BucketState) => MaybePromise<T>): MaybePromise<T> {
+    if (bucket.policy.usesConsensus) return this.whenReadable(bucket, () => read(bucket));
+    const attempt = (): MaybePromise<T> => {
+      // The store may have been reopened during the wait.
+      const current = this.#engine.bucket(bucket.name);
+      const error = findRepairError(this.#engine, current);
+      if (error) throw error;
+      return read(current);
+    };
+    return retryWhileCatchingUp(() => this.whenReadable(bucket, attempt));
   }
 
   /** Runs `read` once all earlier writes to the bucket are visible to reads. */
@@ -152,7 +177,9 @@ export class KvService implements Reads, EngineListener {
     if (this.#consensus.buckets.size > 0) await this.#consensus.waitUntilReadable();
     // If a bucket is still catching up, only reads of that bucket fail. The rest of the snapshot is usable.
     const findError = (name: BucketName): RumeurError | undefined =>
-      findCopyError(this.#engine, name) ?? this.#consensus.buckets.get(name)?.readError;
+      findCopyError(this.#engine, name) ??
+      this.#consensus.buckets.get(name)?.readError ??
+      findRepairError(this.#engine, this.#engine.bucket(name));
     return this.#snapshots.take(new Map(this.#engine.buckets().map(({ name }) => [name, findError(name)])));
   }
 

@@ -3,7 +3,7 @@ import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { RumeurError } from '../../model/base/errors.js';
 
 /** How long a call waits for writes that are in transit, in milliseconds. */
-export const MAX_CATCH_UP_WAIT_MS = 2_000;
+const MAX_CATCH_UP_WAIT_MS = 2_000;
 const RETRY_MS = 20;
 
 /**
@@ -11,13 +11,12 @@ const RETRY_MS = 20;
  * is synchronous. A failed attempt must have no effect.
  */
 export function retryWhileCatchingUp<T>(attempt: () => MaybePromise<T>, deadline?: number): MaybePromise<T> {
-  const retry = (error: unknown): Promise<T> => {
+  const retry = async (error: unknown): Promise<T> => {
     if (!(error instanceof RumeurError) || error.code !== 'CATCHING_UP') throw error;
     const until = deadline ?? performance.now() + MAX_CATCH_UP_WAIT_MS;
-    return sleep(RETRY_MS).then(() => {
-      if (performance.now() >= until) throw error;
-      return retryWhileCatchingUp(attempt, until);
-    });
+    await sleep(RETRY_MS);
+    if (performance.now() >= until) throw error;
+    return retryWhileCatchingUp(attempt, until);
   };
   try {
     const result = attempt();

@@ -193,7 +193,7 @@ export class InvariantObserver implements SimObserver {
     }
     this.count('cells', changed.size);
     this.#batches.handled(peer, input, step);
-    this.#watermarks.handled(peer, step);
+    this.#watermarks.handled(peer, input, step);
     checkAnnouncements(peer, input, step);
     this.#sessions.handled(peer, input, step);
     this.#salvage.handled(peer, step);

@@ -10,6 +10,7 @@ import { isEvicted, type MemberRecord } from '../../../src/protocol/member-recor
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 import { type BucketLog, isSameDot } from './op-log.js';
+import { getMessageType } from '../../../simulator/network.js';
 
 /** Returns the entries that a change removed from a key, except those that a remaining entry supersedes. */
 export function listRemoved({ before, after }: CellChange, log: BucketLog): Entry[] {
@@ -82,8 +83,10 @@ export class WatermarkChecker {
     }
   }
 
-  handled(peer: SimPeer, step: Effects): void {
-    const isRepair = step.logEvents.some(({ event }) => event === 'reconciled');
+  handled(peer: SimPeer, input: ReplicaInput, step: Effects): void {
+    const hasAnswer =
+      input.kind === 'received' && input.messages.some(({ bytes }) => getMessageType(bytes) === 'answer');
+    const isRepair = hasAnswer || step.logEvents.some(({ event }) => event === 'reconciled');
     for (const { bucket: name, writerId, intervals } of step.persist?.gcWatermarks ?? []) {
       const id = `${peer.url} ${name} ${writerId}`;
       const added = subtract(intervals, this.#watermarks.get(id) ?? []);

@@ -6,6 +6,7 @@ import type { Engine, ReadableState } from '../../../runtime/replica-engine-inte
 import { runCooperatively } from '../../../storage/cooperative-run.js';
 import { Reader } from './reader.js';
 import { findCopyError } from './serving-copy.js';
+import { createRenewalCheck } from './partial-batches.js';
 
 /** Provides the `Reader` for the open store, and creates a new `Reader` whenever the store is reopened. */
 export class ReadContext {
@@ -63,6 +64,7 @@ export class ReadContext {
       this.#now,
       (bucket) => state.error ?? (bucket && findCopyError(this.#engine, bucket)),
       () => (state.isComplete ? undefined : createRecoveringError()),
+      createRenewalCheck(this.#engine),
     );
     this.#onOpen();
     return this.#reader;

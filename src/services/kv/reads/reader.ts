@@ -29,6 +29,7 @@ import { SetReader, type SlicedRead, SlicedReadRunner } from './set-reader.js';
 import { SnapshotView } from '../snapshots/snapshot-view.js';
 import type { Policy } from '../../../model/policies/policy.js';
 import type { BucketName } from '../../../model/base/ids.js';
+import type { RenewalCheck } from './partial-batches.js';
 
 /** When `readMany` reads sets, it yields to the event loop each time it has read this many bytes. */
 const MAX_SET_BYTES_PER_TURN = 16 * 1024;
@@ -50,22 +51,26 @@ export class Reader {
   readonly #now: ReadClock;
   readonly #findReadError: FindError;
   readonly #findIncompleteError: FindError;
+  readonly #checkRenewal: RenewalCheck;
 
   /**
    * @param now returns the time in milliseconds since 1970
    * @param findReadError returns an error once the view, or the given bucket in it, must no longer be read
    * @param findIncompleteError returns an error while recovery may still restore missing keys
+   * @param checkRenewal is called for each key of a read of several keys
    */
   constructor(
     view: StoreView,
     now: ReadClock,
     findReadError: FindError = () => undefined,
     findIncompleteError: FindError = () => undefined,
+    checkRenewal: RenewalCheck = () => undefined,
   ) {
     this.#view = view;
     this.#now = now;
     this.#findReadError = findReadError;
     this.#findIncompleteError = findIncompleteError;
+    this.#checkRenewal = checkRenewal;
   }
 
   /**
@@ -100,7 +105,12 @@ export class Reader {
         hint: 'read fewer keys at once',
       });
     };
-    if (!bucket.policy.storesMembers) return keys.map((key) => count(this.#readVisible(bucket, key)?.value));
+    const readValue = (key: string): string | undefined => {
+      const cell = this.cell(bucket, key);
+      this.#checkRenewal(bucket, cell);
+      return count(this.#readVisible(bucket, key, cell)?.value);
+    };
+    if (!bucket.policy.storesMembers) return keys.map(readValue);
     function* readSets(sets: SetReader): SlicedRead<(string | undefined)[]> {
       const values: (string | undefined)[] = [];
       let sizeAtPause = 0;
@@ -154,9 +164,9 @@ export class Reader {
       if (bucket === list.bucket) for (const change of list.changes) view.recordChange(change);
   }
 
-  #readVisible(bucket: BucketState, key: string): VisibleValue | undefined {
+  #readVisible(bucket: BucketState, key: string, cell = this.cell(bucket, key)): VisibleValue | undefined {
     const { policy } = bucket;
-    const visible = readVisibleValue(policy, this.cell(bucket, key), this.#now);
+    const visible = readVisibleValue(policy, cell, this.#now);
     // During recovery, throw instead of reporting that the key is missing. A client that sees a missing key
     // might write a default value, and so overwrite the value that recovery is about to restore.
     if (!visible || policy.aggregate) this.#checkComplete();
@@ -212,6 +222,7 @@ export class Reader {
     const page = new PageBuilder<Row>(range.limit, range.maxBytes ?? Infinity);
     for (const cell of this.#cells(bucket, range)) {
       const [key, row] = [getCellKey(cell), this.#buildRow(bucket.policy, cell, range)];
+      if (row && !range.withExpired) this.#checkRenewal(bucket, cell);
       const hasRoom = row
         ? page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value) + measureTags(row))
         : page.skip(key);

@@ -10,6 +10,7 @@ import type { SnapshotHandle } from '../../../contract/types/rows.js';
 import { SnapshotView } from './snapshot-view.js';
 import type { TableRegistry } from '../../../model/base/table-size-metrics.js';
 import { toUserName } from '../../../model/placement/stored-names.js';
+import type { RenewalCheck } from '../reads/partial-batches.js';
 
 /**
  * The maximum number of open snapshots. Each open snapshot slows down every commit, and keeps up to 64 MiB of
@@ -20,6 +21,7 @@ const MAX_SNAPSHOTS = 1024;
 /** The live data from which snapshots are taken. */
 export interface SnapshotSource {
   readonly now: ReadClock;
+  readonly checkRenewal: RenewalCheck;
   view(): StoreView;
   whenOrdered(bucket: BucketName): Promise<void> | undefined;
   bucket(name: string): BucketState;
@@ -69,21 +71,34 @@ export class Snapshots {
     };
     const view = new SnapshotView(() => this.#source.view());
     const at = this.#source.now();
+    const vectors = new Map(
+      [...readErrors.keys()].map((name) => [name, this.#source.bucket(name).vector.clone()]),
+    );
+    const checkRenewal: RenewalCheck = (bucket, cell) =>
+      this.#source.checkRenewal(bucket, cell, vectors.get(bucket.name));
     const reader = new Reader(
       view,
       Object.assign(() => at, { liveHosts: new Set(this.#source.now.liveHosts) }),
       (bucket) => bucket && readErrors.get(bucket),
+      undefined,
+      checkRenewal,
     );
+    // All reads of a snapshot must agree, so a read of one key needs the check too.
+    const runForKey = <T>(name: string, key: string, read: (bucket: BucketState) => MaybePromise<T>) =>
+      run(name, (bucket) => {
+        checkRenewal(bucket, reader.cell(bucket, key));
+        return read(bucket);
+      });
     this.#open.set(view, readErrors);
     return {
       reads: {
-        read: (name, key) => run(name, (bucket) => reader.read(bucket, key)),
+        read: (name, key) => runForKey(name, key, (bucket) => reader.read(bucket, key)),
         readMany: (name, keys) => run(name, (bucket) => reader.readMany(bucket, keys)),
         readBarrier: () =>
           Promise.reject(
             new RumeurError('ARGUMENT_INVALID', 'a snapshot does not support linearizable reads'),
           ),
-        entry: (name, key) => run(name, (bucket) => reader.entry(bucket, key)),
+        entry: (name, key) => runForKey(name, key, (bucket) => reader.entry(bucket, key)),
         members: (name, key, range) => run(name, (bucket) => reader.members(bucket, key, range)),
         scan: (name, range) => run(name, (bucket) => reader.scan(bucket, range), true),
       },

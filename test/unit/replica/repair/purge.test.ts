@@ -98,7 +98,7 @@ describe('a peer below the GC watermark of another peer', () => {
     expect(b.bucket.gcWatermark.within(a.bucket.gcWatermark)).toBe(true);
   });
 
-  test('gives up without adopting the watermark if writes that the other side covers keep arriving', () => {
+  test('gives up without permitting claims if writes that the other side covers keep arriving', () => {
     const { a, b } = createBelowWatermark();
     const late: UnsealedEntry[] = [];
     for (let seq = 1; seq <= 9; seq++) late.push(op('v', seq, seq, `q${seq}`));
@@ -113,18 +113,20 @@ describe('a peer below the GC watermark of another peer', () => {
     expect(a.lastReport).toMatchObject({ outcome: 'concurrentWrites', passes: 3 });
     // Peer a still adds the purged write x.1 to its own GC watermark. Otherwise another peer could sync from
     // peer a and mark x.1 as received without learning that x.1 was deleted.
-    expect(formatVector(a.bucket.gcWatermark)).toBe('x:1-1');
+    expect(formatVector(a.bucket.gcWatermark)).toBe(formatVector(b.bucket.gcWatermark));
+    expect(a.bucket.lastPurge).toBeUndefined();
     expect(a.bucket.activeSync).toBeUndefined();
   });
 
-  test('does not adopt the watermark while the timestamp of a tombstone is too far in the future', () => {
+  test('permits no claims while the timestamp of a tombstone is too far in the future', () => {
     const { a, b } = createBelowWatermark();
     b.applyWrites(op('y', 2, 90_000, 'm', null));
     b.turn((turn) => turn.raiseGcWatermark(b.bucket, b.bucket.vector));
     purge(a, b);
     expect(a.stored).toBe('m=x2');
     expect(a.lastReport).toMatchObject({ outcome: 'deferred', deferred: 1, dropped: 1 });
-    expect(formatVector(a.bucket.gcWatermark)).toBe('x:1-1');
+    expect(formatVector(a.bucket.gcWatermark)).toBe(formatVector(b.bucket.gcWatermark));
+    expect(a.bucket.lastPurge).toBeUndefined();
     // The purge succeeds once the wall clock has advanced far enough for the peer to accept the tombstone's
     // timestamp.
     a.now = b.now = 31_000;

@@ -1,0 +1,50 @@
+/*
+ * Implements the rule "whole reads" in docs/internals/replication.md. A peer receives a batch as a whole, but
+ * two of its effects can arrive earlier: a repair removes the values that it deleted, and a renewal carries a
+ * copy of one of its values. A read of several keys must not show either without the batch.
+ */
+import { RumeurError } from '../../../model/base/errors.js';
+import type { Cell } from '../../../model/cell.js';
+import { toUserName } from '../../../model/placement/stored-names.js';
+import { getVersion } from '../../../model/renewals-and-invalidations.js';
+import { stampMillis } from '../../../model/timestamp.js';
+import { VersionVector } from '../../../model/vector/version-vector.js';
+import { type BucketState, isBehindOwnWatermark } from '../../../replica/core/bucket-state.js';
+import type { Engine } from '../../../runtime/replica-engine-interface.js';
+
+/** The time in which a neighbour reports a write that it has. Until then, a missing batch is not lost. */
+const REPORT_DELAY_MS = 1_000;
+
+/**
+ * @param covered the version vector of the state that is read. Default: the current one
+ * @throws RumeurError `CATCHING_UP` if the cell shows a value of a batch that has not arrived
+ */
+export type RenewalCheck = (bucket: BucketState, cell: Cell, covered?: VersionVector) => void;
+
+export function createRenewalCheck(engine: Engine): RenewalCheck {
+  return (bucket, cell, covered = bucket.vector) => {
+    const entry = cell[0];
+    if (!bucket.policy.hasAmendments || !entry?.meta?.renewsBatch) return;
+    const version = getVersion(entry);
+    if (covered.covers(version)) return;
+    const source = engine.inspector.findPeerWith(bucket, VersionVector.fromDots([version]));
+    const isRecent = engine.now() - stampMillis(entry.stamp) < REPORT_DELAY_MS;
+    const hasArrivedSince = bucket.vector.covers(version);
+    if (source !== undefined || isRecent || hasArrivedSince) throw createPartialBatchError(bucket, source);
+  };
+}
+
+/** Returns an error if a repair has removed values, and the batches that deleted them have not arrived. */
+export function findRepairError(engine: Engine, bucket: BucketState): RumeurError | undefined {
+  // A leader bucket has its own rule, "gap-free reads".
+  if (!bucket.mayHavePurged || bucket.policy.usesConsensus || !isBehindOwnWatermark(bucket)) return undefined;
+  const source = engine.inspector.findPeerWith(bucket, bucket.gcWatermark.minus(bucket.vector));
+  return source === undefined ? undefined : createPartialBatchError(bucket, source);
+}
+
+function createPartialBatchError({ name }: BucketState, source: string | undefined): RumeurError {
+  const message = `bucket '${toUserName(name)}' is still catching up on this peer, and the read could show part of a batch`;
+  const retry = 'retry (with a new snapshot, if you read from one), read single keys, or use another peer';
+  const hint = source === undefined ? retry : `${retry}. If the peer '${source}' is lost, evict it`;
+  return new RumeurError('CATCHING_UP', message, { hint });
+}
