@@ -1,9 +1,8 @@
 /**
  * `getOrSet`: a read-through cache in which concurrent callers share one load.
  *
- * A load stores its result only if the key is still absent, so it cannot replace a newer value. Deleting an
- * absent key writes nothing, so the peer cannot detect a delete during a load. Each method that deletes must
- * therefore call `discardLoads` first.
+ * A load takes a lease, so the peer rejects its result if the key was written or deleted meanwhile. Each method
+ * that deletes also calls `discardLoads`, so that a later caller does not join a stale load.
  */
 import { unlessAborted } from '../contract/abort.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
@@ -61,11 +60,12 @@ export function createGetOrSet(
     const consistency = lockBucket === bucket ? 'linearizable' : undefined;
     const read = () => shared.call(READ, 'get', [key], { bucket, consistency, ...context }, toText);
     const loadAndStore = async (): Promise<string | undefined> => {
+      const lease = await shared.call<object>(WRITE, 'lease', [key], { bucket, tags });
       const value = await loader(context);
       const text = value === undefined ? value : await encode(key, value);
       try {
         if (text && isCurrent())
-          await shared.call(WRITE, 'set', [key, text], { bucket, ttlMs, tags, ifVersion: null });
+          await shared.call(WRITE, 'set', [key, text], { bucket, ttlMs, tags, ...lease });
         return text;
       } catch (error) {
         if ((error as RumeurError).code !== 'PRECONDITION_FAILED') throw error;

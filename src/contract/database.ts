@@ -113,9 +113,8 @@ export interface KeyValueStore extends KeyReader {
    * `undefined`. Concurrent callers on this database share one load. Each gets the value as `get` would
    * return it, so a `Date` becomes a string.
    *
-   * The result is not stored if the peer has received a value during the load, or if a call on this database
-   * has deleted or invalidated the key. A delete by another process is not detected. See
-   * docs/guides/caching.md.
+   * The result is not stored if any client has written, deleted or invalidated the key during the load. A
+   * load of more than 45 seconds may not be stored either. See docs/guides/caching.md.
    * @throws the error of `load`, which is not cached; the errors of `set` and of `locks.request`
    */
   getOrSet<T>(key: string, load: Loader<T>, options?: GetOrSetOptions): Promise<T>;
@@ -156,7 +155,8 @@ export interface KeyValueStore extends KeyReader {
   /**
    * Deletes all keys in a range, 1,000 per commit, and returns how many were deleted. If the call fails, some
    * keys may already be deleted. `{ all: true }` deletes every key in the bucket. `{ dryRun: true }` counts
-   * the keys without deleting them.
+   * the keys without deleting them. In an `lww` bucket it also deletes older writes in transit, like
+   * `invalidate`, and shares its rate limit.
    * @throws `ARGUMENT_INVALID` if the range is missing or empty and `all` is not set; the errors of `delete`
    */
   clear(range: KeyRange & BulkDeleteOptions): Promise<number>;

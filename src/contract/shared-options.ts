@@ -46,6 +46,10 @@ export const OPTIONS = {
     'write only if the key has this version. Use null to require that the key is absent, or `*` to require that it exists. In a leader bucket, the leader checks the condition. In other buckets, it is checked only against the local data of this peer',
     () => z.string().nullable(),
   ),
+  lease: defineOption(
+    'the result of the operation `lease`. Write only if the key is absent, and has not been deleted or invalidated since',
+    () => boundedString(255),
+  ),
   ttlMs: integerOption(
     'the TTL of a value in milliseconds; default: no expiry. A counter expires this long after its first increment. For a lock, an invitation or a token, this is the validity period',
     1,

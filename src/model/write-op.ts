@@ -42,6 +42,14 @@ export type WriteOp = LocalOp & {
   readonly expiresAt?: number;
 };
 
+/** The state of a bucket when a client began to load a missing value. */
+export interface LoadStart {
+  /** Earlier writes have a lesser timestamp, and later ones have at least this one. */
+  readonly stamp: Stamp;
+  /** The number of versions that the removal history had forgotten. */
+  readonly forgottenRemovals: number;
+}
+
 export interface PutOp {
   readonly key: string;
   /** Valid JSON text; `null` deletes. */
@@ -56,6 +64,8 @@ export interface PutOp {
   readonly ifVersion?: string | null;
   /** If set, the op is silently skipped unless the current value has this tag. Only for leader buckets. */
   readonly ifTag?: string;
+  /** Marks the result of a load. Only for the single op of a write to an `lww` bucket. */
+  readonly load?: LoadStart;
   /** When the value expires, in milliseconds since 1970. Requires the policy feature `metadata`. */
   readonly expiresAt?: number;
   /** The tags by which the value can be invalidated. Requires the policy feature `metadata`. */
@@ -140,3 +150,8 @@ export function checkPrecondition(visible: Cell, { key, ifVersion }: PutOp | Inc
     hint: 'read the key again, and retry if the write still applies',
   });
 }
+
+export const createLeaseError = (key: string): RumeurError =>
+  new RumeurError('PRECONDITION_FAILED', `the lease on '${key}' has expired, or the key was deleted since`, {
+    hint: 'take a new lease, and load the value again',
+  });

@@ -118,7 +118,8 @@ function createCommandSchema(): z.ZodType<LeaderCommand> {
       value: createStoredValueSchema(),
       ifVersion: shortString.nullable().exactOptional(),
       ifTag: shortString.exactOptional(),
-      tags: boundedList(shortString, 16).exactOptional(),
+      // The placeholder of a load has its lease beside the 16 tags of the value.
+      tags: boundedList(shortString, 17).exactOptional(),
       expiresAt,
     }),
     z.object({ ...commonFields, increment: z.int(), expiresAt }),

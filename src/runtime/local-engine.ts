@@ -22,6 +22,7 @@ import type { ReplicaRequest, ReplyTo } from './loop-queues.js';
 import { Supervisor, type SupervisorOptions } from './replica-supervisor.js';
 import { createNotServingError } from '../model/placement/not-serving-error.js';
 import { toUserName } from '../model/placement/stored-names.js';
+import { createStamp, type Stamp } from '../model/timestamp.js';
 
 /** The commands that `writeRefusal` refuses. A transaction that has prepared may still finish. */
 const NEW_WRITES: readonly LeaderCommand['do'][] = ['write', 'lock', 'commit', 'prepare'];
@@ -106,6 +107,12 @@ export class LocalEngine implements Engine {
     if (wall !== this.#offset.wall || now - this.#offset.now >= 1)
       this.#offset = { wall, now, ms: getClockOffset(this.#core, { now, wall }) };
     return wall + this.#offset.ms;
+  }
+
+  peekStamp(): Stamp {
+    const wall = createStamp(Math.floor(this.#options.wallClock()));
+    const { last } = this.#core.clock;
+    return wall > last ? wall : ((last + 1n) as Stamp);
   }
 
   bucket(name: string): BucketState {

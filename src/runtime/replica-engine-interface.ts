@@ -19,6 +19,7 @@ import type { StoreView } from '../replica/state/store-interface.js';
 import type { ReplicaInspector, ReplicationStatus } from './inspection/replica-inspector.js';
 import type { ReplicaRequest, ReplyTo } from './loop-queues.js';
 import type { ConsensusState } from './inspection/consensus-state.js';
+import type { Stamp } from '../model/timestamp.js';
 
 export type { ReplicationStatus, ConsensusState };
 
@@ -45,6 +46,8 @@ export interface Engine {
    * milliseconds since 1970.
    */
   now(): number;
+  /** Returns the least timestamp that the next local write can get. It does not advance the clock. */
+  peekStamp(): Stamp;
   /** Returns a configured bucket. The caller must not modify it. @throws RumeurError `BUCKET_UNKNOWN` */
   bucket(name: string): BucketState;
   /** Returns the configured buckets, excluding system buckets. */

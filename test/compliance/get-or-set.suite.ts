@@ -16,12 +16,12 @@ async function startLoad(db: Database, key: string, options?: GetOrSetOptions) {
   return { result, finish, signal: await started };
 }
 
-const DELETES: [name: string, run: (db: Database, key: string) => Promise<unknown>][] = [
-  ['delete', (db, key) => db.session(db.sessionToken()).bucket('default').delete(key)],
-  ['batch', (db, key) => db.batch([{ key, deleted: true }])],
-  ['clear', (db, prefix) => db.clear({ prefix })],
-  ['invalidate by tag', (db, tag) => db.invalidate({ tag })],
-  ['invalidate by pattern', (db, key) => db.invalidate({ pattern: `${key}*` })],
+const DELETES: [name: string, run: (db: Database, key: string, bucket: string) => Promise<unknown>][] = [
+  ['delete', (db, key, bucket) => db.session(db.sessionToken()).bucket(bucket).delete(key)],
+  ['batch', (db, key, bucket) => db.batch([{ key, deleted: true }], { bucket })],
+  ['clear', (db, prefix, bucket) => db.clear({ prefix, bucket })],
+  ['invalidate by tag', (db, tag, bucket) => db.invalidate({ tag, bucket })],
+  ['invalidate by pattern', (db, key, bucket) => db.invalidate({ pattern: `${key}*`, bucket })],
 ];
 
 /** @param open returns the database under test, and a function that connects another one to the same peer */
@@ -84,13 +84,40 @@ export function describeGetOrSet(open: () => [db: Database, connectOther: () => 
       const [key, otherKey] = [`loaded, ${name}`, `kept, ${name}`];
       const stale = await startLoad(db, key, { tags: [key] });
       const other = await startLoad(db, otherKey, { tags: [otherKey] });
-      await remove(db, key);
+      await remove(db, key, 'default');
       const fresh = await startLoad(db, key);
       for (const load of [stale, other]) load.finish('old');
       expect([await stale.result, await other.result]).toEqual(['old', 'old']);
       expect(await db.getMany([key, otherKey])).toEqual([undefined, 'old']);
       fresh.finish('new');
       expect([await fresh.result, await db.get(key)]).toEqual(['new', 'new']);
+    });
+
+    describe.each(['default', 'locks'])('in the bucket %s', (bucket) => {
+      test.each(DELETES)('does not store a result after a %s by another client', async (name, remove) => {
+        const [db, connectOther] = open();
+        const key = `deleted elsewhere, ${name}`;
+        const options = { bucket, tags: [key] };
+        const stale = await startLoad(db, key, options);
+        expect(await db.has(key, { bucket })).toBe(false);
+        const other = await connectOther();
+        await remove(other, key, bucket).finally(() => other.close());
+        stale.finish('old');
+        expect(await stale.result).toBe('old');
+        expect(await db.getOrSet(key, () => 'new', options)).toBe('new');
+        expect(await db.entry(key, { bucket })).toMatchObject({ value: 'new', tags: [key] });
+      });
+
+      test('stores the first of two overlapping loads', async () => {
+        const [db, connectOther] = open();
+        const other = await connectOther();
+        const first = await startLoad(db, 'overlapping', { bucket });
+        const second = await startLoad(other, 'overlapping', { bucket });
+        first.finish('first');
+        await first.result;
+        second.finish('second');
+        expect(await second.result.finally(() => other.close())).toBe('first');
+      });
     });
 
     test('keeps and returns a value that another client has written during the load', async () => {

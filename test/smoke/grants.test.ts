@@ -60,6 +60,8 @@ const MATRIX: readonly Row[] = [
   ['R', ['entry', 'me/1', { bucket: 'none' }], 'GET /key/me/1?bucket=none'],
   ['rbkR', ['explain', 'me/1', carts], 'GET /explain/me/1?bucket=carts'],
   ['bk', ['touch', 'me/1', carts], 'POST /key/me/1/touch?bucket=carts'],
+  ['bk', ['lease', 'me/1', carts], 'POST /key/me/1/lease?bucket=carts'],
+  ['bk', ['set', 'me/1', 1, { ...carts, lease: 'x' }]],
   ['wbkW', ['setMany', [['me/1', 1]], carts]],
   ['W', ['setMany', [['me/1', 1], ['you/1', 1], ['me/1', 1]], carts]],
   ['wbkW', ['batch', [PUT], carts], 'POST /batch?bucket=carts', [PUT]],

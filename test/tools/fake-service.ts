@@ -108,6 +108,10 @@ export class FakeService {
     return this.invalidate();
   }
 
+  prepareClearRule(): undefined {
+    return undefined;
+  }
+
   invalidate(): Promise<number> {
     return Promise.resolve(0);
   }

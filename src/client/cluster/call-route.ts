@@ -23,7 +23,18 @@ export interface CallRoute extends CallKind {
   readonly options: Readonly<Record<string, unknown>>;
 }
 
-const KEY_CALLS = new Set(['get', 'entry', 'smembers', 'set', 'delete', 'touch', 'incr', 'sadd', 'srem']);
+const KEY_CALLS = new Set([
+  'get',
+  'entry',
+  'smembers',
+  'set',
+  'delete',
+  'touch',
+  'lease',
+  'incr',
+  'sadd',
+  'srem',
+]);
 const KEY_LIST_CALLS = new Set(['getMany', 'setMany', 'batch']);
 const LOCK_CALLS = new Set(['lock', 'renewLock', 'unlock', 'forceUnlock', 'locks']);
 const RANGE_CALLS = new Set(['keys', 'entries', 'clear', 'invalidate', 'watch', 'subscribe']);

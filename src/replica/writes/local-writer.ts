@@ -32,6 +32,7 @@ import type { LocalWrite, OpResult, WriteOutcome } from '../core/inputs-and-effe
 import type { Turn } from '../core/turn-context.js';
 import { writeBlind } from './blind-writes.js';
 import { writeIdempotent } from './idempotency.js';
+import { checkLoad, rankByLoadStart } from './leased-writes.js';
 
 /**
  * A validated op: the current state of its key, and the content to write. `content` is `undefined` if the op
@@ -265,7 +266,11 @@ export class LocalWriter {
   #prepare(turn: Turn, bucket: BucketState, op: LocalOp, cell = turn.get(bucket, op.key)): Prepared {
     const visible = this.#filterVisible(turn, cell);
     if ('ifVersion' in op) checkPrecondition(visible, op);
-    const content = bucket.policy.prepare(cell, op, this.#getWriterState(bucket), visible);
+    let content = bucket.policy.prepare(cell, op, this.#getWriterState(bucket), visible);
+    if (content && 'load' in op) {
+      checkLoad(bucket, op.key, cell, op.load);
+      content = rankByLoadStart(content, bucket, this.#core.writerId, op.load);
+    }
     const found = visible.length > 0;
     // A renewal of an expired value does nothing. A delete of an expired value still writes a tombstone, so
     // that the delete wins against a concurrent renewal on another peer.

@@ -119,7 +119,11 @@ export const PERMISSION_RULES: Readonly<Record<Resource, Rule>> = {
   key: {
     on: 'the requested bucket and key',
     permissions: (request) =>
-      keyPermissions(request, request.subject, request.options.ifVersion !== undefined),
+      keyPermissions(
+        request,
+        request.subject,
+        request.options.ifVersion !== undefined || request.options.lease !== undefined,
+      ),
   },
   content: {
     on: 'the requested bucket and key',

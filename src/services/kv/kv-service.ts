@@ -41,6 +41,8 @@ import { findCopyError } from './reads/serving-copy.js';
 import { createNotServingError } from '../../model/placement/not-serving-error.js';
 import { retryWhileCatchingUp } from './retry-while-catching-up.js';
 import { createRenewalCheck, findRepairError } from './reads/partial-batches.js';
+import { LoadLeases } from './writes/load-leases.js';
+import type { RuleFilter } from './tags/recent-invalidation-rules.js';
 
 const USE_PLAIN_GET = 'or read this bucket with a plain get';
 
@@ -55,6 +57,7 @@ const USE_PLAIN_GET = 'or read this bucket with a plain get';
  * policy of the bucket lacks the feature.
  */
 export class KvService implements Reads, EngineListener {
+  readonly leases: LoadLeases;
   readonly #engine: Engine;
   readonly #reads: ReadContext;
   readonly #ephemeral: EphemeralService;
@@ -91,6 +94,7 @@ export class KvService implements Reads, EngineListener {
       scan: (bucket, range) => this.scan(bucket, range),
       write: (bucket, ops) => this.write(bucket, ops),
     });
+    this.leases = new LoadLeases(engine, reads, this.#invalidations);
     this.#snapshots.registerTables(tables);
   }
 
@@ -265,6 +269,16 @@ export class KvService implements Reads, EngineListener {
     const bucket = requireFeature(this.#engine, name, 'metadata', 'or delete the keys with clear');
     const request = { bucket: bucket.name, filter, caller, hasLeader: bucket.policy.usesConsensus };
     return this.#getBucketEngine(bucket).runBulkDelete(() => this.#invalidations.invalidate(request));
+  }
+
+  /**
+   * Call this before clearing a range, and call the result afterwards. It deletes the older writes that are
+   * still in transit. Returns `undefined` if the policy has no such writes, or lets them win.
+   */
+  prepareClearRule(name: string, range: RuleFilter, caller: string): (() => Promise<unknown>) | undefined {
+    const bucket = this.#engine.bucket(name);
+    if (!bucket.policy.hasAmendments) return undefined;
+    return this.#invalidations.prepareRule(caller, bucket.name, range);
   }
 
   /** Returns the number of values that `invalidate` would delete at this peer. */

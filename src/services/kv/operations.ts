@@ -27,7 +27,7 @@ import { type Caller, defineOperation, type Operation } from '../define-operatio
 import { EPHEMERAL_OPTIONS, writeEphemeral } from '../ephemeral/operations.js';
 import type { Page, Row, WriteResult } from '../../contract/types/rows.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
-import type { WriteOp } from '../../model/write-op.js';
+import { createLeaseError, type PutOp, type WriteOp } from '../../model/write-op.js';
 import { countKeys } from '../placement/count-keys.js';
 import { routeCount, routeKeyList, routeScan } from '../placement/route-call.js';
 import { runInvalidate } from './writes/bulk-delete-checks.js';
@@ -85,7 +85,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     summary: 'writes a value',
     args: [NEW_KEY, VALUE],
     options: {
-      ...pickOptions('bucket', 'raw', 'context', 'ifVersion', 'ttlMs', 'tags', ...COMMIT),
+      ...pickOptions('bucket', 'raw', 'context', 'ifVersion', 'ttlMs', 'tags', 'lease', ...COMMIT),
       ...EPHEMERAL_OPTIONS,
     },
     output: ({ reply, written, ackedBy }) =>
@@ -104,6 +104,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     http: { method: 'PUT', path: '/key/{key}', echoesValue: true },
     handler: (caller, [key, value], options) => {
       const op = { key, value, ...parseWriteOptions(options) };
+      if (options.lease !== undefined) return writeLeased(caller, op, options.lease, options);
       if (options.ephemeral !== true && options.restores === undefined)
         return writeOne(caller, op, options, toWritten);
       return writeEphemeral(caller, getBucket(options), op, options, (owned) =>
@@ -134,6 +135,23 @@ export const KV_OPERATIONS: readonly Operation[] = [
     http: { method: 'POST', path: '/key/{key}/touch' },
     handler: (caller, [key], options) =>
       writeOne(caller, { key, touch: true, ...parseWriteOptions(options) }, options),
+  }),
+  defineOperation({
+    name: 'lease',
+    summary: 'starts the load of a missing value; pass the lease and the same tags to `set`',
+    args: [NEW_KEY],
+    options: pickOptions('bucket', 'tags'),
+    output: ({ reply }) => reply(z.strictObject({ lease: z.string() })),
+    access: 'write',
+    resource: 'content',
+    http: { method: 'POST', path: '/key/{key}/lease' },
+    handler: async (caller, [key], options) => {
+      const bucket = getBucket(options);
+      const write = (ops: readonly PutOp[]): Promise<WriteResult[]> => caller.write(bucket, ops);
+      return {
+        value: { lease: await caller.service.kv.leases.grant(bucket, key, options.tags ?? [], write) },
+      };
+    },
   }),
   defineOperation({
     name: 'entry',
@@ -231,9 +249,15 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'range',
     http: { method: 'DELETE', path: '/keys' },
     route: routeCount,
-    handler: async ({ service, signal }, _args, options) => ({
+    handler: async ({ service, signal, auth }, _args, options) => ({
       value: {
-        count: await clearRange(service.kv, getBucket(options), parseRange(options), { ...options, signal }),
+        count: await clearRange(
+          service.kv,
+          getBucket(options),
+          parseRange(options),
+          { ...options, signal },
+          auth.callerId,
+        ),
       },
     }),
   }),
@@ -436,6 +460,26 @@ function writeOne(
       value: acked,
     }));
   });
+}
+
+const NOT_WITH_LEASE = ['ifVersion', 'context', 'idempotencyKey', 'ephemeral', 'restores'];
+
+function writeLeased(caller: Caller, op: PutOp, lease: string, options: Options): Promise<Reply> {
+  const conflict = NOT_WITH_LEASE.find((name) => Reflect.get(options, name) !== undefined);
+  if (conflict !== undefined)
+    throw new RumeurError('ARGUMENT_INVALID', `the options "lease" and "${conflict}" cannot be combined`, {
+      hint: 'omit one of them',
+    });
+  return writeOne(
+    caller,
+    caller.service.kv.leases.attach(getBucket(options), op, lease),
+    options,
+    (result) => {
+      // A leader skips the write if the placeholder is gone.
+      if (result.version === undefined) throw createLeaseError(op.key);
+      return toWritten(result);
+    },
+  );
 }
 
 async function writeAll(

@@ -4,7 +4,7 @@ import type { BucketName } from '../../../model/base/ids.js';
 import { findLargest, type TableRegistry } from '../../../model/base/table-size-metrics.js';
 import type { Entry } from '../../../model/entry.js';
 import { type WallClock, getExpiry, hasValue } from '../../../model/ttl.js';
-import { createStamp, type Stamp } from '../../../model/timestamp.js';
+import { createStamp, type Stamp, stampMillis } from '../../../model/timestamp.js';
 import type { ChangeList, CellUpdate } from '../../../replica/core/inputs-and-effects.js';
 import type { StoreView } from '../../../replica/state/store-interface.js';
 import { type InvalidateFilter, getCommonPrefix } from '../../../contract/wildcard-pattern.js';
@@ -16,6 +16,7 @@ import {
   type InvalidationRule,
   InvalidationRules,
   MAX_RULE_BYTES,
+  type RuleFilter,
 } from './recent-invalidation-rules.js';
 import { MAX_TAG_INDEX_BYTES, TagIndex, getTags } from './tag-index.js';
 import { hashText, RULE_PREFIX } from '../../../model/idempotency-record-keys.js';
@@ -41,7 +42,7 @@ const APPLY_DELAY_MS = 1_000;
 export interface InvalidationStore {
   readonly now: WallClock;
   readonly tables: TableRegistry;
-  readonly engine: Pick<Engine, 'state' | 'buckets' | 'closedError'>;
+  readonly engine: Pick<Engine, 'state' | 'buckets' | 'closedError' | 'peekStamp'>;
   /** @throws if the bucket cannot be read */
   view(bucket: BucketName): StoreView;
   whenOrdered(bucket: BucketName): Promise<void> | undefined;
@@ -117,8 +118,32 @@ export class Invalidations {
    * @throws RumeurError `RATE_LIMITED`, synchronously
    */
   addRule(caller: string, bucket: BucketName, filter: InvalidateFilter): Promise<unknown> {
-    const rule = this.#rules.add(hashText(caller), bucket, filter, createStamp(this.#store.now()));
+    const rule = this.#rules.add(hashText(caller), bucket, filter, createStamp(this.readClock()));
     return this.#store.write(bucket, [toRuleOp(rule)]);
+  }
+
+  /**
+   * Returns a function that adds a rule for the writes before now, once the caller has deleted those that
+   * this peer has. It also deletes the ones that have arrived meanwhile.
+   */
+  prepareRule(caller: string, bucket: BucketName, filter: RuleFilter): () => Promise<unknown> {
+    const before = createStamp(this.readClock());
+    return () => {
+      const rule = this.#rules.add(hashText(caller), bucket, filter, before);
+      this.#applyLater(rule);
+      return this.#store.write(bucket, [toRuleOp(rule)]);
+    };
+  }
+
+  /** Returns the time of a new rule, in whole milliseconds. No later local write has an earlier timestamp. */
+  readClock(): number {
+    return Math.min(Math.floor(this.#store.now()), stampMillis(this.#store.engine.peekStamp()));
+  }
+
+  /** Whether a recent rule deletes a value with this key, these tags and this timestamp. */
+  appliesTo(bucket: BucketName, key: string, tags: readonly string[], stamp: Stamp): boolean {
+    this.#loadRules();
+    return this.#rules.appliesTo(bucket, key, tags, stamp);
   }
 
   /** Starts to enforce a rule that another peer, or an earlier run of this peer, has stored. */
@@ -220,7 +245,7 @@ export class Invalidations {
   }
 
   /** Yields pages of candidate keys: a superset of the keys that the invalidation selects. */
-  async *#findCandidates(bucket: BucketName, filter: InvalidateFilter): AsyncGenerator<string[]> {
+  async *#findCandidates(bucket: BucketName, filter: RuleFilter): AsyncGenerator<string[]> {
     const tagged = filter.tag === undefined ? undefined : await this.#findTagged(bucket, filter.tag);
     if (tagged) {
       for (let i = 0; i < tagged.length; i += KEYS_PER_COMMIT) yield tagged.slice(i, i + KEYS_PER_COMMIT);
@@ -228,6 +253,8 @@ export class Invalidations {
     }
     const range = {
       prefix: getCommonPrefix(filter),
+      ...(filter.from !== undefined && { from: filter.from }),
+      ...(filter.to !== undefined && { to: filter.to }),
       limit: KEYS_PER_COMMIT,
       keysOnly: true,
       withExpired: true,

@@ -6,6 +6,8 @@ import type { Stamp } from '../../../model/timestamp.js';
 import { processHeap } from '../../../runtime/js-heap.js';
 import { PrefixIndex } from '../../../model/base/prefix-index.js';
 import { type InvalidateFilter, createMatcher, getCommonPrefix } from '../../../contract/wildcard-pattern.js';
+import { compareUtf8 } from '../../../model/base/bytes.js';
+import type { IndexRange } from '../../../model/key-range.js';
 
 /** How long an invalidation rule keeps applying to writes that arrive from other peers, in milliseconds. */
 export const RULE_LIFETIME_MS = 60_000;
@@ -16,33 +18,39 @@ export const RULE_LIFETIME_MS = 60_000;
  */
 export const MAX_RULE_BYTES = Math.min(128 * 2 ** 20, Math.floor(processHeap.maxBytes / 16));
 /** Estimated heap bytes of a rule and of its entry in the store, apart from its text. */
-const RULE_OVERHEAD_BYTES = 900;
+const RULE_OVERHEAD_BYTES = 890;
 /**
  * If a rule needs pattern matching, its size is multiplied by this factor. This accounts for the cost of
  * testing the rule against many writes.
  */
 const MATCHING_FACTOR = 45;
 
+/** The filter of `invalidate`, or the range of `clear`. */
+export type RuleFilter = InvalidateFilter & Pick<IndexRange, 'from' | 'to'>;
+
 /** Whether an invalidation selects the value with this key and these tags. */
 export type Selector = (key: string, tags: readonly string[]) => boolean;
 
-export function buildSelector({ tag, prefix = '', pattern = '*' }: InvalidateFilter): Selector {
+export function buildSelector({ tag, prefix = '', pattern = '*', from = '', to }: RuleFilter): Selector {
   const matches = createMatcher(pattern);
-  return (key, tags) => key.startsWith(prefix) && matches(key) && (tag === undefined || tags.includes(tag));
+  const isInRange = (key: string): boolean =>
+    compareUtf8(key, from) >= 0 && (to === undefined || compareUtf8(key, to) < 0);
+  return (key, tags) =>
+    key.startsWith(prefix) && isInRange(key) && matches(key) && (tag === undefined || tags.includes(tag));
 }
 
 export interface InvalidationRule {
   /** The hashed id of the caller, whose quota the rule uses. */
   readonly caller: string;
   readonly bucket: BucketName;
-  readonly filter: InvalidateFilter;
+  readonly filter: RuleFilter;
   /** The rule applies only to writes with an earlier timestamp than this. */
   readonly before: Stamp;
 }
 
 /** A repeated invalidation has the same id. */
-export const toRuleId = (caller: string, bucket: BucketName, filter: InvalidateFilter): string =>
-  JSON.stringify([caller, bucket, filter.tag, filter.prefix, filter.pattern]);
+export const toRuleId = (caller: string, bucket: BucketName, filter: RuleFilter): string =>
+  JSON.stringify([caller, bucket, filter.tag, filter.prefix, filter.pattern, filter.from, filter.to]);
 
 interface Rule extends InvalidationRule {
   readonly id: string;
@@ -92,7 +100,7 @@ export class InvalidationRules {
    * Adds a rule. If the caller already has an identical rule, that rule is renewed instead.
    * @throws RumeurError `RATE_LIMITED` if the caller has used up its share of `MAX_RULE_BYTES`
    */
-  add(caller: string, bucket: BucketName, filter: InvalidateFilter, before: Stamp): InvalidationRule {
+  add(caller: string, bucket: BucketName, filter: RuleFilter, before: Stamp): InvalidationRule {
     this.#dropExpired();
     const id = toRuleId(caller, bucket, filter);
     const bytes = (RULE_OVERHEAD_BYTES + id.length) * (needsMatching(filter) ? MATCHING_FACTOR : 1);
@@ -170,12 +178,13 @@ export class InvalidationRules {
  * Whether the filter needs more than an index lookup. An index lookup is enough for a single tag, a single
  * prefix or an exact key.
  */
-function needsMatching({ tag, prefix, pattern }: InvalidateFilter): boolean {
+function needsMatching({ tag, prefix, pattern, from, to }: RuleFilter): boolean {
+  if (from !== undefined || to !== undefined) return true;
   const conditions = [tag, prefix, pattern].filter((condition) => condition !== undefined);
   return conditions.length > 1 || (pattern?.slice(0, -1).includes('*') ?? false);
 }
 
 const createRuleLimitError = (): RumeurError =>
   new RumeurError('RATE_LIMITED', 'too many different invalidations from this caller in the last minute', {
-    hint: 'nothing was invalidated: retry later, or invalidate by one tag or one prefix, which costs less than a pattern',
+    hint: 'retry later, or invalidate by one tag or one prefix, which costs less than a pattern',
   });

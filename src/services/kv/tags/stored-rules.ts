@@ -13,6 +13,8 @@ const storedFilter = z.object({
   tag: text.exactOptional(),
   prefix: text.exactOptional(),
   pattern: text.exactOptional(),
+  from: text.exactOptional(),
+  to: text.exactOptional(),
 });
 const storedRule = z.object({ caller: text, filter: storedFilter.strict() });
 

@@ -14,6 +14,7 @@ const KEYS_PER_COMMIT = 1000;
  * Deletes all keys of a range, in as few commits as possible. Keys that are written meanwhile may survive.
  *
  * @param options `signal` stops the operation after the current commit
+ * @param callerId the caller whose quota of invalidation rules the call uses
  * @returns the number of deleted keys; in a dry run, the number of keys in the range
  * @throws `ARGUMENT_INVALID` for a missing or empty selector without `all`; the errors of `write`, in which
  *   case some keys may already be deleted
@@ -23,12 +24,14 @@ export async function clearRange(
   bucket: string,
   range: IndexRange,
   options: BulkDeleteOptions & AbortOption,
+  callerId = '',
 ): Promise<number> {
   const { prefix, from, to } = range;
   const { dryRun = false, signal } = options;
   checkSelectors('clear', { prefix, from, to }, options);
   if (kv.policy(bucket).usesConsensus) await kv.readBarrier(bucket);
   const write = (ops: readonly WriteOp[]): Promise<WriteResult[]> => kv.write(bucket, ops);
+  const addRule = dryRun ? undefined : kv.prepareClearRule(bucket, range, callerId);
   let count = 0;
   let after = range.after;
   do {
@@ -48,5 +51,7 @@ export async function clearRange(
     ({ after } = page);
     await nextTurn();
   } while (after !== undefined && signal?.aborted !== true);
+  // Every holder applies the rule, so an aborted call must not add it.
+  if (after === undefined) await addRule?.();
   return count;
 }

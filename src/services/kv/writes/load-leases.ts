@@ -1,0 +1,111 @@
+/*
+ * A client takes a lease before it loads a missing value, and passes the lease to `set`. A delete or an
+ * invalidation in between ends the lease (Nishtala et al., "Scaling Memcache at Facebook", 2013). The peer
+ * keeps no table of leases. See "Load leases" in docs/internals/decisions.md.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { nanoid } from 'nanoid';
+import type { WriteResult } from '../../../contract/types/rows.js';
+import { RumeurError } from '../../../model/base/errors.js';
+import { createStamp, stampFromText, stampToText } from '../../../model/timestamp.js';
+import { createLeaseError, type PutOp } from '../../../model/write-op.js';
+import type { BucketState } from '../../../replica/core/bucket-state.js';
+import type { Engine } from '../../../runtime/replica-engine-interface.js';
+import type { ReadContext } from '../reads/reader-provider.js';
+import type { Invalidations } from '../tags/invalidations.js';
+import { RULE_LIFETIME_MS } from '../tags/recent-invalidation-rules.js';
+
+/** The time, the timestamp and the number of forgotten removals at the start of a load. */
+const GOSSIP_LEASE = /^([1-9]\d{0,13})\.([\da-f]{16})\.(\d{1,16})$/;
+/** The start of a lease in a leader bucket. The whole lease is the first tag of a placeholder. */
+const PLACEHOLDER_TAG = 'lease:';
+/** A placeholder expires this long before it is written, so that a peer with a slower clock hides it too. */
+const PLACEHOLDER_AGE_MS = 15_000;
+/** A timer of this length ends in a later millisecond. */
+const CLOCK_TICK_MS = 2;
+
+type WriteOps = (ops: readonly PutOp[]) => Promise<WriteResult[]>;
+
+export class LoadLeases {
+  readonly #engine: Engine;
+  readonly #reads: ReadContext;
+  readonly #invalidations: Invalidations;
+
+  constructor(engine: Engine, reads: ReadContext, invalidations: Invalidations) {
+    this.#engine = engine;
+    this.#reads = reads;
+    this.#invalidations = invalidations;
+  }
+
+  /** Returns a lease for a value that will have these tags. @param write writes to the bucket as the caller */
+  async grant(name: string, key: string, tags: readonly string[], write: WriteOps): Promise<string> {
+    const bucket = this.#engine.bucket(name);
+    if (bucket.policy.usesConsensus) return this.#writePlaceholder(bucket, key, tags, write);
+    await this.#engine.whenApplied();
+    // An earlier invalidation in the same millisecond would end the lease.
+    if (this.#isInvalidatedSince(bucket, key, tags, this.#readClock())) await sleep(CLOCK_TICK_MS);
+    const stamp = stampToText(this.#engine.peekStamp());
+    return `${this.#readClock()}.${stamp}.${bucket.removals.forgotten.dots.count()}`;
+  }
+
+  /**
+   * Returns an op that writes only if the key is absent and the lease holds. Submit it at once, and alone.
+   * @throws RumeurError `ARGUMENT_INVALID`, `PRECONDITION_FAILED`
+   */
+  attach(name: string, op: PutOp, lease: string): PutOp {
+    const bucket = this.#engine.bucket(name);
+    const ifAbsent = { ...op, ifVersion: null };
+    if (bucket.policy.usesConsensus) return { ...ifAbsent, ifTag: lease };
+    const [, time, stampText = '', forgotten] = GOSSIP_LEASE.exec(lease) ?? [];
+    const stamp = stampFromText(stampText);
+    if (stamp === undefined)
+      throw new RumeurError('ARGUMENT_INVALID', 'the lease was not issued for this bucket', {
+        hint: 'pass the result of the operation "lease" unchanged',
+      });
+    // Under the other policies, a write wins against a concurrent delete.
+    if (!bucket.policy.hasAmendments) return ifAbsent;
+    const startedAt = Number(time);
+    const mayMissRule = this.#readClock() - startedAt >= RULE_LIFETIME_MS;
+    if (mayMissRule || this.#isInvalidatedSince(bucket, op.key, op.tags ?? [], startedAt))
+      throw createLeaseError(op.key);
+    return { ...ifAbsent, load: { stamp, forgottenRemovals: Number(forgotten) } };
+  }
+
+  #readClock(): number {
+    return this.#invalidations.readClock();
+  }
+
+  #isInvalidatedSince({ name }: BucketState, key: string, tags: readonly string[], time: number): boolean {
+    return this.#invalidations.appliesTo(name, key, tags, createStamp(time - 1));
+  }
+
+  /** A placeholder is an expired value. No read shows it, but every kind of delete removes it. */
+  async #writePlaceholder(
+    bucket: BucketState,
+    key: string,
+    tags: readonly string[],
+    write: WriteOps,
+  ): Promise<string> {
+    const placeholder = {
+      key,
+      value: 'null',
+      ifVersion: null,
+      expiresAt: this.#engine.now() - PLACEHOLDER_AGE_MS,
+    };
+    const [running, ...runningTags] = this.#reads.reader.cell(bucket, key)[0]?.meta?.tags ?? [];
+    const lease = PLACEHOLDER_TAG + nanoid();
+    try {
+      // Overlapping loads share a lease. Otherwise each would end the previous one, and none might be stored.
+      if (running?.startsWith(PLACEHOLDER_TAG) && isDeepStrictEqual(runningTags, [...tags])) {
+        const [renewed] = await write([{ ...placeholder, tags: [running, ...tags], ifTag: running }]);
+        if (renewed?.version !== undefined) return running;
+      }
+      await write([{ ...placeholder, tags: [lease, ...tags] }]);
+    } catch (error) {
+      // If the key has a value by now, the caller learns it when `set` rejects the lease.
+      if (!(error instanceof RumeurError) || error.code !== 'PRECONDITION_FAILED') throw error;
+    }
+    return lease;
+  }
+}
