@@ -17,6 +17,8 @@ import { isRecord } from '../connection-errors.js';
 
 export class SessionInvoker implements Invoker {
   state = new SessionState();
+  /** The last token that had all rows. It serves every call until the state changes. */
+  #whole: { readonly token: string; readonly version: number } | undefined;
   readonly #base: Invoker;
 
   /** Starts a session on the connections of `parent`. @throws `SESSION_INVALID` */
@@ -31,6 +33,7 @@ export class SessionInvoker implements Invoker {
 
   reset(): void {
     this.state = new SessionState();
+    this.#whole = undefined;
   }
 
   call(
@@ -42,12 +45,17 @@ export class SessionInvoker implements Invoker {
   ): MaybePromise<Reply> {
     // Messages are not stored, so they need no token. The dispatcher rejects options that are not an object.
     if (name === 'publish' || !isRecord(options)) return this.#base.call(name, args, options, kind, signal);
+    const { state } = this;
     let sent: string;
     const getToken = (): string => (sent = this.#formatFor({ name, args, options }));
     const withToken = Object.assign({ session: getToken() }, options);
     const result = this.#base.call(name, args, withToken, kind, signal, { owner: this, getToken });
     return andThen(result, (reply) => {
-      if (reply.session) this.state.mergeReply(parseSession(sent), parseSession(reply.session));
+      if (!reply.session) return reply;
+      const received = parseSession(reply.session);
+      // The sent token matters only if the peer has pruned it, or if the session has been reset since.
+      if (received.isPruned || state !== this.state) this.state.mergeReply(parseSession(sent), received);
+      else state.add(received);
       return reply;
     });
   }
@@ -65,6 +73,7 @@ export class SessionInvoker implements Invoker {
   /** The token has the rows that the call needs. The oldest rows fill it up, so that the peer can prune them. */
   #formatFor(call: SessionCall): string {
     const { state } = this;
+    if (this.#whole?.version === state.version) return this.#whole.token;
     const rows = new Set(selectRows(state.rows.values(), call));
     let length = [...rows].map(formatRow).join('').length;
     for (const row of state.rows.values()) {
@@ -72,6 +81,8 @@ export class SessionInvoker implements Invoker {
       if (length > MAX_ROWS_LENGTH) break;
       rows.add(row);
     }
-    return formatWithin(state, [...rows], MAX_WIRE_TOKEN_LENGTH);
+    const token = formatWithin(state, [...rows], MAX_WIRE_TOKEN_LENGTH);
+    if (length <= MAX_ROWS_LENGTH) this.#whole = { token, version: state.version };
+    return token;
   }
 }

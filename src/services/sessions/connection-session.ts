@@ -19,6 +19,8 @@ import { MAX_SESSION_WAIT_MS } from './session-waiters.js';
 
 /** With more rows, a connection forgets the writes that every member has. */
 const MAX_EXACT_ROWS = 32;
+/** With so few rows, one cached token for all calls is cheaper than selecting the rows of each. */
+const MAX_UNSELECTED_ROWS = 8;
 const PRUNE_INTERVAL_MS = 1_000;
 /** A client must have time to ask this many peers, or it would get `TIMEOUT` instead of `SESSION_BEHIND`. */
 const WAITS_PER_TIMEOUT = 4;
@@ -36,6 +38,8 @@ export class ConnectionSession {
   /** Whether the client's rows were pruned elsewhere. This peer has the writes that it prunes itself. */
   #isPrunedElsewhere = false;
   #pruneAt = 0;
+  /** The token of the last call, if it had all rows. */
+  #cached: { readonly version: number; readonly token: string } | undefined;
   /** The total length of the tokens that were added since the size was last checked. */
   #addedLength = 0;
 
@@ -68,10 +72,15 @@ export class ConnectionSession {
 
   /** Returns the option `session` for a call. */
   getToken(call: SessionCall): string {
+    const { version, rows } = this.#state;
+    if (this.#cached?.version === version) return this.#cached.token;
     // The client has checked the identity of the cluster, so the token needs none.
     const header = { cluster: '', isPruned: this.#isPrunedElsewhere };
-    const rows = selectRows(this.#state.rows.values(), call);
-    return formatRequest(formatWithin(header, rows, MAX_WIRE_TOKEN_LENGTH), this.#waitMs);
+    const isSmall = rows.size <= MAX_UNSELECTED_ROWS;
+    const selected = isSmall ? [...rows.values()] : selectRows(rows.values(), call);
+    const token = formatRequest(formatWithin(header, selected, MAX_WIRE_TOKEN_LENGTH), this.#waitMs);
+    if (isSmall) this.#cached = { version, token };
+    return token;
   }
 
   /** Replaces the token in a reply with what is new for the client. Send the result at once, to keep the order. */
@@ -80,7 +89,7 @@ export class ConnectionSession {
     const { session: token, ...rest } = reply;
     const state = this.#state;
     const wasPruned = state.isPruned;
-    const rows = state.add(parseSession(token));
+    const rows = state.add(this.#sessions.parse(token));
     const removed = this.#prune();
     if (rows.length === 0 && removed === undefined && wasPruned === state.isPruned) return rest;
     const added = formatSession(state, rows);

@@ -20,7 +20,6 @@ import {
   isCoarse,
   MAX_TOKEN_LENGTH,
   MAX_WIRE_TOKEN_LENGTH,
-  parseSession,
   pruneSession,
   type Session,
   type SessionRow,
@@ -170,7 +169,7 @@ export class SessionService implements EngineListener {
   merge(caller: SessionCaller, options: Options, tokens: readonly string[]): Pick<Reply, 'session'> {
     if (tokens.length === 0) return {};
     const { session } = this.#parse(options.session);
-    const received = tokens.map((token) => parseSession(token));
+    const received = tokens.map((token) => this.parse(token));
     const isPruned = [session, ...received].some((one) => one.isPruned);
     const rows = received.flatMap((one) => [...one.rows.values()]);
     const merged = addRows({ cluster: this.#scope.cluster, isPruned, rows: session.rows }, rows);
@@ -214,6 +213,11 @@ export class SessionService implements EngineListener {
 
   onClose(): void {
     this.#waiters.rejectAll(this.#engine.closedError as RumeurError);
+  }
+
+  /** Like `parseSession`, but faster for a token that this peer has just issued. */
+  parse(token: string): Session {
+    return this.#parse(token).session;
   }
 
   #parse(text = ''): SessionRequest {
@@ -325,8 +329,11 @@ export class SessionService implements EngineListener {
   #format(session: Session, caller: SessionCaller, maxLength = MAX_WIRE_TOKEN_LENGTH): string {
     const rows = [...session.rows.values()];
     const token = formatSession(session, rows);
-    if (token.length <= MAX_EXACT_LENGTH && !rows.some(isCoarse)) return token;
-    return toToken(this.prune(session, caller), maxLength);
+    if (token.length > MAX_EXACT_LENGTH || rows.some(isCoarse))
+      return toToken(this.prune(session, caller), maxLength);
+    // The token of an empty session names no cluster.
+    if (rows.length > 0) this.#parsed.set(token, { session, coarseRows: [], plainWaitMs: undefined });
+    return token;
   }
 
   /** Removes the writes that every member has, and those of deleted buckets. */

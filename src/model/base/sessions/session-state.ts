@@ -1,6 +1,6 @@
 import { findShard } from '../find-shard.js';
 import { DEFAULT_BUCKET } from '../ids.js';
-import { subtract, union } from '../intervals.js';
+import { NO_INTERVALS, subtract, union } from '../intervals.js';
 import {
   ALL_BUCKETS,
   findUnseen,
@@ -24,6 +24,8 @@ const KEYED_CALLS = /^(get|entry|smembers|set|delete|touch|incr|sadd|srem|getMan
 export class SessionState implements Session {
   cluster = '';
   isPruned = false;
+  /** Increases with every change of the rows, so that callers can cache what they derive from them. */
+  version = 0;
   readonly rows = new Map<string, SessionRow>();
 
   /**
@@ -33,17 +35,24 @@ export class SessionState implements Session {
   add(from: Session, rows: Iterable<SessionRow> = from.rows.values()): SessionRow[] {
     this.cluster = from.cluster || this.cluster;
     this.isPruned ||= from.isPruned;
-    const added = listUnseen(this, rows);
-    for (const row of added) {
-      const seqs = union(getSeqs(this, row), row.seqs);
-      this.rows.delete(toRowKey(row));
-      this.rows.set(toRowKey(row), { ...row, seqs });
+    this.version++;
+    const added: SessionRow[] = [];
+    for (const row of rows) {
+      const key = toRowKey(row);
+      const before = this.rows.get(key)?.seqs ?? NO_INTERVALS;
+      const seqs = union(before, row.seqs);
+      // `union` returns its first argument if the second has nothing new.
+      if (seqs === before) continue;
+      this.rows.delete(key);
+      this.rows.set(key, { ...row, seqs });
+      added.push(row);
     }
     return added;
   }
 
   /** Removes the given writes, wherever that shortens a row. */
   remove(rows: Iterable<SessionRow>): void {
+    this.version++;
     for (const row of rows) {
       const before = getSeqs(this, row);
       const seqs = subtract(before, row.seqs);
@@ -75,7 +84,7 @@ export function selectRows(rows: Iterable<SessionRow>, { name, args, options }: 
   // The items of a transaction name their own buckets, none of which is sharded.
   if (name === 'txn') return [...rows].filter(({ shards }) => !shards);
   const given = typeof options['bucket'] === 'string' ? options['bucket'] : DEFAULT_BUCKET;
-  const [bucket] = given.split('@');
+  const bucket = given.includes('@') ? given.split('@')[0] : given;
   const prefix = `${bucket}@`;
   const selected = [...rows].filter(
     (row) => row.bucket === bucket || row.bucket === ALL_BUCKETS || row.bucket.startsWith(prefix),
