@@ -90,7 +90,8 @@ export class EphemeralKeys implements Invoker {
     try {
       const reply = await send();
       const { bucket, tags } = options;
-      const restore = { bucket, tags, ephemeral: true, restores: getRestoreToken(reply) };
+      // A restore must not wait for the client's writes, which may be lost with the former host.
+      const restore = { bucket, tags, session: 'new', ephemeral: true, restores: getRestoreToken(reply) };
       owned.written = { args, options: structuredClone(restore), expiresAt, connection };
       return reply;
     } finally {

@@ -62,19 +62,10 @@ export function createServices(environment: ServiceEnvironment): Services {
   const watch = new WatchService(shared);
   const pubsub = new PubSubService(engine, tables);
   const status = new StatusService({ ...shared, keyring: security?.keyring });
-  const diagnostics = new DiagnosticsService({
-    ...shared,
-    kv,
-    status,
-    secureChannels: security?.secureChannels,
-  });
+  const { secureChannels, admissions } = security ?? {};
+  const diagnostics = new DiagnosticsService({ ...shared, kv, status, secureChannels });
   const queryPeers = () => diagnostics.monitor.queryPeers();
-  const cluster = new ClusterService({
-    ...shared,
-    name: config.name,
-    admissions: security?.admissions,
-    queryPeers,
-  });
+  const cluster = new ClusterService({ ...shared, name: config.name, admissions, queryPeers });
   const sessions = new SessionService({ ...shared, status, queryPeers, clusterName: config.cluster.name });
   const getTrustStore = () => requireSecurity(security).keyring.trustStore;
   const backupStreams = new BackupStreams({
@@ -92,14 +83,7 @@ export function createServices(environment: ServiceEnvironment): Services {
   const state = new DecommissionState(engine, config, environment.decommissionStage);
   const decommission: Services['decommission'] = async (peer, isDryRun) =>
     (await import('../services/lifecycle/decommission.js')).decommission(
-      {
-        engine,
-        cluster,
-        state,
-        config,
-        caller: getDispatcher().defaultCaller,
-        admissions: security?.admissions,
-      },
+      { engine, cluster, state, config, admissions, caller: getDispatcher().defaultCaller },
       peer,
       isDryRun,
     );

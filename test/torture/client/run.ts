@@ -46,7 +46,8 @@ export async function tortureClient(options: ClientTortureOptions): Promise<Clie
   let db: ClusterDatabase | undefined;
   try {
     await cluster.open();
-    db = await connect({ endpoints: cluster.endpoints });
+    // A fault at an endpoint that gets no calls would show no recovery time.
+    db = await connect({ endpoints: cluster.endpoints, balance: 'round-robin' });
     const [workload, watcher] = [new Workload(db), new MirrorWatcher()];
     void watcher.run(db);
     workload.start(options.random.calls);
@@ -102,7 +103,6 @@ async function injectFaults(
   const pick = <T>(items: readonly T[]): T => items[Math.floor(random() * items.length)] as T;
   for (let episode = 0; performance.now() < endsAt && !signal.aborted; episode++) {
     await waitUntilHealthy(cluster, db);
-    await waitUntilBalanced(db);
     const [kind, inject] = kinds[episode % kinds.length] as [string, Inject];
     const victim = pick(cluster.peers);
     const second =
@@ -139,18 +139,6 @@ async function waitUntilHealthy(cluster: ProxiedCluster, db: ClusterDatabase): P
     const probes = cluster.peers.map(async ({ process }) => (await fetch(`${process.url}/readyz`)).text());
     throw new Error(JSON.stringify({ endpoints, peers: await Promise.all(probes) }));
   });
-}
-
-/**
- * Waits until all endpoints are within the latency window, because a fault at an endpoint that gets no calls
- * would show no recovery time. On a busy machine that may never happen, so the wait is limited.
- */
-async function waitUntilBalanced(db: ClusterDatabase): Promise<void> {
-  for (let waitedMs = 0; waitedMs < 5_000; waitedMs += 100) {
-    const times = (await listConfigured(db)).map(({ rttMs }) => rttMs ?? Infinity);
-    if (Math.max(...times) - Math.min(...times) <= 15) return;
-    await sleep(100);
-  }
 }
 
 async function checkCounters(cluster: ProxiedCluster, { counters, violations }: Workload) {
