@@ -14,7 +14,7 @@ const OPTIONS = new Map([
   ['create', ['policy', 'on', 'shards', 'replicas', 'voters', 'forward']],
   ['show', []],
   ['update', ['policy', 'on', 'everywhere', 'shards', 'replicas', 'recover']],
-  ['delete', ['acceptDataLoss']],
+  ['delete', ['acceptDataLoss', 'force']],
 ]);
 const ALL_OPTIONS = [...new Set([...OPTIONS.values()].flat())];
 const NUMERIC_OPTIONS = ['shards', 'replicas', 'voters'];
@@ -39,6 +39,7 @@ export const command: CommandModule = {
       ['--no-forward', 'create: followers of a leader bucket reject writes instead of forwarding them'],
       ['--recover', 'update: start an empty copy of a bucket or shard whose holders were all evicted'],
       ['--accept-data-loss', 'delete: perform the deletion'],
+      ['--force', 'delete: do not wait for the transactions of a leader bucket, which may leave half of one'],
     ],
     details: `Changes apply to the whole cluster, without a restart. The policy and the number of shards are
       permanent. update replaces the list of selectors, and the data then moves in the background. show lists
@@ -94,12 +95,14 @@ async function deleteBucket(
   client: Connection,
   name: string,
 ): Promise<number | undefined> {
+  const force = options['force'] === true;
   if (options['acceptDataLoss'] !== true) {
+    await client.call('deleteBucket', name, { dryRun: true, force });
     const details = (await client.call('showBucket', name, {})).value as BucketDetails;
     await print(session.json ? `${JSON.stringify(details)}\n` : formatDeletePlan(name, details));
     return EXIT.refused;
   }
-  const deleted = (await client.call('deleteBucket', name, {})).value as BucketIdentity;
+  const deleted = (await client.call('deleteBucket', name, { force })).value as BucketIdentity;
   await print(session.json ? `${JSON.stringify(deleted)}\n` : `deleted ${toQualifiedName(deleted)}\n`);
   return undefined;
 }

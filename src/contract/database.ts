@@ -7,7 +7,7 @@ import type { InviteOptions, JoinResult } from './types/invitations.js';
 import type { InviteResult, LastCopyWarning, NewToken, TokenInfo } from './schemas/lock-and-admin-replies.js';
 import type { BucketComparison, BucketInfo, PeerInfo, Status, SyncCheck } from './schemas/status.js';
 import type { BucketDetails, BucketIdentity } from './schemas/buckets.js';
-import type { CreateBucketOptions, UpdateBucketOptions } from './types/buckets.js';
+import type { CreateBucketOptions, DeleteBucketOptions, UpdateBucketOptions } from './types/buckets.js';
 import type { VerifyOptions } from './types/verify-options.js';
 import type { ClusterStatus, RecentMetrics, Trace } from './schemas/diagnostics.js';
 import type { LeaderOption, Lock, LockOptions, LockState } from './types/locks.js';
@@ -380,9 +380,10 @@ export interface Admin {
   /**
    * Deletes a bucket and its data at every peer, permanently. A peer that is offline deletes its copy when it
    * returns.
-   * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`; `INVALID_STATE` for a bucket that only config files declare
+   * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`; `INVALID_STATE` for a bucket that only config files declare,
+   *   and for a leader bucket that has no leader or has unfinished transactions; `OUTCOME_UNKNOWN`
    */
-  deleteBucket(name: string, options?: AbortOption): Promise<BucketIdentity>;
+  deleteBucket(name: string, options?: AbortOption & DeleteBucketOptions): Promise<BucketIdentity>;
   /**
    * Makes the holders of a bucket keep the deletes and expiries that follow the cursor `since`, across
    * restarts. Read the feed from the cursor that this call returns. That feed delivers only writes that are

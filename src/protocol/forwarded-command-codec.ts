@@ -98,6 +98,7 @@ export function createTransactionCommandSchema(): z.ZodType<TransactionCommand> 
     z.object({ do: z.literal('forget'), id }),
     z.object({ do: z.literal('pause'), id, durationMs: ms.max(MAX_PAUSE_MS) }),
     z.object({ do: z.literal('resolve'), id, startedAt: z.number() }),
+    z.object({ do: z.literal('seal'), dryRun: z.boolean() }),
     z.object({ do: z.literal('inquire'), id }),
   ]);
 }
@@ -171,6 +172,7 @@ export function createResponseSchema(): z.ZodType<CommandResponse> {
     locks: boundedList(lock, MAX_LOCK_ROWS).exactOptional(),
     verdict: createVerdictSchema().exactOptional(),
     replayOf: text,
+    decisions: boundedList(z.string(), MAX_LIST_LENGTH).exactOptional(),
     isPaused: z.boolean().exactOptional(),
     prepareIndex: number,
     isCommitted: z.boolean().exactOptional(),

@@ -106,6 +106,8 @@ export interface Router {
    * @throws `BUCKET_UNAVAILABLE`, `OUTCOME_UNKNOWN`, `OVERLOADED`, and the errors of the call
    */
   submit(caller: Caller, stored: BucketName, call: RoutedCall): MaybePromise<Reply>;
+  /** Runs a call once, at a random neighbour with the role `admin`. @throws `PEER_UNREACHABLE` */
+  callAdmin(call: RoutedCall['runRemote']): MaybePromise<Reply>;
 }
 
 /** The client or program that calls a handler. */

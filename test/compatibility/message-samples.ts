@@ -65,6 +65,7 @@ const COMMANDS: Record<LeaderCommand['do'], LeaderCommand> = {
   pause: { do: 'pause', id: 'b', durationMs: 2000 },
   forget: { do: 'forget', id: 't' },
   resolve: { do: 'resolve', id: 't', startedAt: 7 },
+  seal: { do: 'seal', dryRun: true },
   inquire: { do: 'inquire', id: 't' },
   lock: { do: 'lock', ...lock, mode: 'shared', ttlMs: 9, waitMs: 8, waitedMs: 7, by: 'one', requestId: 'r' },
   renew: { do: 'renew', ...lock },

@@ -1,10 +1,11 @@
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import type { Peer } from '../../src/index.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import { waitForHolders } from '../placement/router/cluster.js';
 import { eventually } from '../tools/eventually.js';
 import { SecurePeers } from '../tools/secure-peers.js';
 import { connect } from '../tools/socket-client.js';
-import { commit, LINEARIZABLE } from './steps.js';
+import { commit, interceptCommands, LINEARIZABLE } from './steps.js';
 
 const peers = new SecurePeers();
 let [hq, shop] = [] as unknown as [Peer, Peer];
@@ -45,3 +46,16 @@ test('no peer commits across a bucket of a member and a bucket that the member m
   for (const name of ['stock', 'ledger'])
     expect(await hq.bucket(name).get('mixed', LINEARIZABLE)).toBeUndefined();
 });
+
+test('a member finishes a transaction in a bucket that has moved to it without the decider', async () => {
+  await hq.createBucket('moved', { policy: 'leader', voters: 1, on: ['role=hq'] });
+  interceptCommands((command) =>
+    command.do === 'finish' ? Promise.reject(new RumeurError('OUTCOME_UNKNOWN', 'lost')) : undefined,
+  );
+  expect((await write(hq, 'pending', 'ledger', 'moved')).value).toMatchObject({ ok: true });
+  await hq.updateBucket('moved', { on: ['shop=lyon'] });
+  await waitForHolders(hq, 'moved', ['shop']);
+  jest.restoreAllMocks();
+  const read = (): Promise<unknown> => shop.bucket('moved').get('pending', LINEARIZABLE);
+  expect(await eventually('the key is unlocked', read)).toBe(1);
+}, 90_000);

@@ -3,6 +3,7 @@ import type { Socket } from 'socket.io-client';
 import type { TransactionItem } from '../../src/contract/types/transactions.js';
 import type { Peer } from '../../src/index.js';
 import { RumeurError } from '../../src/model/base/errors.js';
+import { ConsensusBucket } from '../../src/services/consensus/consensus-bucket.js';
 import { waitForHolders } from '../placement/router/cluster.js';
 import { BackupCluster } from '../placement/store/cluster.js';
 import { eventually } from '../tools/eventually.js';
@@ -155,6 +156,62 @@ test('the deletion of a decider waits until the other buckets have applied its c
   expect(await us.bucket('us').get('kept', LINEARIZABLE)).toBe(5);
 });
 
+test('a non-holder refuses to delete a decider with unapplied commits, also in a dry run', async () => {
+  await createBucket('arctic', eu);
+  const { release } = holdCommands('finish');
+  await commit(atOffice, transfer('unapplied', 'arctic'));
+  const refusals = [true, false].map((dryRun) =>
+    expect(office.deleteBucket('arctic', { dryRun })).rejects.toMatchObject({ code: 'INVALID_STATE' }),
+  );
+  await Promise.all(refusals).finally(release);
+  expect(await us.bucket('us').get('unapplied', LINEARIZABLE)).toBe(5);
+  await eventually('the dry run passes', () => office.deleteBucket('arctic', { dryRun: true }));
+  expect((await commit(atOffice, transfer('later', 'arctic'))).value).toMatchObject({ ok: true });
+}, 60_000);
+
+test('only force deletes a bucket whose leader does not answer', async () => {
+  await createBucket('atlantis', eu);
+  interceptCommands(() => Promise.reject(new RumeurError('NOT_LEADER', 'no leader')));
+  await expect(office.deleteBucket('atlantis')).rejects.toMatchObject({ code: 'INVALID_STATE' });
+  expect(await office.deleteBucket('atlantis', { force: true })).toMatchObject({ name: 'atlantis' });
+}, 60_000);
+
+test('a stream of transactions starves neither a scan nor a deletion, and none is split', async () => {
+  await createBucket('busy', eu);
+  const keys = ['busy1', 'busy2', 'busy3', 'busy4'];
+  const writers = keys.map(async (key) => {
+    const items = [...transfer(key), { bucket: 'busy', key, incr: 1 }];
+    for (;;) if ((await commit(atUs, items)).error?.code === 'BUCKET_UNKNOWN') return;
+  });
+  await eventually('all writers commit', async () => {
+    const written = await office.bucket('busy').keys(LINEARIZABLE).toArray();
+    return written.length === keys.length;
+  });
+  await eventually('the bucket is deleted', () => office.deleteBucket('busy'));
+  await Promise.all(writers);
+  for (const key of keys) {
+    const [debit, credit] = await eventually('the keys are unlocked', () => readBoth(key));
+    expect(debit).toBe(-Number(credit));
+  }
+}, 60_000);
+
+test('a linearizable getMany does not show a write without the transaction that preceded it', async () => {
+  const { release } = holdCommands('finish');
+  // Both writes happen between the barrier and the read. A further barrier lets the transaction finish.
+  jest
+    .spyOn(ConsensusBucket.prototype, 'readBarrier')
+    .mockImplementationOnce(async () => {
+      await commit(atOffice, transfer('cause'));
+      await us.bucket('us').set('effect', 1);
+    })
+    .mockImplementationOnce(function (this: ConsensusBucket) {
+      release();
+      return this.propose({ do: 'read' });
+    });
+  const values = await us.bucket('us').getMany(['cause', 'effect'], LINEARIZABLE).finally(release);
+  expect(values).toEqual([5, 1]);
+});
+
 test.each<[string, unknown, string]>([
   ['a gossip bucket', { bucket: 'default', key: 'k', value: 1 }, 'UNSUPPORTED_BY_POLICY'],
   ['an unknown bucket', { bucket: 'none', key: 'k', value: 1 }, 'BUCKET_UNKNOWN'],
@@ -167,6 +224,20 @@ test.each<[string, unknown, string]>([
   expect(ack.error?.code).toBe(code);
   expect(await readBoth('bad')).toEqual([undefined, undefined]);
 });
+
+test('a request that a follower has forwarded does not succeed because its bucket is deleted', async () => {
+  await eu.createBucket('zone', { policy: 'leader', voters: 1 });
+  await waitForHolders(us, 'zone', ['eu', 'office', 'us']);
+  const { release } = holdCommands('finish');
+  await commit(atOffice, transfer('blocked', 'eu', 'zone'));
+  const barrier = jest.spyOn(ConsensusBucket.prototype, 'readBarrier');
+  const read = us.bucket('zone').get('blocked', LINEARIZABLE);
+  const settled = Promise.allSettled([read]);
+  await us.bucket('zone').set('later', 1);
+  await eu.deleteBucket('zone').finally(release);
+  await settled;
+  await expect(barrier.mock.results[0]?.value).rejects.toBeInstanceOf(RumeurError);
+}, 60_000);
 
 test('a client cannot send a step', async () => {
   const ack = await call(

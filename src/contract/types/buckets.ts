@@ -32,3 +32,11 @@ export interface UpdateBucketOptions extends Pick<CreateBucketOptions, 'on' | 'r
    */
   readonly recover?: boolean | undefined;
 }
+
+/** The options of `deleteBucket`. */
+export interface DeleteBucketOptions {
+  /** Makes the checks of a deletion, and deletes nothing. */
+  readonly dryRun?: boolean | undefined;
+  /** Deletes a leader bucket without asking its leader. Other buckets may then keep half of a transaction. */
+  readonly force?: boolean | undefined;
+}

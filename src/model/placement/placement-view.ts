@@ -103,4 +103,5 @@ export type BucketChange =
       MutableSettings)
   /** With `recover`, a new initial holder starts an empty copy of each shard that has no complete copy. */
   | ({ readonly do: 'update'; readonly recover?: boolean | undefined } & BucketRef & MutableSettings)
-  | ({ readonly do: 'delete' } & BucketRef);
+  /** A dry run makes the checks, and changes nothing. */
+  | ({ readonly do: 'delete'; readonly dryRun?: true } & BucketRef);

@@ -161,7 +161,8 @@ const toResult = (reply: StepReply | undefined, bucket: BucketName): StepResult 
 /** Interprets the reply to a step that cannot commit. If its outcome is unknown, the coordinator aborts. */
 function toVote(result: StepResult | RumeurError): StepResult | RumeurError {
   if (!(result instanceof RumeurError)) {
-    if (result.isPaused) return createAbortedError('a backup has paused one of its buckets');
+    if (result.isPaused)
+      return createAbortedError('a backup, a read or a deletion has paused one of its buckets');
     return result.verdict ? result : createAbortedError('a vote is missing');
   }
   const isUnknown = result.code === 'OUTCOME_UNKNOWN' || result.code === 'TIMEOUT';

@@ -15,7 +15,7 @@ export function* recover({ id, startedAt, bucket, buckets, state }: PendingTrans
   }
   const [reply] = yield { steps: toSteps(buckets.slice(0, 1), { do: 'resolve', id, startedAt }) };
   if (reply === undefined || reply instanceof RumeurError || bucket === buckets[0]) return;
-  // If the decider was deleted, the decision is lost. Aborting is then the only way to unlock the keys.
+  // A deleted decider had no decision left (rule "seal before delete"), so the transaction has not committed.
   const commit = reply !== 'deleted' && reply.isCommitted === true;
   yield { steps: toSteps([bucket], { do: 'finish', id, commit }) };
 }

@@ -98,6 +98,8 @@ export type TransactionCommand =
   | { readonly do: 'resolve'; readonly id: string; readonly startedAt: number }
   /** Refuses new prepares for `durationMs`. It replaces a pause with the same id, so 0 ends that pause. */
   | { readonly do: 'pause'; readonly id: string; readonly durationMs: number }
+  /** Unless the bucket stores decisions, ends its part in transactions for good. A dry run only lists them. */
+  | { readonly do: 'seal'; readonly dryRun: boolean }
   /** Asks whether a participant is still prepared. */
   | { readonly do: 'inquire'; readonly id: string };
 
@@ -111,6 +113,8 @@ export interface StepResult {
   readonly isPaused?: boolean;
   /** For `pause`: a log index that rises with every prepare and with every new leader. */
   readonly prepareIndex?: number;
+  /** For `seal`: the ids of the decisions that other buckets may still need. */
+  readonly decisions?: readonly string[];
   /** For `resolve`. */
   readonly isCommitted?: boolean;
   /** For `inquire`. */

@@ -23,7 +23,7 @@ import { awaitsVote, listAssigned } from './voter-maintenance.js';
 import { PinnedLinks } from './pinned-links.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { PendingTransaction } from '../../model/transactions/transaction-types.js';
-import { describeRecord, readRecords } from './transactions/records.js';
+import { describeRecord, readLastRecordIndex, readRecords } from './transactions/records.js';
 
 /**
  * The largest term increase that this peer accepts in one message. No real peer misses this many elections.
@@ -93,6 +93,16 @@ export class RaftGroup {
   /** The transactions that have a record in the local store. */
   get transactions(): PendingTransaction[] {
     return readRecords(this.context).map(({ record }) => describeRecord(this.context, record));
+  }
+
+  /** The keys that the prepare records in the local store write. */
+  get preparedKeys(): ReadonlySet<string> {
+    const writes = readRecords(this.context).flatMap(({ record }) => record.writes);
+    return new Set(writes.map(({ key }) => key));
+  }
+
+  get lastRecordIndex(): number {
+    return readLastRecordIndex(this.context);
   }
 
   get role(): Role {

@@ -75,6 +75,8 @@ export class Placement implements Component {
   #change(turn: Turn, request: number, change: BucketChange): void {
     try {
       const { statement, definition } = planChange(this.#core, turn.wall, change);
+      if (change.do === 'delete' && change.dryRun)
+        return turn.reply(request, { kind: 'bucketChanged', definition });
       const error = this.#catalog.add(turn, statement);
       if (error) throw error;
       this.#upkeep.onChanged(definition);

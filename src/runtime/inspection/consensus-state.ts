@@ -52,6 +52,17 @@ export class ConsensusState {
     return this.#hasFailed ? [] : this.#group.transactions;
   }
 
+  /** Whether a prepare record in this peer's copy writes one of `keys` (default: any key). */
+  hasPreparedWrite(keys: readonly string[] | undefined): boolean {
+    const written = this.#group.preparedKeys;
+    return keys ? keys.some((key) => written.has(key)) : written.size > 0;
+  }
+
+  /** The log index of the last change of a transaction record in this peer's copy. */
+  get lastRecordIndex(): number {
+    return this.#group.lastRecordIndex;
+  }
+
   /** Builds a new report on every access. */
   get leadership(): Leadership {
     const { leadership } = this.#group;

@@ -23,6 +23,12 @@ export class RelayLinks {
       .map(({ id }) => id);
   }
 
+  /** Lists the links to responsive neighbours that are not restricted by a role. */
+  listAdmins(): LinkId[] {
+    const ids = activeLinks(this.#replica.core).map(({ id }) => id);
+    return ids.filter((id) => this.isAdmin(id) && this.isResponsive(id));
+  }
+
   /** Whether a second link to the same peer is opening. One of the two will close, and lose its replies. */
   #mayBeReplaced(link: Link): boolean {
     const { links, addresses } = this.#replica.core;

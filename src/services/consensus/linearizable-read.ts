@@ -1,11 +1,19 @@
+import { nanoid } from 'nanoid';
+import { RumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import type { Reads } from '../../contract/types/rows.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { Options } from '../../contract/shared-options.js';
+import { MAX_PAUSE_MS } from '../../model/transactions/transaction-types.js';
+import type { Services } from '../services.js';
+import type { ConsensusBucket } from './consensus-bucket.js';
+
+/** The first pause of a read, in milliseconds. It expires in case the reader fails, and doubles each time. */
+const FIRST_PAUSE_MS = 250;
 
 /**
  * Runs `read` at once or, if it is linearizable, after a read barrier. The barrier transfers no values.
- * @param keys the keys that `read` accesses. A scan omits them.
+ * @param keys the keys that `read` accesses. Default: any key
  */
 export const readWithConsistency = <T>(
   service: Reads,
@@ -14,3 +22,62 @@ export const readWithConsistency = <T>(
   keys?: readonly string[],
 ): MaybePromise<T> =>
   consistency === 'linearizable' ? service.readBarrier(bucket, keys).then(read) : read();
+
+/**
+ * Like `readWithConsistency`, for a read of several keys. A linearizable one sees them at one point in the
+ * serial order of transactions. See "Reads" in docs/internals/transactions.md.
+ * @param read may run several times
+ */
+export function readManyWithConsistency<T extends object>(
+  service: Services,
+  { consistency, bucket = DEFAULT_BUCKET }: Pick<Options, 'bucket' | 'consistency'>,
+  read: () => MaybePromise<T>,
+  keys?: readonly string[],
+): MaybePromise<T> {
+  if (consistency !== 'linearizable') return read();
+  return service.kv.readBarrier(bucket, keys).then(async () => {
+    const group = service.consensus.bucket(bucket);
+    return (await tryRead(group, read, keys)) ?? readDuringPause(group, read, keys);
+  });
+}
+
+/**
+ * Returns `undefined` if a prepared transaction writes one of the keys. That transaction may have committed,
+ * and the other keys may already show writes that depend on it.
+ */
+function tryRead<T>(
+  group: ConsensusBucket,
+  read: () => MaybePromise<T>,
+  keys: readonly string[] | undefined,
+): MaybePromise<T | undefined> {
+  return group.whenReadable(async () => {
+    if (group.state.hasPreparedWrite(keys)) return undefined;
+    const before = group.state.lastRecordIndex;
+    const result = await read();
+    // The read may have waited, and a transaction may have prepared meanwhile.
+    return group.state.lastRecordIndex === before ? result : undefined;
+  });
+}
+
+/** Pauses new prepares, so that a stream of transactions cannot starve the read. @throws `TIMEOUT` */
+async function readDuringPause<T>(
+  group: ConsensusBucket,
+  read: () => MaybePromise<T>,
+  keys: readonly string[] | undefined,
+): Promise<T> {
+  const id = nanoid();
+  try {
+    for (let durationMs = FIRST_PAUSE_MS; durationMs <= MAX_PAUSE_MS; durationMs *= 2) {
+      // The read needs no reply to a pause: if the pause is lost, `tryRead` still detects every conflict.
+      void Promise.allSettled([group.propose({ do: 'pause', id, durationMs })]);
+      await group.readBarrier(keys);
+      const result = await tryRead(group, read, keys);
+      if (result !== undefined) return result;
+    }
+  } finally {
+    void Promise.allSettled([group.propose({ do: 'pause', id, durationMs: 0 })]);
+  }
+  throw new RumeurError('TIMEOUT', 'transactions kept locking the keys of a linearizable read', {
+    hint: 'try again; `status` lists the pending transactions',
+  });
+}

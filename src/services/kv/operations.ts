@@ -22,7 +22,7 @@ import { getBucket, type Options, pickOptions } from '../../contract/shared-opti
 import type { Argument } from '../../contract/parameter-builders.js';
 import { parseList } from '../../contract/key-value-validation.js';
 import { listVisibleBuckets } from '../auth/allow-all.js';
-import { readWithConsistency } from '../consensus/linearizable-read.js';
+import { readManyWithConsistency, readWithConsistency } from '../consensus/linearizable-read.js';
 import { type Caller, defineOperation, type Operation } from '../define-operation.js';
 import { EPHEMERAL_OPTIONS, writeEphemeral } from '../ephemeral/operations.js';
 import type { Page, Row, WriteResult } from '../../contract/types/rows.js';
@@ -181,9 +181,9 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'keyList',
     http: { method: 'POST', path: '/get-many', list: 'values' },
     route: routeKeyList,
-    handler: ({ service: { kv }, codec }, [keys], options) =>
+    handler: ({ service, codec }, [keys], options) =>
       andThen(
-        readWithConsistency(kv, options, () => kv.readMany(getBucket(options), keys), keys),
+        readManyWithConsistency(service, options, () => service.kv.readMany(getBucket(options), keys), keys),
         (texts) => ({
           value: texts.map((text, i) => ({
             key: keys[i],
@@ -425,7 +425,7 @@ function readPage(
 ): MaybePromise<Reply> {
   const { limit = DEFAULT_PAGE_ROWS, conflicts, maxValueBytes } = options;
   const range = { ...parseRange(options), limit, maxBytes: maxPageBytes, keysOnly, conflicts, maxValueBytes };
-  const page = readWithConsistency(service.kv, options, () => service.kv.scan(getBucket(options), range));
+  const page = readManyWithConsistency(service, options, () => service.kv.scan(getBucket(options), range));
   return andThen(page, (found) => toPageReply(found, format));
 }
 

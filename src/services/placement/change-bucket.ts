@@ -2,16 +2,21 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { invalidArgument } from '../../contract/parameter-builders.js';
 import type { BucketDetails, BucketIdentity } from '../../contract/schemas/buckets.js';
-import type { CreateBucketOptions, UpdateBucketOptions } from '../../contract/types/buckets.js';
+import type {
+  CreateBucketOptions,
+  DeleteBucketOptions,
+  UpdateBucketOptions,
+} from '../../contract/types/buckets.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET, isBucketName, isSystemBucket } from '../../model/base/ids.js';
-import { CONFIG_ID, toQualifiedName, toStoredName, toUserName } from '../../model/placement/stored-names.js';
+import { CONFIG_ID, toQualifiedName, toStoredName } from '../../model/placement/stored-names.js';
 import { getPolicy } from '../../model/policies/registry.js';
 import { checkCopiesAreLost } from '../cluster/recovery-checks.js';
-import type { ConsensusBucket } from '../consensus/consensus-bucket.js';
 import type { Caller } from '../define-operation.js';
 import { LIST_KEYS } from '../kv/operations.js';
 import type { Services } from '../services.js';
+import { checkSealable, sealBucket } from '../transactions/seal-bucket.js';
+import { withoutConnection } from '../transactions/send-step.js';
 import { identifyBucket, isAvailable } from './describe-bucket.js';
 
 const DEFAULT_VOTERS = 3;
@@ -115,40 +120,24 @@ export async function updateBucket(
 }
 
 export async function deleteBucket(
-  { placement, consensus }: Services,
+  caller: Caller,
   given: string,
+  { dryRun = false, force = false }: DeleteBucketOptions,
 ): Promise<BucketIdentity> {
+  const { placement } = caller.service;
   const bucket = placement.resolve(given);
   const { name, id } = bucket;
   if (name === DEFAULT_BUCKET && id === CONFIG_ID)
     throw new RumeurError('INVALID_STATE', 'the bucket `default` cannot be deleted');
-  const copy = consensus.buckets.get(toStoredName(bucket));
-  if (copy) await waitForDecisions(copy);
-  await placement.engine.request({ kind: 'changeBucket', change: { do: 'delete', name, id } });
+  const change = { do: 'delete', name, id } as const;
+  const needsSeal = bucket.policy.usesConsensus && !force;
+  // A seal is permanent, so every check precedes it.
+  await placement.engine.request({ kind: 'changeBucket', change: { ...change, dryRun: true } });
+  if (needsSeal) await checkSealable(caller, toStoredName(bucket));
+  if (dryRun) return identifyBucket(bucket);
+  if (needsSeal) await sealBucket(withoutConnection(caller), toStoredName(bucket));
+  await placement.engine.request({ kind: 'changeBucket', change });
   return identifyBucket(bucket);
-}
-
-/**
- * Waits until the other buckets have applied the commits that this bucket has decided. Without the decision,
- * they would abort. A bucket without a leader makes no progress, and must remain deletable.
- * @throws `INVALID_STATE`
- */
-async function waitForDecisions({ name, state, defaultTimeoutMs }: ConsensusBucket): Promise<void> {
-  const list = (): string[] => state.transactions.flatMap((one) => (one.state === 'committed' ? one.id : []));
-  const decided = new Set(list());
-  for (
-    let waitedMs = 0;
-    state.leaderName !== undefined && list().some((id) => decided.has(id));
-    waitedMs += POLL_MS
-  ) {
-    if (waitedMs >= defaultTimeoutMs)
-      throw new RumeurError(
-        'INVALID_STATE',
-        `bucket '${toUserName(name)}' has committed transactions that other buckets have not applied yet`,
-        { hint: '`status` lists them. Restore the majority of the other buckets, or delete those first' },
-      );
-    await sleep(POLL_MS);
-  }
 }
 
 const createExistsError = (name: string): RumeurError =>

@@ -19,4 +19,5 @@ export const LOCAL_ROUTER: Router = {
     });
   },
   submit: (_caller, _stored, call) => call.runLocal(),
+  callAdmin: () => Promise.reject(new RumeurError('PEER_UNREACHABLE', 'a snapshot never forwards a call')),
 };

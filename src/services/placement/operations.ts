@@ -84,10 +84,16 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
     name: 'deleteBucket',
     summary: 'deletes a bucket and its data at every peer, permanently',
     ...CHANGES_CATALOG,
+    options: {
+      dryRun: flagOption('makes the checks of a deletion, and deletes nothing'),
+      force: flagOption('deletes a leader bucket even if that may leave half of a transaction', {
+        destructive: true,
+      }),
+    },
     output: ({ reply, bucketIdentity }) => reply(bucketIdentity),
     http: { method: 'DELETE', path: '/buckets/{name}' },
-    handler: async ({ service }, [name]) => ({
-      value: await (await import('./change-bucket.js')).deleteBucket(service, name),
+    handler: async (caller, [name], options) => ({
+      value: await (await import('./change-bucket.js')).deleteBucket(caller, name, options),
     }),
   }),
 ];

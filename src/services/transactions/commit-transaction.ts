@@ -24,7 +24,7 @@ import { estimateOpSize } from '../../model/write-op.js';
 import type { Caller } from '../define-operation.js';
 import { LIST_KEYS } from '../kv/operations.js';
 import type { ParsedItem } from './parse-items.js';
-import { findMemberError, sendStep } from './send-step.js';
+import { findMemberError, sendStep, withoutConnection } from './send-step.js';
 
 /** The interval between the attempts of a commit while a backup pauses one of its buckets. */
 const PAUSED_RETRY_MS = 25;
@@ -128,10 +128,8 @@ class CoordinatorRun {
   /** The buckets that have not confirmed the commit. */
   readonly #unfinished: BucketName[] = [];
 
-  constructor({ service, router, auth, limits, codec }: Caller, options: Options) {
-    // This caller has no connection, because the steps must continue if the client disconnects.
-    const write: Caller['write'] = (...args) => service.kv.write(...args);
-    this.#caller = { service, router, auth, limits, codec, write, trackWrite: (_bytes, run) => run() };
+  constructor(caller: Caller, options: Options) {
+    this.#caller = withoutConnection(caller);
     this.#options = options;
   }
 

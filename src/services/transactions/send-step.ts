@@ -19,6 +19,12 @@ export interface SentStep {
   readonly session?: string | undefined;
 }
 
+/** Returns a caller whose steps continue if the client disconnects. */
+export function withoutConnection({ service, router, auth, limits, codec }: Caller): Caller {
+  const write: Caller['write'] = (...args) => service.kv.write(...args);
+  return { service, router, auth, limits, codec, write, trackWrite: (_bytes, run) => run() };
+}
+
 /**
  * Submits a step synchronously, so that a later write cannot overtake it. The promise never rejects: an error
  * becomes the reply. A `commit`, `prepare` or `decide` is sent again only if the first copy had no effect.
@@ -53,9 +59,8 @@ export async function sendStep(
 }
 
 /**
- * Returns an error if a `member` may hold `from` but not `to`. As the leader of `from`, that member would be
- * unable to recover a transaction. It could also forge a prepare record, and so make another leader
- * write to `to`.
+ * Returns an error if a `member` may hold `from` but not `to`. As the leader of `from`, that member could keep
+ * the keys of `to` locked, or decide which of its writes apply.
  */
 export function findMemberError(
   placement: PlacementView,

@@ -6,6 +6,14 @@ import { createTransactionCommandSchema } from '../../protocol/forwarded-command
 import type { Caller } from '../define-operation.js';
 import { definePeerOperation } from '../placement/peer-operation.js';
 
+export const STEP_ARGUMENT = defineArgument({
+  name: 'command',
+  description: 'a step of a transaction',
+  schema: () => createTransactionCommandSchema(),
+  expected: 'a step of a transaction',
+});
+export const STEP_OPTIONS = pickOptions('bucket', 'timeoutMs');
+
 /** Submits a step to the leader of a bucket that this peer serves. */
 export const proposeStep = async (
   { service }: Caller,
@@ -18,15 +26,8 @@ export const proposeStep = async (
 /** Runs a step for a peer that does not serve the bucket. */
 export const TRANSACTION_STEP = definePeerOperation({
   name: 'transactionStep',
-  args: [
-    defineArgument({
-      name: 'command',
-      description: 'a step of a transaction',
-      schema: () => createTransactionCommandSchema(),
-      expected: 'a step of a transaction',
-    }),
-  ],
-  options: pickOptions('bucket', 'timeoutMs'),
+  args: [STEP_ARGUMENT],
+  options: STEP_OPTIONS,
   access: 'write',
   handler: (caller, args, options) => proposeStep(caller, args, options),
 });

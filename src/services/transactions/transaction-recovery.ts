@@ -10,7 +10,8 @@ import type {
 import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
 import { LogThrottle } from '../../replica/core/rate-limits.js';
 import type { Caller } from '../define-operation.js';
-import { findMemberError, sendStep } from './send-step.js';
+import { sendThroughAdmin } from './relayed-step.js';
+import { sendStep } from './send-step.js';
 
 export class TransactionRecovery {
   readonly #caller: Caller;
@@ -42,13 +43,17 @@ export class TransactionRecovery {
   }
 
   async #send(pending: PendingTransaction, step: TransactionStep): Promise<StepReply> {
-    const { placement } = this.#caller.service.placement.engine;
-    const isResolve = step.command.do === 'resolve';
-    const reply = placement.catalog.isDeleted(parseStoredName(step.bucket))
-      ? 'deleted'
-      : ((isResolve ? findMemberError(placement, pending.bucket, step.bucket) : undefined) ??
-        (await sendStep(this.#caller, step, { timeoutMs: this.#timeoutMs })).reply);
-    if (isResolve) this.#warn(pending, toUserName(step.bucket), reply);
+    const reply = await this.#route(step, pending.bucket);
+    if (step.command.do === 'resolve') this.#warn(pending, toUserName(step.bucket), reply);
+    return reply;
+  }
+
+  async #route(step: TransactionStep, own: string): Promise<StepReply> {
+    const { placement, inspector } = this.#caller.service.placement.engine;
+    if (placement.catalog.isDeleted(parseStoredName(step.bucket))) return 'deleted';
+    if (!inspector.relayLinks.maySelfUse(step.bucket) && step.bucket !== own)
+      return sendThroughAdmin(this.#caller, step);
+    const { reply } = await sendStep(this.#caller, step, { timeoutMs: this.#timeoutMs });
     return reply;
   }
 
@@ -58,7 +63,7 @@ export class TransactionRecovery {
       this.#onLog({
         level: 'warn',
         event: 'transaction-decider-deleted',
-        message: `aborting ${subject}, because its decider '${decider}' was deleted; it may have committed in other buckets`,
+        message: `aborting ${subject}, because its decider '${decider}' was deleted; if that deletion was forced, it may have committed in other buckets`,
       });
     else if (reply instanceof RumeurError)
       this.#onLog({

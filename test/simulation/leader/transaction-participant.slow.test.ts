@@ -126,3 +126,41 @@ test('a bucket holds at most 1,000 records', () => {
   run({ do: 'finish', id: 't7', commit: false });
   expect(run(prepare('extra', set('a')))).toMatchObject(PREPARED);
 });
+
+test('a bucket is sealed only without decisions, and then decides nothing, even after a restart', () => {
+  const { cluster, peer, run } = start();
+  const verdict = { rows: [] };
+  run(prepare('decided', set('a')));
+  run(prepare('undecided', set('b')));
+  run({ do: 'decide', id: 'decided', verdict });
+  expect(run({ do: 'seal', dryRun: false })).toEqual({ decisions: ['decided'] });
+  run({ do: 'forget', id: 'decided' });
+  expect(run({ do: 'seal', dryRun: false })).toEqual({ decisions: [] });
+  peer.crash();
+  peer.start();
+  cluster.within(2_000, () => cluster.leaders.length > 0);
+  expect(run({ do: 'decide', id: 'undecided', verdict })).toEqual({});
+  expect(run(prepare('later', set('c')))).toMatchObject({ code: 'BUCKET_UNKNOWN' });
+});
+
+test('forged aborts with future start times do not block new transactions', () => {
+  const { cluster, run } = start();
+  for (let i = 0; i < 66; i++) run({ do: 'resolve', id: `t${i}`, startedAt: 2 ** 50 });
+  expect(run(prepare('new', set('a'), cluster.world.time))).toMatchObject(PREPARED);
+});
+
+test.each(['writes', 'gives up'])('overlapping checks yield to a starving writer until it %s', (ending) => {
+  const { cluster, run } = start();
+  const check = (id: string): unknown => run(prepare(id, { checks: [{ key: 'a', version: null }] }));
+  const ops = ['1', null].map((value) => ({ key: 'a', value }));
+  const write = (): unknown => run({ do: 'write', ops, leaderOnlyAck: false });
+  for (const id of ['first', 'second']) {
+    expect(check(id)).toMatchObject(PREPARED);
+    expect(write()).toMatchObject(LOCKED);
+    run({ do: 'finish', id, commit: false });
+  }
+  expect(check('third')).toMatchObject(LOCKED);
+  if (ending === 'writes') write();
+  else cluster.within(1_000);
+  expect(check('fourth')).toMatchObject(PREPARED);
+});

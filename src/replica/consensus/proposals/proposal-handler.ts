@@ -79,8 +79,11 @@ export class ProposalHandler {
     try {
       return this.#execute(turn, proposal);
     } catch (error) {
-      if (error instanceof RumeurError) return error;
-      throw error;
+      if (!(error instanceof RumeurError)) throw error;
+      const { command } = proposal;
+      if (error.code === 'KEY_LOCKED' && 'ops' in command)
+        this.participant.writers.onRefused(turn, command.ops);
+      return error;
     }
   }
 
@@ -97,6 +100,7 @@ export class ProposalHandler {
       case 'forget':
       case 'pause':
       case 'resolve':
+      case 'seal':
       case 'inquire':
         return this.participant.execute(turn, command, proposal);
       case 'write':

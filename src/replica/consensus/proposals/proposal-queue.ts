@@ -198,10 +198,18 @@ export class ProposalQueue {
     for (const pending of this.#queued) pending.respond(turn, error);
   }
 
-  /** Discards the proposals that arrived over a closed link. */
+  /** Fails the proposals from a link that no longer carries the bucket. The link may still deliver replies. */
   dropLink(turn: Turn, link: Link): void {
-    for (const pending of [...this.#queued, ...this.#inFlight])
-      if (pending.from === link) pending.respond(turn, {});
+    for (const pending of [...this.#queued, ...this.#inFlight]) {
+      if (pending.from !== link) continue;
+      const mayCommit = this.#inFlight.has(pending) && mayHaveChanged(pending);
+      pending.respond(
+        turn,
+        mayCommit
+          ? createOutcomeUnknownError('the bucket was deleted or moved')
+          : this.#createNotLeaderError(),
+      );
+    }
   }
 
   /** Fails the proposals whose deadline has passed. */

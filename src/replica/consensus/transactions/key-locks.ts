@@ -25,7 +25,15 @@ export class KeyLocks {
   /** Rule "shared locks". @throws RumeurError `KEY_LOCKED` */
   checkWritable(key: string): void {
     this.checkReadable(key);
-    if (this.#shared.size > 0 && this.#shared.has(key)) throw createLockedError(key);
+    if (this.#isShared(key)) throw createLockedError(key);
+  }
+
+  isLocked(key: string): boolean {
+    return this.#exclusive.has(key) || this.#isShared(key);
+  }
+
+  #isShared(key: string): boolean {
+    return this.#shared.size > 0 && this.#shared.has(key);
   }
 
   /** Whether one of `keys` (default: any key) has an exclusive lock from the log index `upTo` or earlier. */

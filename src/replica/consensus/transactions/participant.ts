@@ -2,6 +2,7 @@ import { RumeurError } from '../../../model/base/errors.js';
 import type { Entry } from '../../../model/entry.js';
 import { buildMeta } from '../../../model/entry-metadata.js';
 import { RECORD_TTL_MS, toRecordId } from '../../../model/idempotency-record-keys.js';
+import { toUserName } from '../../../model/placement/stored-names.js';
 import type {
   StepResult,
   TransactionCommand,
@@ -25,10 +26,12 @@ import {
   isFenced,
   parseFence,
   parseReceipt,
+  SEAL_KEY,
   type TransactionFence,
   type TransactionReceipt,
   type TransactionRecord,
 } from './records.js';
+import { WaitingWriters } from './waiting-writers.js';
 
 type CommandOf<K> = Extract<TransactionCommand, { do: K }>;
 
@@ -39,6 +42,7 @@ type CommandOf<K> = Extract<TransactionCommand, { do: K }>;
  */
 export class Participant {
   readonly records: RecordTable;
+  readonly writers: WaitingWriters;
   readonly #context: GroupContext;
   readonly #pending: PendingState;
   readonly #gate: PrepareGate;
@@ -48,6 +52,7 @@ export class Participant {
     this.#context = context;
     this.#pending = pending;
     this.#gate = new PrepareGate(context, pending, turn);
+    this.writers = new WaitingWriters(pending);
     this.records = new RecordTable(context, pending, turn);
   }
 
@@ -76,6 +81,8 @@ export class Participant {
         return this.#decide(turn, command);
       case 'resolve':
         return { isCommitted: this.#resolve(turn, command) };
+      case 'seal':
+        return { decisions: this.#seal(turn, command) };
       case 'inquire':
         return { isPrepared: this.records.get(command.id)?.state === 'prepared' };
       case 'forget':
@@ -104,12 +111,14 @@ export class Participant {
     );
     if (!('rows' in verdict)) return { verdict };
     for (const entry of entries) checkAndWeigh(entry);
+    const written = new Set(ops.map(({ key }) => key));
     // Rule "expiring checks": a checked value may expire before the decision. An exclusive lock keeps other
     // transactions from seeing that expiry first.
-    const exclusive = new Set([...ops.map(({ key }) => key), ...expiring]);
+    const exclusive = new Set([...written, ...expiring]);
     if (idempotency) exclusive.add(toRecordId(idempotency.key));
     for (const key of expiring) this.#pending.locks.checkWritable(key);
     const shared = new Set(checks.flatMap(({ key }) => (exclusive.has(key) ? [] : key)));
+    for (const { key } of checks) if (!written.has(key)) this.writers.admitCheck(turn, key);
     const writes = entries.map(({ key, value, meta }) => ({
       key,
       value,
@@ -130,8 +139,16 @@ export class Participant {
     };
   }
 
-  /** @throws RumeurError `TRANSACTION_ABORTED`, `CLOCK_DRIFT` */
+  /** @throws RumeurError `BUCKET_UNKNOWN`, `TRANSACTION_ABORTED`, `CLOCK_DRIFT` */
   #checkAttempt(turn: Turn, header: TransactionHeader): void {
+    if (this.#pending.get(turn, SEAL_KEY).length > 0)
+      throw new RumeurError(
+        'BUCKET_UNKNOWN',
+        `bucket '${toUserName(this.#context.log.bucket.name)}' is being deleted`,
+        {
+          hint: 'nothing was written. If `bucket delete` was interrupted, run it again',
+        },
+      );
     if (this.records.get(header.id) || isFenced(this.#readFence(turn), header))
       throw new RumeurError(
         'TRANSACTION_ABORTED',
@@ -164,8 +181,36 @@ export class Participant {
     if (record?.state === 'committed') return true;
     const fence = this.#readFence(turn);
     if (record) this.records.remove(attempt.id, []);
-    else if (!isFenced(fence, attempt)) this.#pending.appendRecord(FENCE_KEY, extendFence(fence, attempt));
+    else if (!isFenced(fence, attempt)) this.#writeFence(turn, extendFence(fence, attempt));
     return false;
+  }
+
+  /** @throws RumeurError `OVERLOADED` */
+  #writeFence(turn: Turn, fence: TransactionFence): void {
+    // Any member can send `resolve`. A recent or future watermark would refuse all new transactions.
+    const latest = this.#readClock(turn) - this.#context.options.electionTimeoutMs;
+    if (fence.watermark !== undefined && fence.watermark > latest)
+      throw new RumeurError('OVERLOADED', 'too many recent transactions were aborted', {
+        hint: 'recovery tries again. If this persists, check the clocks of the peers',
+      });
+    this.#pending.appendRecord(FENCE_KEY, fence);
+  }
+
+  /** Rule "seal before delete". Returns the ids of the decisions that prevent the seal. */
+  #seal(turn: Turn, { dryRun }: CommandOf<'seal'>): string[] {
+    const { log, options } = this.#context;
+    const own = this.records.list().filter(({ header }) => header.buckets[0] === log.bucket.name);
+    const decisions = own.filter(({ state }) => state === 'committed').map(({ header }) => header.id);
+    if (dryRun) return decisions;
+    if (decisions.length > 0) {
+      // A busy bucket would otherwise have new decisions at each attempt.
+      this.#gate.pause(turn, SEAL_KEY, options.electionTimeoutMs);
+      return decisions;
+    }
+    // Without its prepare record at the decider, a transaction cannot commit (rule "first decision").
+    for (const { header } of own) this.records.remove(header.id, []);
+    this.#pending.appendRecord(SEAL_KEY, {});
+    return [];
   }
 
   /** Rule "recorded outcome". @throws RumeurError `ARGUMENT_INVALID` */

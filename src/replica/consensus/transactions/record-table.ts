@@ -64,6 +64,10 @@ export class RecordTable {
     return this.#rows.get(id)?.record;
   }
 
+  list(): TransactionRecord[] {
+    return [...this.#rows.values()].map(({ record }) => record);
+  }
+
   /** Logs a prepare record and locks its keys. @throws RumeurError `VALUE_TOO_LARGE`, `OVERLOADED` */
   add(turn: Turn, record: TransactionRecord): void {
     const value = JSON.stringify(record);

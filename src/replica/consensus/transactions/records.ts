@@ -21,6 +21,8 @@ import type { LockedKeys } from './key-locks.js';
 /** A slot number follows the prefix. Slots are reused, so transactions leave a bounded number of tombstones. */
 export const SLOT_PREFIX = `${RESERVED_PREFIX}txn:`;
 export const FENCE_KEY = `${RESERVED_PREFIX}txn-fence`;
+/** This key exists once the deletion of the bucket has begun (rule "seal before delete"). */
+export const SEAL_KEY = `${RESERVED_PREFIX}txn-seal`;
 const MAX_FENCED_IDS = 64;
 
 /** The write that an op evaluated to. A commit only copies it into the log, and therefore cannot fail. */
@@ -68,6 +70,12 @@ export const readRecords = ({ core, log }: GroupContext): StoredTransaction[] =>
     const record = parseRecord(entry);
     return entry && record ? { slot: entry.key, bytes: entry.value?.length ?? 0, record } : [];
   });
+
+/** Returns the index of the last write that has added, changed or deleted a record in the local store. */
+export function readLastRecordIndex({ core, log }: GroupContext): number {
+  const entries = [...core.view.cells(log.bucket.name, { prefix: SLOT_PREFIX })].flat();
+  return entries.reduce((last, { seq }) => Math.max(last, seq), 0);
+}
 
 export const describeRecord = (
   { log }: GroupContext,

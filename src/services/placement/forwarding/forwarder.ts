@@ -10,7 +10,7 @@ import { createNotServingError } from '../../../model/placement/not-serving-erro
 import { parseStoredName } from '../../../model/placement/stored-names.js';
 import { MAX_BUCKETS } from '../../../protocol/limits.js';
 import type { Engine } from '../../../runtime/replica-engine-interface.js';
-import type { Caller, RoutedCall } from '../../define-operation.js';
+import type { Caller, Channel, RoutedCall } from '../../define-operation.js';
 import { createUnavailableError, listHolders } from '../describe-bucket.js';
 import { CallQueue, type ForwardTarget } from './call-queue.js';
 import { ChannelTable, createDisconnectedError } from './channel-table.js';
@@ -62,6 +62,15 @@ export class Forwarder {
     } finally {
       this.#share.charge(callerId, -bytes);
     }
+  }
+
+  /** See `Router.callAdmin`. */
+  openAdminChannel(): Channel {
+    const links = this.#engine.inspector.relayLinks.listAdmins();
+    const link = links[Math.floor(Math.random() * links.length)];
+    if (link === undefined)
+      throw new RumeurError('PEER_UNREACHABLE', 'this peer has no link to a peer with the role "admin"');
+    return this.channels.open(this.#embedded, link);
   }
 
   #getQueue(stored: BucketName, connection: AbortSignal): CallQueue {

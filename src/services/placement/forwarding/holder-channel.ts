@@ -15,6 +15,7 @@ import { MARKING_CODEC } from './marked-values.js';
 import type { PacketOf, RelayStream } from './relay-stream.js';
 import { LocalOwner } from '../../ephemeral/local-owner.js';
 import { CHECK_CLAIMS } from '../../ephemeral/operations.js';
+import { RELAYED_STEP } from '../../transactions/relayed-step.js';
 import { TRANSACTION_STEP } from '../../transactions/step-operation.js';
 import { FIND_CURSOR, PULL_FEED } from '../../watch/routed-streams.js';
 
@@ -30,6 +31,7 @@ const PEER_OPERATIONS: readonly Operation[] = [
   PULL_FEED,
   CHECK_CLAIMS,
   TRANSACTION_STEP,
+  RELAYED_STEP,
 ];
 
 /** Whether a call fetches a part of the forwarding peer's backup. It never includes the trust records. */
@@ -48,7 +50,7 @@ export class HolderChannel {
     this.#stream = stream;
   }
 
-  /** Runs a call on this peer's copy. It is never forwarded again. */
+  /** Runs a call on this peer's copy. Only `RELAYED_STEP` is forwarded again. */
   execute(call: PacketOf<'call'>): MaybePromise<Reply> {
     const { name, owner, maxPageBytes = MAX_PAGE_BYTES } = call;
     const { link } = this.#stream;
@@ -62,7 +64,7 @@ export class HolderChannel {
       throw new RumeurError('FORBIDDEN', `a peer with the role "member" cannot forward "${name}"`, {
         hint: 'run the command at a peer with the role "admin"',
       });
-    if (!isBackupCall(name, options)) this.#admit(operation, options.bucket);
+    if (operation !== RELAYED_STEP && !isBackupCall(name, options)) this.#admit(operation, options.bucket);
     const caller: Caller = {
       ...this.#base,
       auth: {

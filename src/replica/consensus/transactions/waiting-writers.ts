@@ -1,0 +1,59 @@
+import { RumeurError } from '../../../model/base/errors.js';
+import { LruMap } from '../../../model/base/lru-map.js';
+import { MAX_TRANSACTION_ITEMS } from '../../../model/transactions/transaction-types.js';
+import type { Turn } from '../../core/turn-context.js';
+import type { PendingState } from '../proposals/uncommitted-view.js';
+
+/** How long a key stays reserved after a refused write. It exceeds the backoff of the clients. */
+const RESERVATION_MS = 1_000;
+
+interface WaitingWriter {
+  readonly until: number;
+  /** The last log index at the refusal. A later write of the key ends the wait. */
+  readonly index: number;
+  /** Whether a check has locked the key since the first refusal. */
+  isOvertaken: boolean;
+  readonly isStarving: boolean;
+}
+
+/**
+ * Keeps overlapping checks from starving a writer. If a lock refuses a write, and a newer check refuses its
+ * retry, no further check may lock the key until it is written. A single refusal reserves nothing, because
+ * that writer may never retry. The table affects only fairness, so a new leader starts with an empty one.
+ */
+export class WaitingWriters {
+  readonly #pending: PendingState;
+  readonly #byKey = new LruMap<string, WaitingWriter>(MAX_TRANSACTION_ITEMS);
+
+  constructor(pending: PendingState) {
+    this.#pending = pending;
+  }
+
+  /** Records that a command with these ops has failed with `KEY_LOCKED`. */
+  onRefused(turn: Turn, ops: readonly { readonly key: string }[]): void {
+    const { locks, lastIndex: index } = this.#pending;
+    for (const { key } of ops) {
+      if (!locks.isLocked(key)) continue;
+      const isOvertaken = this.#find(turn, key)?.isOvertaken ?? false;
+      this.#byKey.set(key, { until: turn.now + RESERVATION_MS, index, isOvertaken, isStarving: isOvertaken });
+    }
+  }
+
+  /** Must precede each lock of a key that a transaction only checks. @throws RumeurError `KEY_LOCKED` */
+  admitCheck(turn: Turn, key: string): void {
+    const writer = this.#find(turn, key);
+    if (!writer) return;
+    if (writer.isStarving)
+      throw new RumeurError('KEY_LOCKED', `a writer is waiting for '${key}'; nothing was written`, {
+        hint: 'try again in a moment',
+      });
+    writer.isOvertaken = true;
+  }
+
+  #find(turn: Turn, key: string): WaitingWriter | undefined {
+    const writer = this.#byKey.get(key);
+    if (!writer || turn.now >= writer.until) return undefined;
+    const [current] = this.#pending.get(turn, key);
+    return current && current.seq > writer.index ? undefined : writer;
+  }
+}

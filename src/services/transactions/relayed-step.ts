@@ -1,0 +1,63 @@
+/**
+ * Recovery at a peer with the role `member`. After a change of the placement, such a peer can lead one bucket
+ * of a pending transaction without access to the others. An admin then sends the step on its behalf.
+ */
+import * as z from 'zod';
+import { getOrCreate } from '../../model/base/collections.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { isStoredName } from '../../model/placement/stored-names.js';
+import type { StepReply, TransactionStep } from '../../model/transactions/transaction-types.js';
+import type { Caller } from '../define-operation.js';
+import { definePeerOperation } from '../placement/peer-operation.js';
+import { sendStep } from './send-step.js';
+import { STEP_ARGUMENT, STEP_OPTIONS } from './step-operation.js';
+
+/** The limit on the steps that an admin relays for one link at a time. Each may write to the decider's log. */
+const MAX_RELAYED_STEPS = 16;
+/** The caller id of each step that a peer is relaying. */
+const RELAYING = new WeakMap<Caller['service'], string[]>();
+
+const RESULT = z.object({
+  isCommitted: z.boolean().exactOptional(),
+  isPrepared: z.boolean().exactOptional(),
+});
+
+export const RELAYED_STEP = definePeerOperation({
+  name: 'relayedStep',
+  args: [STEP_ARGUMENT],
+  options: STEP_OPTIONS,
+  access: 'write',
+  handler: async (caller, [command], { bucket }) => {
+    // These steps reveal no data, and affect only a transaction whose random id the sender knows.
+    if ((command.do !== 'resolve' && command.do !== 'inquire') || !isStoredName(bucket))
+      throw new RumeurError('FORBIDDEN', 'a peer relays only the steps of recovery');
+    return { value: await relay(caller, { bucket, command }) };
+  },
+});
+
+async function relay(caller: Caller, step: TransactionStep): Promise<StepReply> {
+  const { callerId = '' } = caller.auth;
+  const callers = getOrCreate(RELAYING, caller.service, (): string[] => []);
+  if (callers.filter((id) => id === callerId).length >= MAX_RELAYED_STEPS)
+    throw new RumeurError('OVERLOADED', 'the admin peer is relaying too many steps for this peer');
+  callers.push(callerId);
+  const { reply } = await sendStep(caller, step, {});
+  callers.splice(callers.indexOf(callerId), 1);
+  if (reply instanceof RumeurError) throw reply;
+  return reply;
+}
+
+/** Sends a step of recovery through an admin neighbour. The promise never rejects. */
+export async function sendThroughAdmin(
+  caller: Caller,
+  { bucket, command }: TransactionStep,
+): Promise<StepReply> {
+  try {
+    const { value } = await caller.router.callAdmin((channel) =>
+      channel.call(caller, RELAYED_STEP.name, [command], { bucket }),
+    );
+    return value === 'deleted' ? value : RESULT.parse(value);
+  } catch (thrown) {
+    return toRumeurError(thrown);
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * Prepares a leader bucket for its deletion (rule "seal before delete" in docs/internals/transactions.md).
+ * The steps go to the bucket's leader, so the result is the same at every peer.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
+import { toUserName } from '../../model/placement/stored-names.js';
+import type { Caller } from '../define-operation.js';
+import { sendStep } from './send-step.js';
+
+/** How long each of the two phases waits. That is enough for an election, or for recovery. */
+const MAX_WAIT_MS = 5_000;
+const POLL_MS = 25;
+const FORCE_HINT =
+  '`--force` deletes the bucket anyway, and may leave half of a transaction in other buckets';
+
+/**
+ * Waits until the other buckets have applied the decisions that this bucket has now. It changes nothing.
+ * @throws `INVALID_STATE`
+ */
+export async function checkSealable(caller: Caller, bucket: BucketName): Promise<void> {
+  const deadline = performance.now() + MAX_WAIT_MS;
+  let awaited: readonly string[] | undefined;
+  for (;;) {
+    const reply = await sendSeal(caller, bucket, { dryRun: true });
+    if (!(reply instanceof RumeurError)) awaited = awaited?.filter((id) => reply.includes(id)) ?? reply;
+    if (awaited?.length === 0) return;
+    if (performance.now() >= deadline)
+      throw reply instanceof RumeurError ? createNoLeaderError(bucket, reply) : createUnappliedError(bucket);
+    await sleep(POLL_MS);
+  }
+}
+
+/**
+ * Seals the bucket. A seal is permanent, so call `checkSealable` before, and delete the bucket afterwards.
+ * @throws `INVALID_STATE`, `OUTCOME_UNKNOWN`
+ */
+export async function sealBucket(caller: Caller, bucket: BucketName): Promise<void> {
+  const deadline = performance.now() + MAX_WAIT_MS;
+  let failure: RumeurError | undefined;
+  do {
+    const reply = await sendSeal(caller, bucket, { dryRun: false });
+    if (reply instanceof RumeurError) failure = reply;
+    else if (reply.length === 0) return;
+    await sleep(POLL_MS);
+  } while (performance.now() < deadline);
+  if (!failure) throw createUnappliedError(bucket);
+  throw new RumeurError('OUTCOME_UNKNOWN', `the deletion of bucket '${toUserName(bucket)}' was interrupted`, {
+    hint: 'repeat the deletion; until then, the bucket may refuse transactions with other buckets',
+    cause: failure,
+  });
+}
+
+/** Returns the ids of the bucket's decisions, or the reason why its leader has not answered. */
+async function sendSeal(
+  caller: Caller,
+  bucket: BucketName,
+  { dryRun }: { dryRun: boolean },
+): Promise<readonly string[] | RumeurError> {
+  const { engine } = caller.service.placement;
+  const { reply } = await sendStep(
+    caller,
+    { bucket, command: { do: 'seal', dryRun } },
+    { timeoutMs: MAX_WAIT_MS },
+  );
+  if (engine.closedError) throw engine.closedError;
+  if (reply === 'deleted') return [];
+  if (!(reply instanceof RumeurError)) return reply.decisions ?? [];
+  // If all holders were evicted, the decisions are lost already.
+  const isLost = engine.placement.listCopies(bucket).every(({ state }) => state === 'joining');
+  return isLost && reply.code === 'BUCKET_UNAVAILABLE' ? [] : reply;
+}
+
+const createUnappliedError = (bucket: BucketName): RumeurError =>
+  new RumeurError(
+    'INVALID_STATE',
+    `bucket '${toUserName(bucket)}' has committed transactions that other buckets have not applied yet`,
+    { hint: `restore the majority of the other buckets, and try again. ${FORCE_HINT}` },
+  );
+
+const createNoLeaderError = (bucket: BucketName, cause: RumeurError): RumeurError =>
+  new RumeurError(
+    'INVALID_STATE',
+    `no leader of bucket '${toUserName(bucket)}' has confirmed that its transactions are finished: ${cause.message}`,
+    { hint: `restore its majority, and try again. ${FORCE_HINT}`, cause },
+  );
