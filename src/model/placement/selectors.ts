@@ -1,4 +1,5 @@
 /** The labels of peers, and the selectors with which a bucket chooses its holders. */
+import { CONNECTORS_BUCKET } from '../base/ids.js';
 
 /** Labels such as `{ shop: 'lyon' }`. */
 export type Labels = Readonly<Record<string, string>>;
@@ -14,6 +15,13 @@ export const MAX_SELECTORS = 64;
 /** Whether the labels match at least one of the selectors. An empty list selects every peer. */
 export const matchesSelectors = (on: readonly string[], labels: Labels): boolean =>
   on.length === 0 || on.some((selector) => selector.split(',').every((label) => hasLabel(labels, label)));
+
+/** Like `matchesSelectors`, for a peer with the role `member`. */
+export function selectsMember(bucket: string, on: readonly string[], labels: Labels): boolean {
+  // A holder of the state bucket controls every connector, so an operator must select it explicitly.
+  if (bucket === CONNECTORS_BUCKET && on.length === 0) return false;
+  return matchesSelectors(on, labels);
+}
 
 function hasLabel(labels: Labels, label: string): boolean {
   const [name = '', value = ''] = label.split('=');

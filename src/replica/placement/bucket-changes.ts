@@ -3,7 +3,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { ConfigBucket } from '../../model/placement/config-buckets.js';
 import type { BucketChange } from '../../model/placement/placement-view.js';
-import { matchesSelectors, MAX_SELECTORS } from '../../model/placement/selectors.js';
+import { matchesSelectors, MAX_SELECTORS, selectsMember } from '../../model/placement/selectors.js';
 import {
   type BucketDefinition,
   type CatalogStatement,
@@ -92,7 +92,7 @@ export function createDefinition(
     kind: 'define',
     ...{ name, id, revision: 1, createdAt: wall, policy, voters, forward, on: [...on], shards },
     replicas: replicas ?? (shards && DEFAULT_REPLICAS),
-    initialHolder: pickInitialHolder(core, on),
+    initialHolder: pickInitialHolder(core, name, on),
     epoch: 1,
   };
 }
@@ -123,7 +123,7 @@ function planUpdate(core: ReplicaCore, wall: number, change: Change<'update'>): 
   // The revision exceeds every epoch that an earlier statement can have used.
   return {
     ...next,
-    initialHolder: pickInitialHolder(core, on),
+    initialHolder: pickInitialHolder(core, next.name, on),
     epoch: next.revision,
     initialVoters: undefined,
   };
@@ -176,7 +176,7 @@ function getDefinition({ placement }: ReplicaCore, bucket: BucketRef): BucketDef
  * Prefers a running member that matches the selectors. Among equals, it prefers this peer, and then a
  * neighbour. A peer without a durable store is the last choice.
  */
-function pickInitialHolder(core: ReplicaCore, on: readonly string[]): PeerId {
+function pickInitialHolder(core: ReplicaCore, name: string, on: readonly string[]): PeerId {
   const { self, members, options, placement } = core;
   const others = members
     .listActive()
@@ -186,9 +186,13 @@ function pickInitialHolder(core: ReplicaCore, on: readonly string[]): PeerId {
     ...others.filter((peer) => findLink(core, peer)),
     ...others,
   ];
-  const member =
-    up.find((peer) => matchesSelectors(on, placement.getLabels(peer))) ??
-    up.find((peer) => placement.getRole(peer) !== 'member');
+  const isSelected = (peer: PeerId): boolean => {
+    const labels = placement.getLabels(peer);
+    return placement.getRole(peer) === 'member'
+      ? selectsMember(name, on, labels)
+      : matchesSelectors(on, labels);
+  };
+  const member = up.find(isSelected) ?? up.find((peer) => placement.getRole(peer) !== 'member');
   if (member) return member;
   if (!options.temporary) return self.peer;
   throw new RumeurError('INVALID_STATE', 'no running member can hold the first copy of the bucket', {

@@ -5,7 +5,12 @@ import { type ConfigBucket, toConfigRef } from '../../model/placement/config-buc
 import type { CopyState } from '../../model/placement/copy-state.js';
 import type { ShardCandidate } from '../../model/placement/layout.js';
 import type { AnnouncedCopy, FormerHolder, PlacementView } from '../../model/placement/placement-view.js';
-import { type Labels, matchesSelectors, parseLabels } from '../../model/placement/selectors.js';
+import {
+  type Labels,
+  matchesSelectors,
+  parseLabels,
+  selectsMember,
+} from '../../model/placement/selectors.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
 import {
   type BucketRef,
@@ -85,7 +90,8 @@ export class PlacementState implements PlacementView {
     const definition = this.catalog.findOwner(stored);
     if (!definition) return this.listCopies(stored).map(({ peer }) => peer);
     const { shard } = parseStoredName(stored);
-    if (shard === undefined) return this.listMatching(definition.on);
+    if (shard === undefined)
+      return this.listMatching(definition.on).filter((peer) => this.mayPeerHold(peer, stored));
     const layout = this.catalog.getLayout(definition);
     return layout?.holders[shard]?.flatMap((index) => layout.peers[index] ?? []) ?? [];
   }
@@ -118,7 +124,8 @@ export class PlacementState implements PlacementView {
     const definition = this.catalog.findOwner(stored);
     if (definition?.shards !== undefined)
       return this.listAssigned(stored).includes(self.peer) && this.mayPeerHold(self.peer, stored);
-    return definition ? matchesSelectors(definition.on, this.getLabels(self.peer)) : buckets.has(stored);
+    if (!definition) return buckets.has(stored);
+    return matchesSelectors(definition.on, this.getLabels(self.peer)) && this.mayPeerHold(self.peer, stored);
   }
 
   listCopies(stored: BucketName): readonly AnnouncedCopy[] {
@@ -159,8 +166,8 @@ export class PlacementState implements PlacementView {
     // Authenticated peers exchange only signed statements.
     if (!access || stored === CATALOG_BUCKET) return false;
     if (access.role === 'admin') return true;
-    const { on, formerOn } = this.catalog.findOwner(stored) ?? {};
-    return [on, formerOn].some((selectors) => selectors && matchesSelectors(selectors, access.labels));
+    const { name = '', on, formerOn } = this.catalog.findOwner(stored) ?? {};
+    return [on, formerOn].some((selectors) => selectors && selectsMember(name, selectors, access.labels));
   }
 
   mayPeerHold(peer: PeerId, stored: BucketName): boolean {
@@ -177,7 +184,7 @@ export class PlacementState implements PlacementView {
       const { peer, name, vectors } = record;
       const labels = this.getLabels(peer);
       if (this.getRole(peer) !== 'member' || matchesSelectors(on, labels)) return [];
-      const hasAccess = formerOn !== undefined && matchesSelectors(formerOn, labels);
+      const hasAccess = formerOn !== undefined && selectsMember(definition.name, formerOn, labels);
       // A member that is down may have opened a copy since its last announcement.
       const mayHaveCopy = vectors.some(([bucket]) => stored.has(bucket)) || (hasAccess && isDown(record));
       return mayHaveCopy ? { peer, name, hasAccess } : [];

@@ -49,3 +49,17 @@ test('a peer with the role "member" does not run connectors', async () => {
   });
   expect(Object.keys(await hq.buckets())).not.toContain('connectors');
 });
+
+test('a peer with the role "member" neither holds nor changes the state bucket', async () => {
+  const hq = await peers.open('hq');
+  const shop = await peers.open('shop');
+  await shop.join((await hq.invite({ role: 'member' })).invitation);
+  await hq.createBucket('connectors', { policy: 'leader' });
+  await hq.createBucket('shared');
+  await hq.set('k', 1, { bucket: 'shared' });
+  await eventually('the shop has the catalog', async () => (await shop.get('k', { bucket: 'shared' })) === 1);
+  await eventually('the admin writes', () => hq.set('k', 1, { bucket: 'connectors' }));
+  await expect(shop.set('k', 2, { bucket: 'connectors' })).rejects.toMatchObject({ code: 'FORBIDDEN' });
+  const { placement } = await hq.showBucket('connectors');
+  expect(placement[0]?.holders.map(({ id }) => id)).toEqual([hq.id]);
+});
