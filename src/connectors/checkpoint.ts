@@ -8,6 +8,8 @@ import { createBucketFilter } from './records.js';
 const position = z.object({
   /** Identifies the latest full copy. The ids of records and markers derive from it. */
   copy: z.string(),
+  /** The id of the bucket that the cursor belongs to. A bucket that is created again has another id. */
+  bucketId: z.string().optional(),
   /** Absent if the copy has not started, or if the bucket has been deleted. */
   cursor: z.string().optional(),
   /** A `recopy` is followed by a `sweep`. Absent once the connector only streams. */

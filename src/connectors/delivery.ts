@@ -89,11 +89,12 @@ export class SinkDelivery {
       [...positions].filter(([bucket, { phase }]) => phase === 'sweep' && readable.has(bucket)),
     );
     if (due.size === 0) return;
-    for await (const deletes of target.findExtraKeys(source, records, (bucket) => due.has(bucket)))
+    const isDue = (bucket: string): boolean => due.has(bucket);
+    for await (const deletes of target.findExtraKeys(source, records, isDue, this.#checkpoint))
       if (deletes.length > 0) await this.commit(deletes, true);
-    for (const [bucket, { copy, cursor }] of due)
+    for (const [bucket, { copy, bucketId, cursor }] of due)
       if (cursor === undefined) positions.delete(bucket);
-      else positions.set(bucket, { copy, cursor });
+      else positions.set(bucket, { copy, bucketId, cursor });
     await this.commit([]);
   }
 
@@ -113,7 +114,7 @@ export class SinkDelivery {
     );
     const findCopy = (bucket: string): string | undefined => this.#checkpoint.positions.get(bucket)?.copy;
     for (let i = 0; i < keys.length; i += MAX_REFRESHED_KEYS) {
-      const states = await readStates(source, keys.slice(i, i + MAX_REFRESHED_KEYS));
+      const states = await readStates(source, keys.slice(i, i + MAX_REFRESHED_KEYS), this.#checkpoint);
       await this.commit(await records.build(states, findCopy), true);
     }
   }

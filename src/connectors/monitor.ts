@@ -13,8 +13,6 @@ export class ConnectorMonitor {
   readonly log: ConnectorLog;
   /** The source buckets that cannot be read, with the time of the first failure. */
   readonly waiting = new Map<string, TimedError>();
-  /** The source buckets that this runner has read. If one is unknown later, it has been deleted. */
-  readonly seenBuckets = new Set<string>();
   readonly counts = { delivered: 0, copies: 0, deadLetters: 0, successes: 0, failures: 0 };
   state: 'starting' | 'copying' | 'streaming' | 'paused' | 'stopped' = 'starting';
   /** The error of the last attempt, until a later attempt makes progress. */

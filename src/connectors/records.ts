@@ -1,5 +1,5 @@
 /** Converts the state of source keys to the records that a sink receives. */
-import { hash } from 'node:crypto';
+import { hash, randomUUID } from 'node:crypto';
 import { waitAtMost, whenAborted } from '../contract/abort.js';
 import type { Database } from '../contract/database.js';
 import { decodeValue, encodeValue } from '../contract/key-value-validation.js';
@@ -20,6 +20,7 @@ const TIMEOUT_HINT = 'correct the transform or raise "transformTimeoutMs"';
 export interface SourceState extends Omit<SourceRecord, 'value'> {
   readonly value?: SinkRecord['value'];
   readonly tags?: readonly string[] | undefined;
+  readonly ephemeral?: true | undefined;
   /** Why the key cannot be delivered. */
   readonly error?: Error;
 }
@@ -46,16 +47,31 @@ export async function listSourceBuckets(
     .filter(createBucketFilter(pattern));
 }
 
-/** Reads the current state of keys. A deleted bucket has no keys. */
-export async function readStates(db: Database, keys: readonly RecordKey[]): Promise<SourceState[]> {
+/** The positions up to which the feeds have delivered. */
+export interface DeliveredCursors {
+  readonly prefix: string;
+  readonly positions: ReadonlyMap<string, { readonly cursor?: string | undefined }>;
+}
+
+/**
+ * Reads the current state of keys. An unknown bucket has no keys, unless it has a cursor in `delivered`.
+ * @throws `CATCHING_UP` or `BUCKET_UNKNOWN` if the read reaches a peer that is behind that cursor
+ */
+export async function readStates(
+  db: Database,
+  keys: readonly RecordKey[],
+  delivered?: DeliveredCursors,
+): Promise<SourceState[]> {
   const read = async ({ bucket, key }: RecordKey): Promise<SourceState> => {
     const absent = { bucket, key, version: '', timestamp: '' };
+    const since = delivered?.positions.get(bucket)?.cursor;
     try {
-      return { ...absent, ...(await db.entry(key, { bucket })) };
+      return { ...absent, ...(await db.entry(key, { bucket, since, prefix: delivered?.prefix })) };
     } catch (thrown) {
       const error = toRumeurError(thrown);
       if (error.code === 'VALUE_TOO_LARGE') return { ...absent, error };
-      if (error.code === 'BUCKET_UNKNOWN' || error.code.startsWith('KEY_')) return absent;
+      if (error.code === 'BUCKET_UNKNOWN' && since === undefined) return absent;
+      if (error.code.startsWith('KEY_')) return absent;
       throw error;
     }
   };
@@ -89,9 +105,11 @@ export class RecordBuilder {
     findCopy?: (bucket: string) => string | undefined,
   ): Promise<PreparedRecord[]> {
     const states = this.#transform ? await this.#transformAll(this.#transform, given) : given;
-    return states.map(({ bucket, key, value, version, timestamp, expiresAt, tags, error }) => {
+    return states.map(({ bucket, key, value, version, timestamp, expiresAt, tags, error }, i) => {
       // The version alone does not identify a state: an expiry, a renewal or a merged counter can repeat it.
       const parts = this.#hasIds && [findCopy?.(bucket), bucket, key, version, timestamp, expiresAt];
+      // An ephemeral key can disappear and return with one version. A receiver must not drop that as a repeat.
+      if (parts && given[i]?.ephemeral) parts.push(randomUUID());
       const id = parts ? hashState(parts, value) : '';
       const record = { id, bucket, key, value, version, expiresAt, tags };
       return error ? { ...record, error } : record;

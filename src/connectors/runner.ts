@@ -20,6 +20,7 @@ import {
   type ConnectorRequestKind,
   ensureStateBucket,
   findStateBucket,
+  hasRivalClaim,
   removeRivalClaims,
   toRequestKey,
   toStatusKey,
@@ -208,7 +209,13 @@ class Runner {
         isTakeover,
       });
       const committed = sink.storesCheckpoint === true ? atTarget : state.record.checkpoint;
-      const checkpoint = parseCheckpoint(committed, connector, resync !== undefined);
+      // The target may hold keys that a runner with another state bucket has delivered, so it needs a sweep.
+      const hasRival = committed === undefined && (await hasRivalClaim(this.#db, connector.name, signal));
+      const checkpoint = parseCheckpoint(
+        committed,
+        connector,
+        resync !== undefined || isTakeover || hasRival,
+      );
       const source = this.#resumeSession(checkpoint.session);
       const context = { source, connector, sink, records, monitor, signal, target, state, checkLock };
       const delivery = new SinkDelivery(context, checkpoint, committed);

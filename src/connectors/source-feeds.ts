@@ -3,10 +3,12 @@ import { whenAborted } from '../contract/abort.js';
 import type { Database } from '../contract/database.js';
 import type { PeerChange } from '../contract/types/options.js';
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
+import { toQualifiedName } from '../model/placement/stored-names.js';
 import { type ConnectorCheckpoint, createCopy, type SourcePosition } from './checkpoint.js';
 import type { ParsedConnector } from './definition.js';
 import type { ConnectorMonitor } from './monitor.js';
 import {
+  type DeliveredCursors,
   listSourceBuckets,
   type PreparedRecord,
   readStates,
@@ -183,7 +185,7 @@ export class SourceFeeds {
       const error = await this.#read(bucket, position).then(() => undefined, toRumeurError);
       if (this.signal.aborted) return;
       this.readable.delete(bucket);
-      if (!error || !this.#needsCopy(bucket, error)) break;
+      if (!error || !(await this.#needsCopy(bucket, error))) break;
       position = createCopy('recopy');
       if (error.code !== 'BUCKET_UNKNOWN') continue;
       // This fails only if the feeds have stopped.
@@ -195,33 +197,52 @@ export class SourceFeeds {
   }
 
   /** Decides between a new full copy and waiting. A peer that is behind must not replace newer data. */
-  #needsCopy(bucket: string, error: RumeurError): boolean {
+  async #needsCopy(bucket: string, error: RumeurError): Promise<boolean> {
     const { monitor, connector, source, sink } = this.#context;
-    const position = this.positions.get(bucket);
-    const isUnknown = error.code === 'BUCKET_UNKNOWN' && position !== undefined;
-    const isDeleted = isUnknown && (monitor.seenBuckets.has(bucket) || position.cursor === undefined);
-    const isSessionLost = error.code.startsWith('SESSION_');
-    const isBehind = isUnknown || error.code === 'SESSION_BEHIND' || error.details?.['reason'] === 'behind';
-    const isLost = isDeleted || (!isBehind && (isSessionLost || error.code === 'CURSOR_EXPIRED'));
-    if (!isLost && (monitor.recordWait(bucket, error) < connector.retentionMs || !isBehind)) return false;
-    if (isSessionLost) source.resetSession();
+    const cause = await this.#diagnose(bucket, error);
+    if (this.signal.aborted) return false;
+    if (cause !== 'lost') {
+      const waitedMs = monitor.recordWait(bucket, error);
+      if (cause !== 'behind' || waitedMs < connector.retentionMs) return false;
+    }
+    if (error.code.startsWith('SESSION_')) source.resetSession();
     const limit = (sink.scan ?? sink.mark) ? '' : ', but its sink cannot sweep deleted keys';
     monitor.report(`copies bucket '${bucket}' again${limit}`, error);
     return true;
+  }
+
+  /** Finds out whether a feed has failed because its position is `lost`, or because the peer is `behind` it. */
+  async #diagnose(bucket: string, { code, details }: RumeurError): Promise<'lost' | 'behind' | 'other'> {
+    if (code.startsWith('SESSION_')) return code === 'SESSION_BEHIND' ? 'behind' : 'lost';
+    if (code !== 'BUCKET_UNKNOWN' && code !== 'CURSOR_EXPIRED') return 'other';
+    const position = this.positions.get(bucket);
+    // The target has nothing from this bucket yet.
+    if (!position) return 'other';
+    // A resync or an earlier delete has already discarded the cursor.
+    if (position.cursor === undefined) return 'lost';
+    const { source, signal } = this.#context;
+    const { bucketId: id } = position;
+    try {
+      if (id !== undefined) await source.showBucket(toQualifiedName({ name: bucket, id }), { signal });
+    } catch (thrown) {
+      const error = toRumeurError(thrown);
+      if (error.code !== 'BUCKET_UNKNOWN') return 'other';
+      // Only the catalog's record of a delete tells it from a bucket that the peer has not learned of yet.
+      return error.details?.['reason'] === 'deleted' ? 'lost' : 'behind';
+    }
+    return code === 'BUCKET_UNKNOWN' || details?.['reason'] === 'behind' ? 'behind' : 'lost';
   }
 
   /** A deleted bucket is delivered as an empty copy. */
   async #copyDeletedBucket(bucket: string, position: SourcePosition): Promise<void> {
     const { copy } = position;
     this.#markReadable(bucket);
-    this.#context.monitor.seenBuckets.delete(bucket);
     await this.#pushMarker('copyStarted', bucket, copy, position);
     await this.#pushMarker('copyFinished', bucket, copy, this.#context.sink.scan && { copy, phase: 'sweep' });
   }
 
   #markReadable(bucket: string): void {
     this.readable.add(bucket);
-    this.#context.monitor.seenBuckets.add(bucket);
     this.#context.monitor.waiting.delete(bucket);
     this.#notify();
   }
@@ -230,9 +251,11 @@ export class SourceFeeds {
   async #startCopy(bucket: string, given: SourcePosition): Promise<SourcePosition> {
     let position = given;
     if (position.cursor === undefined) {
-      const cursor = await retainCursor(this.#context, bucket, 'start');
+      const definition = await this.#context.source.showBucket(bucket, { signal: this.signal });
+      const cursor = await retainCursor(this.#context, toQualifiedName(definition), 'start');
       position = {
         copy: position.copy,
+        bucketId: definition.id,
         cursor,
         phase: position.phase === 'copy' ? 'copy' : 'recopy',
         isNew: true,
@@ -247,7 +270,7 @@ export class SourceFeeds {
 
   async #read(bucket: string, given: SourcePosition): Promise<void> {
     const { source, connector, sink, records: builder } = this.#context;
-    const { copy, cursor: since, ...start } = await this.#startCopy(bucket, given);
+    const { copy, bucketId, cursor: since, ...start } = await this.#startCopy(bucket, given);
     let { phase } = start;
     // The option `signal` would add a promise and a listener to each item.
     const feed = source.changes({ bucket, prefix: connector.from.prefix, since });
@@ -260,13 +283,14 @@ export class SourceFeeds {
         const { cursor } = item;
         if (cursor === undefined) continue;
         const hasReads = changes.some(({ member }) => member !== undefined);
-        const records = await builder.build(hasReads ? await readSets(source, changes) : changes, () => copy);
+        const states = hasReads ? await readSets(this.#context, changes, bucket, cursor) : changes;
+        const records = await builder.build(states, () => copy);
         changes = [];
         if (!this.readable.has(bucket)) this.#markReadable(bucket);
         if (item.upToDate && (phase === 'copy' || phase === 'recopy')) {
           phase = phase === 'recopy' && sink.scan ? 'sweep' : undefined;
-          await this.#pushMarker('copyFinished', bucket, copy, { copy, cursor, phase });
-        } else await this.#push({ bucket, records, position: { copy, cursor, phase }, hasReads });
+          await this.#pushMarker('copyFinished', bucket, copy, { copy, bucketId, cursor, phase });
+        } else await this.#push({ bucket, records, position: { copy, bucketId, cursor, phase }, hasReads });
       }
     } finally {
       cancel();
@@ -275,8 +299,17 @@ export class SourceFeeds {
 }
 
 /** The feed reports single members, but a record is the whole set, with the version of its last change. */
-async function readSets(source: Database, changes: readonly PeerChange[]): Promise<SourceState[]> {
+async function readSets(
+  { source, connector }: SourceContext,
+  changes: readonly PeerChange[],
+  bucket: string,
+  cursor: string,
+): Promise<SourceState[]> {
   const latest = [...new Map(changes.map((change) => [change.key, change])).values()];
-  const states = await readStates(source, latest);
+  const delivered: DeliveredCursors = {
+    prefix: connector.from.prefix,
+    positions: new Map([[bucket, { cursor }]]),
+  };
+  const states = await readStates(source, latest, delivered);
   return states.map((state, i) => ({ ...state, version: latest[i]?.version ?? '' }));
 }

@@ -56,6 +56,15 @@ export async function ensureStateBucket(db: Database, signal: AbortSignal): Prom
   }
 }
 
+/** Whether a connector has run with a newer definition of the state bucket. */
+export async function hasRivalClaim(db: Database, name: string, signal: AbortSignal): Promise<boolean> {
+  const { conflicts } = await db.showBucket(CONNECTORS_BUCKET, { signal });
+  const claims = conflicts.map((rival) =>
+    db.has(toCheckpointKey(name), { bucket: toQualifiedName(rival), signal }),
+  );
+  return (await Promise.all(claims)).includes(true);
+}
+
 /**
  * Removes a connector's claims in the newer definitions of the state bucket, and returns whether it had any.
  * The fence at the target may then be from this cluster, although it has another scope.

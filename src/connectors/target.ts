@@ -2,7 +2,13 @@ import { unlessAborted, waitAtMost, whenAborted } from '../contract/abort.js';
 import type { Database } from '../contract/database.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { ParsedConnector } from './definition.js';
-import { createBucketFilter, type PreparedRecord, readStates, type RecordBuilder } from './records.js';
+import {
+  createBucketFilter,
+  type DeliveredCursors,
+  type PreparedRecord,
+  readStates,
+  type RecordBuilder,
+} from './records.js';
 import type { Sink, SinkSession } from './sink.js';
 
 const MAX_CLOSE_MS = 5000;
@@ -73,6 +79,7 @@ export class TargetSession {
     source: Database,
     records: RecordBuilder,
     includes = createBucketFilter(this.#connector.from.bucket),
+    delivered?: DeliveredCursors,
   ): AsyncGenerator<PreparedRecord[]> {
     const pages = await this.call(() => this.sink.scan?.()[Symbol.asyncIterator]());
     while (pages) {
@@ -81,7 +88,7 @@ export class TargetSession {
       const keys = page.value.filter(
         ({ bucket, key }) => includes(bucket) && key.startsWith(this.#connector.from.prefix),
       );
-      const current = await records.build(await readStates(source, keys));
+      const current = await records.build(await readStates(source, keys, delivered));
       yield current.filter(({ value, error }) => value === undefined && !error);
     }
   }

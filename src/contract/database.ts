@@ -18,6 +18,7 @@ import type {
   BulkDeleteOptions,
   CommitOptions,
   FeedItem,
+  EntryOptions,
   FeedOptions,
   GetOrSetOptions,
   IncrementOptions,
@@ -76,7 +77,7 @@ export interface KeyReader {
    * Returns a value with the version and timestamp of its write, or `undefined`.
    * @throws the errors of `get`
    */
-  entry<T = Json>(key: string, options?: ReadOptions): Promise<KeyValue<T> | undefined>;
+  entry<T = Json>(key: string, options?: EntryOptions): Promise<KeyValue<T> | undefined>;
   /** Returns whether a key has a value. @throws the errors of `get` */
   has(key: string, options?: ReadOptions): Promise<boolean>;
   /**
@@ -242,7 +243,7 @@ export interface Bucket<T = Json, Input = T> {
   /** See {@link KeyReader.get}. */
   get(key: string, options?: WithoutBucket<ReadOptions>): Promise<T | undefined>;
   /** See {@link KeyReader.entry}. */
-  entry(key: string, options?: WithoutBucket<ReadOptions>): Promise<KeyValue<T> | undefined>;
+  entry(key: string, options?: WithoutBucket<EntryOptions>): Promise<KeyValue<T> | undefined>;
   /** See {@link KeyReader.has}. It does not apply the schema. */
   has(key: string, options?: WithoutBucket<ReadOptions>): Promise<boolean>;
   /** See {@link KeyReader.getMany}. */

@@ -128,7 +128,7 @@ function formatChangeContent(
   formatValue: (value: string) => object,
 ): object {
   if (member) return { member: member.name, added: member.added };
-  if (value === null) return { deleted: true };
+  if (value === null) return ephemeral ? { deleted: true, ephemeral } : { deleted: true };
   if (tags ?? ephemeral) {
     const expiry = expiresAt !== undefined && { expiresAt };
     return { ...formatValue(value), ...expiry, ...(tags && { tags }), ...(ephemeral && { ephemeral }) };

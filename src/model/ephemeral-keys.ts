@@ -1,7 +1,8 @@
 import { RumeurError } from './base/errors.js';
 import type { Cell } from './cell.js';
 import { compareWrites, type Entry } from './entry.js';
-import { isTombstoneChecksum } from './entry-checksum.js';
+import { isExpiringChecksum, isTombstoneChecksum } from './entry-checksum.js';
+import type { Owner } from './entry-metadata.js';
 import { getVersion, type Version } from './renewals-and-invalidations.js';
 import { hasValue } from './ttl.js';
 
@@ -27,6 +28,10 @@ export const EPHEMERAL_EXPIRY = 253_402_300_799_000;
 
 /** How long peers keep a release, and thus how long its owner can restore the value. */
 export const RESTORE_WINDOW_MS = 3_600_000;
+
+/** Returns the owner of an ephemeral value. The checksum is tested first, because it needs no disk read. */
+export const getOwner = (entry: Entry | undefined): Owner | undefined =>
+  entry && isExpiringChecksum(entry.check) ? entry.meta?.owner : undefined;
 
 /** Whether an entry is the release of an ephemeral value. */
 export const isRelease = (entry: Entry): boolean =>

@@ -368,6 +368,7 @@ test('moves to the oldest state bucket if two were created, and keeps its target
   start();
   await untilStatus({ state: 'streaming' });
   const { scope } = target.fence;
+  target.rows.set('default/deleted-meanwhile', 1);
   await peer.addPeer(other.url);
   await eventually('the runner takes over', () => target.fence.scope !== scope, { withinMs: 40_000 });
   await peer.set('a', 1);

@@ -9,11 +9,14 @@ import { bytesToJson, isByteArray } from '../../contract/bytes-value.js';
 import type { Database } from '../../contract/database.js';
 import type { Json, KeyChange, KeyValue } from '../../contract/types/options.js';
 import { assert, type ErrorCode, RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { LruMap } from '../../model/base/lru-map.js';
+import { getPolicy } from '../../model/policies/registry.js';
 import type { RecordKey, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
 import type { RumeurSinkOptions } from './options.js';
 
 /** A value has at most this many tags. */
 const MAX_HOPS = 16;
+const MIN_REMEMBERED_DELETES = 10_000;
 const HOP_TAG = /^via:(\d+):([^:]+):([^:]+):([^:]+)$/;
 /** The errors that blame a record. */
 const REJECTIONS = /^(KEY_|VALUE_|ARGUMENT_INVALID)/;
@@ -26,6 +29,10 @@ interface OpenTarget {
   readonly session: SinkSession;
   /** The ids of the peers that hold the target bucket. */
   readonly holders: readonly string[];
+  /** In a leader bucket, only a linearizable read is sure to see the writes of a former runner. */
+  readonly consistency: 'linearizable' | undefined;
+  /** For the recently written keys, whether the last write of this sink was a delete. */
+  readonly wasDeleted: LruMap<string, boolean>;
 }
 
 export class RumeurSink implements Sink {
@@ -45,26 +52,30 @@ export class RumeurSink implements Sink {
     if (session.signal.aborted) await client?.close();
     session.signal.throwIfAborted();
     this.#client = client;
-    const db = client ?? session.source;
+    // The session keeps the reads and writes in order across the peers of the target.
+    const db = (client ?? session.source).session();
     const holders = await listHolders(db, this.#options.bucket).catch(throwTargetError);
-    this.#opened = { db, session, holders };
+    const { policy } = await db.showBucket(this.#options.bucket).catch(throwTargetError);
+    const consistency = getPolicy(policy).usesConsensus ? 'linearizable' : undefined;
+    this.#opened = { db, session, holders, consistency, wasDeleted: new LruMap(MIN_REMEMBERED_DELETES) };
   }
 
   async write({ records }: SinkBatch): Promise<RejectedRecord[]> {
-    const { db, session } = this.#state;
+    const { db, session, wasDeleted } = this.#state;
     const { bucket, acks } = this.#options;
     const sourceHolders = new Map<string, string | undefined>();
     for (const name of new Set(records.filter(({ value }) => value !== undefined).map((one) => one.bucket)))
       sourceHolders.set(name, (await listHolders(session.source, name))[0]);
     const toChange = async (record: SinkRecord): Promise<KeyChange<Json | Uint8Array>[]> => {
       const [key, { value, expiresAt }] = [this.#toKey(record), record];
-      if (value === undefined) return (await this.#readOwn(record)) ? [{ key, deleted: true }] : [];
+      if (value === undefined) return (await this.#needsDelete(record)) ? [{ key, deleted: true }] : [];
       return [{ key, value, expiresAt, tags: this.#extendPath(record, sourceHolders.get(record.bucket)) }];
     };
     const apply = async (some: readonly SinkRecord[]): Promise<RejectedRecord[]> => {
       try {
         const changes = (await Promise.all(some.map(toChange))).flat();
         if (changes.length > 0) await db.batch(changes, { bucket, acks, signal: session.signal });
+        for (const change of changes) wasDeleted.set(change.key, 'deleted' in change);
         return [];
       } catch (thrown) {
         const { code, message, hint } = toRumeurError(thrown);
@@ -126,15 +137,32 @@ export class RumeurSink implements Sink {
     return last?.connector === this.#state.session.connector ? last.bucket : undefined;
   }
 
+  async #needsDelete(record: RecordKey): Promise<boolean> {
+    const entry = await this.#read(record);
+    if (entry === 'too-long') return false;
+    if (entry) return this.#findSourceBucket(entry) === record.bucket;
+    // The peer may still lack a value from an earlier connection, so an absent key needs a tombstone too. One
+    // is enough. Without this check, connectors in opposite directions would pass a delete back and forth.
+    return this.#state.wasDeleted.get(this.#toKey(record)) !== true;
+  }
+
   /** Returns the target's entry for a record, if this connector has written it. */
   async #readOwn(record: RecordKey): Promise<KeyValue | undefined> {
-    const { db, session } = this.#state;
-    const options = { bucket: this.#options.bucket, signal: session.signal };
-    const entry = await db.entry(this.#toKey(record), options).catch((thrown: unknown) => {
-      // The target cannot have a key that is too long for it.
-      if (toRumeurError(thrown).code !== 'KEY_TOO_LONG') throw thrown;
-    });
-    return entry && this.#findSourceBucket(entry) === record.bucket ? entry : undefined;
+    const entry = await this.#read(record);
+    if (entry === undefined || entry === 'too-long') return undefined;
+    return this.#findSourceBucket(entry) === record.bucket ? entry : undefined;
+  }
+
+  /** Returns `too-long` if the target cannot have the key. */
+  async #read(record: RecordKey): Promise<KeyValue | 'too-long' | undefined> {
+    const { db, session, consistency } = this.#state;
+    const options = { bucket: this.#options.bucket, consistency, signal: session.signal };
+    try {
+      return await db.entry(this.#toKey(record), options);
+    } catch (thrown) {
+      if (toRumeurError(thrown).code === 'KEY_TOO_LONG') return 'too-long';
+      throw thrown;
+    }
   }
 
   /** Returns the tags for the target. @throws `CONNECTOR_LOOP` */

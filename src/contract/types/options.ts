@@ -164,6 +164,17 @@ export interface CommitOptions {
   readonly timeoutMs?: number | undefined;
 }
 
+/** The options of `entry`. */
+export interface EntryOptions extends ReadOptions {
+  /**
+   * The cursor of a feed. The read returns no older state than that feed has delivered: a peer that is behind
+   * the cursor rejects it with `CATCHING_UP`.
+   */
+  readonly since?: string | undefined;
+  /** With `since`: the prefix of that feed. */
+  readonly prefix?: string | undefined;
+}
+
 /** The options of `set`. */
 export interface SetOptions extends WriteOptions {
   /**
@@ -280,7 +291,14 @@ export type PeerChange<T = Json> = SetResult & { readonly bucket: string; readon
         readonly member?: never;
         readonly added?: never;
       }
-    | { readonly deleted: true; readonly value?: never; readonly member?: never; readonly added?: never }
+    | {
+        readonly deleted: true;
+        /** Present if an ephemeral key is only hidden, so that the same version may return. */
+        readonly ephemeral?: true;
+        readonly value?: never;
+        readonly member?: never;
+        readonly added?: never;
+      }
     | {
         readonly member: string;
         readonly added: boolean;

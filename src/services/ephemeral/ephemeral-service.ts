@@ -8,7 +8,7 @@ import { type Cell, EMPTY_CELL } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import { isExpiringChecksum } from '../../model/entry-checksum.js';
 import type { Owner } from '../../model/entry-metadata.js';
-import { toRestoreVersion } from '../../model/ephemeral-keys.js';
+import { getOwner, toRestoreVersion } from '../../model/ephemeral-keys.js';
 import { getVersion, type Version } from '../../model/renewals-and-invalidations.js';
 import { type Stamp, stampMillis } from '../../model/timestamp.js';
 import { getExpiry, hasValue, type ReadClock, type WallClock } from '../../model/ttl.js';
@@ -351,7 +351,3 @@ export class EphemeralService implements EngineListener {
     this.remoteKeys.stop();
   }
 }
-
-/** Returns the owner of an ephemeral value. The checksum is tested first, because it needs no disk read. */
-const getOwner = (entry: Entry | undefined): Owner | undefined =>
-  entry && isExpiringChecksum(entry.check) ? entry.meta?.owner : undefined;

@@ -33,6 +33,7 @@ import { routeCount, routeKeyList, routeScan } from '../placement/route-call.js'
 import { runInvalidate } from './writes/bulk-delete-checks.js';
 import { clearRange } from './writes/clear.js';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
+import { checkSince, SINCE_OPTIONS } from '../watch/read-since.js';
 
 const KEYS: Argument<string[]> = {
   name: '[keys]',
@@ -157,7 +158,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     name: 'entry',
     summary: 'reads a value with the version and timestamp of its write',
     args: [KEY],
-    options: pickOptions('bucket', 'raw', 'siblings', 'consistency'),
+    options: { ...pickOptions('bucket', 'raw', 'siblings', 'consistency'), ...SINCE_OPTIONS },
     output: ({ lookup, row, siblings }) => lookup(z.union([row, siblings]).nullable()),
     access: 'read',
     resource: 'key',
@@ -167,8 +168,10 @@ export const KV_OPERATIONS: readonly Operation[] = [
       sendsEntry: true,
       output: ({ row, nodeRole, siblings }) => z.union([row.extend({ nodeRole }), siblings]),
     },
-    handler: (caller, [key], options) =>
-      readWithConsistency(caller.service.kv, options, () => readEntry(caller, key, options), [key]),
+    handler: (caller, [key], options) => {
+      checkSince(caller.service, options);
+      return readWithConsistency(caller.service.kv, options, () => readEntry(caller, key, options), [key]);
+    },
   }),
   defineOperation({
     name: 'getMany',

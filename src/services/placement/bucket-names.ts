@@ -106,11 +106,15 @@ export class BucketNames {
     });
   }
 
+  /** For a qualified name, `details.reason` is `deleted` if the bucket will never become known. */
   createUnknownError(given: string): RumeurError {
+    const [name = '', id] = given.split('@');
+    const isDeleted = id !== undefined && this.#engine.placement.catalog.isDeleted({ name, id });
     const names = this.list().map(({ uniqueName }) => uniqueName);
     const more = names.length > MAX_NAMES_IN_HINT ? ', ...' : '';
     return new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${given.slice(0, 100)}'`, {
       hint: `the buckets are: ${names.slice(0, MAX_NAMES_IN_HINT).join(', ')}${more}. Add one with \`bucket create\``,
+      ...(isDeleted && { details: { reason: 'deleted' } }),
     });
   }
 }

@@ -1,7 +1,7 @@
 import { sealEntry } from '../../model/entry.js';
 import type { Removal } from '../../model/removal.js';
 import { type Cell, hasLive } from '../../model/cell.js';
-import { EPHEMERAL_EXPIRY } from '../../model/ephemeral-keys.js';
+import { EPHEMERAL_EXPIRY, getOwner } from '../../model/ephemeral-keys.js';
 import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
 import { isSameDot } from '../../model/vector/dot.js';
 import type { ReadClock } from '../../model/ttl.js';
@@ -55,6 +55,7 @@ export function toRowChange(
   // of this function.
   const { version, timestamp } = formatWriteId(policy.hasAmendments ? (cell[0] ?? entry) : entry);
   const visible = readVisibleValue(policy, cell, now);
+  if (!visible && getOwner(cell[0])) return { bucket, key, value: null, version, timestamp, ephemeral: true };
   if (!visible) return { bucket, key, value: null, version, timestamp };
   const { value, siblings, expiresAt } = visible;
   if (expiresAt < EPHEMERAL_EXPIRY)

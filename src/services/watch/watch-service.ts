@@ -221,6 +221,12 @@ export class WatchService implements EngineListener {
     return { cursor: progress.toText(), expiresAt };
   }
 
+  /** Whether this peer lacks writes that a cursor covers. @throws `ARGUMENT_INVALID`, `CURSOR_EXPIRED` */
+  isBehind(name: string, prefix: string, cursor: string): boolean {
+    const bucket = this.#engine.bucket(name);
+    return new FeedReader(bucket, prefix, cursor, { tables: this.#writerTables }).isAheadOf(bucket);
+  }
+
   /**
    * Counts the feeds that a stream pulls from holders: one for each shard.
    * @returns a function that the caller must call once, when the stream ends
