@@ -16,11 +16,22 @@ const toRows = (vector: VersionVector): unknown => Object.fromEntries(vector.ent
 const WRITE = { writerId: 'b' as WriterId, seq: 5 };
 const AFTER: Dependencies = [['a' as WriterId, 1, 3]];
 
-function setUp(local: Rows, ...members: Rows[]) {
-  const bucket = { name: 'default', vector: toVector(local) } as BucketState;
+const ENTRY = { ...WRITE, meta: { after: AFTER } };
+
+/** @param stored the entries of `b` that the store held when it was opened */
+function open(local: Rows, members: Rows[], stored: object[] = []) {
+  const bucket = { name: 'default', vector: toVector(local), gcWatermark: toVector({}) } as BucketState;
   const inspector = { listRemoteVectors: () => members.map(toVector), members: () => members };
-  const causes = new ReadCauses({ inspector, buckets: () => [bucket] } as unknown as Engine);
-  const changes = [{ entry: { ...WRITE, meta: { after: AFTER } } }];
+  const state = { view: { dots: (_bucket: string, writerId: string) => (writerId === 'b' ? stored : []) } };
+  return {
+    bucket,
+    causes: new ReadCauses({ inspector, state, buckets: () => [bucket] } as unknown as Engine),
+  };
+}
+
+function setUp(local: Rows, ...members: Rows[]) {
+  const { bucket, causes } = open(local, members);
+  const changes = [{ entry: ENTRY }];
   causes.recordChanges({ bucket: 'default', from: {}, changes } as unknown as ChangeList);
   const read = new VersionVector();
   causes.addWrite(read, bucket, WRITE, AFTER);
@@ -45,4 +56,14 @@ test('they do not depend on causes that are lost', () => {
 
 test('in a cluster without members, a cause does not count as lost at once', () => {
   expect(setUp(LOCAL)).toEqual({ read: ALL, scan: ALL });
+});
+
+test('after a restart, a scan still depends on the causes of a write that arrived early', () => {
+  const { bucket, causes } = open(LOCAL, [{ b: [1, 2] }], [ENTRY]);
+  expect(toRows(causes.findAll(bucket))).toEqual(ALL);
+});
+
+test('if the store is too large to search, a scan depends on the writes that other members report', () => {
+  const { bucket, causes } = open(LOCAL, [ALL], Array<object>(30_000).fill(WRITE));
+  expect(toRows(causes.findAll(bucket))).toEqual(ALL);
 });

@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import { addDependencies } from '../../model/causal-dependencies.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { highest, prefix } from '../../model/base/intervals.js';
+import { highest, pairs, prefix } from '../../model/base/intervals.js';
 import { LruMap } from '../../model/base/lru-map.js';
 import type { Dependencies } from '../../model/entry-metadata.js';
 import type { Dot } from '../../model/vector/dot.js';
@@ -14,6 +14,8 @@ import type { Engine } from '../../runtime/replica-engine-interface.js';
 
 /** In a cluster without members, a cause that no neighbour has reported for this long is lost. */
 const LOST_AFTER_MS = 30_000;
+/** The limit on the stored entries whose dependencies are read after a restart, for each bucket. */
+const MAX_LOADED_ENTRIES = 20_000;
 
 /** The causes that this peer lacked when a writer's entries up to `seq` arrived. */
 interface EarlyWrites {
@@ -30,6 +32,8 @@ export class ReadCauses {
   /** The writes that arrived before their dependencies. Each bucket has at most one row for each writer. */
   readonly #early = new Map<BucketName, Map<WriterId, EarlyWrites>>();
   readonly #missingSince = new LruMap<string, number>(128);
+  /** The copies whose stored writes `#early` includes. */
+  readonly #loaded = new WeakSet<BucketState>();
 
   constructor(engine: Engine) {
     this.#engine = engine;
@@ -50,6 +54,7 @@ export class ReadCauses {
   /** Returns all writes that this peer has in a bucket, and their causes. Do not modify the result. */
   findAll(bucket: BucketState): VersionVector {
     const { name, vector } = bucket;
+    if (!this.#loaded.has(bucket)) this.#load(bucket);
     const early = this.#early.get(name);
     if (!early?.size && hasOnlyPrefixes(vector)) return vector;
     const dots = vector.clone();
@@ -79,12 +84,40 @@ export class ReadCauses {
     this.#early.delete(bucket);
   }
 
-  #recordArrival(name: BucketName, { writerId, seq }: Dot, after: Dependencies | undefined): void {
-    const vector = after && this.#engine.buckets().find((bucket) => bucket.name === name)?.vector;
-    if (!vector || !after.some((row) => isMissing(vector, row))) return;
+  /** Finds the early writes that arrived before the store was opened. */
+  #load(bucket: BucketState): void {
+    const { name, vector, gcWatermark } = bucket;
+    const { inspector, state } = this.#engine;
+    this.#loaded.add(bucket);
+    const others = inspector.listRemoteVectors(bucket);
+    const lacking = new VersionVector();
+    for (const other of others) lacking.merge(other.minus(vector));
+    // A writer that reports a write also reports its causes. This peer has those unless it lacks something.
+    const settled =
+      lacking.size === 0 ? others.reduce((all, other) => all.intersect(other), vector) : gcWatermark;
+    let left = MAX_LOADED_ENTRIES;
+    for (const [writerId, seqs] of vector.minus(settled).entries()) {
+      for (const [lo, hi] of pairs(seqs))
+        for (const entry of state.view.dots(name, writerId, lo, hi, 'falling')) {
+          if (left-- <= 0) break;
+          this.#recordArrival(name, entry, entry.meta?.after);
+        }
+      // Any write that this peer is known to lack may be a cause of the entries that were not read.
+      if (left < 0) this.#getEarly(name, { writerId, seq: highest(seqs) }).missing.merge(lacking);
+    }
+  }
+
+  #getEarly(name: BucketName, { writerId, seq }: Dot): EarlyWrites {
     const early = getOrCreate(this.#early, name, () => new Map<WriterId, EarlyWrites>());
     const writes = getOrCreate(early, writerId, () => ({ seq, missing: new VersionVector() }));
     writes.seq = Math.max(writes.seq, seq);
+    return writes;
+  }
+
+  #recordArrival(name: BucketName, write: Dot, after: Dependencies | undefined): void {
+    const vector = after && this.#engine.buckets().find((bucket) => bucket.name === name)?.vector;
+    if (!vector || !after.some((row) => isMissing(vector, row))) return;
+    const writes = this.#getEarly(name, write);
     writes.missing = addDependencies(writes.missing, after).minus(vector);
   }
 
