@@ -24,7 +24,8 @@ export interface ConnectOptions {
   readonly timeoutMs?: number | undefined;
   /**
    * Receives the problems that fail no call. The code is `SESSION_BEHIND` if no peer has had the client's writes
-   * for `timeoutMs`, so that the client continues without them. Default: `console.warn`.
+   * for `timeoutMs`, so that the client continues without them. It is `PRECONDITION_FAILED` if the ephemeral key
+   * in `details.key` was lost during a disconnection. Default: `console.warn`.
    */
   readonly onWarning?: ((error: RumeurError) => void) | undefined;
 }

@@ -3,12 +3,12 @@
  * connection ends, so the client remembers each write and restores it over the next pinned connection.
  *
  * The client forgets a key when it deletes or overwrites the key, when the peer reports the key as lost, and
- * when the peer rejects a restore.
+ * when the peer rejects a restore. It reports the rejection, so that the application can set the key again.
  */
 import type { CallKind, CallSession, Invoker } from '../contract/invoker.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { Reply } from '../contract/operation.js';
-import { toRumeurError } from '../model/base/errors.js';
+import { type RumeurError, toRumeurError } from '../model/base/errors.js';
 import { READ, WRITE } from './close-and-abort-guard.js';
 import { isRecord } from './connection-errors.js';
 
@@ -42,6 +42,7 @@ interface OwnedKey {
 
 export class EphemeralKeys implements Invoker {
   readonly #inner: Invoker;
+  readonly #onLost: ((error: RumeurError) => void) | undefined;
   /** By `bucket/key`. */
   readonly #keys = new Map<string, OwnedKey>();
   #connection = 0;
@@ -49,7 +50,8 @@ export class EphemeralKeys implements Invoker {
   #isClosed = false;
   #stopSync: (() => void) | undefined;
 
-  constructor(inner: Invoker) {
+  constructor(inner: Invoker, onLost?: (error: RumeurError) => void) {
+    this.#onLost = onLost;
     this.#inner = inner;
   }
 
@@ -165,8 +167,10 @@ export class EphemeralKeys implements Invoker {
       written.options.restores = getRestoreToken(reply);
       written.connection = connection;
     } catch (thrown) {
-      const isFinal = FINAL_CODES.includes(toRumeurError(thrown).code);
-      if (isFinal && owned.written === written) owned.written = undefined;
+      const error = toRumeurError(thrown);
+      if (!FINAL_CODES.includes(error.code) || owned.written !== written) return;
+      owned.written = undefined;
+      this.#onLost?.(error);
     }
   }
 

@@ -15,7 +15,10 @@ import { RemoteInvoker } from './remote-invoker.js';
 import { PlainSession } from './sessions/plain-session.js';
 
 export const toDatabase = (invoker: Invoker, session: PlainSession, features: LazyFeatures): Database =>
-  createDatabase(new CallGuard(new EphemeralKeys(invoker), new Lifetime(undefined, session)), features);
+  createDatabase(
+    new CallGuard(new EphemeralKeys(invoker, session.onWarning), new Lifetime(undefined, session)),
+    features,
+  );
 
 /** Creates every connection of the library, to a single peer and to each endpoint of a cluster. */
 export function createConnection(

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connect, type Database } from '../../src/client/connect.js';
+import { connect, type Database, type RumeurError } from '../../src/client/connect.js';
 import { type ConfigInput, Peer } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 import { Proxy } from '../tools/proxy.js';
@@ -40,9 +40,11 @@ export class Fixture {
     return { proxy, peer: await this.open({ ...config, peers: [`127.0.0.1:${proxy.port}`] }) };
   }
 
-  async connect(to: Peer): Promise<{ db: Database; proxy: Proxy }> {
+  async connect(to: Peer): Promise<{ db: Database; proxy: Proxy; warnings: RumeurError[] }> {
     const proxy = this.track(await Proxy.to(to.port));
-    return { proxy, db: this.track(await connect(`127.0.0.1:${proxy.port}`)) };
+    const warnings: RumeurError[] = [];
+    const onWarning = (error: RumeurError): void => void warnings.push(error);
+    return { proxy, warnings, db: this.track(await connect(`127.0.0.1:${proxy.port}`, { onWarning })) };
   }
 
   async close(): Promise<void> {

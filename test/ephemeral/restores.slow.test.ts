@@ -26,7 +26,7 @@ test(
   'every kind of delete holds, although its tombstone is collected before the client returns',
   withFixture(async (fixture) => {
     const peer = await openDurable(fixture);
-    const { db, proxy } = await fixture.connect(peer);
+    const { db, proxy, warnings } = await fixture.connect(peer);
     const deleted = ['deleted', 'cleared', 'by-tag', 'by-prefix'];
     for (const key of [...deleted, 'kept']) await db.set(key, 1, { ...EPHEMERAL, tags: [key] });
     proxy.partition();
@@ -40,6 +40,8 @@ test(
     // The client restores its keys in order, so `kept` returns last.
     await waitForValue(peer, 'kept', 1);
     expect(await peer.keys().toArray()).toEqual(['kept']);
+    await eventually('the client reports the lost keys', () => warnings.length === deleted.length);
+    expect(warnings.map(({ details }) => details?.['key'])).toEqual(deleted);
   }),
 );
 
