@@ -5,7 +5,7 @@ import type { Choices } from './choices.js';
 import { findDifferences } from './model.js';
 import { describeError } from './recorder.js';
 import type { Deployment } from './testbed/deployment.js';
-import type { ManagedPeer } from './testbed/managed-peer.js';
+import type { OperatedPeer } from './testbed/operated-peer.js';
 import type { TestApplication } from './work/application.js';
 import { allowLossOfEphemeralKeys, MAX_TTL_MS } from './work/keys.js';
 import type { ClusterContents } from './work/workload.js';
@@ -22,7 +22,7 @@ export interface RunContext {
 }
 
 /** Ends a seed. The recorder already has the violations. */
-export class SeedFailure extends Error {}
+export class ViolationFound extends Error {}
 
 /** Repeats a check until it finds no violation. */
 export async function waitForNoViolation(
@@ -36,14 +36,14 @@ export async function waitForNoViolation(
     recorder.log(`# waiting: ${String(violations[0])}`);
     if (Date.now() > deadline) {
       for (const violation of violations) recorder.fail(violation);
-      throw new SeedFailure();
+      throw new ViolationFound();
     }
     await sleep(pollMs);
   }
 }
 
 /** @throws unless the peer is linked and ready, and sees no bucket move */
-async function assertStable(deployment: Deployment, peer: ManagedPeer): Promise<void> {
+async function assertStable(deployment: Deployment, peer: OperatedPeer): Promise<void> {
   const { admin } = peer;
   const links = await admin.send<PeerInfo[]>('GET', '/peers');
   for (const other of deployment.permanentPeers) {
@@ -141,7 +141,7 @@ async function compareWithModel({ deployment, application }: RunContext): Promis
   return [];
 }
 
-/** Leaves the application paused, and every write at all holders. @throws SeedFailure */
+/** Leaves the application paused, and every write at all holders. @throws ViolationFound */
 export async function checkpoint(context: RunContext): Promise<void> {
   const { deployment, application, choose } = context;
   const { recorder, plan } = deployment;
@@ -156,7 +156,7 @@ export async function checkpoint(context: RunContext): Promise<void> {
     await sleep(Math.max(0, application.lastCallAt + MAX_TTL_MS - Date.now()));
   await waitUntilStable(deployment);
   await waitForNoViolation(deployment, () => compareWithModel(context));
-  if (recorder.violations.length > 0) throw new SeedFailure();
+  if (recorder.violations.length > 0) throw new ViolationFound();
   recorder.log('# checkpoint passed');
   recorder.isHealthy = true;
 }

@@ -5,28 +5,28 @@
 import type { CallOutcome } from './recorder.js';
 
 /** The JSON text of a value, or `undefined` for an absent key. */
-export type KeyState = string | undefined;
+export type ValueState = string | undefined;
 type Status = CallOutcome<unknown>['status'];
 
-export const toKeyState = (value: unknown): KeyState =>
+export const toValueState = (value: unknown): ValueState =>
   value === undefined ? undefined : JSON.stringify(value);
 
 export class RegisterModel {
   /** The result of the last acknowledged write. */
-  #acknowledged: KeyState;
+  #acknowledged: ValueState;
   /** The results of writes that may take effect at any time before the next checkpoint, or never. */
-  readonly #possible = new Set<KeyState>();
+  readonly #possible = new Set<ValueState>();
   /** Every state since the last checkpoint. A lagging peer may return any of them. */
-  #recent = new Set<KeyState>([undefined]);
+  #recent = new Set<ValueState>([undefined]);
   /** Every state that a backup may hold. */
-  readonly #all = new Set<KeyState>();
+  readonly #all = new Set<ValueState>();
 
   /** Whether every peer is known to have the same state. */
   get isSettled(): boolean {
     return this.#recent.size === 1;
   }
 
-  write(state: KeyState, status: Status): void {
+  write(state: ValueState, status: Status): void {
     if (status === 'rejected') return;
     this.#recent.add(state);
     this.#all.add(state);
@@ -35,7 +35,7 @@ export class RegisterModel {
   }
 
   /** Records a value that ends by itself before the next checkpoint. */
-  writeTransient(state: KeyState, status: Status): void {
+  writeTransient(state: ValueState, status: Status): void {
     if (status === 'rejected') return;
     this.#recent.add(state);
     this.write(undefined, status);
@@ -56,16 +56,16 @@ export class RegisterModel {
     for (const state of this.#all) this.write(state, 'unknown');
   }
 
-  allowsStaleRead(state: KeyState): boolean {
+  allowsStaleRead(state: ValueState): boolean {
     return this.#recent.has(state);
   }
 
   /** Whether the peers may converge on this state. */
-  allows(state: KeyState): boolean {
+  allows(state: ValueState): boolean {
     return state === this.#acknowledged || this.#possible.has(state);
   }
 
-  settle(state: KeyState): void {
+  settle(state: ValueState): void {
     this.#acknowledged = state;
     this.#possible.clear();
     this.#recent = new Set([state]);
@@ -87,12 +87,12 @@ export class CounterModel {
     if (isCertain || amount > 0) this.#highest += amount;
   }
 
-  allows(state: KeyState): boolean {
+  allows(state: ValueState): boolean {
     const sum = Number(state ?? 0);
     return sum >= this.#lowest && sum <= this.#highest;
   }
 
-  settle(state: KeyState): void {
+  settle(state: ValueState): void {
     this.#lowest = Number(state ?? 0);
     this.#highest = this.#lowest;
   }

@@ -56,10 +56,10 @@ const USUAL_VOTERS = 3;
 
 export type InterfaceName = (typeof INTERFACES)[number];
 export type WorkloadName = (typeof WORKLOADS)[number];
-export type ActionName = (typeof ACTIONS)[number];
+export type OperatorActionName = (typeof ACTIONS)[number];
 export type FaultName = (typeof FAULTS)[number];
 
-export interface PlannedPeer {
+export interface PeerChoice {
   readonly rack: string;
   readonly isTemporary: boolean;
   readonly isEmbedded: boolean;
@@ -74,7 +74,7 @@ export interface PlannedBucket {
 /** One operator action, and the fault that is active meanwhile. */
 export interface PlannedStep {
   readonly number: number;
-  readonly action: ActionName;
+  readonly action: OperatorActionName;
   readonly fault: FaultName | undefined;
   /** Each step has its own seed, so that it makes the same choices in a shortened plan. */
   readonly seed: number;
@@ -84,7 +84,9 @@ export interface ClusterPlan {
   readonly seed: number;
   readonly isSecure: boolean;
   readonly hasDiscovery: boolean;
-  readonly peers: readonly PlannedPeer[];
+  /** Whether a config lists all peers, or only those that were added before it. */
+  readonly listsAllPeers: boolean;
+  readonly peers: readonly PeerChoice[];
   /** The number of voters of the leader buckets in the configs. */
   readonly voters: number;
   readonly buckets: readonly PlannedBucket[];
@@ -109,10 +111,11 @@ export function createPlan(seed: number): ClusterPlan {
     interfaces,
     workloads,
     steps: planSteps(choose, workloads.includes('connector')),
+    listsAllPeers: choose.chance(0.5),
   };
 }
 
-function planPeers(choose: Choices, hasEmbedded: boolean): PlannedPeer[] {
+function planPeers(choose: Choices, hasEmbedded: boolean): PeerChoice[] {
   // Small clusters are more likely, because they find most faults in less time.
   const length = choose.one([1, 2, 2, 3, 3, 3, 4, 4, 5, MAX_PEERS]);
   return Array.from({ length }, (_, index) => ({

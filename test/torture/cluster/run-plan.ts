@@ -5,12 +5,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
   checkpoint,
   type RunContext,
-  SeedFailure,
+  ViolationFound,
   waitUntilConverged,
   waitUntilStable,
 } from './checkpoint.js';
 import { Choices } from './choices.js';
-import { type ActionName, type ClusterPlan, describeStep, type PlannedStep } from './plan.js';
+import { type OperatorActionName, type ClusterPlan, describeStep, type PlannedStep } from './plan.js';
 import { describeError, type HistoryRecorder } from './recorder.js';
 import * as backupActions from './steps/backup-actions.js';
 import * as bucketActions from './steps/bucket-actions.js';
@@ -26,7 +26,7 @@ const FAULT_DURATIONS_MS = [500, 1500, 3000, 5500];
 const MAX_STEP_MS = 180_000;
 const MAX_CLOSE_MS = 30_000;
 
-const PREPARE_ACTION: Record<ActionName, OperatorAction> = {
+const PREPARE_ACTION: Record<OperatorActionName, OperatorAction> = {
   wait: () => ({ run: () => Promise.resolve() }),
   join: peerActions.join,
   restart: peerActions.restart,
@@ -118,7 +118,7 @@ export async function runPlan(plan: ClusterPlan): Promise<PlanResult> {
   const backups: TakenBackup[] = [];
   const context = { deployment, application, backups, choose: new Choices(plan.seed) };
   const onError = (error: unknown): void => {
-    if (!(error instanceof SeedFailure)) recorder.fail(`error: ${describeError(error)}`);
+    if (!(error instanceof ViolationFound)) recorder.fail(`error: ${describeError(error)}`);
   };
   recorder.log(`# ${JSON.stringify(plan)}`);
   try {

@@ -43,13 +43,13 @@ export const backUp: OperatorAction = (context) => {
   };
 };
 
-/** Clears buckets by mistake, and restores them at several peers at once. No value may change. */
+/** Clears the buckets by mistake, and restores them at several peers at once. No value may change. */
 export const restore: OperatorAction = async (context) => {
   const { deployment, choose } = context;
   await checkpoint(context);
   const backup = await takeBackup(context);
   if (!backup) return undefined;
-  for (const { name } of choose.subset(deployment.buckets.filter(({ policy }) => policy !== 'fww'))) {
+  for (const { name } of deployment.buckets.filter(({ policy }) => policy !== 'fww')) {
     const { admin } = choose.one(deployment.peers);
     // The two ranges leave out the ephemeral keys, which no backup holds.
     await admin.send('DELETE', '/keys', { bucket: name, to: 'e' });

@@ -1,7 +1,7 @@
 import type { Proxy } from '../../../tools/proxy.js';
 import type { RunContext } from '../checkpoint.js';
 import type { FaultName } from '../plan.js';
-import type { ManagedPeer } from '../testbed/managed-peer.js';
+import type { OperatedPeer } from '../testbed/operated-peer.js';
 import { APPLICATION_HOST } from '../testbed/routed-network.js';
 import { CONNECTOR_NAME } from '../work/connector.js';
 import { operate } from './operator.js';
@@ -14,7 +14,7 @@ type EndFault = () => unknown;
  */
 type BeginFault = (
   context: RunContext,
-  idlePeers: ManagedPeer[],
+  idlePeers: OperatedPeer[],
 ) => EndFault | undefined | Promise<EndFault | undefined>;
 
 /** Applies a fault to the links between two groups of hosts. */
@@ -62,7 +62,7 @@ export const BEGIN_FAULT: Record<FaultName, BeginFault> = {
 
   'slow-links': (context) =>
     splitNetwork(context, (proxy) => {
-      proxy.delayMs = context.choose.integer(30, 200);
+      proxy.delayMs = context.choose.integer(30, 300);
     }),
 
   async 'pause-connector'(context, idlePeers) {

@@ -1,6 +1,6 @@
-import { type RunContext, SeedFailure, waitForNoViolation } from '../checkpoint.js';
+import { type RunContext, ViolationFound, waitForNoViolation } from '../checkpoint.js';
 import type { LiveBucket } from '../testbed/deployment.js';
-import type { ManagedPeer } from '../testbed/managed-peer.js';
+import type { OperatedPeer } from '../testbed/operated-peer.js';
 
 export interface TakenBackup {
   readonly file: string;
@@ -15,7 +15,7 @@ export interface StepContext extends RunContext {
 /** An action whose peers and buckets are chosen. */
 export interface PreparedAction {
   /** The peers that the action starts or stops. The fault leaves their processes alone. */
-  readonly peers?: readonly ManagedPeer[];
+  readonly peers?: readonly OperatedPeer[];
   /** Runs while the fault is active. */
   run(): Promise<unknown>;
   /** Runs after the fault has ended. */
@@ -34,7 +34,7 @@ export type OperatorAction = (
  */
 export async function operate(
   { deployment }: RunContext,
-  peer: ManagedPeer,
+  peer: OperatedPeer,
   args: readonly string[],
   doneCode?: string,
 ): Promise<string> {
@@ -44,7 +44,7 @@ export async function operate(
   if (result.code === 0) return result.stdout;
   if (deployment.recorder.isHealthy) {
     deployment.recorder.fail(`command failed in a healthy cluster: ${describe()}`);
-    throw new SeedFailure();
+    throw new ViolationFound();
   }
   const wasDoneBefore = doneCode !== undefined && result.stderr.includes(doneCode);
   await waitForNoViolation(deployment, async () => {

@@ -4,7 +4,7 @@ import type { BucketDetails, Leadership } from '../../../../src/index.js';
 import { checkpoint } from '../checkpoint.js';
 import { MAX_PEERS, RACKS } from '../plan.js';
 import type { Deployment } from '../testbed/deployment.js';
-import type { ManagedPeer } from '../testbed/managed-peer.js';
+import type { OperatedPeer } from '../testbed/operated-peer.js';
 import { operate, type OperatorAction, type PreparedAction, type StepContext } from './operator.js';
 
 const MAX_JOINING_PEERS = 3;
@@ -44,7 +44,7 @@ export const join: OperatorAction = (context) => {
 /** Stops a peer, calls `whileStopped`, and starts the peer again. */
 function prepareRestart(
   { deployment, choose }: StepContext,
-  whileStopped?: (peer: ManagedPeer) => unknown,
+  whileStopped?: (peer: OperatedPeer) => unknown,
 ): PreparedAction | undefined {
   const peer = choose.oneIfAny(deployment.peers.filter(({ isProcess }) => isProcess));
   if (!peer) return undefined;
@@ -74,7 +74,8 @@ export const editConfig: OperatorAction = (context) =>
   prepareRestart(context, async (peer) => {
     const { deployment, choose } = context;
     const original = peer.config;
-    const { name, policy } = choose.one(deployment.buckets);
+    const declared = deployment.buckets.filter(({ layout }) => layout === 'config');
+    const { name, policy } = choose.one(choose.chance(0.7) ? declared : deployment.buckets);
     const edited = { policy, ...original.buckets?.[name], ...choose.one(CONFIG_EDITS) };
     deployment.recorder.log(`# ${peer.name} declares ${name} as ${JSON.stringify(edited)}`);
     peer.configure({ buckets: { ...original.buckets, [name]: edited } });
@@ -89,7 +90,7 @@ export const editConfig: OperatorAction = (context) =>
   });
 
 /** Whether every bucket keeps a copy without this peer, and, if the peer dies, a majority of its voters. */
-async function isDispensable(peer: ManagedPeer, isDead: boolean, deployment: Deployment): Promise<boolean> {
+async function isDispensable(peer: OperatedPeer, isDead: boolean, deployment: Deployment): Promise<boolean> {
   const others = deployment.permanentPeers.filter((other) => other !== peer).map(({ name }) => name);
   for (const bucket of Object.keys(await peer.admin.send<object>('GET', '/buckets'))) {
     const { placement, policy, shards, on } = await peer.admin.send<BucketDetails>(
@@ -112,8 +113,8 @@ async function isDispensable(peer: ManagedPeer, isDead: boolean, deployment: Dep
 async function chooseDispensable(
   { deployment, choose }: StepContext,
   isDead: boolean,
-): Promise<ManagedPeer | undefined> {
-  const candidates: ManagedPeer[] = [];
+): Promise<OperatedPeer | undefined> {
+  const candidates: OperatedPeer[] = [];
   for (const peer of deployment.permanentPeers) {
     if (peer.isProcess && (await isDispensable(peer, isDead, deployment))) candidates.push(peer);
   }

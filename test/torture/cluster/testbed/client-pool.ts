@@ -3,14 +3,14 @@ import type { Database } from '../../../../src/index.js';
 import type { Choices } from '../choices.js';
 import type { ClusterPlan, InterfaceName } from '../plan.js';
 import { type DataCalls, HttpDataClient } from './http-data-client.js';
-import type { ManagedPeer } from './managed-peer.js';
+import type { OperatedPeer } from './operated-peer.js';
 
 export interface PooledClient<Calls = DataCalls> {
   readonly name: string;
   readonly kind: InterfaceName;
   readonly db: Calls;
   /** Absent for a cluster client. */
-  readonly peer?: ManagedPeer;
+  readonly peer?: OperatedPeer;
 }
 
 /** The clients of the application. A client stays open through all faults, for as long as its peer exists. */
@@ -30,7 +30,7 @@ export class ClientPool {
   }
 
   /** Connects the missing clients. Call it again after a failure. */
-  async connectMissing(peers: readonly ManagedPeer[], choose: Choices): Promise<void> {
+  async connectMissing(peers: readonly OperatedPeer[], choose: Choices): Promise<void> {
     const { interfaces, isSecure } = this.#plan;
     const permanentPeers = peers.filter((peer) => !peer.isTemporary);
     if (isSecure) this.#token ??= await createToken(choose.one(permanentPeers));
@@ -52,11 +52,11 @@ export class ClientPool {
   }
 
   /** Returns a new client, which the caller must close. */
-  connectTo(peer: ManagedPeer): Promise<Database> {
+  connectTo(peer: OperatedPeer): Promise<Database> {
     return connect(peer.url, { token: this.#token });
   }
 
-  async disconnectFrom(peer: ManagedPeer): Promise<void> {
+  async disconnectFrom(peer: OperatedPeer): Promise<void> {
     await this.#close((client) => client.peer === peer);
   }
 
@@ -73,7 +73,7 @@ export class ClientPool {
   }
 }
 
-async function createToken(peer: ManagedPeer): Promise<string> {
+async function createToken(peer: OperatedPeer): Promise<string> {
   const result = await peer.runCommand([
     'token',
     'create',

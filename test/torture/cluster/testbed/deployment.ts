@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ConfigInput } from '../../../../src/index.js';
 import { BucketModel } from '../model.js';
-import type { ClusterPlan, PlannedBucket, PlannedPeer } from '../plan.js';
+import type { ClusterPlan, PlannedBucket, PeerChoice } from '../plan.js';
 import { type CallOutcome, HistoryRecorder } from '../recorder.js';
 import { ClientPool, type PooledClient } from './client-pool.js';
-import { ManagedPeer } from './managed-peer.js';
+import { OperatedPeer } from './operated-peer.js';
 import { APPLICATION_HOST, MAX_HOSTS, RoutedNetwork } from './routed-network.js';
 
 /** One lifetime of a bucket. A bucket that is created again gets a new object. */
@@ -32,7 +32,7 @@ export class Deployment {
   readonly network = new RoutedNetwork();
   readonly recorder = new HistoryRecorder();
   readonly clients: ClientPool;
-  peers: ManagedPeer[] = [];
+  peers: OperatedPeer[] = [];
   buckets: LiveBucket[] = [];
   readonly #secretFile = join(this.folder, 'secret');
   #nextHost = APPLICATION_HOST + 1;
@@ -43,7 +43,7 @@ export class Deployment {
     writeFileSync(this.#secretFile, randomBytes(32).toString('base64'), { mode: 0o600 });
   }
 
-  get permanentPeers(): ManagedPeer[] {
+  get permanentPeers(): OperatedPeer[] {
     return this.peers.filter((peer) => !peer.isTemporary);
   }
 
@@ -51,18 +51,25 @@ export class Deployment {
     return MAX_HOSTS - this.#nextHost;
   }
 
-  /** Configures new peers, which know all permanent peers. The caller starts them. */
-  addPeers(planned: readonly PlannedPeer[]): ManagedPeer[] {
+  /** Configures new peers. The caller starts them. */
+  addPeers(planned: readonly PeerChoice[]): OperatedPeer[] {
     const added = planned.map((peer) => {
       const host = peer.isEmbedded ? APPLICATION_HOST : this.#nextHost++;
-      return new ManagedPeer(this, host, this.#buildConfig(peer));
+      return new OperatedPeer(this, host, this.#buildConfig(peer));
     });
     this.peers.push(...added);
-    for (const peer of added) peer.configure({ peers: this.permanentPeers.map(({ url }) => url) });
+    for (const peer of added) {
+      // No peer dials a temporary peer, so it needs every address.
+      const listsAll = this.plan.listsAllPeers || peer.isTemporary;
+      const seeds = listsAll
+        ? this.permanentPeers
+        : this.permanentPeers.slice(0, this.permanentPeers.indexOf(peer));
+      peer.configure({ peers: seeds.map(({ url }) => url) });
+    }
     return added;
   }
 
-  #buildConfig({ rack, isTemporary }: PlannedPeer): Partial<ConfigInput> {
+  #buildConfig({ rack, isTemporary }: PeerChoice): Partial<ConfigInput> {
     const { isSecure, hasDiscovery, voters } = this.plan;
     const buckets: Record<string, NonNullable<ConfigInput['buckets']>[string]> = {};
     for (const { name, policy, layout } of this.plan.buckets) {
@@ -87,7 +94,7 @@ export class Deployment {
     };
   }
 
-  async removePeer(peer: ManagedPeer): Promise<void> {
+  async removePeer(peer: OperatedPeer): Promise<void> {
     this.peers = this.peers.filter((other) => other !== peer);
     await peer.stop('SIGKILL');
     await this.clients.disconnectFrom(peer);

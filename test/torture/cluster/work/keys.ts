@@ -1,7 +1,7 @@
 /** The workloads that write single keys. Each has its own keys, and writes a new value each time. */
 import type { Database } from '../../../../src/index.js';
 import type { Choices } from '../choices.js';
-import { type KeyState, toKeyState } from '../model.js';
+import { type ValueState, toValueState } from '../model.js';
 import type { PlannedBucket, WorkloadName } from '../plan.js';
 import type { CallOutcome } from '../recorder.js';
 import type { PooledClient } from '../testbed/client-pool.js';
@@ -69,7 +69,7 @@ class Round {
     send: () => Promise<unknown>,
     keys = [this.key],
   ): Promise<boolean> {
-    const state = toKeyState(value);
+    const state = toValueState(value);
     const { status } = await this.call(`${operation} ${state ?? ''}`, send);
     for (const key of keys) {
       const model = this.bucket.model.register(key);
@@ -89,11 +89,11 @@ class Round {
   async read(
     operation: string,
     send: () => Promise<unknown>,
-    isAllowed: (state: KeyState) => boolean,
+    isAllowed: (state: ValueState) => boolean,
   ): Promise<void> {
     const outcome = await this.call(operation, send);
     if (outcome.status !== 'acknowledged' || this.bucket.isDeleted) return;
-    const state = toKeyState(outcome.value);
+    const state = toValueState(outcome.value);
     if (isAllowed(state)) return;
     const call = `${this.client.name} ${this.bucket.name} ${this.key} ${operation}`;
     this.deployment.recorder.fail(
@@ -158,7 +158,7 @@ async function load(round: Round): Promise<void> {
   const db = round.useLibraryClient();
   await round.call('getOrSet', () => db.getOrSet(key, () => value, options));
   // A cache may return a loaded value without storing it.
-  round.model.write(toKeyState(value), 'unknown');
+  round.model.write(toValueState(value), 'unknown');
 }
 
 async function batch(round: Round): Promise<void> {
@@ -204,7 +204,7 @@ async function setWithTtl(round: Round): Promise<void> {
   const ttlMs = chooseTtl(round.choose);
   const send = () => client.db.set(key, value, { ...options, ttlMs });
   const { status } = await round.call(`set ${value} for ${ttlMs} ms`, send);
-  round.model.writeTransient(toKeyState(value), status);
+  round.model.writeTransient(toValueState(value), status);
 }
 
 async function touch(round: Round): Promise<void> {
@@ -240,7 +240,7 @@ async function setEphemeralAndClose(round: Round): Promise<void> {
     const db = await deployment.clients.connectTo(peer);
     return db.set(key, value, { ...options, ephemeral: true }).finally(() => db.close());
   });
-  round.model.writeTransient(toKeyState(value), status);
+  round.model.writeTransient(toValueState(value), status);
 }
 
 async function increment(round: Round): Promise<void> {
@@ -258,7 +258,7 @@ async function continueSession(round: Round): Promise<void> {
   if (!(await round.write('set', value, () => session.set(key, value, options)))) return;
   const other = round.useLibraryClient();
   const send = () => other.session(session.sessionToken()).get(key, options);
-  await round.read('get in the session', send, (state) => state === toKeyState(value));
+  await round.read('get in the session', send, (state) => state === toValueState(value));
 }
 
 type Operations = Partial<Record<PlannedBucket['policy'], ((round: Round) => Promise<void>)[]>>;

@@ -8,6 +8,8 @@ import type { Deployment, LiveBucket } from '../testbed/deployment.js';
 import type { ClusterContents, ClusterWorkload } from './workload.js';
 
 const REOPEN_DELAY_MS = 200;
+/** Most readers follow the whole bucket. No workload writes the last prefix. */
+const PREFIXES = ['', '', '', 'ttls/', 'quiet/'];
 
 type ReaderKind = 'watch' | 'feed' | 'consumer';
 
@@ -15,6 +17,7 @@ class BucketReader {
   readonly #deployment: Deployment;
   readonly #bucket: LiveBucket;
   readonly #kind: ReaderKind;
+  readonly #prefix: string;
   readonly #stopper = new AbortController();
   readonly #finished: Promise<void>;
   #copy = new Map<string, string>();
@@ -28,6 +31,7 @@ class BucketReader {
     this.#deployment = deployment;
     this.#bucket = bucket;
     this.#kind = kind;
+    this.#prefix = choose.one(PREFIXES);
     this.#finished = this.#follow(choose);
   }
 
@@ -46,7 +50,7 @@ class BucketReader {
   }
 
   async #open(db: Database): Promise<AsyncIterable<FeedItem>> {
-    const options = { bucket: this.#bucket.name, signal: this.#stopper.signal };
+    const options = { bucket: this.#bucket.name, prefix: this.#prefix, signal: this.#stopper.signal };
     this.#deployment.recorder.log(`${this.#name} opens at ${this.#cursor}`);
     if (this.#cursor === 'start') this.#copy.clear();
     if (this.#kind === 'watch') return db.watch(options);
@@ -88,15 +92,20 @@ class BucketReader {
     this.#copy.clear();
   }
 
-  findViolations(contents: ClusterContents): string[] {
+  #selectEntries(contents: ClusterContents): [string, string][] {
     const entries = [...(contents.get(this.#bucket.name) ?? [])];
+    return entries.filter(([key]) => key.startsWith(this.#prefix));
+  }
+
+  findViolations(contents: ClusterContents): string[] {
+    const entries = this.#selectEntries(contents);
     const expected = new Map(entries.filter(([key]) => this.#isComplete || this.#copy.has(key)));
     return findDifferences(this.#copy, expected).map((text) => `wrong copy: ${this.#name} ${text}`);
   }
 
   settle(contents: ClusterContents): void {
     if (this.#isComplete || !this.#hasItems) return;
-    this.#copy = new Map(contents.get(this.#bucket.name));
+    this.#copy = new Map(this.#selectEntries(contents));
     this.#isComplete = true;
   }
 

@@ -23,7 +23,7 @@ interface Surroundings {
 }
 
 /** A peer as its operator sees it: a config file, a data directory and a process. */
-export class ManagedPeer {
+export class OperatedPeer {
   readonly host: number;
   readonly name: string;
   readonly url: string;
