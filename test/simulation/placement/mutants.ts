@@ -250,18 +250,16 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'core.isVacating = true;',
     '',
   ]),
-  // A fresh purge alone protects a delta of one chunk, and this simulation has no longer ones.
   mutant(
     'outdated neighbour: a copy that has adopted a watermark pulls from any holder',
     /resurrected/,
-    203,
+    145,
     ['replica/sync/outdated-neighbours', '!findCurrentPeer(core, bucket)', 'true'],
-    NO_FRESH_PURGE,
   ),
   mutant(
     'fresh purge: an adopted watermark permits claims after any write',
     /resurrected/,
-    6653,
+    157,
     NO_FRESH_PURGE,
   ),
   mutant(

@@ -13,6 +13,7 @@ import { readLayout } from './layout-checks.js';
 import type { Members } from './members.js';
 import type { ClusterModel } from './model.js';
 import type { Operator } from './operator.js';
+import { isBehindOwnWatermark } from '../../../src/replica/core/bucket-state.js';
 
 export interface Actors {
   readonly cluster: PlacementCluster;
@@ -223,6 +224,64 @@ function crashNextVoter(actors: Actors): void {
   world.run(world.now + 300);
 }
 
+/**
+ * A new holder starts its sync from a holder that has collected a tombstone. That source stops, and a holder
+ * that has missed the delete returns.
+ * @param isLost selects the messages of the source that never arrive, by their type
+ */
+function continueFromOutdated(actors: Actors, isLost: (type: string) => boolean): void {
+  const { cluster, model, members, operator, clients } = actors;
+  const { world } = cluster;
+  const addHolder = (): SimPeer => {
+    members.add({ shop: 'x' }, { evictAfterMs: 3_000, deltaChunkBytes: 40 });
+    return world.peers.at(-1) as SimPeer;
+  };
+  const source = addHolder();
+  const outdated = addHolder();
+  operator.change(source, { do: 'create', name: 'a', policy: 'lww', on: ['shop=x'] });
+  const [history] = [...model.histories.values()] as [BucketHistory];
+  world.run(5_000, () => getCopyState(outdated, history.name) === 'serving');
+  for (const name of ['deleted', 'k1', 'k2', 'k3']) {
+    clients.set(source, history, history.marker + name);
+    world.run(world.now + 300);
+  }
+  outdated.leave();
+  source.write(history.name, { key: `${history.marker}deleted`, value: null });
+  // The source evicts the stopped holder, and collects the tombstone.
+  world.run(world.now + 20_000);
+  world.network.tamper = (from, _to, bytes) =>
+    from === source && isLost(getMessageType(bytes)) ? undefined : bytes;
+  const joining = addHolder();
+  world.run(world.now + 2_000);
+  source.leave();
+  world.network.tamper = (_from, _to, bytes) => bytes;
+  members.start(outdated);
+  joining.request({ kind: 'addPeer', url: outdated.url });
+  world.run(world.now + 5_000);
+}
+
+/** The new holder covers the tombstone, but not the deleted value. */
+function interruptAfterFirstChunk(actors: Actors): void {
+  const { world } = actors.cluster;
+  let chunks = 0;
+  continueFromOutdated(
+    actors,
+    (type) => type === 'chunk' && hasAdoptedWatermark(world.peers) && ++chunks > 1,
+  );
+}
+
+/** The new holder has only the watermark, and does not know that its source is a member. */
+function interruptBeforeFirstChunk(actors: Actors): void {
+  const { world } = actors.cluster;
+  continueFromOutdated(
+    actors,
+    (type) => type === 'members' || (type === 'chunk' && hasAdoptedWatermark(world.peers)),
+  );
+}
+
+const hasAdoptedWatermark = (peers: readonly SimPeer[]): boolean =>
+  peers.some(({ replica }) => [...replica.core.buckets.values()].some(isBehindOwnWatermark));
+
 /** These scenarios take little time, so they run more often than the others. */
 const QUICK = [relyOnEachOther, returnToInitialHolder];
 export const SCENARIOS = [
@@ -235,4 +294,6 @@ export const SCENARIOS = [
   crashNextVoter,
   spreadOverZones,
   waitForEveryHolder,
+  interruptAfterFirstChunk,
+  interruptBeforeFirstChunk,
 ];

@@ -34,9 +34,12 @@ test('a change of voters completes although the next voter crashes while it flus
   expect(runPlacementSeed(109)).toHaveProperty('tally');
 });
 
-test.each([6_653, 18_450, 19_071])('a new copy purges the values of an outdated holder (seed %i)', (seed) => {
-  expect(runPlacementSeed(seed)).toHaveProperty('tally');
-});
+test.each([145, 157, 6_653, 18_450, 19_071])(
+  'a new copy purges the values of an outdated holder (seed %i)',
+  (seed) => {
+    expect(runPlacementSeed(seed)).toHaveProperty('tally');
+  },
+);
 
 test('a seed always produces the same run', () => {
   const [first, second] = [[], []] as [string[], string[]];
