@@ -116,10 +116,10 @@ describe('addPeer and removePeer', () => {
 
 describe('a peer with another protocol version', () => {
   test('is rejected with a reason when it dials', async () => {
-    const raw = await RawPeer.join(peer.url, { protocol: [12, 12] });
+    const raw = await RawPeer.join(peer.url, { protocol: [13, 13] });
     expect(await raw.waitFor('goodbye')).toMatchObject({
       code: 'PROTOCOL_MISMATCH',
-      reason: expect.stringMatching(/12 to 12.*11 to 11/),
+      reason: expect.stringMatching(/13 to 13.*12 to 12/),
     });
     await raw.waitForClose();
     await eventually('the mismatch is logged', () => peer.log.includes('PROTOCOL_MISMATCH'));
@@ -138,7 +138,7 @@ describe('a peer with another protocol version', () => {
   });
 
   test('is accepted if the version ranges overlap', async () => {
-    const raw = await RawPeer.join(peer.url, { protocol: [1, 12] });
+    const raw = await RawPeer.join(peer.url, { protocol: [1, 13] });
     await peer.connected(1);
     raw.destroy();
   });
@@ -169,7 +169,7 @@ class FuturePeer {
   }
 
   static async listen(): Promise<FuturePeer> {
-    const future = new FuturePeer(encodeMessage(RawPeer.buildHello({ protocol: [12, 12] })));
+    const future = new FuturePeer(encodeMessage(RawPeer.buildHello({ protocol: [13, 13] })));
     await future.#server.listen('127.0.0.1', 0);
     return future;
   }

@@ -130,7 +130,7 @@ export interface Checkpoint {
   readonly quarantined?: readonly (readonly [number: number, length: number])[];
 }
 
-export const LOG_FORMAT = 5;
+export const LOG_FORMAT = 6;
 
 export const toVectorRows = (vector: VersionVector): VectorRows => [...vector.entries()];
 
