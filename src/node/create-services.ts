@@ -5,7 +5,11 @@ import type { AdvertisedAddress } from '../net/advertised-address.js';
 import type { Engine } from '../runtime/replica-engine-interface.js';
 import type { BackupDependencies } from '../services/backup/backup-dependencies.js';
 import { BackupStreams } from '../services/backup/backup-streams.js';
-import { ClusterService, requireSecurity } from '../services/cluster/cluster-service.js';
+import {
+  type ClusterDependencies,
+  ClusterService,
+  requireSecurity,
+} from '../services/cluster/cluster-service.js';
 import { ConsensusService } from '../services/consensus/consensus-service.js';
 import { DiagnosticsService } from '../services/diagnostics/diagnostics-service.js';
 import type { FaultInjector } from '../services/diagnostics/demo-fault-interface.js';
@@ -65,7 +69,7 @@ export function createServices(environment: ServiceEnvironment): Services {
   const { secureChannels, admissions } = security ?? {};
   const diagnostics = new DiagnosticsService({ ...shared, kv, status, secureChannels });
   const queryPeers = () => diagnostics.monitor.queryPeers();
-  const cluster = new ClusterService({ ...shared, name: config.name, admissions, queryPeers });
+  const cluster = createClusterService(environment, queryPeers);
   const sessions = new SessionService({ ...shared, status, queryPeers, clusterName: config.cluster.name });
   const getTrustStore = () => requireSecurity(security).keyring.trustStore;
   const backupStreams = new BackupStreams({
@@ -113,6 +117,22 @@ export function createServices(environment: ServiceEnvironment): Services {
     readConnectors: () => readConnectors(placement, getDispatcher()),
   };
 }
+
+const createClusterService = (
+  { engine, config, address, security, getDispatcher }: ServiceEnvironment,
+  queryPeers: ClusterDependencies['queryPeers'],
+): ClusterService =>
+  new ClusterService({
+    engine,
+    address,
+    name: config.name,
+    admissions: security?.admissions,
+    queryPeers,
+    replaceVoter: async (target, survey) => {
+      const { replaceEvictedVoter } = await import('../services/lifecycle/voter-changes.js');
+      return replaceEvictedVoter({ caller: getDispatcher().defaultCaller, survey, target });
+    },
+  });
 
 const readConnectors = async (
   placement: PlacementService,

@@ -103,6 +103,18 @@ test('a non-holder refuses to evict a running voter, and replaces a dead one', a
   await waitForVoters(a, 'a,b');
 });
 
+test('an eviction replaces a voter, or warns that it cannot', async () => {
+  const [a, b, c] = await cluster.openMesh('a', 'b', 'c');
+  await a.createBucket('locks', { policy: 'leader' });
+  await waitForVoters(a, 'a,b,c');
+  await stop(c, a);
+  await a.removePeer('c', { evict: true });
+  await waitForVoters(a, 'a,b');
+  await stop(b, a);
+  const result = await a.removePeer('b', { evict: true });
+  expect(result?.warning).toContain('b may still be a voter of "locks"');
+});
+
 test('the dry run reports shards that cannot move', async () => {
   const [a, , c] = await cluster.openMesh('a', 'b', 'c');
   await a.createBucket('events', { shards: 3 });

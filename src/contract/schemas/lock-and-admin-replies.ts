@@ -65,7 +65,7 @@ export const lastCopyWarning = z.strictObject({
   /** Says what was lost, and names the remedy. */
   warning: z.string(),
 });
-/** The reply of `removePeer`, if an eviction has made data unavailable, or may have voided records. @interface */
+/** The reply of `removePeer`, if an eviction has lost something or needs a further step. @interface */
 export type LastCopyWarning = Infer<typeof lastCopyWarning>;
 
 export const decommissionProgress = z.strictObject({

@@ -13,7 +13,7 @@ import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { JoinResult } from '../../model/security/join-result.js';
 import type { QueryResult } from '../diagnostics/cluster-status-query.js';
 import type { Admissions } from './invite-and-evict.js';
-import { PeerRemoval } from './peer-removal.js';
+import { PeerRemoval, type VoterReplacer } from './peer-removal.js';
 import { type Survey, takeSurvey } from './survey.js';
 import { resolvePeerTarget } from './peer-target.js';
 import { toBucketComparison } from './comparison-report.js';
@@ -32,6 +32,7 @@ export interface ClusterDependencies {
   /** The name of this peer. */
   readonly name: string;
   readonly address: Pick<AdvertisedAddress, 'url'>;
+  readonly replaceVoter: VoterReplacer;
   readonly queryPeers: () => Promise<QueryResult>;
   /** Absent if security is off. */
   readonly admissions: Admissions | undefined;
@@ -47,8 +48,7 @@ export class ClusterService {
     this.#engine = dependencies.engine;
     this.#dependencies = dependencies;
     this.removal = new PeerRemoval({
-      engine: dependencies.engine,
-      admissions: dependencies.admissions,
+      ...dependencies,
       getPeers: () => this.getPeers(),
       survey: () => this.survey(),
     });

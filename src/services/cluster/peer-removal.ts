@@ -26,10 +26,14 @@ export interface RemovalTarget {
   readonly row: PeerInfo | undefined;
 }
 
+/** Replaces an evicted peer as a voter, and returns the buckets in which that has not succeeded. */
+export type VoterReplacer = (target: NamedPeer, survey: Survey) => Promise<string[]>;
+
 interface RemovalDependencies {
   readonly engine: Engine;
   /** Absent if security is off. */
   readonly admissions: Admissions | undefined;
+  readonly replaceVoter: VoterReplacer;
   getPeers(): PeerInfo[];
   survey(): Promise<Survey>;
 }
@@ -125,21 +129,29 @@ export class PeerRemoval {
     const survey = await this.#dependencies.survey();
     // A fingerprint cannot select the wrong peer, and a thief must not block the eviction by staying a voter.
     if (given !== target.key) checkNoRunningVoter(target, survey);
-    const warning = this.#describeLoss(target, survey);
+    const lastCopies = target.id && findLastCopies(this.#engine.placement, target.id, target.name);
+    const warnings = [lastCopies?.warning, this.#describeVoidRecords(target, survey)];
     await this.remove(target);
-    return warning;
+    warnings.push(await this.#replaceVoter(target, survey));
+    const warning = warnings.filter((text) => text !== undefined).join('. Also, ');
+    return warning === '' ? null : { buckets: lastCopies?.buckets ?? [], warning };
   }
 
-  #describeLoss(target: RemovalTarget, survey: Survey): LastCopyWarning | null {
-    const { id, name } = target;
-    const lastCopies = id === undefined ? null : findLastCopies(this.#engine.placement, id, name);
+  #describeVoidRecords(target: RemovalTarget, survey: Survey): string | undefined {
     const unsynced = this.listUnsynced(target, survey);
-    if (unsynced.length === 0) return lastCopies;
-    const warning =
+    if (unsynced.length === 0) return undefined;
+    return (
       `this peer is not in sync with ${formatPeerNames(unsynced)}. ` +
-      `Any tokens, admissions, evictions and bucket changes by ${name} that this peer has not received are now void`;
-    if (!lastCopies) return { buckets: [], warning };
-    return { buckets: lastCopies.buckets, warning: `${lastCopies.warning}. Also, ${warning}` };
+      `Any tokens, admissions, evictions and bucket changes by ${target.name} that this peer has not received are now void`
+    );
+  }
+
+  /** Returns a warning if the target keeps a vote, which then counts as a failed voter. */
+  async #replaceVoter({ id, name }: RemovalTarget, survey: Survey): Promise<string | undefined> {
+    if (id === undefined) return undefined;
+    const buckets = await this.#dependencies.replaceVoter({ id, name }, survey);
+    if (buckets.length === 0) return undefined;
+    return `${name} may still be a voter of ${buckets.map(quote).join(', ')}. Run \`rumeur <config> decommission -- ${id}\` to replace it`;
   }
 }
 

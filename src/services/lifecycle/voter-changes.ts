@@ -1,4 +1,6 @@
 /** Plans the replacement of a peer as a voter, in all leader buckets of the cluster. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { waitAtMost } from '../../contract/abort.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
@@ -9,6 +11,10 @@ import type { Caller } from '../define-operation.js';
 import { findOperation } from '../dispatcher.js';
 import { callHolder } from '../placement/peer-operation.js';
 import { type DecommissionStep, MAX_STEP_WAIT_MS } from './decommission-step.js';
+
+/** How long an eviction waits for its voter changes. That is enough for an election. */
+const MAX_EVICTION_WAIT_MS = 4_000;
+const RETRY_MS = 100;
 
 interface VoterChangeContext {
   readonly caller: Caller;
@@ -30,6 +36,39 @@ export async function planVoterChanges(context: VoterChangeContext): Promise<Dec
   for (const [stored, report] of affected) checkQuorum(survey, stored, report);
   const steps = await Promise.all(affected.map(([stored]) => planChange(context, stored)));
   return steps.flat();
+}
+
+/**
+ * Replaces an evicted peer as a voter wherever that is possible now. It never rejects.
+ * @returns the user's names of the buckets in which the peer may still be a voter
+ */
+export async function replaceEvictedVoter(context: VoterChangeContext): Promise<string[]> {
+  const { survey, target } = context;
+  const pending = new Set<BucketName>();
+  const changes = [...survey.listLeaderBuckets()].map(async ([stored, report]) => {
+    if (!isVoter(report, target.id)) return;
+    // The leader gives this vote to the successor, once that peer has caught up.
+    if (report.voters.some(({ id, state }) => id === target.id && state === 'replaced')) return;
+    pending.add(stored);
+    checkQuorum(survey, stored, report);
+    await changeWithRetries(context, stored);
+    pending.delete(stored);
+  });
+  await waitAtMost(Promise.allSettled(changes), MAX_EVICTION_WAIT_MS);
+  return [...pending].map(toUserName);
+}
+
+async function changeWithRetries(context: VoterChangeContext, stored: BucketName): Promise<void> {
+  const deadline = performance.now() + MAX_EVICTION_WAIT_MS;
+  for (;;) {
+    try {
+      for (const step of await planChange(context, stored)) await step.run();
+      return;
+    } catch (thrown) {
+      if (!toRumeurError(thrown).retryable || performance.now() >= deadline) throw thrown;
+    }
+    await sleep(RETRY_MS);
+  }
 }
 
 function checkQuorum(survey: Survey, stored: BucketName, report: Leadership): void {
