@@ -108,6 +108,24 @@ describe('a resumed feed', () => {
 
 describe('a connected reader', () => {
   test(
+    'learns of a delete that was collected while its peer was evicted',
+    withPeers(async (fixture) => {
+      const [a, b] = await Promise.all([start(fixture, 'a'), start(fixture, 'b')]);
+      await a.addPeer(b.url);
+      const feed = new Recorder(b.changes());
+      await a.set('deleted', 1);
+      await feed.waitForKeys('deleted');
+      await eventually('the peer is evicted', () => a.removePeer(b.id, { evict: true }).then(() => true));
+      await a.delete('deleted');
+      await waitForCollection(a);
+      await a.set('later', 1);
+      await a.addPeer(b.url);
+      await feed.waitForKeys('later');
+    }),
+    60_000,
+  );
+
+  test(
     'outlives more deletes of other keys than a peer remembers',
     withPeers(async (fixture) => {
       const peer = await start(fixture, 'a');

@@ -1,5 +1,6 @@
-import { describe, expect, test } from '@jest/globals';
+import { describe, expect, jest, test } from '@jest/globals';
 import type { Database } from '../../../src/index.js';
+import { ConsensusState } from '../../../src/runtime/inspection/consensus-state.js';
 import { eventually } from '../../tools/eventually.js';
 import { Recorder, waitForBucket, waitForHolders, withPeers } from './fixture.js';
 
@@ -79,3 +80,21 @@ describe('a watch', () => {
     60_000,
   );
 });
+
+test(
+  'a feed of a leader bucket starts from `now` only once the copy has caught up',
+  withPeers(async (fixture) => {
+    const peer = await fixture.start('a');
+    const bucket = 'seats';
+    await peer.createBucket(bucket, { policy: 'leader' });
+    await eventually('the bucket has a leader', () => peer.set('first', 1, { bucket }));
+    const spies = (['isConsistent', 'isReadable'] as const).map((name) =>
+      jest.spyOn(ConsensusState.prototype, name, 'get').mockReturnValue(false),
+    );
+    const feed = new Recorder(peer.changes({ bucket }));
+    await peer.set('catching-up', 1, { bucket });
+    for (const spy of spies) spy.mockRestore();
+    await eventually('the feed is up to date', () => feed.items.some(({ upToDate }) => upToDate));
+    expect(feed.values.size).toBe(0);
+  }),
+);
