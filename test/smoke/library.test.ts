@@ -59,7 +59,7 @@ describe('Peer', () => {
     expect(again.id).toBe(peer.id);
     expect(await again.get('city')).toEqual(value);
     expect(await again.get('gone')).toBeUndefined();
-    expect((await again.set('next', 1)).version).toMatch(new RegExp(`^${version.slice(0, 21)}\\.4$`));
+    expect((await again.set('next', 1)).version).toMatch(new RegExp(`^${version.slice(0, 21)}\\.5$`));
   });
 
   test('iterates over any number of keys and entries in byte order', async () => {

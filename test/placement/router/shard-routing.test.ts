@@ -56,7 +56,8 @@ test('a read that finds the link of its shard congested is repeated, but a write
       for (const error of errors.splice(0)) throw error;
       return { value: 1 };
     };
-    return gather({} as Caller, {}, isRead, [congested, () => ({ value: 2 })]);
+    const caller = { service: { sessions: { merge: () => ({}) } } } as unknown as Caller;
+    return gather(caller, {}, isRead, [congested, () => ({ value: 2 })]);
   };
   expect(await run(true)).toEqual([[{ value: 1 }, { value: 2 }], {}]);
   await expect(run(false)).rejects.toMatchObject({ code: 'OVERLOADED' });
