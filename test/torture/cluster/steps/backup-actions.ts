@@ -12,10 +12,15 @@ const BACKUPS_PER_STEP = 3;
 async function takeBackup(context: RunContext): Promise<TakenBackup | undefined> {
   const { deployment, choose } = context;
   const file = join(deployment.folder, `${randomUUID()}.backup`);
-  const output = await operate(context, choose.one(deployment.peers), ['backup', 'create', file, '--json']);
-  const { missing = [] } = JSON.parse(output) as { missing?: unknown[] };
+  const { stdout } = await operate(context, choose.one(deployment.peers), [
+    'backup',
+    'create',
+    file,
+    '--json',
+  ]);
+  const { missing = [] } = JSON.parse(stdout) as { missing?: unknown[] };
   if (missing.length === 0) return { file, buckets: [...deployment.buckets] };
-  if (deployment.recorder.isHealthy) deployment.recorder.fail(`incomplete backup: ${output}`);
+  if (deployment.recorder.isHealthy) deployment.recorder.fail(`incomplete backup: ${stdout}`);
   return undefined;
 }
 

@@ -1,3 +1,4 @@
+import type { CliResult } from '../../../tools/peer-process.js';
 import { type RunContext, ViolationFound, waitForNoViolation } from '../checkpoint.js';
 import type { LiveBucket } from '../testbed/deployment.js';
 import type { OperatedPeer } from '../testbed/operated-peer.js';
@@ -37,11 +38,11 @@ export async function operate(
   peer: OperatedPeer,
   args: readonly string[],
   doneCode?: string,
-): Promise<string> {
+): Promise<CliResult> {
   let result = await peer.runCommand(args);
   const describe = (): string =>
     `${peer.name} ${args.join(' ')}: ${JSON.stringify(result.stderr + result.stdout)}`;
-  if (result.code === 0) return result.stdout;
+  if (result.code === 0) return result;
   if (deployment.recorder.isHealthy) {
     deployment.recorder.fail(`command failed in a healthy cluster: ${describe()}`);
     throw new ViolationFound();
@@ -52,5 +53,5 @@ export async function operate(
     const isDone = doneCode !== undefined && !wasDoneBefore && result.stderr.includes(doneCode);
     return result.code === 0 || isDone ? [] : [`command keeps failing: ${describe()}`];
   });
-  return result.stdout;
+  return result;
 }

@@ -149,7 +149,14 @@ async function prepareLoss(
   await deployment.removePeer(peer);
   application.resume(choose);
   const survivor = choose.one(deployment.permanentPeers);
-  return { run: () => operate(context, survivor, [...command, peer.name], 'NOT_FOUND') };
+  return {
+    async run() {
+      const { stderr } = await operate(context, survivor, [...command, peer.name], 'NOT_FOUND');
+      // An eviction that finds no quorum prints the command that replaces the voter later.
+      const voterId = /decommission -- ([\w-]+)/.exec(stderr)?.[1];
+      if (voterId) await operate(context, survivor, ['decommission', '--', voterId]);
+    },
+  };
 }
 
 export const decommissionDead: OperatorAction = (context) => prepareLoss(context, ['decommission']);
