@@ -81,7 +81,11 @@ export class Consensus implements Component {
     shared: (turn, { link, bucket }) => this.#open(bucket)?.bootstrapper.sendHello(turn, link),
     unshared: (turn, { link, bucket }) => this.#markDirty(bucket.name)?.onLinkDown(turn, link),
     bucketOpened: (_turn, { bucket }) => this.#open(bucket),
-    copyChanged: (_turn, { bucket }) => this.#markDirty(bucket.name),
+    copyChanged: (turn, { bucket: { name, copy } }) => {
+      const group = this.#markDirty(name);
+      if (copy === 'leaving')
+        group?.queue.failReads(turn, createNotServingError(this.#core.placement.catalog, name));
+    },
     bucketClosed: (turn, { bucket: { name } }) => {
       this.groups.get(name)?.close(turn, createNotServingError(this.#core.placement.catalog, name));
       this.groups.delete(name);

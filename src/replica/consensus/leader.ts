@@ -88,6 +88,16 @@ export class Leader {
     return this.#commitIndex >= this.firstIndex;
   }
 
+  /** Whether the latest voter change removes this leader. It then starts no further command. */
+  get isResigning(): boolean {
+    return this.voterSets.at(-1)?.some(this.#context.peers.isSelf) === false;
+  }
+
+  /** Whether this leader's removal is committed, and it has answered every command that it has executed. */
+  get hasResigned(): boolean {
+    return this.isResigning && this.voterSets.length === 1 && this.#confirmations.length === 0;
+  }
+
   get hasCapacity(): boolean {
     return weighFrames(this.#uncommitted) + this.pending.bytes < MAX_UNCOMMITTED_BYTES;
   }

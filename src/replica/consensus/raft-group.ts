@@ -250,6 +250,7 @@ export class RaftGroup {
     // Fail the in-flight requests only if this peer was the leader. This method also runs when a new voter
     // first learns the leader's term. The requests that such a voter has forwarded are still valid.
     if (!leader) return;
+    if (leader.hasResigned) this.queue.declineInFlight(turn);
     this.queue.failInFlight(turn);
     turn.log(
       'info',
@@ -304,6 +305,7 @@ export class RaftGroup {
     if (!this.#leader) this.#forwardRequests(turn);
     this.#readSystemKeys(turn);
     log.bucket.isVoter = log.voterSets.some((voters) => voters.some(this.context.peers.isSelf));
+    log.bucket.idleSince = this.queue.isEmpty ? Math.min(log.bucket.idleSince, turn.now) : Infinity;
     this.#pinnedLinks.publish(turn);
     this.bootstrapper.announceRole(turn, this.#leader !== undefined);
     this.readBarrier.advance(turn);
@@ -333,10 +335,17 @@ export class RaftGroup {
 
   #forwardRequests(turn: Turn): void {
     const { knownLeader: leaderRecord } = this;
-    this.queue.forward(turn, leaderRecord && this.context.peers.findLink(leaderRecord.peer));
+    const link = leaderRecord && this.context.peers.findLink(leaderRecord.peer);
+    this.queue.forward(turn, link, leaderRecord !== undefined && this.#isRemoved(leaderRecord));
     // A leaving copy needs the leader's confirmation.
     if (leaderRecord && (!this.queue.isEmpty || this.context.log.bucket.copy === 'leaving'))
       this.#pinnedLinks.pin(turn, leaderRecord.peer);
+  }
+
+  #isRemoved({ term, peer }: LeaderRecord): boolean {
+    const { lastLeader, voters } = this.context.log;
+    // Until the store has the record of this leader, it may also lack the change that made it a voter.
+    return lastLeader?.term === term && !voters.some((voter) => voter.peer === peer);
   }
 
   #runLeader(turn: Turn, leader: Leader): void {

@@ -36,7 +36,9 @@ export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn
   const [current = [], next] = leader.voterSets;
   const hasVacancy = current.length < (options.voterCount ?? 0);
   const assigned = listAssigned(context);
-  const misplaced = current.find(({ peer }) => assigned?.includes(peer) === false);
+  const unassigned = current.filter(({ peer }) => assigned?.includes(peer) === false);
+  // The leader leaves last, so that a move needs at most one election.
+  const misplaced = unassigned.find((voter) => !peers.isSelf(voter)) ?? unassigned[0];
   if (next || (!hasVacancy && !misplaced && current.every(peers.isConnected))) return;
   if (!isMajority([current], (voter) => peers.isConnected(voter) && !context.isSuspect(voter.peer))) return;
   const isVoter = ({ voterId }: Voter): boolean => current.some((voter) => voter.voterId === voterId);

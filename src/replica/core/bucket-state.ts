@@ -37,6 +37,8 @@ export interface BucketState {
   copy: CopyState;
   /** Whether this peer may be a voter of a leader bucket. It must keep its copy for as long as it is one. */
   isVoter: boolean;
+  /** When the last waiting command of a leader bucket was answered. It is `Infinity` while one waits. */
+  idleSince: number;
   /** Whether a crash would make this peer forget its voter id in a leader bucket. */
   hasUnflushedVoterId: boolean;
   /** Set in a leader bucket: whether this peer can confirm that the group does not need a neighbour's vote. */
@@ -102,6 +104,7 @@ export function openBucket(
     policy: getPolicy(policy),
     copy: 'serving',
     isVoter: getPolicy(policy).usesConsensus,
+    idleSince: -Infinity,
     hasUnflushedVoterId: false,
     mayRelease: undefined,
     vector: stored?.vector.clone() ?? new VersionVector(),

@@ -211,6 +211,8 @@ export class AckCollector implements Component {
 
   #onBucketClosed(turn: Turn, bucket: BucketName): void {
     this.#responder.forget(bucket);
+    // The new holders of a moved bucket still send their acks.
+    if (this.#core.placement.catalog.findOwner(bucket)) return;
     for (const [key, row] of this.#rows) {
       if (row.bucket !== bucket) continue;
       this.#rows.delete(key);
@@ -278,8 +280,8 @@ const mayCarry = ({ placement }: ReplicaCore, { identity }: Link, { buckets }: A
 const createBucketClosedError = (bucket: BucketName): RumeurError =>
   new RumeurError(
     'OUTCOME_UNKNOWN',
-    `bucket '${toUserName(bucket)}' was deleted, or moved to other peers, while the write waited for its acks`,
-    { hint: 'if the bucket still exists, read the key, or retry with the same idempotency key' },
+    `bucket '${toUserName(bucket)}' was deleted while the write waited for its acks`,
+    { hint: 'a new bucket with the same name starts empty' },
   );
 
 /**

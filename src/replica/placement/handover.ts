@@ -7,6 +7,9 @@ import type { CopyQueries } from './copy-queries.js';
 import type { LocalCopies } from './local-copies.js';
 import type { PlacementState } from './placement-state.js';
 
+/** A copy stays this long after its last reply, because the call then reads its session token or awaits acks. */
+const REPLY_GRACE_MS = 100;
+
 /** Hands over and drops the complete copies that this peer is no longer assigned. */
 export class Handover {
   readonly #core: ReplicaCore;
@@ -15,6 +18,8 @@ export class Handover {
   readonly #queries: CopyQueries;
   /** The writes that each `leaving` copy had when it stopped serving and acknowledging. */
   readonly #vectors = new WeakMap<BucketState, VersionVector>();
+  /** The flush that answers the last writes of the `leaving` copies, and the time at which it completed. */
+  #flush = { mark: 0, completedAt: -Infinity };
 
   constructor(core: ReplicaCore, state: PlacementState, copies: LocalCopies, queries: CopyQueries) {
     this.#core = core;
@@ -35,6 +40,7 @@ export class Handover {
     if (bucket.copy === 'serving') {
       this.#vectors.set(bucket, bucket.vector.clone());
       this.#copies.update(turn, bucket, 'leaving');
+      this.#flush = { mark: turn.requestFlush(this.#core), completedAt: Infinity };
     }
     const dots = this.#listWrites(bucket);
     // Announcements may be outdated, so two peers could each rely on the other. A report is newer than the
@@ -43,7 +49,13 @@ export class Handover {
     const isConfirmed = this.#queries
       .poll(turn, bucket)
       .some(({ latest }) => latest?.isServing && dots.within(latest.vector));
+    // A call that the copy has accepted would end with an unknown outcome.
+    if (turn.now < Math.max(bucket.idleSince, this.#flush.completedAt) + REPLY_GRACE_MS) return;
     if (isConfirmed && !isForbidden && this.#isAnnounced(bucket.name, dots)) this.#copies.drop(turn, bucket);
+  }
+
+  onFlushed({ now }: Turn, mark: number): void {
+    if (mark >= this.#flush.mark) this.#flush.completedAt = Math.min(this.#flush.completedAt, now);
   }
 
   /** Whether the bucket has assigned peers, and all of them serve it. */

@@ -47,12 +47,13 @@ export class Placement implements Component {
   constructor(core: ReplicaCore, state: PlacementState, bucket: BucketState, stored: StoredState) {
     const queries = new CopyQueries(core);
     const copies = new LocalCopies(core, state, stored);
+    const handover = new Handover(core, state, copies, queries);
     this.#core = core;
     this.#state = state;
     this.#catalog = new CatalogReplication(core, state, bucket);
     this.#upkeep = new CatalogUpkeep(core, state);
     this.#seeding = new ConfigSeeding(core, state, bucket);
-    this.#lifecycle = new CopyLifecycle(core, copies, queries, new Handover(core, state, copies, queries));
+    this.#lifecycle = new CopyLifecycle(core, copies, queries, handover);
     this.handlers = {
       copyQuery: (turn, link, message) => queries.onQuery(turn, link, message),
       copyReport: (turn, link, message) => queries.onReport(turn, link, message),
@@ -66,6 +67,7 @@ export class Placement implements Component {
       restored: (turn) => this.#lifecycle.onRecovered(turn),
       flushed: (turn, { mark }) => {
         queries.onFlushed(turn, mark);
+        handover.onFlushed(turn, mark);
         this.#replyUpTo(turn, mark);
       },
     };

@@ -7,6 +7,7 @@ import {
   type LockCommand,
   type CommandResult,
 } from '../../model/consensus/leader-command-types.js';
+import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { whenAborted } from '../../contract/abort.js';
 import { checkString } from '../../contract/key-value-validation.js';
 import { lockedError, lockLostError, retryWhile } from '../../contract/lock-retry.js';
@@ -19,6 +20,7 @@ type LockRequest = Omit<LockCommand, 'by'>;
 interface Proposer {
   readonly defaultTimeoutMs: number;
   readonly isClosed: boolean;
+  readonly copyError: RumeurError | undefined;
   propose(command: LeaderCommand, withinMs?: number): Promise<CommandResult>;
 }
 
@@ -29,6 +31,8 @@ interface Proposer {
 export class BucketLocks {
   readonly #proposer: Proposer;
   readonly #peerName: string;
+  /** Has a function for each waiting request, which cancels it. */
+  readonly #waits = new Set<() => void>();
 
   /** @param peerName the name of this peer */
   constructor(proposer: Proposer, peerName: string) {
@@ -63,11 +67,27 @@ export class BucketLocks {
       const [waitMs, waitedMs] = [Math.max(0, request.waitMs - elapsedMs()), request.waitedMs + elapsedMs()];
       return this.lock({ ...request, requestId, waitMs, waitedMs });
     };
-    return retryWhile(
-      attempt,
-      () =>
-        !this.#proposer.isClosed && elapsedMs() < Math.max(request.waitMs, this.#proposer.defaultTimeoutMs),
-    ).finally(removeListener);
+    this.#waits.add(cancel);
+    try {
+      return await retryWhile(
+        attempt,
+        () =>
+          !this.#proposer.isClosed && elapsedMs() < Math.max(request.waitMs, this.#proposer.defaultTimeoutMs),
+      );
+    } catch (thrown) {
+      const { code } = toRumeurError(thrown);
+      if (code !== 'LOCKED' && code !== 'NOT_LEADER') throw thrown;
+      // The lock was not granted. If the copy is leaving, its error makes the router ask a new holder.
+      throw this.#proposer.copyError ?? thrown;
+    } finally {
+      this.#waits.delete(cancel);
+      removeListener?.();
+    }
+  }
+
+  /** Call it when the copy starts leaving. The handover and later calls would otherwise wait for the locks. */
+  cancelWaits(): void {
+    for (const cancel of this.#waits) cancel();
   }
 
   async renew(name: string, id: string): Promise<Grant> {

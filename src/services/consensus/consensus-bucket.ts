@@ -33,7 +33,12 @@ export class ConsensusBucket {
 
   /** Whether a retry at this peer is pointless, because the peer is closed or no longer serves the bucket. */
   get isClosed(): boolean {
-    return (this.#engine.closedError ?? findCopyError(this.#engine, this.name)) !== undefined;
+    return (this.#engine.closedError ?? this.copyError) !== undefined;
+  }
+
+  /** Set while this peer's copy does not serve. */
+  get copyError(): RumeurError | undefined {
+    return findCopyError(this.#engine, this.name);
   }
 
   /**

@@ -26,6 +26,11 @@ export class ConsensusService {
   constructor(engine: Engine, config: Config) {
     this.#engine = engine;
     this.#config = config;
+    engine.addListener({
+      onCopyChange: ({ bucket, after }) => {
+        if (after === 'leaving') this.#buckets.get(bucket)?.locks.cancelWaits();
+      },
+    });
   }
 
   /** The leader buckets of which this peer has a copy, by stored name. */

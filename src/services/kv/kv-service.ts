@@ -299,11 +299,7 @@ export class KvService implements Reads, EngineListener {
     withinMs: number,
   ): Promise<QuorumOutcome> {
     const bucket = this.#engine.bucket(name);
-    const collect = (): Promise<VersionVector> => collectDots(this.#reads.reader, bucket, target);
-    // `target.keys` lists the keys that the request left unchanged. For those keys, the writes to confirm are
-    // the ones currently stored, so they must be looked up. Before that lookup, a follower must catch up to
-    // the state in which the leader evaluated the request.
-    const dots = await (target.keys.length === 0 ? collect() : this.whenReadable(bucket, collect));
+    const dots = await this.#findDotsToConfirm(bucket, target);
     const reply = await this.#engine.request({
       kind: 'confirm',
       bucket: bucket.name,
@@ -326,6 +322,23 @@ export class KvService implements Reads, EngineListener {
       holders: reply.holders.map((peer) => inspector.identifyPeer(peer)),
       missing: missing ? inspector.members().filter(({ id }) => missing.has(id)) : [],
     };
+  }
+
+  async #findDotsToConfirm(bucket: BucketState, target: QuorumTarget): Promise<VersionVector> {
+    const collect = (): Promise<VersionVector> => collectDots(this.#reads.reader, bucket, target);
+    try {
+      // `target.keys` lists the keys that the request left unchanged. For those keys, the writes to confirm are
+      // the ones currently stored, so they must be looked up. Before that lookup, a follower must catch up to
+      // the state in which the leader evaluated the request.
+      return await (target.keys.length === 0 ? collect() : this.whenReadable(bucket, collect));
+    } catch (thrown) {
+      if (bucket.copy !== 'leaving') throw thrown;
+      // A leaving copy cannot be read. The new holders get all of its writes, which include the target.
+      const dots = bucket.vector.clone();
+      const position = bucket.policy.usesConsensus && this.#engine.consensusState(bucket.name).position;
+      if (position) dots.add(position.writerId, 1, position.seq);
+      return dots;
+    }
   }
 
   onChanges(list: ChangeList): void {

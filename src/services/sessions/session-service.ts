@@ -289,7 +289,10 @@ export class SessionService implements EngineListener {
     // The call has succeeded, so a handover since then must not make it throw.
     const isServing = findCopyError(this.#engine, name) === undefined;
     const bucket = isServing ? this.#engine.bucket(name) : before;
-    const dots = isServing ? this.#findDependencies(call, bucket, plainWaitMs !== undefined) : bucket.vector;
+    // The leader may acknowledge a write before it reaches the vector of a leaving copy.
+    const hasGroup = bucket.policy.usesConsensus && this.#engine.placement.getCopyState(name) === 'leaving';
+    const dots =
+      isServing || hasGroup ? this.#findDependencies(call, bucket, plainWaitMs !== undefined) : bucket.vector;
     const added = listUnseen(session, this.#listRows(bucket, dots));
     const isPruned = session.isPruned || this.#omitsStable(bucket);
     if (added.length === 0 && isPruned === session.isPruned) return reply;

@@ -39,12 +39,15 @@ export class ProposalHandler {
   }
 
   get dueAt(): number {
+    if (this.#leader.isResigning) return Infinity;
     return Math.min(this.#leader.hasCapacity ? this.#locks.dueAt : Infinity, this.participant.records.dueAt);
   }
 
   /** Executes queued proposals while the leader has capacity, and replicates the resulting writes. */
   drain(turn: Turn, next: () => PendingProposal | undefined): void {
     const leader = this.#leader;
+    // The leader would step down before it learns the outcome of a write that follows its own removal.
+    if (leader.isResigning) return leader.replicate(turn);
     const leaderOnlyAcks: ((turn: Turn) => void)[] = [];
     this.#locks.wake(turn);
     this.participant.records.wake(turn);
@@ -55,7 +58,7 @@ export class ProposalHandler {
     // Leave proposals queued while no majority is connected. A queued proposal can still fail cleanly,
     // whereas a started proposal would time out with an unknown outcome.
     const canCommit = isMajority(leader.voterSets, this.#context.peers.isConnected);
-    while (canCommit && leader.hasCapacity) {
+    while (canCommit && leader.hasCapacity && !this.#leader.isResigning) {
       const proposal = this.participant.records.takeResumed() ?? next();
       if (!proposal) break;
       const [{ command }, { lastIndex }] = [proposal, leader.pending];
@@ -67,7 +70,8 @@ export class ProposalHandler {
       // committed.
       const hasWritten = leader.pending.lastIndex > lastIndex && !(outcome instanceof RumeurError);
       if (command.do === 'write' && command.leaderOnlyAck && hasWritten) leaderOnlyAcks.push(respond);
-      else if (command.do === 'forget' || 'lazy' in command) leader.whenConfirmed(respond, true);
+      // The commit also answers a leader-only ack, because it can precede the local flush.
+      if (command.do === 'forget' || 'lazy' in command) leader.whenConfirmed(respond, true);
       else leader.whenConfirmed(respond);
     }
     // A leader-only ack waits for the local flush, so its write must be in the log first.

@@ -14,6 +14,9 @@ import {
 import type { GroupContext } from '../group-context.js';
 import type { ReadBarrier } from '../read-barrier.js';
 
+/** The code with which a peer that is no longer a voter declines a forwarded command. No client sees it. */
+const DECLINED = 'BUCKET_UNAVAILABLE';
+
 /** A command whose caller is waiting for the result. */
 export interface PendingProposal {
   readonly command: LeaderCommand;
@@ -28,6 +31,8 @@ interface QueuedProposal extends PendingProposal {
   /** The request id, if the caller is on this peer. Only such local requests are forwarded to the leader. */
   readonly request: number | undefined;
   readonly from: Link | undefined;
+  /** Set in flight, once a removed leader has declined the command. It then waits for the next leader. */
+  isDeclined: boolean;
 }
 
 /** Queues the commands that the leader must execute. A command stays until it is answered or times out. */
@@ -37,7 +42,7 @@ export class ProposalQueue {
   readonly #context: GroupContext;
   readonly #readBarrier: ReadBarrier;
   readonly #createNotLeaderError: () => RumeurError;
-  readonly #queued = new Set<QueuedProposal>();
+  #queued = new Set<QueuedProposal>();
   readonly #inFlight = new Set<QueuedProposal>();
   /** Forwarded proposals by request id. All were sent over `#leaderLink`. */
   readonly #forwarded = new Map<number, QueuedProposal>();
@@ -103,6 +108,7 @@ export class ProposalQueue {
       from,
       request,
       deadline: turn.now + withinMs,
+      isDeclined: false,
       isPending: () => this.#inFlight.has(pending),
       respond: (later, outcome) => {
         if (!this.#inFlight.delete(pending) && !this.#queued.delete(pending)) return;
@@ -131,16 +137,19 @@ export class ProposalQueue {
   /**
    * Called when this peer is not the leader. Rejects the proposals that must not be forwarded. Forwards the
    * remaining proposals as soon as there is a link to the leader.
+   * @param isLeaderRemoved Whether that leader is no longer a voter. Its last responses may still arrive.
    */
-  forward(turn: Turn, leaderLink: Link | undefined): void {
-    const { log, options } = this.#context;
+  forward(turn: Turn, leaderLink: Link | undefined, isLeaderRemoved: boolean): void {
+    const { log, options, peers } = this.#context;
     if (leaderLink !== this.#leaderLink) this.failInFlight(turn);
     this.#leaderLink = leaderLink;
     for (const pending of this.#queued) {
       const { command, request, deadline } = pending;
-      if (request === undefined || (command.do === 'write' && !(command.forward ?? options.forward)))
+      if (request === undefined && !log.voters.some(peers.isSelf))
+        pending.respond(turn, createDeclinedError());
+      else if (request === undefined || (command.do === 'write' && !(command.forward ?? options.forward)))
         pending.respond(turn, this.#createNotLeaderError());
-      else if (leaderLink) {
+      else if (leaderLink && !isLeaderRemoved) {
         this.#markInFlight(pending);
         this.#forwarded.set(request, pending);
         const withinMs = Math.max(0, Math.ceil(deadline - turn.now));
@@ -167,19 +176,35 @@ export class ProposalQueue {
     const pending = link === this.#leaderLink ? this.#forwarded.get(request) : undefined;
     if (!pending) return;
     this.#readBarrier.raiseReadIndex(upTo);
+    if (error?.code === DECLINED) return this.#decline(turn, pending);
     pending.respond(turn, error ? new RumeurError(error.code, error.message, error) : result);
+  }
+
+  /** Leaves the in-flight proposals to the next leader. The caller must know that none has had an effect. */
+  declineInFlight(turn: Turn): void {
+    for (const pending of this.#inFlight) this.#decline(turn, pending);
+  }
+
+  #decline(turn: Turn, pending: QueuedProposal): void {
+    // The caller repeats a lock request, with the waiting time that remains.
+    if (pending.command.do === 'lock') pending.respond(turn, this.#createNotLeaderError());
+    else pending.isDeclined = true;
   }
 
   /**
    * Fails the in-flight proposals. Called when this peer loses its leader or its link to the leader, because
-   * no reply can arrive after that. A forwarded read changes nothing, so it returns to the queue instead.
+   * no reply can arrive after that. A forwarded read and a declined command have changed nothing, so they
+   * return to the front of the queue instead.
    */
   failInFlight(turn: Turn): void {
     this.#leaderLink = undefined;
+    const repeated: QueuedProposal[] = [];
     for (const pending of this.#inFlight) {
-      if (isRead(pending) && pending.request !== undefined && this.#forwarded.delete(pending.request)) {
+      const wasForwarded = pending.request !== undefined && this.#forwarded.delete(pending.request);
+      if (pending.isDeclined || (wasForwarded && isRead(pending))) {
+        pending.isDeclined = false;
         this.#inFlight.delete(pending);
-        this.#queued.add(pending);
+        repeated.push(pending);
         continue;
       }
       pending.respond(
@@ -189,6 +214,7 @@ export class ProposalQueue {
           : this.#createNotLeaderError(),
       );
     }
+    if (repeated.length > 0) this.#queued = new Set([...repeated, ...this.#queued]);
   }
 
   /** Fails all proposals. Other voters may still commit those that are in flight. */
@@ -196,6 +222,12 @@ export class ProposalQueue {
     for (const pending of this.#inFlight)
       pending.respond(turn, mayHaveChanged(pending) ? createOutcomeUnknownError(error.message) : error);
     for (const pending of this.#queued) pending.respond(turn, error);
+  }
+
+  /** Fails the reads, which may otherwise wait for a transaction whose next step is queued behind them. */
+  failReads(turn: Turn, error: RumeurError): void {
+    for (const pending of [...this.#inFlight, ...this.#queued])
+      if (pending.command.do === 'read') pending.respond(turn, error);
   }
 
   /** Fails the proposals from a link that no longer carries the bucket. The link may still deliver replies. */
@@ -218,7 +250,7 @@ export class ProposalQueue {
     this.dueAt = Infinity;
     for (const pending of [...this.#queued, ...this.#inFlight]) {
       if (pending.deadline > turn.now) this.dueAt = Math.min(this.dueAt, roundDeadline(pending.deadline));
-      else if (this.#queued.has(pending))
+      else if (this.#queued.has(pending) || pending.isDeclined)
         pending.respond(turn, isLeader ? createOverloadedError() : this.#createNotLeaderError());
       else
         pending.respond(
@@ -271,6 +303,8 @@ const createOutcomeUnknownError = (reason: string): RumeurError =>
   new RumeurError('OUTCOME_UNKNOWN', `the outcome of the request is unknown: ${reason}`, {
     hint: 'the next leader may still commit it: retry with the same `idempotencyKey`, or with a precondition',
   });
+
+const createDeclinedError = (): RumeurError => new RumeurError(DECLINED, 'this peer is no longer a voter');
 
 const createOverloadedError = (): RumeurError =>
   new RumeurError(

@@ -11,6 +11,7 @@ import { parseStoredName } from '../../../model/placement/stored-names.js';
 import { MAX_BUCKETS } from '../../../protocol/limits.js';
 import type { Engine } from '../../../runtime/replica-engine-interface.js';
 import type { Caller, Channel, RoutedCall } from '../../define-operation.js';
+import { findCopyError } from '../../kv/reads/serving-copy.js';
 import { createUnavailableError, listHolders } from '../describe-bucket.js';
 import { CallQueue, type ForwardTarget } from './call-queue.js';
 import { ChannelTable, createDisconnectedError } from './channel-table.js';
@@ -56,9 +57,15 @@ export class Forwarder {
     const queue = call.isUnordered
       ? this.#createQueue(stored, connection, () => undefined)
       : this.#getQueue(stored, connection);
+    // A busy queue keeps its target until that target refuses a call.
+    const runLocal: RoutedCall['runLocal'] = () => {
+      const error = findCopyError(this.#engine, stored);
+      if (error) throw error;
+      return call.runLocal();
+    };
     this.#share.charge(callerId, bytes);
     try {
-      return await queue.add(call, order);
+      return await queue.add({ ...call, runLocal }, order);
     } finally {
       this.#share.charge(callerId, -bytes);
     }
