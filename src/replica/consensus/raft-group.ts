@@ -46,6 +46,8 @@ export class RaftGroup {
   readonly #pinnedLinks: PinnedLinks;
   /** The log indexes that were in the store when the system keys were last read. */
   #lastCovered: Intervals | undefined;
+  /** Whether the copy was `joining` before this turn. It serves in the turn that brings its last writes. */
+  #wasJoining: boolean;
   /** Whether the current `Replica.handle` call may have changed this group. */
   isDirty = true;
   /** The time at which `advance` must run even if no message or request arrives. */
@@ -53,6 +55,7 @@ export class RaftGroup {
 
   constructor(context: GroupContext) {
     this.context = context;
+    this.#wasJoining = context.log.bucket.copy === 'joining';
     this.#pinnedLinks = new PinnedLinks(context);
     this.readBarrier = new ReadBarrier(context);
     this.queue = new ProposalQueue(context, this.readBarrier, () =>
@@ -306,6 +309,7 @@ export class RaftGroup {
     this.#readSystemKeys(turn);
     log.bucket.isVoter = log.voterSets.some((voters) => voters.some(this.context.peers.isSelf));
     log.bucket.idleSince = this.queue.isEmpty ? Math.min(log.bucket.idleSince, turn.now) : Infinity;
+    this.#wasJoining = log.bucket.copy === 'joining';
     this.#pinnedLinks.publish(turn);
     this.bootstrapper.announceRole(turn, this.#leader !== undefined);
     this.readBarrier.advance(turn);
@@ -334,6 +338,8 @@ export class RaftGroup {
   }
 
   #forwardRequests(turn: Turn): void {
+    // This peer may have committed its own removal in this turn.
+    this.#readSystemKeys(turn);
     const { knownLeader: leaderRecord } = this;
     const link = leaderRecord && this.context.peers.findLink(leaderRecord.peer);
     this.queue.forward(turn, link, leaderRecord !== undefined && this.#isRemoved(leaderRecord));
@@ -368,8 +374,9 @@ export class RaftGroup {
     if (!log.refresh(turn)) return;
     const { voters, bucket } = log;
     const assigned = listAssigned(this.context);
+    // A joining copy replays old changes, which the current placement cannot explain.
     for (const { peer } of before)
-      this.context.peers.pastVoters.set(peer, assigned?.includes(peer) !== false);
+      this.context.peers.pastVoters.set(peer, !this.#wasJoining && assigned?.includes(peer) !== false);
     for (const { peer } of voters) this.context.peers.pastVoters.set(peer, true);
     const isGrowing = voters.length < (this.context.options.voterCount ?? 0);
     const warning =

@@ -72,6 +72,7 @@ export class RepairInitiator {
   /** Starts a new pass over the whole bucket. */
   #startPass(
     params: Pick<RepairSession, 'link' | 'bucket' | 'mode' | 'listsTtlValues' | 'startedAt' | 'stats'>,
+    firstStart?: RepairStart,
   ): void {
     const { link, bucket, mode, listsTtlValues, startedAt, stats } = params;
     stats.passes++;
@@ -87,6 +88,7 @@ export class RepairInitiator {
       walk: new HashTreeWalk(this.#core.view, bucket, mode === 'verify'),
       known: bucket.vector.clone(),
       start: undefined,
+      firstStart,
       isDeferred: false,
       hasDuplicateDots: false,
       pending: undefined,
@@ -142,7 +144,7 @@ export class RepairInitiator {
     if (mode !== 'purge') this.#end(turn, session, 'done');
     else if (hasConcurrentWrites(session)) {
       if (stats.passes >= MAX_PASSES) this.#end(turn, session, 'concurrentWrites');
-      else this.#startPass(session);
+      else this.#startPass(session, session.start);
     } else if (!session.start || session.isDeferred) this.#end(turn, session, 'deferred');
     else {
       turn.raiseGcWatermark(bucket, session.start.gcWatermark);
@@ -163,7 +165,10 @@ export class RepairInitiator {
     const { n, start } = message;
     if (query.kind !== 'compare' || (n === 0) !== (start !== null))
       throw new MalformedMessage('repair response does not match the query');
-    if (start) session.start = acceptStart(session, start);
+    if (start) {
+      const accepted = acceptStart(session, start);
+      session.start = session.firstStart ?? accepted;
+    }
     const blocks = message.blocks.map((index) => {
       const block = query.blocks[index];
       if (!block) throw new MalformedMessage('repair response names a block that was not queried');

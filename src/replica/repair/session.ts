@@ -27,6 +27,8 @@ export interface RepairSession extends ActiveSync {
   readonly known: VersionVector;
   /** The remote vector and GC watermark at the start of the pass. Set by the first response. */
   start: RepairStart | undefined;
+  /** A repeated pass keeps the `start` of the first. With a newer one, steady writes would disturb every pass. */
+  readonly firstStart: RepairStart | undefined;
   /**
    * Set if the local peer had to postpone applying a tombstone that is included in the remote peer's GC
    * watermark. The session then does not count as a finished purge.

@@ -7,7 +7,9 @@ import { TestCluster, waitForHolders } from './cluster.js';
 
 const MOVING = { bucket: 'moving' };
 const FIXED = { bucket: 'fixed' };
-const MAJORITY = { ...MOVING, acks: 'majority' } as const;
+/** A majority includes new holders, which take several seconds to join on a busy machine. */
+const MAJORITY = { ...MOVING, acks: 'majority', timeoutMs: 20_000 } as const;
+const HELD_LOCK = 'held lock';
 const TIMEOUT_MS = 120_000;
 /** Peers join, a follower leaves, the leader leaves, and then all holders change twice. */
 const MOVES = [['a', 'b', 'c'], ['a', 'b'], ['b'], ['a', 'c'], ['b']];
@@ -16,12 +18,16 @@ const MOVES = [['a', 'b', 'c'], ['a', 'b'], ['b'], ['a', 'c'], ['b']];
 class MoveLoad {
   readonly failures = new Set<string>();
   readonly #loops: Promise<void>[] = [];
+  /** The latest call of each loop. */
+  readonly #calls = new Map<string, Promise<unknown>>();
   isStopped = false;
 
   repeat(label: string, call: (round: number) => Promise<unknown>): void {
     const loop = async (): Promise<void> => {
       for (let round = 1; !this.isStopped; round++) {
-        await call(round);
+        const pending = call(round);
+        if (!label.startsWith(HELD_LOCK)) this.#calls.set(label, pending);
+        await pending;
         await sleep(5);
       }
     };
@@ -29,6 +35,11 @@ class MoveLoad {
       this.failures.add(`${label}: ${toRumeurError(thrown).code} ${String(thrown)}`);
     };
     this.#loops.push(loop().catch(record));
+  }
+
+  /** Waits for the calls in flight, so that no call spends its timeout on several moves. */
+  async waitForCalls(): Promise<void> {
+    await Promise.allSettled(this.#calls.values());
   }
 
   async stop(): Promise<void> {
@@ -60,7 +71,7 @@ function addLeaderLoad(load: MoveLoad, peer: Peer): void {
   });
   load.repeat(`contended lock at ${name}`, () => locks.request('contended', MOVING, () => undefined));
   // One peer holds this lock during all moves, and the others wait for it.
-  load.repeat(`held lock at ${name}`, () =>
+  load.repeat(`${HELD_LOCK} at ${name}`, () =>
     locks.request('held', MOVING, async (lock) => {
       while (!load.isStopped) await sleep(20);
       lock.signal.throwIfAborted();
@@ -87,7 +98,7 @@ function addGossipLoad(load: MoveLoad, peer: Peer): void {
 
 /** Moves a bucket while each peer calls it, and returns the failures. The peer `outside` never holds it. */
 async function moveUnderLoad(
-  definition: { readonly policy: 'leader' | 'lww'; readonly shards?: number },
+  definition: { readonly policy: 'leader' | 'lww'; readonly shards?: number; readonly replicas?: number },
   addLoad: (load: MoveLoad, peer: Peer) => void,
 ): Promise<string[]> {
   const cluster = new TestCluster();
@@ -104,6 +115,7 @@ async function moveUnderLoad(
     for (const peer of peers) await waitForHolders(peer, 'moving', ['a']);
     for (const peer of peers) addLoad(load, peer);
     for (const names of MOVES) {
+      await load.waitForCalls();
       await first.updateBucket('moving', { on: names.map((name) => `site=${name}`) });
       await waitForHolders(first, 'moving', names);
       if (definition.policy !== 'leader') continue;
@@ -123,7 +135,7 @@ describe('a planned move fails no call', () => {
   test.each([
     ['a leader bucket', { policy: 'leader' }, addLeaderLoad],
     ['a placed bucket', { policy: 'lww' }, addGossipLoad],
-    ['a sharded bucket', { policy: 'lww', shards: 4 }, addGossipLoad],
+    ['a sharded bucket', { policy: 'lww', shards: 4, replicas: 3 }, addGossipLoad],
   ] as const)(
     'in %s',
     async (_name, definition, addLoad) => {

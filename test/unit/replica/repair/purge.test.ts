@@ -98,6 +98,21 @@ describe('a peer below the GC watermark of another peer', () => {
     expect(b.bucket.gcWatermark.within(a.bucket.gcWatermark)).toBe(true);
   });
 
+  test('finishes although a new write is in transit whenever a pass starts', () => {
+    const { a, b } = createBelowWatermark();
+    let seq = 1;
+    const createWrite = (): UnsealedEntry => op('v', seq, seq, `q${seq}`);
+    b.applyWrites(createWrite());
+    a.start('purge');
+    runUntilIdle(a, b, (from, message) => {
+      if (from !== b || message.type !== 'differ' || !message.start) return;
+      a.applyWrites(createWrite());
+      seq++;
+      b.applyWrites(createWrite());
+    });
+    expect(a.lastReport).toMatchObject({ outcome: 'done', passes: 2 });
+  });
+
   test('gives up without permitting claims if writes that the other side covers keep arriving', () => {
     const { a, b } = createBelowWatermark();
     const late: UnsealedEntry[] = [];
