@@ -216,10 +216,11 @@ function buildResponseContext(
   const policy = bucket?.policy;
   const hasEtag = !policy?.storesMembers && !policy?.aggregate;
   const written = operation.http?.echoesValue ? (args[1] as string | Uint8Array) : undefined;
-  const group = policy?.usesConsensus
-    ? service.consensus.buckets.get(bucket?.stored[0] ?? '')?.state
-    : undefined;
-  return { subject, hasEtag, written, group };
+  const stored = policy?.usesConsensus ? bucket?.stored[0] : undefined;
+  // This peer may drop its copy while the call runs, which must not fail a call that has succeeded.
+  const findGroup: ResponseContext['findGroup'] = () =>
+    stored && service.consensus.buckets.get(stored)?.state;
+  return { subject, hasEtag, written, findGroup };
 }
 
 /** Sends all rows as NDJSON, page by page as the client reads them. */

@@ -51,8 +51,8 @@ export interface ResponseContext {
    * single version identifies them.
    */
   readonly hasEtag: boolean;
-  /** The Raft state of the bucket, if it is a leader bucket. */
-  readonly group: { readonly role: Role; readonly leaderName: string | undefined } | undefined;
+  /** Returns the Raft state, if this peer has a copy of a leader bucket. */
+  readonly findGroup: () => { readonly role: Role; readonly leaderName: string | undefined } | undefined;
 }
 
 /** Sends the reply of an operation as an HTTP response. */
@@ -63,7 +63,7 @@ export function sendResult(
   responseContext: ResponseContext,
   result: Reply,
 ): FastifyReply {
-  const { subject, written, hasEtag, group } = responseContext;
+  const { subject, written, hasEtag, findGroup } = responseContext;
   const { value, more, after } = result;
   if (operation.http?.sendsEntry) return sendEntry(request, reply, responseContext, result);
   const isMissing = (value as { readonly found?: boolean } | null)?.found === false;
@@ -76,6 +76,7 @@ export function sendResult(
   if (name !== undefined) body[name] = subject;
   if (list !== undefined) return sendJson(reply, Object.assign(body, { [list]: value, more, after }));
   Object.assign(body, formatWritten(written), value, { found: undefined });
+  const group = findGroup();
   if (group && name === 'key') body['leaderId'] = group.leaderName ?? 'Unknown';
   const { version } = body;
   if (typeof version === 'string' && hasEtag) reply.header('etag', `"${version}"`);
@@ -96,9 +97,10 @@ const NO_MATCH = new RumeurError('PRECONDITION_FAILED', 'the ETag of the value d
 function sendEntry(
   request: FastifyRequest,
   reply: FastifyReply,
-  { subject: key, hasEtag, group }: ResponseContext,
+  { subject: key, hasEtag, findGroup }: ResponseContext,
   { value, found, context }: Reply,
 ): FastifyReply {
+  const group = findGroup();
   if (found !== true) return sendError(reply, NOT_FOUND, { key, nodeRole: group?.role });
   const row = value as { readonly value?: JsonText | Uint8Array; readonly version?: string; nodeRole?: Role };
   if (group) row.nodeRole = group.role;

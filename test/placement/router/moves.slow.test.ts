@@ -59,6 +59,15 @@ function addLeaderLoad(load: MoveLoad, peer: Peer): void {
     await bucket.set(`read/${name}`, round);
     expect(await bucket.get(`read/${name}`, { consistency: 'linearizable' })).toBe(round);
   });
+  load.repeat(`HTTP write at ${name}`, async (round) => {
+    const request = {
+      method: 'PUT',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ value: round }),
+    };
+    const response = await fetch(`${peer.url}/key/http-${name}?bucket=moving`, request);
+    expect(await response.json()).toMatchObject({ success: true });
+  });
   load.repeat(`transaction at ${name}`, async (round) => {
     const key = `transaction/${name}`;
     const previous = await peer.transaction(async (tx) => {
