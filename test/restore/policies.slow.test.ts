@@ -51,6 +51,8 @@ test('missing undoes a clear at all peers, and keeps a newer write', async () =>
   await a.set('outside', 1, { idempotencyKey: 'once' });
   await eventually('the value has expired', async () => (await a.get('u:expired')) === undefined);
   const file = await backUp();
+  // Otherwise the rule of the clear would delete this key later, during the dry run.
+  await eventually('the ephemeral key is visible', () => b.has('u:ephemeral'));
   await b.clear({ all: true });
   await b.set('u:newer', 'new');
   await sync();
