@@ -449,8 +449,8 @@ export interface Admin {
   checkSync(options?: AbortOption): Promise<SyncCheck>;
   /**
    * Compares the local data with the data of connected peers, entry by entry, and returns the differences.
-   * The call is read-only, and takes a few round trips per bucket. With `bucket` and without `peer`, it
-   * covers the whole bucket: a holder compares each shard that this peer lacks. The result is empty if
+   * The call is read-only, and takes a few round trips per bucket. Without `peer`, it
+   * covers whole buckets: a holder compares each shard that this peer lacks. The result is empty if
    * no other holder is connected.
    * @throws `BUCKET_UNKNOWN`, `OVERLOADED`; `NOT_FOUND` for an unknown peer; `PEER_UNREACHABLE` for a peer
    *   that is not connected

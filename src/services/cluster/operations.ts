@@ -5,7 +5,7 @@ import { defineArgument, defineOption, flagOption, textOption } from '../../cont
 import { defineOperation, type Operation } from '../define-operation.js';
 import { PEER_ROLES } from '../../model/security/role.js';
 import { signedLabels } from '../../model/security/trust-statement-schemas.js';
-import { verifyBucket } from './verify-buckets.js';
+import { verifyAllBuckets, verifyBucket } from './verify-buckets.js';
 
 const ADDRESS = defineArgument({
   name: 'url',
@@ -101,9 +101,10 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     handler: async (caller, _args, { peer, bucket }) => {
       const { cluster, placement } = caller.service;
       const shards = bucket === undefined ? undefined : placement.resolve(bucket).stored;
-      const comparisons = await (shards && peer === undefined
-        ? verifyBucket(caller, shards)
-        : cluster.verify(peer, shards));
+      let comparisons;
+      if (peer !== undefined) comparisons = await cluster.verify(peer, shards);
+      else if (shards) comparisons = await verifyBucket(caller, shards);
+      else comparisons = await verifyAllBuckets(caller);
       const names = new Map<string, object>();
       for (const { uniqueName, stored } of placement.list())
         for (const [shard, name] of stored.entries())

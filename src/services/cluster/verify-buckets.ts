@@ -48,6 +48,28 @@ export async function verifyBucket(
   return comparisons;
 }
 
+/**
+ * Compares every bucket that this peer may use. A shard without a reachable holder has the result `failed`.
+ * @throws RumeurError `OVERLOADED`
+ */
+export async function verifyAllBuckets(caller: Caller): Promise<BucketComparison[]> {
+  const { cluster, placement } = caller.service;
+  const { engine } = placement;
+  const comparisons = await cluster.verify(undefined);
+  for (const { stored } of placement.list()) {
+    const remote = stored
+      .filter((name) => engine.placement.getCopyState(name) === undefined)
+      .filter((name) => engine.inspector.relayLinks.maySelfUse(name));
+    const errors = await Promise.all(remote.map((name) => probeHolder(caller, name)));
+    for (const [index, name] of remote.entries()) {
+      const error = errors[index];
+      if (error) comparisons.push(describeFailure(caller, name, error));
+      else comparisons.push(...(await verifyAtHolder(caller, name)));
+    }
+  }
+  return comparisons;
+}
+
 /** Returns why no holder can be called, or `undefined` if one can. */
 async function probeHolder(caller: Caller, bucket: BucketName): Promise<Error | undefined> {
   try {

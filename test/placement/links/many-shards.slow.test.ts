@@ -89,8 +89,12 @@ test('verify compares the holders of every shard, and reports the shards that it
   expect(comparisons).toMatchObject(Array(6).fill({ bucket: 'events', shards: 6, result: 'equal' }));
   expect(new Set(comparisons.map(({ shard }) => shard)).size).toBe(6);
   expect(comparisons.filter(({ comparedAt }) => comparedAt !== undefined)).toHaveLength(2);
+  expect((await a.verify()).filter(({ bucket }) => bucket === 'events')).toHaveLength(6);
 
   await Promise.all([b.close(), c.close()]);
   const partial = await a.verify({ bucket: 'events' });
   expect(partial.filter(({ reason }) => reason?.includes('reaches no complete copy'))).toHaveLength(2);
+  expect(
+    (await a.verify()).filter(({ reason }) => reason?.includes('reaches no complete copy')),
+  ).toHaveLength(2);
 }, 60_000);
