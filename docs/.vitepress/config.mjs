@@ -8,7 +8,7 @@ const PAGE = /^((docs|deploy)\/.+|[^/]+)\.md$/;
 
 /** The reading order of each folder. Pages that are not listed follow in alphabetical order. */
 const ORDER = {
-  docs: 'index getting-started tour tour.fr consistency glossary',
+  docs: 'index getting-started tour tour.fr consistency known-issues glossary',
   'docs/guides':
     'without-redis embed client failover sessions cluster kubernetes sidecar buckets placement regions sharding policies caching changes connectors connector-postgres connector-redis connector-nats connector-webhook connector-rumeur existing-database pubsub presence socket-io locks security monitoring replace-peer upgrade troubleshooting',
   'docs/reference': 'cli config library http events errors status metrics logs limits permissions',

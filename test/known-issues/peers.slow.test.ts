@@ -1,0 +1,152 @@
+import { afterEach, expect } from '@jest/globals';
+import { EventEmitter, once } from 'node:events';
+import { Failover } from '../../cli/failover.js';
+import { connect } from '../../src/client/connect.js';
+import type { Peer } from '../../src/index.js';
+import { isCoarse, parseSession } from '../../src/model/base/session-token.js';
+import { TestCluster } from '../placement/router/cluster.js';
+import { record } from '../sessions/peer-pair.js';
+import { takeBackup } from '../tools/backup.js';
+import { eventually } from '../tools/eventually.js';
+import { findFreePorts } from '../tools/ports.js';
+import { Proxy } from '../tools/proxy.js';
+import { getOutcomeCode } from '../tools/voters.js';
+import { describeKnownIssue } from './known-issue.js';
+
+const gossip = { discovery: false };
+let peers = new TestCluster();
+
+afterEach(async () => {
+  await peers.close();
+  peers = new TestCluster();
+});
+
+/** Long names make a token exceed its limits with few buckets. */
+const nameBuckets = (count: number): string[] =>
+  Array.from({ length: count }, (_, i) => `b${i}-`.padEnd(40, 'x'));
+const declare = (names: string[]) => Object.fromEntries(names.map((name) => [name, {}]));
+
+const writeToAll = (peer: Peer, names: string[]): Promise<string> =>
+  record(peer, (db) => Promise.all(names.map((bucket) => db.set('k', 1, { bucket }))));
+
+/** Retries, because a peer may also refuse a session for a passing reason, such as a slow neighbour. */
+const missesWrite = (peer: Peer, token: string, bucket: string | undefined): Promise<boolean> =>
+  eventually('the write is missing', async () => !(await peer.session(token).has('k', { bucket }))).catch(
+    () => false,
+  );
+
+describeKnownIssue('the result of getOrSet after a delete by another client', 'new', async () => {
+  const peer = await peers.open('a');
+  await using db = await connect(peer.url);
+  const loader = new EventEmitter();
+  const started = once(loader, 'start');
+  const first = db.getOrSet('k', async () => {
+    loader.emit('start');
+    await once(loader, 'finish');
+    return 'old';
+  });
+  await started;
+  await peer.delete('k');
+  const second = db.getOrSet('k', () => 'new');
+  // Replies arrive in order, so the second call has finished its own read after this one.
+  await db.get('k');
+  loader.emit('finish');
+  await first;
+  return await second;
+});
+
+describeKnownIssue(
+  'whether a coarse token misses the write of a disconnected temporary peer',
+  false,
+  async () => {
+    const names = nameBuckets(50);
+    const config = { gossip, buckets: declare(names) };
+    const member = await peers.open('member', [], config);
+    const proxy = await Proxy.to(member.port);
+    const writer = await peers.open('writer', [], { ...config, temporary: true, peers: [proxy.port] });
+    await member.set('ready', true);
+    await eventually('the writer has joined', () => writer.has('ready'));
+    proxy.partition();
+    await eventually('the writer is cut off', async () => (await member.getPeers()).length === 0);
+    const token = await writeToAll(writer, names);
+    expect([...parseSession(token).rows.values()].every(isCoarse)).toBe(true);
+    const isMissed = await missesWrite(member, token, names[0]);
+    // A temporary peer hands its writes over before it closes.
+    proxy.heal();
+    await writer.close().finally(() => proxy.close());
+    return isMissed;
+  },
+);
+
+describeKnownIssue(
+  'whether a pruned token misses a write at in-memory peers that are cut off',
+  false,
+  async () => {
+    const names = nameBuckets(25);
+    const config = { gossip, buckets: declare(names) };
+    const member = await peers.open('member', [], config);
+    const proxy = await Proxy.to(member.port);
+    const first = await peers.open('first', [], { ...config, storage: 'memory', peers: [proxy.port] });
+    const second = await peers.open('second', [first], { ...config, storage: 'memory' });
+    const early = await record(member, (db) => db.set('ready', true));
+    await eventually('both have joined', () => second.session(early).has('ready'));
+    await proxy.close();
+    const exact = await writeToAll(member, names);
+    let token = exact;
+    await eventually('the token is pruned', async () => {
+      const session = member.session(exact);
+      await session.set('other', 1);
+      token = session.sessionToken();
+      return names.every((name) => !token.includes(name));
+    });
+    return missesWrite(second, token, names[0]);
+  },
+);
+
+describeKnownIssue('the failover of a command to another cluster', 'CLUSTER_MISMATCH', async () => {
+  const own = await peers.open('own');
+  const stranger = await peers.open('stranger');
+  const failover = new Failover([{ url: own.url }, { url: stranger.url }], 20_000);
+  const connection = await failover.open(own.url);
+  const outcome = new Promise((resolve) => {
+    failover.keepConnected(connection, {
+      onRestored: () => resolve('connected'),
+      onRefused: ({ code }) => resolve(code),
+    });
+  });
+  await own.close();
+  return outcome.finally(() => failover.close());
+});
+
+describeKnownIssue(
+  'a backup without a partner that only a stopped peer declares',
+  'BUCKET_UNAVAILABLE',
+  async () => {
+    const [portA = 0, portB = 0] = await findFreePorts(2);
+    const eu = { policy: 'leader' as const, voters: [portA], forward: true };
+    const us = { ...eu, voters: [portB] };
+    const a = await peers.open('a', [], { port: portA, buckets: { eu } });
+    const b = await peers.open('b', [a], { port: portB, buckets: { eu, us } });
+    await eventually('a transfer commits', () =>
+      b.atomic().incr('k', -1, { bucket: 'eu' }).incr('k', 1, { bucket: 'us' }).commit(),
+    );
+    await eventually('a has its half', () => a.has('k', { bucket: 'eu' }));
+    await b.close();
+    return getOutcomeCode(takeBackup(a));
+  },
+);
+
+describeKnownIssue('the listed name of a stopped in-memory seed that had dialled in', 'b', async () => {
+  // Nothing listens on this port, so only `b` can open the link.
+  const advertise = 'http://127.0.0.1:1';
+  const a = await peers.open('a', [], { peers: [advertise] });
+  const b = await peers.open('b', [a], { advertise, storage: 'memory' });
+  const isLinked = async (): Promise<boolean> =>
+    (await a.getPeers()).some(({ direction }) => direction === 'in');
+  await eventually('the link opens', isLinked);
+  await b.close();
+  await eventually('the link closes', async () => !(await isLinked()));
+  const rows = await a.getPeers();
+  expect(rows).toHaveLength(1);
+  return rows[0]?.name;
+});

@@ -1,0 +1,36 @@
+import { expect } from '@jest/globals';
+import type { Dependencies } from '../../src/model/entry-metadata.js';
+import { FeedReader } from '../../src/services/watch/feed-reader.js';
+import { BUCKET, op, push, TestReplica, writerId } from '../unit/replica/builders.js';
+import { describeKnownIssue } from './known-issue.js';
+
+const CAUSES: Dependencies = [[writerId('a'), 1, 1]];
+
+function renew(subject: TestReplica, key: string): void {
+  subject.handle({ kind: 'writes', writes: [{ bucket: BUCKET, ops: [{ key, touch: true }] }] });
+}
+
+describeKnownIssue('the causes of a value that is renewed before they arrive', CAUSES, () => {
+  const subject = new TestReplica();
+  const readCauses = (): unknown => subject.storage.get(BUCKET, 'index').at(-1)?.meta?.after;
+  subject.receive(subject.connect('B'), push({ ...op('b', 1, 0, 'index'), meta: { after: CAUSES } }));
+  expect(readCauses()).toEqual(CAUSES);
+  renew(subject, 'index');
+  return readCauses();
+});
+
+describeKnownIssue('whether a feed page splits a batch that was renewed 3 MiB later', false, () => {
+  const subject = new TestReplica();
+  subject.write(['x', 'batch'], ['y', 'batch']);
+  for (let i = 0; i < 48; i++) subject.write([`filler${i}`, 'v'.repeat(64 * 1024)]);
+  renew(subject, 'x');
+  const { rows } = new FeedReader(subject.bucket, '', 'start').read({
+    view: subject.storage,
+    bucket: subject.bucket,
+    vectorRollbacks: 0,
+    expiries: { emittedUpTo: 0, lastExpiredAt: 0 },
+    now: () => 0,
+  });
+  const keys = rows.map(({ key }) => key);
+  return keys.includes('x') !== keys.includes('y');
+});
