@@ -12,7 +12,7 @@ import type { Connection } from '../../src/client/connection.js';
 import { compareUtf8 } from '../../src/model/base/bytes.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { type Cell, getCellKey } from '../../src/model/cell.js';
-import { isIdempotencyRecordKey } from '../../src/model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../src/model/idempotency-record-keys.js';
 import { findShard } from '../../src/model/base/find-shard.js';
 import type { Policy } from '../../src/model/policies/policy.js';
 import { getPolicy } from '../../src/model/policies/registry.js';
@@ -206,7 +206,7 @@ export class RestoreJob {
     const now = (): number => peer.now;
     for (const cell of cells) {
       const key = getCellKey(cell);
-      if (!key.startsWith(prefix) || key < policy.firstKey || isIdempotencyRecordKey(key)) continue;
+      if (!key.startsWith(prefix) || key < policy.firstKey || isInternalRecordKey(key)) continue;
       const visible = filterVisible(cell, now);
       if (visible[0]?.meta?.owner) skipped.push(['ephemeral', key]);
       else if (visible.length > 0) keys.push(toRestoreEntries(policy, visible) as [RestoreEntry]);

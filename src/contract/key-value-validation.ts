@@ -1,6 +1,6 @@
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { MAX_KEY_BYTES } from '../model/base/ids.js';
-import { isIdempotencyRecordKey } from '../model/base/idempotency-key-prefix.js';
+import { isInternalRecordKey } from '../model/base/idempotency-key-prefix.js';
 import { MAX_LIST } from './limits.js';
 import { isStoredBytes, bytesFromJson, bytesToJson, isByteArray } from './bytes-value.js';
 import {
@@ -31,7 +31,7 @@ const ANY_KEY = { keyBytes: MAX_KEY_BYTES };
 export function checkKey(key: unknown, limits: KeyLimits = ANY_KEY): asserts key is string {
   checkString(key, 'a key');
   if (key === '') throw new RumeurError('KEY_EMPTY', 'key must not be empty');
-  if (isIdempotencyRecordKey(key)) {
+  if (isInternalRecordKey(key)) {
     throw new RumeurError('KEY_INVALID', 'a key must not start with U+10FFFF twice', {
       hint: 'that prefix is reserved for idempotency records; choose another key',
     });

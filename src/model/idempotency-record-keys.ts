@@ -7,9 +7,9 @@
  * docs/guides/idempotency.md.
  */
 import { compareUtf8, digest128, utf8 } from './base/bytes.js';
-import { isIdempotencyRecordKey, RECORD_PREFIX } from './base/idempotency-key-prefix.js';
+import { isInternalRecordKey, RECORD_PREFIX } from './base/idempotency-key-prefix.js';
 
-export { isIdempotencyRecordKey, RECORD_PREFIX };
+export { isInternalRecordKey, RECORD_PREFIX };
 
 /** How long an idempotency record is kept, in milliseconds. */
 export const RECORD_TTL_MS = 600_000;

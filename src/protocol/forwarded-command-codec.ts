@@ -11,7 +11,7 @@ import type {
 } from '../model/consensus/leader-command-types.js';
 import { isStoredName } from '../model/placement/stored-names.js';
 import {
-  MAX_PAUSE_MS,
+  MAX_PREPARE_PAUSE_MS,
   MAX_TRANSACTION_BUCKETS,
   MAX_TRANSACTION_ITEMS,
   type TransactionCommand,
@@ -96,7 +96,7 @@ export function createTransactionCommandSchema(): z.ZodType<TransactionCommand> 
     z.object({ do: z.literal('decide'), id, verdict: createVerdictSchema(), idempotency }),
     z.object({ do: z.literal('finish'), id, commit: z.boolean(), lazy: z.literal(true).exactOptional() }),
     z.object({ do: z.literal('forget'), id }),
-    z.object({ do: z.literal('pause'), id, durationMs: ms.max(MAX_PAUSE_MS) }),
+    z.object({ do: z.literal('pause'), id, durationMs: ms.max(MAX_PREPARE_PAUSE_MS) }),
     z.object({ do: z.literal('resolve'), id, startedAt: z.number() }),
     z.object({ do: z.literal('seal'), dryRun: z.boolean() }),
     z.object({ do: z.literal('inquire'), id }),

@@ -3,7 +3,7 @@ import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { RumeurError } from '../model/base/errors.js';
 import { hasLive, isLive, getCellKey } from '../model/cell.js';
-import { isIdempotencyRecordKey } from '../model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../model/idempotency-record-keys.js';
 import type { StoredCopy } from '../replica/state/store-interface.js';
 import { checkManifest, type Manifest } from './cluster-settings-manifest.js';
 import { toDiskError } from './disk-errors.js';
@@ -148,7 +148,7 @@ function buildReport({ index, state }: ReplayResult): Record<string, BucketRepor
   const buckets = [...new Set([...index.buckets, ...copies])].map((name): [string, BucketReport] => {
     let [keys, entries, tombstones] = [0, 0, 0];
     for (const cell of index.all(name)) {
-      if (isIdempotencyRecordKey(getCellKey(cell))) continue;
+      if (isInternalRecordKey(getCellKey(cell))) continue;
       if (hasLive(cell)) keys++;
       entries += cell.length;
       tombstones += cell.filter((entry) => !isLive(entry)).length;

@@ -1,5 +1,5 @@
 import { findShadowed, isRenewal } from '../../src/model/renewals-and-invalidations.js';
-import { isIdempotencyRecordKey } from '../../src/model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../src/model/idempotency-record-keys.js';
 import { getExpiry, MIN_RETENTION_MS } from '../../src/model/ttl.js';
 import type { BucketName, PeerId } from '../../src/model/base/ids.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
@@ -105,7 +105,7 @@ export const countTombstones = (world: World): number =>
 const listExpiries = (world: World): number[] =>
   world.peers
     .flatMap(({ view }) => world.buckets.flatMap((name) => [...view.cells(name, {})].flat()))
-    .filter(({ key }) => !isIdempotencyRecordKey(key))
+    .filter(({ key }) => !isInternalRecordKey(key))
     .map(getExpiry)
     .filter((end) => end < Infinity);
 

@@ -3,7 +3,7 @@
  * caller that writes the data must run `verifyBackup` first.
  */
 import type { Buffer } from 'node:buffer';
-import { isIdempotencyRecordKey } from '../../model/base/idempotency-key-prefix.js';
+import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { type Cell, getCellKey, isLive } from '../../model/cell.js';
@@ -165,7 +165,7 @@ export async function* passVerified(
     ];
     for (const cell of cells) {
       const key = getCellKey(cell);
-      const isInternal = isIdempotencyRecordKey(key) || policy.isReserved?.(key) === true;
+      const isInternal = isInternalRecordKey(key) || policy.isReserved?.(key) === true;
       if (!isInternal && cell.some(({ check }) => !isTombstoneChecksum(check))) summary.keys++;
       summary.entries += cell.length;
     }

@@ -9,6 +9,6 @@
  */
 export const RECORD_PREFIX = '\u{10FFFF}\u{10FFFF}';
 
-/** Whether a store key belongs to an idempotency record. */
-export const isIdempotencyRecordKey = (key: string): boolean =>
+/** Whether a store key belongs to an idempotency record or to an invalidation rule. */
+export const isInternalRecordKey = (key: string): boolean =>
   key.charCodeAt(0) === 0xdbff && key.startsWith(RECORD_PREFIX);

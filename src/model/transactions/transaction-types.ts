@@ -7,7 +7,7 @@ import type { OpResultRow } from '../consensus/op-result-row.js';
 export const MAX_TRANSACTION_ITEMS = 1000;
 export const MAX_TRANSACTION_BUCKETS = 16;
 /** The longest time for which one `pause` command stops new prepares, in milliseconds. */
-export const MAX_PAUSE_MS = 8000;
+export const MAX_PREPARE_PAUSE_MS = 8000;
 
 /** Requires that a key has this version. `null` requires that the key has no value. */
 export interface VersionCheck {

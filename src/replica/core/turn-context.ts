@@ -4,7 +4,7 @@ import type { BucketName, LinkId, WriterId, PeerId } from '../../model/base/ids.
 import { type Cell, hasLive, findByDot, without } from '../../model/cell.js';
 import { type Entry, isSameWrite } from '../../model/entry.js';
 import { isValueChecksum } from '../../model/entry-checksum.js';
-import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { isDeletable } from '../../model/ephemeral-keys.js';
 import type { Intervals } from '../../model/base/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
@@ -189,7 +189,7 @@ export class Turn {
     const puts = this.#getPuts(bucket);
     for (let i = start; i < frame.count; i++) {
       const key = update.keys[i] as string;
-      if (isIdempotencyRecordKey(key) || policy.isReserved?.(key) || frame.meta(i)?.amends) break;
+      if (isInternalRecordKey(key) || policy.isReserved?.(key) || frame.meta(i)?.amends) break;
       const earlier = puts.find(key);
       const before = earlier?.after ?? stored?.[i] ?? this.#view.get(name, key);
       const check = frame.check(i);
@@ -238,7 +238,7 @@ export class Turn {
     else if (before.length === 0) this.#inserted++;
     else this.#replaced++;
     this.#getPuts(bucket).put(entry.key, before, after);
-    if (isIdempotencyRecordKey(entry.key))
+    if (isInternalRecordKey(entry.key))
       return this.emit({ kind: 'recorded', bucket, key: entry.key, cell: after });
     if (bucket.policy.isReserved?.(entry.key) === true) return;
     const [was, is] = [withoutShadowed(before), withoutShadowed(after)];

@@ -1,6 +1,6 @@
 import type { Entry } from '../../model/entry.js';
 import { isRelease, RESTORE_WINDOW_MS } from '../../model/ephemeral-keys.js';
-import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { pairs } from '../../model/base/intervals.js';
 import { WRITERS_BUCKET } from '../../model/base/ids.js';
 import { type ConsumerHold, parseHolds, toHoldPrefix } from '../../model/consumer-holds.js';
@@ -169,7 +169,7 @@ export class TombstoneCollector {
     const expiredUpTo = Math.min(horizon, collectable.heldAfter);
     for (const row of this.#scanCandidates(bucket, progress, collectable)) {
       if (scanned++ === MAX_SCANNED_PER_TURN) break;
-      if (isIdempotencyRecordKey(row.key)) continue;
+      if (isInternalRecordKey(row.key)) continue;
       const end = getExpiry(row);
       if (end < Infinity && end > expiredUpTo) continue;
       // A release proves to a returning owner that no user has deleted its key.

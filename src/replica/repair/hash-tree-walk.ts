@@ -1,7 +1,7 @@
 import type { WriterId } from '../../model/base/ids.js';
 import { isLive, findByDot } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
-import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { pairs } from '../../model/base/intervals.js';
 import { getExpiry } from '../../model/ttl.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
@@ -244,7 +244,7 @@ export class HashTreeWalk {
     // Read one entry beyond the limit. The extra entry shows the caller that more entries remain, so the
     // caller queues the rest of the span.
     for (const entry of this.#view.tombstones(name, writerId, from, to))
-      if (isIdempotencyRecordKey(entry.key) || getExpiry(entry) === Infinity) continue;
+      if (isInternalRecordKey(entry.key) || getExpiry(entry) === Infinity) continue;
       else if (entries.push(entry) > this.#listingLimit) break;
     return entries;
   }

@@ -1,7 +1,7 @@
 import type { WriterId } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
 import { isExpiringChecksum, isValueChecksum } from '../../model/entry-checksum.js';
-import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { hashWrite } from '../../model/state-hash.js';
 import { getExpiry } from '../../model/ttl.js';
 import type { Frame } from '../../protocol/frame/write-frame.js';
@@ -43,7 +43,7 @@ function count(
 ): void {
   const { hashTree } = totals;
   if (isValueChecksum(check)) return hashTree.update(by, writerId, seq, hashWrite(writerId, seq, key, check));
-  if (isIdempotencyRecordKey(key)) return;
+  if (isInternalRecordKey(key)) return;
   totals.tombstones += by;
   if (expiresAt < Infinity) hashTree.ttl.update(by, expiresAt, hashWrite(writerId, seq, key, check));
 }

@@ -3,7 +3,7 @@ import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import { computeChecksum } from '../../model/entry-checksum.js';
 import { buildMeta, type EntryMeta } from '../../model/entry-metadata.js';
-import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { filterVisible } from '../../model/ttl.js';
 import type { LocalOp, PutOp } from '../../model/write-op.js';
 import { estimateSize } from '../../protocol/atomic-batch-size.js';
@@ -56,7 +56,7 @@ const isBlind = (op: LocalOp): op is BlindOp =>
   op.context === undefined &&
   op.owner === undefined &&
   op.idempotencyKey === undefined &&
-  !isIdempotencyRecordKey(op.key);
+  !isInternalRecordKey(op.key);
 
 /** Marks the outcome of a write until its frame is committed. */
 const PENDING: WriteOutcome = [];

@@ -7,7 +7,7 @@ import type { Dependencies } from '../../model/entry-metadata.js';
 import { type Cell, EMPTY_CELL } from '../../model/cell.js';
 import { checkPrecondition, type LocalOp } from '../../model/write-op.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
-import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import {
   fromAscending,
   highest,
@@ -276,7 +276,7 @@ export class LocalWriter {
     // that the delete wins against a concurrent renewal on another peer.
     if ('touch' in op && !found) return { cell, found, content: undefined };
     // An invalidation frees memory, so a full heap must not reject its rule.
-    if (typeof content?.value === 'string' && !isSystemBucket(bucket.name) && !isIdempotencyRecordKey(op.key))
+    if (typeof content?.value === 'string' && !isSystemBucket(bucket.name) && !isInternalRecordKey(op.key))
       checkMemory(this.#core.memory, cell);
     if ('value' in op && content?.value === null && !isSystemBucket(bucket.name))
       checkDeleteMemory(this.#core.memory, cell);
@@ -324,7 +324,7 @@ export class LocalWriter {
     if (batch && seq > batch.range.last) batch.range.last = seq;
     const entry = sealEntry({ writerId, seq, stamp, key, value, context, meta, batch: batch?.range });
     turn.apply(bucket, entry, cell);
-    if (!isIdempotencyRecordKey(key)) counters.writes++;
+    if (!isInternalRecordKey(key)) counters.writes++;
     return entry;
   }
 
@@ -369,7 +369,7 @@ export class LocalWriter {
   #reissue(turn: Turn, bucket: BucketState, entries: readonly Entry[], writer: WriterState): Entry[] {
     const { stamp: fixedStamp, batch: former } = entries[0] as Entry;
     const contents = entries.map((entry): WriteContent =>
-      isIdempotencyRecordKey(entry.key)
+      isInternalRecordKey(entry.key)
         ? { value: entry.value, meta: entry.meta }
         : bucket.policy.rewrite(entry, writer, turn.get(bucket, entry.key)),
     );

@@ -6,13 +6,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { toRumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { parseStoredName } from '../../model/placement/stored-names.js';
-import { MAX_PAUSE_MS } from '../../model/transactions/transaction-types.js';
+import { MAX_PREPARE_PAUSE_MS } from '../../model/transactions/transaction-types.js';
 import type { BackupDependencies } from './backup-dependencies.js';
 import { isPlain } from './catch-up.js';
 import { type BackupScope, type BackupSnapshots, takeSnapshots } from './take-snapshots.js';
 
 /** The limit for the pause in each attempt. The first is short, because a crash lets a pause run to its end. */
-const PAUSES_MS = [MAX_PAUSE_MS / 4, MAX_PAUSE_MS / 2, MAX_PAUSE_MS];
+const PAUSES_MS = [MAX_PREPARE_PAUSE_MS / 4, MAX_PREPARE_PAUSE_MS / 2, MAX_PREPARE_PAUSE_MS];
 /** Lets the delayed transactions commit between two attempts. */
 const RETRY_MS = 250;
 

@@ -4,7 +4,7 @@ import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import type { Reads } from '../../contract/types/rows.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { Options } from '../../contract/shared-options.js';
-import { MAX_PAUSE_MS } from '../../model/transactions/transaction-types.js';
+import { MAX_PREPARE_PAUSE_MS } from '../../model/transactions/transaction-types.js';
 import type { Services } from '../services.js';
 import type { ConsensusBucket } from './consensus-bucket.js';
 
@@ -67,7 +67,7 @@ async function readDuringPause<T>(
 ): Promise<T> {
   const id = nanoid();
   try {
-    for (let durationMs = FIRST_PAUSE_MS; durationMs <= MAX_PAUSE_MS; durationMs *= 2) {
+    for (let durationMs = FIRST_PAUSE_MS; durationMs <= MAX_PREPARE_PAUSE_MS; durationMs *= 2) {
       // The read needs no reply to a pause: if the pause is lost, `tryRead` still detects every conflict.
       void Promise.allSettled([group.propose({ do: 'pause', id, durationMs })]);
       await group.readBarrier(keys);

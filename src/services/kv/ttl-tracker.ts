@@ -6,7 +6,7 @@ import { ShardedMap } from '../../model/base/sharded-map.js';
 import { copyString } from '../../model/base/bytes.js';
 import { type Cell, isLive } from '../../model/cell.js';
 import { isExpiringChecksum } from '../../model/entry-checksum.js';
-import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { type WallClock, findLastExpiry, getExpiry, hasValue } from '../../model/ttl.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
@@ -206,7 +206,7 @@ export class ExpiryQueue {
     let left = MAX_KEYS_PER_TURN;
     for (const entry of view.tombstones(bucket, writerId, from, Number.MAX_SAFE_INTEGER)) {
       if (left-- === 0) return entry.seq;
-      if (!hasValue(entry) || policy.isReserved?.(entry.key) === true || isIdempotencyRecordKey(entry.key))
+      if (!hasValue(entry) || policy.isReserved?.(entry.key) === true || isInternalRecordKey(entry.key))
         continue;
       const cell = view.get(bucket, entry.key);
       const at = findKeyExpiry(cell);

@@ -63,7 +63,8 @@ export class ConnectionSession {
   #forget(token: string): void {
     const state = this.#state;
     const rows = [...parseSession(token).rows.values()];
-    // The client does not know which rows a coarse row has replaced, nor this peer which rows the client means.
+    // A coarse row summarizes other rows, but does not list them. So a coarse row in the token may refer to
+    // any stored row, and a stored coarse row may include any row of the token.
     if (rows.some(isCoarse)) state.rows.clear();
     state.remove([...rows, ...[...state.rows.values()].filter(isCoarse)]);
     state.isPruned = false;

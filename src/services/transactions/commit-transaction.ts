@@ -11,7 +11,7 @@ import { toUserName } from '../../model/placement/stored-names.js';
 import { coordinate } from '../../model/transactions/coordinator.js';
 import {
   type InBucket,
-  MAX_PAUSE_MS,
+  MAX_PREPARE_PAUSE_MS,
   MAX_TRANSACTION_BUCKETS,
   type StepReply,
   type TransactionOp,
@@ -41,7 +41,7 @@ export function commitTransaction(
     0,
   );
   return caller.trackWrite(bytes, async () => {
-    const deadline = performance.now() + (options.timeoutMs ?? MAX_PAUSE_MS);
+    const deadline = performance.now() + (options.timeoutMs ?? MAX_PREPARE_PAUSE_MS);
     for (let attempt = plan; ; attempt = buildPlan(caller, items, options)) {
       const run = new CoordinatorRun(caller, options);
       try {

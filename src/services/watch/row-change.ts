@@ -2,7 +2,7 @@ import { sealEntry } from '../../model/entry.js';
 import type { Removal } from '../../model/removal.js';
 import { type Cell, hasLive } from '../../model/cell.js';
 import { EPHEMERAL_EXPIRY, getOwner } from '../../model/ephemeral-keys.js';
-import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { isSameDot } from '../../model/vector/dot.js';
 import type { ReadClock } from '../../model/ttl.js';
 import { splitMemberKey } from '../../model/policies/set.js';
@@ -33,7 +33,7 @@ export function toRowChange(
   now: ReadClock,
   prefix = '',
 ): RowChange | undefined {
-  if (isIdempotencyRecordKey(entry.key)) return undefined;
+  if (isInternalRecordKey(entry.key)) return undefined;
   const bucket = toUserName(stored);
   if (policy.storesMembers) {
     const { key, member } = splitMemberKey(entry.key);

@@ -267,7 +267,8 @@ export class WatchService implements EngineListener {
   }
 
   #refreshCursors(bucket: BucketState): void {
-    // Collection moves a delete from the first term to the second. Overwriting a tombstone lowers the sum.
+    // A delete counts as a tombstone until it is collected, and as a removal afterwards. The total falls
+    // when a write replaces a tombstone.
     const deletes = bucket.tombstones + bucket.removals.count;
     const previous = this.#deleteCounts.get(bucket) ?? Infinity;
     const isDue = deletes - previous >= DELETES_PER_CURSOR;

@@ -1,4 +1,4 @@
-import { isIdempotencyRecordKey } from '../../model/base/idempotency-key-prefix.js';
+import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.js';
 import type { WriterId } from '../../model/base/ids.js';
 import { ShardedMap } from '../../model/base/sharded-map.js';
 import type { IndexRange } from '../../model/key-range.js';
@@ -99,4 +99,4 @@ export class BucketIndex {
 }
 
 /** Whether a key has the prefix of idempotency records, or that of a leader bucket's system keys. */
-const isInternal = (key: string): boolean => key.startsWith(RESERVED_PREFIX) || isIdempotencyRecordKey(key);
+const isInternal = (key: string): boolean => key.startsWith(RESERVED_PREFIX) || isInternalRecordKey(key);

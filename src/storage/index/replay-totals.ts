@@ -2,7 +2,7 @@ import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { type Cell, hasLive, isLive } from '../../model/cell.js';
 import { isValueChecksum } from '../../model/entry-checksum.js';
-import { isIdempotencyRecordKey } from '../../model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { FIRST_USER_KEY } from '../../model/policies/leader.js';
 import { withoutShadowed } from '../../model/renewals-and-invalidations.js';
 import type { Frame } from '../../protocol/frame/write-frame.js';
@@ -39,13 +39,13 @@ export class ReplayTotals implements IndexObserver {
   onWrite(by: 1 | -1, frame: Frame, i: number, key: string, check: number): void {
     const totals = getOrCreate(this.#buckets, frame.bucket, createTotals);
     countFrameWrite(totals, by, frame, i, key, check);
-    if (!isValueChecksum(check) || isIdempotencyRecordKey(key)) return;
+    if (!isValueChecksum(check) || isInternalRecordKey(key)) return;
     totals.live += by;
     if (key.charCodeAt(0) < FIRST_USER_KEY.charCodeAt(0)) totals.reserved += by;
   }
 
   onSiblings(bucket: BucketName, key: string): void {
-    if (!isIdempotencyRecordKey(key)) getOrCreate(this.#buckets, bucket, createTotals).siblingKeys.add(key);
+    if (!isInternalRecordKey(key)) getOrCreate(this.#buckets, bucket, createTotals).siblingKeys.add(key);
   }
 
   onWipe(bucket: BucketName): void {

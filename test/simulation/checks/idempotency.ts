@@ -2,7 +2,7 @@ import type { BucketName } from '../../../src/model/base/ids.js';
 import { type Dot, dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
 import {
-  isIdempotencyRecordKey,
+  isInternalRecordKey,
   readCaller,
   RECORD_PREFIX,
   toRecordId,
@@ -151,9 +151,7 @@ function coversAny(peer: SimPeer, { bucket, writes, record }: Execution): boolea
  */
 function listAttempts(input: ReplicaInput, { persist, writeOutcomes = [] }: Effects): Attempt[] {
   if (input.kind !== 'writes') return [];
-  const added = new Set(
-    persist?.puts.flatMap(({ key, after }) => (isIdempotencyRecordKey(key) ? after : [])),
-  );
+  const added = new Set(persist?.puts.flatMap(({ key, after }) => (isInternalRecordKey(key) ? after : [])));
   return input.writes.flatMap(({ bucket, ops }, i) => {
     const [idempotencyKey, result] = [ops[0]?.idempotencyKey, writeOutcomes[i]];
     if (idempotencyKey === undefined || result === undefined) return [];

@@ -1,6 +1,6 @@
 import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.js';
 import { isLive } from '../../../src/model/cell.js';
-import { isIdempotencyRecordKey } from '../../../src/model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../../src/model/idempotency-record-keys.js';
 import { getExpiry, MAX_RETENTION_MS } from '../../../src/model/ttl.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
@@ -160,7 +160,7 @@ export class InvariantObserver implements SimObserver {
   }
 
   #checkCell(peer: SimPeer, name: BucketName, key: string): void {
-    if (isIdempotencyRecordKey(key)) return;
+    if (isInternalRecordKey(key)) return;
     const purged = this.#purged.get(peer);
     const isPurged = (op: Entry): boolean =>
       purged?.has(`${name} ${dotToText(op)}`) === true && peer.getBucket(name).gcWatermark.covers(op);
@@ -340,7 +340,7 @@ export class InvariantObserver implements SimObserver {
    *   false, only a repair may remove entries.
    */
   #checkPut(peer: SimPeer, put: CellChange, isSweep: boolean): void {
-    if (isIdempotencyRecordKey(put.key)) return;
+    if (isInternalRecordKey(put.key)) return;
     const { bucket: name } = put;
     const log = this.log.get(peer, name);
     for (const entry of listRemoved(put, log)) {

@@ -2,7 +2,7 @@ import { isSameBatch } from '../../../src/model/atomic-batch.js';
 import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
 import { type Dot, dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
-import { isIdempotencyRecordKey } from '../../../src/model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../../src/model/idempotency-record-keys.js';
 import { getPolicy } from '../../../src/model/policies/registry.js';
 import type { Policy } from '../../../src/model/policies/policy.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
@@ -43,7 +43,7 @@ export class BucketLog {
     if (this.#byDot.has(dot)) this.reused.add(dot);
     // Exempt idempotency records from the order check. When one event produces several writes, the observer
     // sees the idempotency records last.
-    const isRecord = isIdempotencyRecordKey(entry.key);
+    const isRecord = isInternalRecordKey(entry.key);
     const former = isRecord ? undefined : this.#last.get(entry.writerId);
     if (former && !tainted && (entry.seq <= former.seq || !isAbove(entry, former))) {
       throw new Violation(

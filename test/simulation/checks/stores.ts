@@ -7,7 +7,7 @@ import { dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
 import { SetHash } from '../../../src/model/state-hash.js';
 import { hashEntry } from '../../tools/hash-entry.js';
-import { isIdempotencyRecordKey } from '../../../src/model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../../src/model/idempotency-record-keys.js';
 import { RANGE_SHIFTS, type RangeLevel } from '../../../src/protocol/hash-tree-blocks.js';
 import type { BucketState } from '../../../src/replica/core/bucket-state.js';
 import { getExpiry } from '../../../src/model/ttl.js';
@@ -28,7 +28,7 @@ export function checkStore(peer: SimPeer): void {
     const cells = [...peer.view.cells(name, {})];
     const entries = cells.flat();
     const keys = cells.map(withoutShadowed).filter(hasLive).length;
-    const tombstones = entries.filter((entry) => !isLive(entry) && !isIdempotencyRecordKey(entry.key)).length;
+    const tombstones = entries.filter((entry) => !isLive(entry) && !isInternalRecordKey(entry.key)).length;
     if (keys !== bucket.keys) fail(`counts ${bucket.keys} keys but stores ${keys}`);
     if (tombstones !== bucket.tombstones)
       fail(`counts ${bucket.tombstones} tombstones but stores ${tombstones}`);
@@ -37,7 +37,7 @@ export function checkStore(peer: SimPeer): void {
     if (sum.toText() !== bucket.stateHash.toText()) fail('the state hash does not match the entries');
     const ttlSum = new SetHash();
     for (const entry of entries)
-      if (getExpiry(entry) < Infinity && !isIdempotencyRecordKey(entry.key)) ttlSum.add(hashEntry(entry));
+      if (getExpiry(entry) < Infinity && !isInternalRecordKey(entry.key)) ttlSum.add(hashEntry(entry));
     if (!equalBytes(ttlSum.toBytes(), bucket.hashTree.ttl.read(-1)))
       fail('the TTL hash does not match the entries');
     const byWriterId = new Map<WriterId, Entry[]>();

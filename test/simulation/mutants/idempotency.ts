@@ -1,6 +1,6 @@
 import { RumeurError } from '../../../src/model/base/errors.js';
 import {
-  isIdempotencyRecordKey,
+  isInternalRecordKey,
   scopeToCaller,
   toRecordId,
 } from '../../../src/model/idempotency-record-keys.js';
@@ -54,9 +54,9 @@ const forget = (isForgotten: (outcome: RecordedOutcome) => boolean): Mutant['inj
 
 const claimRecordsWithoutSending = rewriteChunks((chunk, from) => {
   const entries = collectEntries(chunk.frames);
-  const claims = VersionVector.fromDots(entries.filter(({ key }) => isIdempotencyRecordKey(key)));
+  const claims = VersionVector.fromDots(entries.filter(({ key }) => isInternalRecordKey(key)));
   claims.merge(chunk.claims);
-  const values = entries.filter(({ key }) => !isIdempotencyRecordKey(key));
+  const values = entries.filter(({ key }) => !isInternalRecordKey(key));
   return { ...chunk, claims, frames: buildFrames(getOnlyBucket(from).name, values) };
 });
 

@@ -1,5 +1,5 @@
 import { RumeurError } from '../../../model/base/errors.js';
-import { isIdempotencyRecordKey } from '../../../model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../../model/idempotency-record-keys.js';
 
 /** The keys that one transaction locks in a bucket. No key occurs twice. */
 export interface LockedKeys {
@@ -60,7 +60,7 @@ export class KeyLocks {
 }
 
 function createLockedError(key: string): RumeurError {
-  const subject = isIdempotencyRecordKey(key) ? 'the idempotency key' : `'${key}'`;
+  const subject = isInternalRecordKey(key) ? 'the idempotency key' : `'${key}'`;
   return new RumeurError('KEY_LOCKED', `a prepared transaction locks ${subject}; nothing was written`, {
     hint: 'try again in a moment. If this persists, `rumeur <config> status` shows the pending transactions',
   });

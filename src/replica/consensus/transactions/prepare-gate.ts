@@ -6,7 +6,7 @@ import type { Turn } from '../../core/turn-context.js';
 import type { GroupContext } from '../group-context.js';
 import type { PendingState } from '../proposals/uncommitted-view.js';
 
-/** One more pause ends the oldest. */
+/** The limit on concurrent pauses. At the limit, a new pause replaces the oldest one. */
 const MAX_PAUSES = 64;
 
 /**

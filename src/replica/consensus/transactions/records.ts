@@ -1,6 +1,6 @@
 /* The records that transactions keep in a leader bucket. See docs/internals/transactions.md. */
 import * as z from 'zod';
-import { isIdempotencyRecordKey } from '../../../model/idempotency-record-keys.js';
+import { isInternalRecordKey } from '../../../model/idempotency-record-keys.js';
 import { RESERVED_PREFIX } from '../../../model/policies/leader.js';
 import {
   MAX_TRANSACTION_ITEMS,
@@ -84,7 +84,7 @@ export const describeRecord = (
   ...header,
   bucket: log.bucket.name,
   state,
-  lockedKeys: exclusive.filter((key) => !isIdempotencyRecordKey(key)).length + shared.length,
+  lockedKeys: exclusive.filter((key) => !isInternalRecordKey(key)).length + shared.length,
 });
 
 type FencedAttempt = Pick<TransactionHeader, 'id' | 'startedAt'>;
