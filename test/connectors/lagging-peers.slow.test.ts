@@ -1,5 +1,5 @@
 /** A connector loses no delete and moves no key back, whichever peers it reaches. */
-import { expect, test } from '@jest/globals';
+import { expect, jest, test } from '@jest/globals';
 import { parseConnector } from '../../src/connectors/definition.js';
 import {
   type ConnectorDefinition,
@@ -11,9 +11,11 @@ import { loadSink } from '../../src/connectors/load-sink.js';
 import { readStates } from '../../src/connectors/records.js';
 import { TargetSession } from '../../src/connectors/target.js';
 import type { Database } from '../../src/index.js';
+import { KvService } from '../../src/services/kv/kv-service.js';
 import { EPHEMERAL, type Fixture, waitForValue, withFixture } from '../ephemeral/fixture.js';
 import { eventually } from '../tools/eventually.js';
 import { MemoryTarget } from './memory-target.js';
+import { openRumeurSink } from './sinks/open-rumeur-sink.js';
 
 function start(fixture: Fixture, db: Database, bucket: string, to: Sink): { close(): Promise<void> } {
   const ending = new AbortController();
@@ -140,4 +142,28 @@ test(
       proxy.heal();
     }
   }),
+);
+
+test.each([
+  { layout: { policy: 'lww' }, ageMs: 0, writes: 1 },
+  { layout: { policy: 'lww' }, ageMs: 120_000, writes: 0 },
+  { layout: { policy: 'leader', voters: 1 }, ageMs: 0, writes: 0 },
+] as const)(
+  'the rumeur sink deletes an absent key only if its value may be in transit: %j',
+  ({ layout, ageMs, writes }) =>
+    withFixture(async (fixture) => {
+      const peer = await fixture.open({ dataDir: `${fixture.folder}/peer` });
+      await peer.createBucket('copy', layout);
+      await eventually('the bucket is writable', () => peer.bucket('copy').set('other', 1));
+      const deliverDelete = await openRumeurSink(fixture, peer, 'copy');
+      const now = performance.now.bind(performance);
+      jest.spyOn(performance, 'now').mockImplementation(() => now() + ageMs);
+      const write = jest.spyOn(KvService.prototype, 'write');
+      try {
+        await deliverDelete('absent');
+        expect(write).toHaveBeenCalledTimes(writes);
+      } finally {
+        jest.restoreAllMocks();
+      }
+    })(),
 );

@@ -16,7 +16,9 @@ import type { RumeurSinkOptions } from './options.js';
 
 /** A value has at most this many tags. */
 const MAX_HOPS = 16;
-const MIN_REMEMBERED_DELETES = 10_000;
+const MIN_REMEMBERED_KEYS = 10_000;
+/** How long the writes of an earlier connection are assumed to be in transit, in milliseconds. */
+const HANDOVER_MS = 60_000;
 const HOP_TAG = /^via:(\d+):([^:]+):([^:]+):([^:]+)$/;
 /** The errors that blame a record. */
 const REJECTIONS = /^(KEY_|VALUE_|ARGUMENT_INVALID)/;
@@ -31,8 +33,10 @@ interface OpenTarget {
   readonly holders: readonly string[];
   /** In a leader bucket, only a linearizable read is sure to see the writes of a former runner. */
   readonly consistency: 'linearizable' | undefined;
-  /** For the recently written keys, whether the last write of this sink was a delete. */
-  readonly wasDeleted: LruMap<string, boolean>;
+  /** The keys that this connection has recently set or deleted. */
+  readonly writtenKeys: LruMap<string, true>;
+  /** Monotonic time in milliseconds. */
+  readonly openedAt: number;
 }
 
 export class RumeurSink implements Sink {
@@ -57,11 +61,12 @@ export class RumeurSink implements Sink {
     const holders = await listHolders(db, this.#options.bucket).catch(throwTargetError);
     const { policy } = await db.showBucket(this.#options.bucket).catch(throwTargetError);
     const consistency = getPolicy(policy).usesConsensus ? 'linearizable' : undefined;
-    this.#opened = { db, session, holders, consistency, wasDeleted: new LruMap(MIN_REMEMBERED_DELETES) };
+    const writtenKeys = new LruMap<string, true>(MIN_REMEMBERED_KEYS);
+    this.#opened = { db, session, holders, consistency, writtenKeys, openedAt: performance.now() };
   }
 
   async write({ records }: SinkBatch): Promise<RejectedRecord[]> {
-    const { db, session, wasDeleted } = this.#state;
+    const { db, session, writtenKeys } = this.#state;
     const { bucket, acks } = this.#options;
     const sourceHolders = new Map<string, string | undefined>();
     for (const name of new Set(records.filter(({ value }) => value !== undefined).map((one) => one.bucket)))
@@ -75,7 +80,7 @@ export class RumeurSink implements Sink {
       try {
         const changes = (await Promise.all(some.map(toChange))).flat();
         if (changes.length > 0) await db.batch(changes, { bucket, acks, signal: session.signal });
-        for (const change of changes) wasDeleted.set(change.key, 'deleted' in change);
+        for (const change of changes) writtenKeys.set(change.key, true);
         return [];
       } catch (thrown) {
         const { code, message, hint } = toRumeurError(thrown);
@@ -141,9 +146,16 @@ export class RumeurSink implements Sink {
     const entry = await this.#read(record);
     if (entry === 'too-long') return false;
     if (entry) return this.#findSourceBucket(entry) === record.bucket;
-    // The peer may still lack a value from an earlier connection, so an absent key needs a tombstone too. One
-    // is enough. Without this check, connectors in opposite directions would pass a delete back and forth.
-    return this.#state.wasDeleted.get(this.#toKey(record)) !== true;
+    return this.#mayBeInTransit(record);
+  }
+
+  /** Whether an earlier connection may have written a value that the target's peer still lacks. */
+  #mayBeInTransit(record: RecordKey): boolean {
+    const { consistency, writtenKeys, openedAt } = this.#state;
+    if (consistency === 'linearizable') return false;
+    // The session has shown this connection's write, which replaces any earlier one.
+    if (writtenKeys.get(this.#toKey(record))) return false;
+    return performance.now() - openedAt < HANDOVER_MS;
   }
 
   /** Returns the target's entry for a record, if this connector has written it. */
