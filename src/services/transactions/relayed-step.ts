@@ -14,6 +14,8 @@ import { STEP_ARGUMENT, STEP_OPTIONS } from './step-operation.js';
 
 /** The limit on the steps that an admin relays for one link at a time. Each may write to the decider's log. */
 const MAX_RELAYED_STEPS = 16;
+/** A finished step counts towards that limit for this many milliseconds, which also limits the rate. */
+const COOLDOWN_MS = 100;
 /** The caller id of each step that a peer is relaying. */
 const RELAYING = new WeakMap<Caller['service'], string[]>();
 
@@ -42,7 +44,7 @@ async function relay(caller: Caller, step: TransactionStep): Promise<StepReply> 
     throw new RumeurError('OVERLOADED', 'the admin peer is relaying too many steps for this peer');
   callers.push(callerId);
   const { reply } = await sendStep(caller, step, {});
-  callers.splice(callers.indexOf(callerId), 1);
+  setTimeout(() => callers.splice(callers.indexOf(callerId), 1), COOLDOWN_MS).unref();
   if (reply instanceof RumeurError) throw reply;
   return reply;
 }

@@ -38,6 +38,13 @@ const PEER_OPERATIONS: readonly Operation[] = [
 const isBackupCall = (name: string, options: object): boolean =>
   name === 'readBackup' || (name === 'startBackup' && Object.keys(options).join() === 'buckets');
 
+function needsAdmin(operation: Operation, [argument]: readonly unknown[]): boolean {
+  // A seal is the first step of deleting a bucket.
+  if (operation === TRANSACTION_STEP) return (argument as { do?: unknown } | null | undefined)?.do === 'seal';
+  // A `member` may release locks by force, because it can write the same bucket.
+  return operation.access === 'admin' && operation.resource !== 'lock';
+}
+
 /** The holder's end of a `Channel`. The forwarding peer has authorized the client, and charged its quotas. */
 export class HolderChannel {
   readonly #base: Caller;
@@ -59,8 +66,7 @@ export class HolderChannel {
     const callerId = isAdmin ? call.callerId : `link-${link}`;
     const operation = PEER_OPERATIONS.find((one) => one.name === name) ?? findOperation(name);
     const options = validateOptions(operation, call.options);
-    // A `member` may release locks by force, because it can write the same bucket.
-    if (!isAdmin && operation.access === 'admin' && operation.resource !== 'lock')
+    if (!isAdmin && needsAdmin(operation, call.args))
       throw new RumeurError('FORBIDDEN', `a peer with the role "member" cannot forward "${name}"`, {
         hint: 'run the command at a peer with the role "admin"',
       });
