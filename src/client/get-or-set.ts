@@ -60,12 +60,14 @@ export function createGetOrSet(
     const consistency = lockBucket === bucket ? 'linearizable' : undefined;
     const read = () => shared.call(READ, 'get', [key], { bucket, consistency, ...context }, toText);
     const loadAndStore = async (): Promise<string | undefined> => {
-      const lease = await shared.call<object>(WRITE, 'lease', [key], { bucket, tags });
+      const lease = shared.call<object>(WRITE, 'lease', [key], { bucket, tags });
+      // A refused lease matters only if there is a value to store.
+      await Promise.allSettled([lease]);
       const value = await loader(context);
       const text = value === undefined ? value : await encode(key, value);
       try {
         if (text && isCurrent())
-          await shared.call(WRITE, 'set', [key, text], { bucket, ttlMs, tags, ...lease });
+          await shared.call(WRITE, 'set', [key, text], { bucket, ttlMs, tags, ...(await lease) });
         return text;
       } catch (error) {
         if ((error as RumeurError).code !== 'PRECONDITION_FAILED') throw error;

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import type { Peer } from '../../src/index.js';
 import { RumeurError } from '../../src/model/base/errors.js';
+import { HolderChannel } from '../../src/services/placement/forwarding/holder-channel.js';
 import { waitForHolders } from '../placement/router/cluster.js';
 import { eventually } from '../tools/eventually.js';
 import { SecurePeers } from '../tools/secure-peers.js';
@@ -59,3 +60,24 @@ test('a member finishes a transaction in a bucket that has moved to it without t
   const read = (): Promise<unknown> => shop.bucket('moved').get('pending', LINEARIZABLE);
   expect(await eventually('the key is unlocked', read)).toBe(1);
 }, 90_000);
+
+test('a holder refuses a seal that a member forwards', () => {
+  const inspector = { relayLinks: { isAdmin: () => false } };
+  const caller = { service: { placement: { engine: { inspector } } } };
+  const channel = new HolderChannel(caller as never, { link: 1 } as never);
+  const call = { name: 'transactionStep', args: [{ do: 'seal', dryRun: false }], options: {} };
+  expect(() => channel.execute(call as never)).toThrow('the role "member" cannot forward');
+});
+
+test('getOrSet fails for a refused lease only if it has a value to store', async () => {
+  interceptCommands((command) =>
+    command.do === 'write' ? Promise.reject(new RumeurError('FORBIDDEN', 'refused')) : undefined,
+  );
+  const ledger = hq.bucket('ledger');
+  try {
+    await expect(ledger.getOrSet('missing', () => undefined)).resolves.toBeUndefined();
+    await expect(ledger.getOrSet('missing', () => 1)).rejects.toMatchObject({ code: 'FORBIDDEN' });
+  } finally {
+    jest.restoreAllMocks();
+  }
+});
