@@ -125,8 +125,10 @@ export class Invalidations {
   /**
    * Returns a function that adds a rule for the writes before now, once the caller has deleted those that
    * this peer has. It also deletes the ones that have arrived meanwhile.
+   * @throws RumeurError `RATE_LIMITED`
    */
   prepareRule(caller: string, bucket: BucketName, filter: RuleFilter): () => Promise<unknown> {
+    this.#rules.reserve(hashText(caller), bucket, filter);
     const before = createStamp(this.readClock());
     return () => {
       const rule = this.#rules.add(hashText(caller), bucket, filter, before);
@@ -150,10 +152,10 @@ export class Invalidations {
   adoptRule(bucket: BucketName, entry: Entry): void {
     try {
       const rule = parseRule(bucket, entry);
-      if (rule) this.#applyLater(this.#rules.add(rule.caller, bucket, rule.filter, rule.before));
+      if (rule) this.#applyLater(this.#rules.adopt(rule));
     } catch {
-      // The caller has exceeded its quota by using several peers, each of which enforces the rules that it
-      // accepted. Or the store is unreadable, and its rules are loaded again when it is reopened.
+      // There is no room for the rule, which the peer that accepted it still enforces.
+      // Or the store is unreadable, and its rules are loaded again when it is reopened.
     }
   }
 

@@ -2,7 +2,7 @@ import { RumeurError } from '../../../model/base/errors.js';
 import { FairShare } from '../../../model/base/fair-share.js';
 import { getOrCreate } from '../../../model/base/collections.js';
 import type { BucketName } from '../../../model/base/ids.js';
-import type { Stamp } from '../../../model/timestamp.js';
+import { createStamp, type Stamp } from '../../../model/timestamp.js';
 import { processHeap } from '../../../runtime/js-heap.js';
 import { PrefixIndex } from '../../../model/base/prefix-index.js';
 import { type InvalidateFilter, createMatcher, getCommonPrefix } from '../../../contract/wildcard-pattern.js';
@@ -17,6 +17,8 @@ export const RULE_LIFETIME_MS = 60_000;
  * smaller than 2 GiB, because the peer keeps accepting invalidations even when its heap is full.
  */
 export const MAX_RULE_BYTES = Math.min(128 * 2 ** 20, Math.floor(processHeap.maxBytes / 16));
+/** Other peers' rules cannot raise the memory usage above this. The rest is kept for this peer's callers. */
+const MAX_BYTES_AFTER_ADOPTION = 0.75 * MAX_RULE_BYTES;
 /** Estimated heap bytes of a rule and of its entry in the store, apart from its text. */
 const RULE_OVERHEAD_BYTES = 890;
 /**
@@ -55,6 +57,8 @@ export const toRuleId = (caller: string, bucket: BucketName, filter: RuleFilter)
 interface Rule extends InvalidationRule {
   readonly id: string;
   readonly bytes: number;
+  /** The share of the memory limit that `bytes` is charged to. */
+  readonly account: string;
   /** The lookup table that holds the rule. */
   readonly table: PrefixIndex<Rule>;
   /**
@@ -101,12 +105,36 @@ export class InvalidationRules {
    * @throws RumeurError `RATE_LIMITED` if the caller has used up its share of `MAX_RULE_BYTES`
    */
   add(caller: string, bucket: BucketName, filter: RuleFilter, before: Stamp): InvalidationRule {
+    return this.#insert({ caller, bucket, filter, before }, caller, MAX_RULE_BYTES);
+  }
+
+  /**
+   * Adds another peer's rule. That peer can name any caller, so the rule never uses a local caller's share.
+   * @throws RumeurError `RATE_LIMITED`
+   */
+  adopt(rule: InvalidationRule): InvalidationRule {
+    return this.#insert(rule, `remote:${rule.caller}`, MAX_BYTES_AFTER_ADOPTION);
+  }
+
+  /**
+   * Takes the quota for a later `add`, by adding a rule that applies to no further write.
+   * @throws RumeurError `RATE_LIMITED`
+   */
+  reserve(caller: string, bucket: BucketName, filter: RuleFilter): void {
+    const same = this.#rules.get(toRuleId(caller, bucket, filter));
+    const wasPending = same !== undefined && this.pending.has(same);
+    const rule = this.add(caller, bucket, filter, createStamp(0));
+    if (wasPending) this.pending.add(rule);
+  }
+
+  #insert({ caller, bucket, filter, before }: InvalidationRule, account: string, maxTotal: number): Rule {
     this.#dropExpired();
     const id = toRuleId(caller, bucket, filter);
     const bytes = (RULE_OVERHEAD_BYTES + id.length) * (needsMatching(filter) ? MATCHING_FACTOR : 1);
     const same = this.#rules.get(id);
+    const hasRoom = this.#shares.hasRoom(account, bytes) && this.#shares.total + bytes <= maxTotal;
     if (same) this.#remove(same);
-    else if (!this.#shares.hasRoom(caller, bytes)) throw createRuleLimitError();
+    else if (!hasRoom) throw createRuleLimitError();
     const tables = getOrCreate(this.#tables, bucket, () => ({
       byTag: new PrefixIndex<Rule>(),
       byKey: new PrefixIndex<Rule>(),
@@ -117,6 +145,7 @@ export class InvalidationRules {
       bucket,
       filter,
       bytes,
+      account: same?.account ?? account,
       table: filter.tag === undefined ? tables.byKey : tables.byTag,
       prefix: filter.tag ?? getCommonPrefix(filter),
       selects: buildSelector(filter),
@@ -125,7 +154,7 @@ export class InvalidationRules {
     };
     this.#rules.set(id, rule);
     rule.table.add(rule);
-    this.#shares.charge(caller, bytes);
+    this.#shares.charge(rule.account, bytes);
     return rule;
   }
 
@@ -170,7 +199,7 @@ export class InvalidationRules {
     this.#rules.delete(rule.id);
     this.pending.delete(rule);
     rule.table.delete(rule);
-    this.#shares.charge(rule.caller, -rule.bytes);
+    this.#shares.charge(rule.account, -rule.bytes);
   }
 }
 

@@ -49,6 +49,27 @@ describe('invalidation rules', () => {
     expect(rules.appliesTo(DEFAULT_BUCKET, 'key', ['first'], createStamp(1))).toBe(true);
   });
 
+  test('of other peers leave room for local callers, whichever callers they name', () => {
+    const rules = new InvalidationRules(() => 0);
+    const flood = (): void => {
+      for (let i = 0; i < 100_000; i++)
+        rules.adopt({ caller: `c${i}`, bucket: DEFAULT_BUCKET, filter: { pattern: 'a*b' }, before: NOW });
+    };
+    expect(flood).toThrow('too many');
+    expect(fill(rules, 'c0')).toBeGreaterThan(100);
+  });
+
+  test('can be reserved, and apply only once they are added', () => {
+    const rules = new InvalidationRules(() => 0);
+    const filter = { from: 'a' };
+    rules.reserve('shop', DEFAULT_BUCKET, filter);
+    expect(rules.appliesTo(DEFAULT_BUCKET, 'key', [], createStamp(1))).toBe(false);
+    fill(rules, 'shop');
+    expect(() => rules.reserve('shop', DEFAULT_BUCKET, { from: 'a much later key' })).toThrow('too many');
+    rules.add('shop', DEFAULT_BUCKET, filter, NOW);
+    expect(rules.appliesTo(DEFAULT_BUCKET, 'key', [], createStamp(1))).toBe(true);
+  });
+
   test('use no more memory when the same invalidation is repeated', () => {
     const rules = new InvalidationRules(() => 0);
     rules.add('', DEFAULT_BUCKET, { pattern: 'a*b' }, NOW);
