@@ -31,4 +31,14 @@ export function toKeyBounds({ prefix = '', from = '', to, after, reverse }: Inde
   };
 }
 
+/** The keys that a read accesses. */
+export type ReadSet = { readonly keys: readonly string[] } | { readonly range: IndexRange };
+
+/** Whether a read may access one of `keys`. A range counts as including its `after` key. */
+export function readsAnyOf(readSet: ReadSet, keys: ReadonlySet<string>): boolean {
+  if ('keys' in readSet) return readSet.keys.some((key) => keys.has(key));
+  const { lower, isBeyond } = toKeyBounds(readSet.range);
+  return [...keys].some((key) => compareUtf8(key, lower) >= 0 && !isBeyond(key));
+}
+
 const greater = (a: string, b: string): string => (compareUtf8(a, b) < 0 ? b : a);

@@ -1,3 +1,4 @@
+import { type ReadSet, readsAnyOf } from '../../model/key-range.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Leadership, Role } from '../../model/consensus/leadership.js';
 import type { PendingTransaction } from '../../model/transactions/transaction-types.js';
@@ -52,10 +53,9 @@ export class ConsensusState {
     return this.#hasFailed ? [] : this.#group.transactions;
   }
 
-  /** Whether a prepare record in this peer's copy writes one of `keys` (default: any key). */
-  hasPreparedWrite(keys: readonly string[] | undefined): boolean {
-    const written = this.#group.preparedKeys;
-    return keys ? keys.some((key) => written.has(key)) : written.size > 0;
+  /** Whether a prepare record in this peer's copy writes a key of the read set. */
+  hasPreparedWrite(readSet: ReadSet): boolean {
+    return readsAnyOf(readSet, this.#group.preparedKeys);
   }
 
   /** The log index of the last change of a transaction record in this peer's copy. */

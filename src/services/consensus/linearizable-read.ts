@@ -1,6 +1,7 @@
 import { nanoid } from 'nanoid';
 import { RumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
+import type { ReadSet } from '../../model/key-range.js';
 import type { Reads } from '../../contract/types/rows.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { Options } from '../../contract/shared-options.js';
@@ -32,12 +33,12 @@ export function readManyWithConsistency<T extends object>(
   service: Services,
   { consistency, bucket = DEFAULT_BUCKET }: Pick<Options, 'bucket' | 'consistency'>,
   read: () => MaybePromise<T>,
-  keys?: readonly string[],
+  readSet: ReadSet,
 ): MaybePromise<T> {
   if (consistency !== 'linearizable') return read();
-  return service.kv.readBarrier(bucket, keys).then(async () => {
+  return service.kv.readBarrier(bucket, toBarrierKeys(readSet)).then(async () => {
     const group = service.consensus.bucket(bucket);
-    return (await tryRead(group, read, keys)) ?? readDuringPause(group, read, keys);
+    return (await tryRead(group, read, readSet)) ?? readDuringPause(group, read, readSet);
   });
 }
 
@@ -48,10 +49,10 @@ export function readManyWithConsistency<T extends object>(
 function tryRead<T>(
   group: ConsensusBucket,
   read: () => MaybePromise<T>,
-  keys: readonly string[] | undefined,
+  readSet: ReadSet,
 ): MaybePromise<T | undefined> {
   return group.whenReadable(async () => {
-    if (group.state.hasPreparedWrite(keys)) return undefined;
+    if (group.state.hasPreparedWrite(readSet)) return undefined;
     const before = group.state.lastRecordIndex;
     const result = await read();
     // The read may have waited, and a transaction may have prepared meanwhile.
@@ -63,15 +64,15 @@ function tryRead<T>(
 async function readDuringPause<T>(
   group: ConsensusBucket,
   read: () => MaybePromise<T>,
-  keys: readonly string[] | undefined,
+  readSet: ReadSet,
 ): Promise<T> {
   const id = nanoid();
   try {
     for (let durationMs = FIRST_PAUSE_MS; durationMs <= MAX_PREPARE_PAUSE_MS; durationMs *= 2) {
       // The read needs no reply to a pause: if the pause is lost, `tryRead` still detects every conflict.
       void Promise.allSettled([group.propose({ do: 'pause', id, durationMs })]);
-      await group.readBarrier(keys);
-      const result = await tryRead(group, read, keys);
+      await group.readBarrier(toBarrierKeys(readSet));
+      const result = await tryRead(group, read, readSet);
       if (result !== undefined) return result;
     }
   } finally {
@@ -81,3 +82,7 @@ async function readDuringPause<T>(
     hint: 'try again; `status` lists the pending transactions',
   });
 }
+
+/** A read barrier cannot name a range, so that of a scan covers all keys. */
+const toBarrierKeys = (readSet: ReadSet): readonly string[] | undefined =>
+  'keys' in readSet ? readSet.keys : undefined;

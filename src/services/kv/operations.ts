@@ -186,7 +186,9 @@ export const KV_OPERATIONS: readonly Operation[] = [
     route: routeKeyList,
     handler: ({ service, codec }, [keys], options) =>
       andThen(
-        readManyWithConsistency(service, options, () => service.kv.readMany(getBucket(options), keys), keys),
+        readManyWithConsistency(service, options, () => service.kv.readMany(getBucket(options), keys), {
+          keys,
+        }),
         (texts) => ({
           value: texts.map((text, i) => ({
             key: keys[i],
@@ -428,7 +430,8 @@ function readPage(
 ): MaybePromise<Reply> {
   const { limit = DEFAULT_PAGE_ROWS, conflicts, maxValueBytes } = options;
   const range = { ...parseRange(options), limit, maxBytes: maxPageBytes, keysOnly, conflicts, maxValueBytes };
-  const page = readManyWithConsistency(service, options, () => service.kv.scan(getBucket(options), range));
+  const scan = () => service.kv.scan(getBucket(options), range);
+  const page = readManyWithConsistency(service, options, scan, { range });
   return andThen(page, (found) => toPageReply(found, format));
 }
 

@@ -1,0 +1,18 @@
+import { expect, test } from '@jest/globals';
+import { type IndexRange, readsAnyOf } from '../../../../src/model/key-range.js';
+
+const PREPARED = new Set(['b/1']);
+
+test.each<IndexRange>([{}, { prefix: 'b/' }, { from: 'b/1' }, { after: 'c', reverse: true }])(
+  'a scan of %j conflicts with a prepared key in its range',
+  (range) => {
+    expect(readsAnyOf({ range }, PREPARED)).toBe(true);
+  },
+);
+
+test.each<IndexRange>([{ prefix: 'a/' }, { prefix: 'c/' }, { to: 'b/1' }, { after: 'c' }])(
+  'a scan of %j ignores a prepared key outside its range',
+  (range) => {
+    expect(readsAnyOf({ range }, PREPARED)).toBe(false);
+  },
+);
