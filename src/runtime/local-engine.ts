@@ -27,7 +27,10 @@ import { createStamp, type Stamp } from '../model/timestamp.js';
 /** The commands that `writeRefusal` refuses. A transaction that has prepared may still finish. */
 const NEW_WRITES: readonly LeaderCommand['do'][] = ['write', 'lock', 'commit', 'prepare'];
 
-export type EngineOptions = Omit<SupervisorOptions, 'onChange' | 'onCopyChange' | 'onDelivery' | 'onLoss'>;
+export type EngineOptions = Omit<
+  SupervisorOptions,
+  'onChange' | 'onCopyChange' | 'onRemovals' | 'onDelivery' | 'onLoss'
+>;
 
 /**
  * Implements `Engine` by delegating to the supervisor's current store and replica (the current
@@ -54,6 +57,7 @@ export class LocalEngine implements Engine {
       ...options,
       onChange: (change, at) => this.#emitChange(change, at),
       onCopyChange: (change) => this.#listeners.forEach((listener) => listener.onCopyChange?.(change)),
+      onRemovals: (bucket) => this.#emitRemovals(bucket),
       onDelivery: (delivery) => this.#listeners.forEach((listener) => listener.onDelivery?.(delivery)),
       onLoss: (error) => this.#listeners.forEach((listener) => listener.onFailure?.(error)),
     });
@@ -191,6 +195,11 @@ export class LocalEngine implements Engine {
     if ('changes' in change || isVisible(change))
       for (const listener of this.#listeners) listener.onChanges?.(list, at);
     else for (const listener of this.#listeners) listener.onCollect?.(list);
+  }
+
+  #emitRemovals(name: BucketName): void {
+    const bucket = this.#core.buckets.get(name);
+    if (bucket) for (const listener of this.#listeners) listener.onRemovals?.(bucket);
   }
 
   /** Makes any reads in progress fail with `CLOSED`. Call it before the supervisor closes the store. */

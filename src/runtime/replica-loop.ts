@@ -55,6 +55,7 @@ export interface LoopOptions {
    */
   readonly onChange: (change: CellUpdate | ChangeList, at: number) => void;
   readonly onCopyChange?: (change: CopyChange) => void;
+  readonly onRemovals?: (bucket: BucketName) => void;
   readonly onDelivery: (delivery: Delivery) => void;
   readonly onLog: (event: LogEvent) => void;
   /** The store or the replica has failed, and the loop has stopped. */
@@ -293,6 +294,8 @@ export class ReplicaLoop {
     for (const reply of effects.replies) this.#requests.reply(reply);
     for (const change of effects.changes) this.#options.onChange(change, wall);
     if (effects.copyChanges) for (const change of effects.copyChanges) this.#options.onCopyChange?.(change);
+    if (effects.persist?.removalChanges)
+      for (const { bucket } of effects.persist.removalChanges) this.#options.onRemovals?.(bucket);
     for (const delivery of effects.deliveries ?? []) this.#options.onDelivery(delivery);
     for (const event of effects.logEvents) this.#options.onLog(event);
     this.#wakeAt = effects.wakeAt;

@@ -22,7 +22,7 @@ import { MAX_BACKLOG_BYTES } from '../net/peer-link.js';
 
 type LoopHooks = Pick<
   LoopOptions,
-  'wallClock' | 'onChange' | 'onCopyChange' | 'onDelivery' | 'onLog' | 'onFailure'
+  'wallClock' | 'onChange' | 'onCopyChange' | 'onRemovals' | 'onDelivery' | 'onLog' | 'onFailure'
 >;
 
 /** The options that all incarnations of a peer share. */

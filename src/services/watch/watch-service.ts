@@ -266,11 +266,16 @@ export class WatchService implements EngineListener {
     this.#refreshCursors(bucket);
   }
 
+  /** The delete of an absent key is not a change, but it also fills the removal history. */
+  onRemovals(bucket: BucketState): void {
+    if (this.#watchers.isWatched(bucket.name)) this.#refreshCursors(bucket);
+  }
+
   #refreshCursors(bucket: BucketState): void {
     // A delete counts as a tombstone until it is collected, and as a removal afterwards. The total falls
     // when a write replaces a tombstone.
     const deletes = bucket.tombstones + bucket.removals.count;
-    const previous = this.#deleteCounts.get(bucket) ?? Infinity;
+    const previous = this.#deleteCounts.get(bucket) ?? 0;
     const isDue = deletes - previous >= DELETES_PER_CURSOR;
     if (isDue || deletes < previous) this.#deleteCounts.set(bucket, deletes);
     if (isDue) this.#watchers.emitStaleCursor(bucket.name);

@@ -147,6 +147,22 @@ describe('a connected reader', () => {
   );
 
   test(
+    'outlives more deletes of absent keys than a peer remembers',
+    withPeers(async (fixture) => {
+      const peer = await start(fixture, 'a');
+      const feed = new Recorder(peer.changes({ prefix: 'quiet/', since: 'start' }));
+      await peer.set('quiet/a', 1);
+      await feed.waitForKeys('quiet/a');
+      for (let round = 0; round < 11; round++)
+        await peer.batch(buildEntries(`absent/${round}/`).map(([key]) => ({ key, deleted: true })));
+      await waitForCollection(peer);
+      await peer.set('quiet/b', 1);
+      await feed.waitForKeys('quiet/a', 'quiet/b');
+    }),
+    60_000,
+  );
+
+  test(
     'learns of a delete that arrives before the timer of an expired value',
     withPeers(async (fixture) => {
       const time = { aheadMs: 0 };
