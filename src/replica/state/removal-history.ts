@@ -1,5 +1,6 @@
 import { atMost } from '../../model/base/intervals.js';
 import { type ForgottenRemovals, MAX_REMOVALS, type Removal, type RemovalList } from '../../model/removal.js';
+import { createStamp, type Stamp } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { RemovalChange } from './store-interface.js';
 
@@ -21,6 +22,8 @@ export class RemovalHistory {
   readonly #adopted = new WeakSet<Removal>();
   #forgotten: ForgottenRemovals;
   #trimmedCount = 0;
+  /** No remembered removal has a later timestamp. */
+  #latestStamp = createStamp(0);
   /** The values of `count` and `forgotten` that the store has. */
   #storedCount: number;
   #storedForgotten: ForgottenRemovals | undefined;
@@ -29,6 +32,7 @@ export class RemovalHistory {
   constructor(gcWatermark: VersionVector, stored?: RemovalList) {
     this.#gcWatermark = gcWatermark;
     this.#list = [...(stored?.removals ?? [])];
+    for (const { stamp } of this.#list) if (stamp > this.#latestStamp) this.#latestStamp = stamp;
     this.#forgotten = stored?.forgotten ?? { dots: gcWatermark.clone(), expiredUpTo: 0 };
     this.#storedCount = this.#list.length;
     this.#storedForgotten = stored?.forgotten;
@@ -58,7 +62,14 @@ export class RemovalHistory {
     return this.#list.slice(Math.max(0, count - this.#trimmedCount));
   }
 
+  /** Whether a remembered removal of the key has this timestamp or a later one. */
+  hasRemovalSince(key: string, stamp: Stamp): boolean {
+    if (stamp > this.#latestStamp) return false;
+    return this.#list.some((removal) => removal.key === key && removal.stamp >= stamp);
+  }
+
   add(removal: Removal): void {
+    if (removal.stamp > this.#latestStamp) this.#latestStamp = removal.stamp;
     this.#list.push(removal);
     if (this.#list.length < MAX_REMOVALS) return;
     this.#forgotten = this.#summarize(this.#list.splice(0, TRIMMED_REMOVALS));

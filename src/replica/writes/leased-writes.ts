@@ -11,8 +11,7 @@ export function checkLoad(bucket: BucketState, key: string, cell: Cell, start: L
   if (cell.some(({ stamp }) => stamp >= start.stamp)) throw createLeaseError(key);
   // A load can take longer than the collection of a tombstone.
   const { removals, droppedUpTo } = bucket;
-  if (removals.after(0).some((removal) => removal.key === key && removal.stamp >= start.stamp))
-    throw createLeaseError(key);
+  if (removals.hasRemovalSince(key, start.stamp)) throw createLeaseError(key);
   const hasForgottenMore = removals.forgotten.dots.count() !== start.forgottenRemovals;
   if (hasForgottenMore && droppedUpTo >= start.stamp) throw createLeaseError(key);
 }

@@ -1,5 +1,5 @@
 import type { BucketName } from '../../model/base/ids.js';
-import type { RemovalList } from '../../model/removal.js';
+import type { ForgottenRemovals, Removal, RemovalList } from '../../model/removal.js';
 import { stampToText } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { RemovalChange } from '../../replica/state/store-interface.js';
@@ -8,10 +8,15 @@ import { type EncodedRemovals, parseStamp, toVectorRows } from './metadata-recor
 /** The approximate size of an encoded removal without its key, in bytes. */
 const REMOVAL_BYTES = 64;
 
-interface LoggedHistory extends RemovalList {
+const countBytes = (removals: readonly Removal[]): number =>
+  removals.reduce((sum, { key }) => sum + REMOVAL_BYTES + key.length, 0);
+
+interface LoggedHistory {
+  /** Changes in place, so callers get a copy. */
+  readonly removals: Removal[];
+  forgotten: ForgottenRemovals;
   /** The segment with the last record that contains the whole history. */
   readonly segment: number;
-  readonly bytes: number;
 }
 
 /**
@@ -28,7 +33,8 @@ export class StoredRemovals {
   }
 
   get(bucket: BucketName): RemovalList | undefined {
-    return this.#histories.get(bucket);
+    const history = this.#histories.get(bucket);
+    return history && { removals: [...history.removals], forgotten: history.forgotten };
   }
 
   /** Applies a change that is recorded in `segment`, both on commit and during replay. */
@@ -37,27 +43,27 @@ export class StoredRemovals {
     const history = this.#histories.get(bucket);
     // Compaction has deleted the start of this history, so a later record contains all of it.
     if (!history) return;
-    const all = history.removals.concat(added);
-    const removals = all.slice(all.length - size);
-    this.#put(bucket, { removals, forgotten: forgotten ?? history.forgotten }, history.segment);
+    for (const removal of added) history.removals.push(removal);
+    const trimmed = history.removals.splice(0, history.removals.length - size);
+    if (forgotten) history.forgotten = forgotten;
+    this.#bytes += countBytes(added) - countBytes(trimmed);
   }
 
   #put(bucket: BucketName, { removals, forgotten }: RemovalList, segment: number): void {
     this.delete(bucket);
-    const bytes = removals.reduce((sum, { key }) => sum + REMOVAL_BYTES + key.length, 0);
-    this.#histories.set(bucket, { removals, forgotten, segment, bytes });
-    this.#bytes += bytes;
+    this.#histories.set(bucket, { removals: [...removals], forgotten, segment });
+    this.#bytes += countBytes(removals);
   }
 
   delete(bucket: BucketName): void {
-    this.#bytes -= this.#histories.get(bucket)?.bytes ?? 0;
+    this.#bytes -= countBytes(this.#histories.get(bucket)?.removals ?? []);
     this.#histories.delete(bucket);
   }
 
   /** Returns a whole history that must be recorded again before `oldest`, a segment, is deleted. */
   findCopy(oldest: number): RemovalChange | undefined {
     for (const [bucket, { removals, forgotten, segment }] of this.#histories)
-      if (segment <= oldest) return { bucket, added: removals, size: removals.length, forgotten };
+      if (segment <= oldest) return { bucket, added: [...removals], size: removals.length, forgotten };
     return undefined;
   }
 }
