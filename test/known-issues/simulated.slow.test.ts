@@ -99,22 +99,6 @@ describeKnownIssue(
   },
 );
 
-describeKnownIssue(
-  'the number of leaders after a new voter joins through a peer without the bucket',
-  1,
-  () => {
-    const cluster = new LeaderCluster(SEED);
-    const founder = cluster.add(1, { discovery: false });
-    const settings = { buckets: { other: { policy: 'lww' } } } as const;
-    const between = cluster.add(undefined, { discovery: false, peers: [founder.url], settings });
-    cluster.within(WAIT_MS);
-    expect(getRaftGroup(founder).role).toBe('leader');
-    const added = cluster.add([2], { discovery: false, peers: [between.url] });
-    cluster.within(WAIT_MS);
-    return [founder, added].filter((peer) => getRaftGroup(peer).role === 'leader').length;
-  },
-);
-
 describeKnownIssue('the write error of a non-voter that cannot reach the leader', 'NOT_LEADER', () => {
   const cluster = new LeaderCluster(SEED);
   const settings = { fullMeshMaxPeers: 6, activeViewSize: 4 };

@@ -55,8 +55,16 @@ export function explainUnmetHolder(context: GroupContext): string | undefined {
     if (findLink(core, peer)) return STILL_CONNECTING;
     if (!isReachable(core, peer))
       return `${name} has a copy of the bucket, but is unreachable: start it, or evict it with \`rumeur <config> removePeer --evict -- ${peer}\``;
+    if (announcesMissingWrites(context, peer))
+      return `${name} has the bucket already, but is not a neighbour: link this peer to a holder with \`rumeur <config> addPeer\``;
   }
   return undefined;
+}
+
+/** Every leader writes to the bucket. Restored writes prove no leader, but this peer has those too. */
+function announcesMissingWrites({ core, log }: GroupContext, peer: PeerId): boolean {
+  const announced = new Map(core.members.get(peer)?.vectors).get(log.bucket.name);
+  return announced !== undefined && !announced.within(log.bucket.vector);
 }
 
 /** Waits for the seeds of the neighbours, through which this peer may belong to an existing cluster. */

@@ -99,3 +99,26 @@ test('fencing tokens increase after the only copy of a bucket was lost', () => {
   peer.start();
   expect(takeToken()).toBeGreaterThan(before);
 });
+
+test('a new voter that joins through a peer without the bucket waits for a link to a holder', () => {
+  const founder = cluster.add(1, { discovery: false });
+  const settings = { buckets: { other: { policy: 'lww' } } } as const;
+  cluster.add(undefined, { ...withSeeds(0), discovery: false, settings });
+  cluster.within(SETTLE_MS);
+  const added = cluster.add([2], { ...withSeeds(1), discovery: false });
+  cluster.within(SETTLE_MS);
+  expect(getGroupId(added)).toBeUndefined();
+  expect(getRaftGroup(added).leadership.warning).toContain('addPeer');
+  added.request({ kind: 'addPeer', url: founder.url });
+  cluster.within(SETTLE_MS);
+  expect(getGroupId(added)).toBe(getGroupId(founder));
+});
+
+test('the first peer of a cascade bootstraps, although a holder is not its neighbour', () => {
+  const last = cluster.add([2], { discovery: false });
+  cluster.add([2], { ...withSeeds(0), discovery: false });
+  cluster.within(SETTLE_MS);
+  cluster.add([2], { ...withSeeds(1), discovery: false });
+  cluster.within(SETTLE_MS);
+  expect(getGroupId(last)).toBeDefined();
+});
