@@ -6,11 +6,8 @@ import type { Peer } from '../../src/index.js';
 import { isCoarse, parseSession } from '../../src/model/base/session-token.js';
 import { TestCluster } from '../placement/router/cluster.js';
 import { record } from '../sessions/peer-pair.js';
-import { takeBackup } from '../tools/backup.js';
 import { eventually } from '../tools/eventually.js';
-import { findFreePorts } from '../tools/ports.js';
 import { Proxy } from '../tools/proxy.js';
-import { getOutcomeCode } from '../tools/voters.js';
 import { describeKnownIssue } from './known-issue.js';
 
 const gossip = { discovery: false };
@@ -117,24 +114,6 @@ describeKnownIssue('the failover of a command to another cluster', 'CLUSTER_MISM
   await own.close();
   return outcome.finally(() => failover.close());
 });
-
-describeKnownIssue(
-  'a backup without a partner that only a stopped peer declares',
-  'BUCKET_UNAVAILABLE',
-  async () => {
-    const [portA = 0, portB = 0] = await findFreePorts(2);
-    const eu = { policy: 'leader' as const, voters: [portA], forward: true };
-    const us = { ...eu, voters: [portB] };
-    const a = await peers.open('a', [], { port: portA, buckets: { eu } });
-    const b = await peers.open('b', [a], { port: portB, buckets: { eu, us } });
-    await eventually('a transfer commits', () =>
-      b.atomic().incr('k', -1, { bucket: 'eu' }).incr('k', 1, { bucket: 'us' }).commit(),
-    );
-    await eventually('a has its half', () => a.has('k', { bucket: 'eu' }));
-    await b.close();
-    return getOutcomeCode(takeBackup(a));
-  },
-);
 
 describeKnownIssue('the listed name of a stopped in-memory seed that had dialled in', 'b', async () => {
   // Nothing listens on this port, so only `b` can open the link.

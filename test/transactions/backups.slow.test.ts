@@ -7,6 +7,7 @@ import { waitForHolders } from '../placement/router/cluster.js';
 import { BackupCluster } from '../placement/store/cluster.js';
 import { streamBytes, takeBackup } from '../tools/backup.js';
 import { eventually } from '../tools/eventually.js';
+import { findFreePorts } from '../tools/ports.js';
 import { interceptCommands, LINEARIZABLE } from './steps.js';
 
 const BUCKETS = ['eu', 'us'];
@@ -152,6 +153,24 @@ test(
     const { eu } = await start('placed');
     await eventually('it is deleted', () => eu.deleteBucket('us').then(() => true));
     expect(await readHeader(streamBytes(await takeBackup(eu)))).toMatchObject({ unconfirmed: [] });
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'a backup fails without a partner that only a stopped peer declares',
+  async () => {
+    const [portA = 0, portB = 0] = await findFreePorts(2);
+    const eu = { policy: 'leader' as const, voters: [portA], forward: true };
+    const us = { ...eu, voters: [portB] };
+    const a = await cluster.open('a', { port: portA, buckets: { eu } });
+    const b = await cluster.open('b', { port: portB, peers: [a.url], buckets: { eu, us } });
+    await eventually('it commits', () => transfer(b, 'k'));
+    await eventually('a has its half', () => a.has('k', { bucket: 'eu' }));
+    await b.close();
+    await expect(takeBackup(a)).rejects.toMatchObject({ code: 'BUCKET_UNAVAILABLE' });
+    const bytes = await takeBackup(a, { allowInconsistent: true });
+    expect(await readHeader(streamBytes(bytes))).toMatchObject({ inconsistent: true });
   },
   TIMEOUT_MS,
 );

@@ -66,7 +66,9 @@ function existsInScope(
   if (engine.placement.catalog.isDeleted(parseStoredName(name))) return false;
   if (caughtUp.served.has(name)) return true;
   if (isLocal) return false;
+  if (!isPlain(engine, name)) return true;
   // A bucket without a definition exists only while some peer declares it.
-  if (isPlain(engine, name)) return caughtUp.unconfirmed.includes(name);
-  return true;
+  if (caughtUp.unconfirmed.includes(name)) return true;
+  // The member records show what the peers that did not answer declare.
+  return caughtUp.unreachable.length > 0 && engine.placement.listCopies(name).length > 0;
 }
