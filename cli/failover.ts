@@ -1,6 +1,9 @@
 /** Chooses among the endpoints of `--url`, and replaces a lost connection during a long-running command. */
 import type { Connection } from '../src/client/connection.js';
-import { RumeurError, toRumeurError } from '../src/model/base/errors.js';
+import { KnownCluster } from '../src/client/sessions/known-cluster.js';
+import { PROBE_EVENT } from '../src/contract/client-handshake.js';
+import type { PeerReport } from '../src/contract/types/peer-report.js';
+import { type ErrorCode, RumeurError, toRumeurError } from '../src/model/base/errors.js';
 import { createConnection, type CliEndpoint, isReadingPaused } from './connection.js';
 
 /** How long an endpoint may take before the next one is tried in parallel (RFC 8305, section 5). */
@@ -19,13 +22,14 @@ const FIRST_ROUND_MS = 2000;
  */
 const TICK_MS = 500;
 const MAX_SILENT_TICKS = 5;
+const REFUSALS: readonly ErrorCode[] = ['UNAUTHENTICATED', 'PEER_REFUSED', 'CLUSTER_MISMATCH'];
 
 export interface ReconnectListener {
   readonly onLost?: (lost: Connection) => void;
   /** Receives the new connection, which may lead to another peer. */
   readonly onRestored: (connection: Connection) => void;
   /**
-   * Called when authentication fails because the token or the peer's certificate is no longer accepted.
+   * Called when the token or the peer's certificate is no longer accepted, or only another cluster answers.
    * Reconnection stops.
    */
   readonly onRefused: (error: RumeurError) => void;
@@ -37,6 +41,7 @@ export class Failover {
   readonly #timeoutMs: number;
   /** The open connection, and the attempts in progress. */
   readonly #connections = new Set<Connection>();
+  readonly #cluster = new KnownCluster();
   #retry: NodeJS.Timeout | undefined;
   #isClosed = false;
 
@@ -54,7 +59,10 @@ export class Failover {
     return this.#openFirst(this.#endpoints.filter(({ url }) => url === (onlyUrl ?? url)));
   }
 
-  async #openFirst(endpoints: readonly CliEndpoint[]): Promise<Connection> {
+  async #openFirst(
+    endpoints: readonly CliEndpoint[],
+    check?: (connection: Connection) => Promise<void>,
+  ): Promise<Connection> {
     this.#closeAllExcept(undefined);
     const attempts: Promise<Connection>[] = [];
     let timer: NodeJS.Timeout | undefined;
@@ -62,7 +70,10 @@ export class Failover {
       for (const endpoint of endpoints) {
         const connection = createConnection(endpoint, this.#timeoutMs);
         this.#connections.add(connection);
-        const attempt = connection.open().then(() => connection);
+        const attempt = connection
+          .open()
+          .then(() => check?.(connection))
+          .then(() => connection);
         attempts.push(attempt);
         const isOpen = await new Promise<boolean>((resolve) => {
           timer = setTimeout(resolve, ATTEMPT_DELAY_MS, false);
@@ -85,21 +96,41 @@ export class Failover {
 
   /** Reconnects after every disconnect, until `close` is called. The lost endpoint is tried last. */
   keepConnected(connection: Connection, listener: ReconnectListener): void {
+    // The probe precedes the command's requests. If its reply is lost, so are theirs.
+    this.#checkCluster(connection).catch(() => undefined);
+    this.#reconnectWhenLost(connection, listener);
+  }
+
+  /** The first peer that answers determines the cluster. */
+  async #checkCluster(connection: Connection): Promise<void> {
+    const { value } = await connection.call(PROBE_EVENT, true);
+    const { identity } = value as Required<PeerReport>;
+    try {
+      this.#cluster.admit(connection.url, identity, true);
+    } catch (thrown) {
+      const { code, message } = toRumeurError(thrown);
+      throw new RumeurError(code, message, {
+        hint: 'pass only addresses of one cluster to --url. If the cluster was replaced, run the command again',
+      });
+    }
+  }
+
+  #reconnectWhenLost(connection: Connection, listener: ReconnectListener): void {
     const next = this.#endpoints.findIndex(({ url }) => url === connection.url) + 1;
     const endpoints = [...this.#endpoints.slice(next), ...this.#endpoints.slice(0, next)];
     const retryAfter = (pauseMs: number, roundMs: number): void => {
       const onOpen = (restored: Connection): void => {
-        this.keepConnected(restored, listener);
+        this.#reconnectWhenLost(restored, listener);
         listener.onRestored(restored);
       };
       const onFailure = (thrown: unknown): void => {
         const error = toRumeurError(thrown);
-        if (error.code === 'UNAUTHENTICATED' || error.code === 'PEER_REFUSED') listener.onRefused(error);
+        if (REFUSALS.includes(error.code)) listener.onRefused(error);
         else if (!this.#isClosed)
           retryAfter(Math.min(2 * pauseMs, MAX_PAUSE_MS), Math.min(2 * roundMs, this.#timeoutMs));
       };
       const runRound = (): void => {
-        const round = this.#openFirst(endpoints);
+        const round = this.#openFirst(endpoints, (opened) => this.#checkCluster(opened));
         if (endpoints.length > 1) this.#retry = setTimeout(() => this.#closeAllExcept(undefined), roundMs);
         round.finally(() => clearTimeout(this.#retry)).then(onOpen, onFailure);
       };

@@ -60,7 +60,7 @@ export const command: CommandModule = {
       signal: waiting.signal,
     });
     // A held lock is identified by its id and is not tied to the connection, so the holder can reconnect
-    // to any peer. The holder stops reconnecting only if its access token expires or is revoked.
+    // to any peer of its cluster.
     session.keepConnected(client, {
       onRestored: (restored) => (client = restored),
       onRefused: (refusal) => {

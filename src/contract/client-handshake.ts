@@ -31,8 +31,7 @@ export interface SessionUpdate {
 }
 
 /**
- * The handshake of a cluster client. It adds four things to the protocol of the library:
- * - The peer answers `PROBE_EVENT`.
+ * The handshake of a cluster client. It adds three things to the protocol of the library:
  * - The peer sends `STOPPING_EVENT` before it shuts down, and keeps serving until the client disconnects.
  * - The peer rejects a request that it reads after the time in the request's `notAfter` option.
  * - Every stream starts with a marker, which is an event without a key or topic. The marker of a watch has

@@ -1,5 +1,6 @@
 /** All peers of these tests have the same cluster name, unless a test says otherwise. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { Failover } from '../../cli/failover.js';
 import { connect, type Database } from '../../src/client/connect.js';
 import { TestCluster } from '../placement/router/cluster.js';
 import { eventually } from '../tools/eventually.js';
@@ -72,4 +73,28 @@ test('peers that were started apart refuse the tokens of each other, until addPe
   await eventually('the client uses b', async () => (await db.endpoints())[1]?.state === 'healthy');
   await a.close();
   expect(await db.get('k')).toBe(1);
+});
+
+test('a command fails over within its cluster, and stops if only another cluster answers', async () => {
+  const a = await peers.open('a');
+  const b = await peers.open('b', [a]);
+  const stranger = await peers.open('stranger');
+  await waitUntilLinked(a, b);
+  const failover = new Failover([{ url: a.url }, { url: stranger.url }, { url: b.url }], 20_000);
+  const outcomes: string[] = [];
+  try {
+    const connection = await failover.open(a.url);
+    failover.keepConnected(connection, {
+      onRestored: ({ url }) => outcomes.push(url),
+      onRefused: ({ code }) => outcomes.push(code),
+    });
+    await connection.call('whoami', {});
+    await a.close();
+    await eventually('it fails over', () => outcomes.length === 1);
+    await b.close();
+    await eventually('it stops', () => outcomes.length === 2);
+    expect(outcomes).toEqual([b.url, 'CLUSTER_MISMATCH']);
+  } finally {
+    failover.close();
+  }
 });

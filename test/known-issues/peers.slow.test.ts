@@ -1,6 +1,5 @@
 import { afterEach, expect } from '@jest/globals';
 import { EventEmitter, once } from 'node:events';
-import { Failover } from '../../cli/failover.js';
 import { connect } from '../../src/client/connect.js';
 import type { Peer } from '../../src/index.js';
 import { isCoarse, parseSession } from '../../src/model/base/session-token.js';
@@ -99,21 +98,6 @@ describeKnownIssue(
     return missesWrite(second, token, names[0]);
   },
 );
-
-describeKnownIssue('the failover of a command to another cluster', 'CLUSTER_MISMATCH', async () => {
-  const own = await peers.open('own');
-  const stranger = await peers.open('stranger');
-  const failover = new Failover([{ url: own.url }, { url: stranger.url }], 20_000);
-  const connection = await failover.open(own.url);
-  const outcome = new Promise((resolve) => {
-    failover.keepConnected(connection, {
-      onRestored: () => resolve('connected'),
-      onRefused: ({ code }) => resolve(code),
-    });
-  });
-  await own.close();
-  return outcome.finally(() => failover.close());
-});
 
 describeKnownIssue('the listed name of a stopped in-memory seed that had dialled in', 'b', async () => {
   // Nothing listens on this port, so only `b` can open the link.

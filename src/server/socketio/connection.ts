@@ -177,7 +177,7 @@ export class ClientConnection implements Caller {
       this.auth.countRequest();
       this.#updates = 0;
       // A probe bypasses the limit on pending requests, the request metrics and the audit log.
-      if (this.isClusterClient && event === PROBE_EVENT) return this.#probe(given[0] === true, ack);
+      if (event === PROBE_EVENT) return this.#probe(given[0] === true, ack);
       this.#admit();
       const operation = findOperation(event);
       const { args, options } = parseCall(operation, given);
