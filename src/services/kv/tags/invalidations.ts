@@ -88,8 +88,8 @@ export class Invalidations {
   readonly #rules = new InvalidationRules();
   /** The store whose rules have been loaded. */
   #loaded: ReadableState | undefined;
-  /** Set until the pending rules have been applied. */
-  #timer: NodeJS.Timeout | undefined;
+  /** True until the pending rules have been applied. */
+  #isScheduled = false;
 
   constructor(store: InvalidationStore) {
     this.#store = store;
@@ -176,7 +176,9 @@ export class Invalidations {
 
   #schedule(): void {
     if (this.#rules.pending.size === 0 || this.#store.engine.closedError) return;
-    this.#timer ??= setTimeout(() => void this.#applyPending(), APPLY_DELAY_MS).unref();
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    setTimeout(() => void this.#applyPending(), APPLY_DELAY_MS).unref();
   }
 
   async #applyPending(): Promise<void> {
@@ -188,7 +190,7 @@ export class Invalidations {
       );
       await nextTurn();
     }
-    this.#timer = undefined;
+    this.#isScheduled = false;
     this.#schedule();
   }
 
