@@ -24,5 +24,6 @@ export function dotFromText(text: string): Dot {
 /** Extracts only the writer id, which is faster than `dotFromText`. */
 export const parseDotWriterId = (text: string): WriterId => text.slice(0, text.indexOf('.')) as WriterId;
 
-/** Whether `text` has the format of `dotToText`. */
-export const isDotText = (text: string): boolean => /^[\w-]{21}\.[1-9]\d{0,14}$/.test(text);
+/** Whether `text` has the format of `dotToText`. A rebuilt leader bucket uses all 16 digits. */
+export const isDotText = (text: string): boolean =>
+  /^[\w-]{21}\.[1-9]\d{0,15}$/.test(text) && Number.isSafeInteger(dotFromText(text).seq);

@@ -191,7 +191,8 @@ function parseQueryValue(option: Option, text: string | readonly string[]): unkn
     return Object.fromEntries(
       [text].flat().map((pair) => [pair.split('=', 1)[0] ?? '', pair.replace(/^[^=]*=?/, '')]),
     );
-  return allowsType(schema, 'integer') && /^\d{1,15}$/.test(String(text)) ? Number(text) : text;
+  const isInteger = /^\d{1,16}$/.test(String(text)) && Number.isSafeInteger(Number(text));
+  return allowsType(schema, 'integer') && isInteger ? Number(text) : text;
 }
 
 /** Decodes the body as UTF-8. */

@@ -1,6 +1,6 @@
 /** After each step, the cluster must recover, converge, and agree with the model and with every reader. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BucketDetails, Leadership, PeerInfo, SyncCheck } from '../../../src/index.js';
+import type { BucketDetails, ClusterStatus, Leadership, PeerInfo, SyncCheck } from '../../../src/index.js';
 import type { Choices } from './choices.js';
 import { findDifferences } from './model.js';
 import { describeError } from './recorder.js';
@@ -98,6 +98,14 @@ async function findBrokenClients({ deployment, choose }: RunContext): Promise<st
   return [];
 }
 
+async function findSilentPeers(deployment: Deployment): Promise<string[]> {
+  const { admin, name } = deployment.peers[0] as OperatedPeer;
+  const { peers } = await admin.send<ClusterStatus>('GET', '/cluster-status');
+  const answering = peers.filter(({ status }) => status).map((peer) => peer.name);
+  const silent = deployment.permanentPeers.filter((peer) => !answering.includes(peer.name));
+  return silent.map((peer) => `wrong status: ${name} has no answer from ${peer.name}`);
+}
+
 /** Reads every bucket at every peer. @throws unless the peers are in sync and agree */
 async function readContents({ peers, buckets }: Deployment): Promise<ClusterContents> {
   const contents = new Map<string, Map<string, string>>();
@@ -149,6 +157,7 @@ export async function checkpoint(context: RunContext): Promise<void> {
   await waitUntilStable(deployment);
   await application.pause();
   await waitForNoViolation(deployment, () => findBrokenClients(context));
+  await waitForNoViolation(deployment, () => findSilentPeers(deployment));
   await application.connector?.start(choose);
   if (!recorder.isHealthy) allowLossOfEphemeralKeys(deployment);
   // The model must not settle on a value that is about to expire.
