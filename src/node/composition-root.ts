@@ -292,7 +292,7 @@ export class PeerNode {
     const hint = 'use another peer';
     this.#engine.writeRefusal = new RumeurError('READ_ONLY', 'this peer is stopping', { hint });
     try {
-      const { handOver } = await import('../services/lifecycle/handover.js');
+      const { handOver } = await import('../services/lifecycle/on-demand.js');
       await handOver(this.#engine, 'all', this.config.handoverTimeoutMs);
       return undefined;
     } catch (thrown) {

@@ -86,7 +86,7 @@ export function createServices(environment: ServiceEnvironment): Services {
     engine.addListener(listener);
   const state = new DecommissionState(engine, config, environment.decommissionStage);
   const decommission: Services['decommission'] = async (peer, isDryRun) =>
-    (await import('../services/lifecycle/decommission.js')).decommission(
+    (await import('../services/lifecycle/on-demand.js')).decommission(
       { engine, cluster, state, config, admissions, caller: getDispatcher().defaultCaller },
       peer,
       isDryRun,
@@ -129,7 +129,7 @@ const createClusterService = (
     admissions: security?.admissions,
     queryPeers,
     replaceVoter: async (target, survey) => {
-      const { replaceEvictedVoter } = await import('../services/lifecycle/voter-changes.js');
+      const { replaceEvictedVoter } = await import('../services/lifecycle/on-demand.js');
       return replaceEvictedVoter({ caller: getDispatcher().defaultCaller, survey, target });
     },
   });
@@ -147,7 +147,7 @@ const routeBackups = (
   getDispatcher: () => Dispatcher,
 ): Pick<BackupDependencies, 'createParts' | 'sendStep'> => ({
   async createParts() {
-    const { PartFetcher } = await import('../services/backup/fetch-parts.js');
+    const { PartFetcher } = await import('../services/backup/on-demand.js');
     return new PartFetcher(getDispatcher().defaultCaller);
   },
   async sendStep(step) {

@@ -26,17 +26,17 @@ export function addDocsRoutes(app: FastifyInstance, service: Services, name: str
   app.get('/openapi.json', async (request, reply) =>
     sendJson(
       reply,
-      (await import('./openapi.js')).buildOpenApi(getBaseUrl(request), getExampleBucket(request)),
+      (await import('./on-demand.js')).buildOpenApi(getBaseUrl(request), getExampleBucket(request)),
     ),
   );
   app.get('/asyncapi.json', async (request, reply) =>
     sendJson(
       reply,
-      (await import('./asyncapi.js')).buildAsyncApi(getBaseUrl(request), getExampleBucket(request)),
+      (await import('./on-demand.js')).buildAsyncApi(getBaseUrl(request), getExampleBucket(request)),
     ),
   );
   app.get('/docs', async (request, reply) => {
-    const { renderDocsPage, CONTENT_SECURITY_POLICY } = await import('./reference-page/page.js');
+    const { renderDocsPage, CONTENT_SECURITY_POLICY } = await import('./on-demand.js');
     return reply
       .header('content-type', 'text/html; charset=utf-8')
       .header('content-security-policy', CONTENT_SECURITY_POLICY)

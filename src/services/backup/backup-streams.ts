@@ -16,7 +16,7 @@ export class BackupStreams {
   }
 
   async loadDownloads(): Promise<BackupDownloads> {
-    const { BackupDownloads } = await import('./backup-downloads.js');
+    const { BackupDownloads } = await import('./on-demand.js');
     return (this.#downloads ??= new BackupDownloads(MAX_DOWNLOADS));
   }
 
@@ -40,7 +40,7 @@ export class BackupStreams {
    *   `SECURITY_DISABLED`, `CLOSED`
    */
   async *create(options: CreateOptions = {}): AsyncGenerator<Uint8Array, void> {
-    const { createBackup } = await import('./create-backup.js');
+    const { createBackup } = await import('./on-demand.js');
     yield* createBackup(this.#dependencies, options);
   }
 }

@@ -1,4 +1,4 @@
-/** The cluster test. docs/internals/cluster-test.md explains it. */
+/** The cluster test. docs/internals/robustness.md explains it. */
 import { randomInt } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { Command } from 'commander';
