@@ -35,7 +35,15 @@ async function callAt(peer: Peer, event: string, ...args: unknown[]): Promise<un
   return callForValue(socket, event, ...args).finally(() => socket.close());
 }
 
-const sync = () => waitUntilLinked(a, b);
+/** A status reports `inSync` while a write is in transit, so this also compares the vectors. */
+async function sync(): Promise<void> {
+  await waitUntilLinked(a, b);
+  await eventually('both peers have the same writes', async () => {
+    expect(await readVectors(a)).toEqual(await readVectors(b));
+    return true;
+  });
+}
+
 const backUp = () => sync().then(() => saveBackup(a, peers.folder));
 
 test('missing undoes a clear at all peers, and keeps a newer write', async () => {
