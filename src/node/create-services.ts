@@ -147,7 +147,7 @@ const routeBackups = (
   getDispatcher: () => Dispatcher,
 ): Pick<BackupDependencies, 'createParts' | 'sendStep'> => ({
   async createParts() {
-    const { PartFetcher } = await import('../services/backup/on-demand.js');
+    const { PartFetcher } = await import('../services/backup/fetch-parts.js');
     return new PartFetcher(getDispatcher().defaultCaller);
   },
   async sendStep(step) {

@@ -1,4 +1,3 @@
 /** The code that takes a backup. One dynamic import loads it all. */
 export { BackupDownloads } from './backup-downloads.js';
 export { createBackup } from './create-backup.js';
-export { PartFetcher } from './fetch-parts.js';
