@@ -227,7 +227,7 @@ export class SourceFeeds {
     } catch (thrown) {
       const error = toRumeurError(thrown);
       if (error.code !== 'BUCKET_UNKNOWN') return 'other';
-      // Only the catalog's record of a delete tells it from a bucket that the peer has not learned of yet.
+      // Only the catalog's record of a delete distinguishes a deleted bucket from one that is not known yet.
       return error.details?.['reason'] === 'deleted' ? 'lost' : 'behind';
     }
     return code === 'BUCKET_UNKNOWN' || details?.['reason'] === 'behind' ? 'behind' : 'lost';

@@ -37,7 +37,7 @@ export const getOwner = (entry: Entry | undefined): Owner | undefined =>
 export const isRelease = (entry: Entry): boolean =>
   isTombstoneChecksum(entry.check) && entry.meta?.owner !== undefined;
 
-/** Whether an entry has a value, or stands for one that its owner may restore. Bulk deletes must remove it. */
+/** Whether an entry has a value, or represents one that its owner may restore. Bulk deletes must remove it. */
 export const isDeletable = (entry: Entry): boolean => hasValue(entry) || isRelease(entry);
 
 /** Returns the version that a user's invalidation names. It outranks every release and restore of the value. */

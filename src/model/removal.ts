@@ -8,7 +8,7 @@ import type { VersionVector } from './vector/version-vector.js';
 /** The maximum number of removals that a copy of a bucket remembers. */
 export const MAX_REMOVALS = 10_000;
 
-/** A write that has expired or has left the store. A scan for new writes cannot tell a feed about it. */
+/** A write that has expired or has left the store. A scan for new writes cannot report it to a feed. */
 export interface Removal extends Dot {
   readonly key: string;
   readonly stamp: Stamp;

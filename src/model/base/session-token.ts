@@ -7,7 +7,7 @@
  * `!bucket.writer.lo.hi` follow, with numbers in base 36, and then `!` and a checksum. The checksum detects
  * damage, not forgery. A forged token grants nothing: it can only make its calls wait and then fail.
  *
- * A *coarse* row replaces rows that do not fit. Its bucket ends with `*`, and it stands for everything that
+ * A *coarse* row replaces rows that do not fit. Its bucket ends with `*`, and it covers everything that
  * its writer had written there when the row was made. Its interval is only an id for that moment.
  */
 import { RumeurError } from './errors.js';

@@ -53,7 +53,7 @@ export class Bootstrapper {
     this.#awaitsSeed = !this.#isKnownToBeNew;
   }
 
-  /** Whether `bucket create` or `bucket update --recover` has told one peer to start the bucket. */
+  /** Whether `bucket create` or `bucket update --recover` has chosen one peer to start the bucket. */
   get #isKnownToBeNew(): boolean {
     return parseStoredName(this.#context.log.bucket.name).id !== CONFIG_ID && !this.#isRestored;
   }
