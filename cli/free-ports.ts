@@ -1,7 +1,17 @@
 import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { toRumeurError } from '../src/model/base/errors.js';
 import { listenError } from '../src/net/http/listen-error.js';
+
+/**
+ * Keeps the OS from choosing a port for another process before its peer listens. The server closes this
+ * connection first, which leaves its port in TIME_WAIT, for a minute on Linux. A server that names the port
+ * can still listen on it, because Node.js sets SO_REUSEADDR.
+ */
+async function reservePort(port: number, host: string): Promise<void> {
+  const socket = connect(port, host).resume();
+  await once(socket, 'close');
+}
 
 /**
  * Finds ports that are currently free, for peers that must know each other's ports before they start.
@@ -18,7 +28,9 @@ export async function findFreePorts(count: number, first = 0, host = '127.0.0.1'
         throw listenError(error as Error, host, port);
       });
     }
-    return servers.map((server) => (server.address() as AddressInfo).port);
+    const ports = servers.map((server) => (server.address() as AddressInfo).port);
+    if (first === 0) await Promise.all(ports.map((port) => reservePort(port, host)));
+    return ports;
   } finally {
     await Promise.all(servers.map((server) => once(server.close(), 'close')));
   }
