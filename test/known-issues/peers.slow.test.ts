@@ -74,12 +74,52 @@ describeKnownIssue(
   },
 );
 
+async function writeAndPrune(member: Peer, names: string[]): Promise<string> {
+  const exact = await writeToAll(member, names);
+  let token = exact;
+  await eventually('the token is pruned', async () => {
+    const session = member.session(exact);
+    await session.set('other', 1);
+    token = session.sessionToken();
+    return names.every((name) => !token.includes(name));
+  });
+  return token;
+}
+
+async function evictDuringPartition(names: string[]): Promise<{ member: Peer; evicted: Peer }> {
+  const config = { gossip: { ...gossip, durableWatermarkIntervalMs: 50 }, buckets: declare(names) };
+  const member = await peers.open('member', [], config);
+  const proxy = await Proxy.to(member.port);
+  const evicted = await peers.open('evicted', [], { ...config, peers: [proxy.port] });
+  await eventually('both are members', () => member.set('ready', true, { acks: 2 }));
+  const early = await record(member, (db) => db.get('ready'));
+  await eventually('both serve sessions', () => evicted.session(early).has('ready'));
+  await proxy.close();
+  await eventually('the peer is evicted', () =>
+    member.removePeer(evicted.id, { evict: true }).then(() => true),
+  );
+  return { member, evicted };
+}
+
+describeKnownIssue('whether a coarse token misses the write of an evicted member', false, async () => {
+  const names = nameBuckets(50);
+  const { member, evicted } = await evictDuringPartition(names);
+  return missesWrite(member, await writeToAll(evicted, names), names[0]);
+});
+
+describeKnownIssue('whether a pruned token misses a write at an evicted member', false, async () => {
+  const names = nameBuckets(25);
+  const { member, evicted } = await evictDuringPartition(names);
+  return missesWrite(evicted, await writeAndPrune(member, names), names[0]);
+});
+
 describeKnownIssue(
   'whether a pruned token misses a write at in-memory peers that are cut off',
   false,
   async () => {
     const names = nameBuckets(25);
-    const config = { gossip, buckets: declare(names) };
+    // The fault lasts until the member is declared down.
+    const config = { gossip: { ...gossip, pingTimeoutMs: 120_000 }, buckets: declare(names) };
     const member = await peers.open('member', [], config);
     const proxy = await Proxy.to(member.port);
     const first = await peers.open('first', [], { ...config, storage: 'memory', peers: [proxy.port] });
@@ -87,14 +127,7 @@ describeKnownIssue(
     const early = await record(member, (db) => db.set('ready', true));
     await eventually('both have joined', () => second.session(early).has('ready'));
     await proxy.close();
-    const exact = await writeToAll(member, names);
-    let token = exact;
-    await eventually('the token is pruned', async () => {
-      const session = member.session(exact);
-      await session.set('other', 1);
-      token = session.sessionToken();
-      return names.every((name) => !token.includes(name));
-    });
+    const token = await writeAndPrune(member, names);
     return missesWrite(second, token, names[0]);
   },
 );

@@ -197,6 +197,13 @@ export class ReplicaInspector {
     return this.#replica.members.listActive().map(({ peer: id, name }) => ({ id, name }));
   }
 
+  /** Whether the cluster has members, and this peer or another has declared each of them down. */
+  areAllMembersDown(): boolean {
+    const { core, members, liveness } = this.#replica;
+    const active = members.listActive();
+    return active.length > 0 && active.every(({ peer }) => peer !== core.self.peer && liveness.isDown(peer));
+  }
+
   /** Returns the ids of all past and present members. */
   listRecordedIds(): PeerId[] {
     return [...this.#replica.members.all()].map(({ peer }) => peer);

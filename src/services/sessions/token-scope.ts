@@ -100,9 +100,12 @@ export class TokenScope {
     };
   }
 
-  /** A silent link stays open until the ping timeout. */
   #isCutOff(isIsolated: boolean): boolean {
     const { inspector } = this.#engine;
-    return isIsolated || (inspector.linkCount > 0 && inspector.responsiveLinks().length === 0);
+    if (isIsolated) return true;
+    // The remaining neighbours are cut off too, and may lack the same writes.
+    if (inspector.areAllMembersDown()) return true;
+    // A silent link stays open until the ping timeout.
+    return inspector.linkCount > 0 && inspector.responsiveLinks().length === 0;
   }
 }
