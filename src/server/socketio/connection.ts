@@ -105,7 +105,7 @@ export class ClientConnection implements Caller {
     });
     if (!isLibrary) return;
     const timeoutMs: unknown = socket.handshake.auth['timeoutMs'];
-    if (typeof timeoutMs === 'number')
+    if (typeof timeoutMs === 'number' && !Number.isNaN(timeoutMs))
       this.#session = new ConnectionSession(this.service.sessions, this, timeoutMs);
     const { keyBytes, valueBytes, valueDepth } = this.limits;
     const messageBytes = maxMessageBytes(this.limits);

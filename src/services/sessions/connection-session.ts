@@ -13,7 +13,6 @@ import {
   type SessionCall,
   SessionState,
 } from '../../model/base/sessions/session-state.js';
-import { formatRequest } from './session-request.js';
 import type { SessionCaller, SessionService } from './session-service.js';
 import { MAX_SESSION_WAIT_MS } from './session-waiters.js';
 
@@ -79,7 +78,7 @@ export class ConnectionSession {
     const header = { cluster: '', isPruned: this.#isPrunedElsewhere };
     const isSmall = rows.size <= MAX_UNSELECTED_ROWS;
     const selected = isSmall ? [...rows.values()] : selectRows(rows.values(), call);
-    const token = formatRequest(formatWithin(header, selected, MAX_WIRE_TOKEN_LENGTH), this.#waitMs);
+    const token = this.#sessions.formatPlainRequest(header, selected, this.#waitMs);
     if (isSmall) this.#cached = { version, token };
     return token;
   }

@@ -17,12 +17,14 @@ import {
   ALL_WRITERS,
   coversBucket,
   formatSession,
+  formatWithin,
   isCoarse,
   MAX_TOKEN_LENGTH,
   MAX_WIRE_TOKEN_LENGTH,
   pruneSession,
   type Session,
   type SessionRow,
+  toRowKey,
   toToken,
 } from '../../model/base/session-token.js';
 import { listUnseen } from '../../model/base/sessions/session-state.js';
@@ -218,6 +220,22 @@ export class SessionService implements EngineListener {
   /** Like `parseSession`, but faster for a token that this peer has just issued. */
   parse(token: string): Session {
     return this.#parse(token).session;
+  }
+
+  /** Returns the option `session` for the call of a plain client, which then need not parse it. */
+  formatPlainRequest(
+    header: Omit<Session, 'rows'>,
+    rows: readonly SessionRow[],
+    plainWaitMs: number,
+  ): string {
+    const exact = formatRequest(formatSession(header, rows), plainWaitMs);
+    if (exact.length > MAX_WIRE_TOKEN_LENGTH)
+      return formatRequest(formatWithin(header, rows, MAX_WIRE_TOKEN_LENGTH), plainWaitMs);
+    // Long tokens have their own cache, and only the parser limits the number of coarse rows.
+    if (exact.length > MAX_TOKEN_LENGTH || rows.some(isCoarse)) return exact;
+    const session = { ...header, rows: new Map(rows.map((row) => [toRowKey(row), row])) };
+    this.#parsed.set(exact, { session, coarseRows: [], plainWaitMs });
+    return exact;
   }
 
   #parse(text = ''): SessionRequest {
