@@ -2,7 +2,7 @@
  * `getOrSet`: a read-through cache in which concurrent callers share one load.
  *
  * A load takes a lease, so the peer rejects its result if the key was written or deleted meanwhile. Each method
- * that deletes also calls `discardLoads`, so that a later caller does not join a stale load.
+ * that deletes also calls `discardLoads`, so that a later caller does not wait for a stale load.
  */
 import { unlessAborted } from '../contract/abort.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
@@ -27,6 +27,13 @@ interface Load {
   readonly session: DatabaseSession | undefined;
 }
 
+type JoinLoad = (
+  key: string,
+  loader: Loader<unknown>,
+  options: GetOrSetOptions,
+  hasWaited?: boolean,
+) => Promise<string | undefined>;
+
 /**
  * The running loads of each database, by `bucket/key`. The sessions of a database share them. Each load has
  * at least one waiting caller.
@@ -43,7 +50,7 @@ export function createGetOrSet(
   decode: (key: string, text: string) => unknown,
 ) {
   /** Waits for the running load of a key, and starts one if there is none. */
-  async function joinLoad(key: string, loader: Loader<unknown>, options: GetOrSetOptions) {
+  const joinLoad: JoinLoad = async (key, loader, options, hasWaited) => {
     const { signal, ttlMs, tags, lockBucket, bucket = guard.bucket ?? DEFAULT_BUCKET } = options;
     const id = `${bucket}/${key}`;
     const lifetime = guard.lifetime.root;
@@ -56,14 +63,14 @@ export function createGetOrSet(
     const shared = new CallGuard(guard.invoker, lifetime);
     const isCurrent = (): boolean => loads.get(id) === load;
     const forget = (): unknown => isCurrent() && loads.delete(id);
-    const context = { signal: load.controller.signal };
     const consistency = lockBucket === bucket ? 'linearizable' : undefined;
-    const read = () => shared.call(READ, 'get', [key], { bucket, consistency, ...context }, toText);
+    const read = () =>
+      shared.call(READ, 'get', [key], { bucket, consistency, signal: load.controller.signal }, toText);
     const loadAndStore = async (): Promise<string | undefined> => {
       const lease = shared.call<object>(WRITE, 'lease', [key], { bucket, tags });
       // A refused lease matters only if there is a value to store.
       await Promise.allSettled([lease]);
-      const value = await loader(context);
+      const value = await loader({ signal: load.controller.signal });
       const text = value === undefined ? value : await encode(key, value);
       try {
         if (text && isCurrent())
@@ -83,23 +90,26 @@ export function createGetOrSet(
           ? fill()
           : createLocks(shared, requestLock).request(
               `getOrSet:${hashText(id)}`,
-              { bucket: lockBucket, ...context },
+              { bucket: lockBucket, signal: load.controller.signal },
               fill,
             )
       ).finally(forget));
 
+    // A running load may predate a delete that this call must see. The next load cannot, and it reads first.
+    const isFresh = hasWaited ?? !load.text;
     load.waiters++;
     try {
       const text = await (signal ? unlessAborted(signal, start) : start());
       await extendSession(guard, load, key, bucket);
-      return text;
+      if (isFresh) return text;
     } finally {
       if (--load.waiters === 0 && signal?.aborted) {
         forget();
         load.controller.abort(signal.reason);
       }
     }
-  }
+    return joinLoad(key, loader, options, true);
+  };
 
   return async (key: string, loader: Loader<unknown>, options: GetOrSetOptions = {}): Promise<unknown> => {
     if (typeof loader !== 'function')
@@ -117,10 +127,13 @@ async function extendSession({ invoker, lifetime }: CallGuard, load: Load, key: 
   const { session } = lifetime;
   if (!session || session === load.session) return;
   const source = load.session?.state;
-  const call = { name: 'get', args: [key], options: { bucket } };
-  if (source) session.state.add(source, selectRows(source.rows.values(), call));
+  if (source)
+    session.state.add(
+      source,
+      selectRows(source.rows.values(), { name: 'get', args: [key], options: { bucket } }),
+    );
   // An embedded peer has no session, but a read reaches the copy that its load has used.
-  else await invoker.call(call.name, call.args, call.options, READ);
+  else await invoker.call('get', [key], { bucket }, READ);
 }
 
 /**

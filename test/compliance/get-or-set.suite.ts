@@ -108,6 +108,25 @@ export function describeGetOrSet(open: () => [db: Database, connectOther: () => 
         expect(await db.entry(key, { bucket })).toMatchObject({ value: 'new', tags: [key] });
       });
 
+      test.each(DELETES)(
+        'loads again for callers that follow a %s by another client',
+        async (name, remove) => {
+          const [db, connectOther] = open();
+          const key = `joined late, ${name}`;
+          const options = { bucket, tags: [key] };
+          const stale = await startLoad(db, key, options);
+          const other = await connectOther();
+          await remove(other, key, bucket).finally(() => other.close());
+          const load = jest.fn(() => 'new');
+          const late = [db.getOrSet(key, load, options), db.getOrSet(key, load, options)];
+          // This read finishes after the reads of the late callers.
+          await db.get(key, { bucket });
+          stale.finish('old');
+          expect(await Promise.all(late)).toEqual(['new', 'new']);
+          expect(load).toHaveBeenCalledTimes(1);
+        },
+      );
+
       test('stores the first of two overlapping loads', async () => {
         const [db, connectOther] = open();
         const other = await connectOther();

@@ -1,6 +1,4 @@
 import { afterEach, expect } from '@jest/globals';
-import { EventEmitter, once } from 'node:events';
-import { connect } from '../../src/client/connect.js';
 import type { Peer } from '../../src/index.js';
 import { isCoarse, parseSession } from '../../src/model/base/session-token.js';
 import { TestCluster } from '../placement/router/cluster.js';
@@ -30,26 +28,6 @@ const missesWrite = (peer: Peer, token: string, bucket: string | undefined): Pro
   eventually('the write is missing', async () => !(await peer.session(token).has('k', { bucket }))).catch(
     () => false,
   );
-
-describeKnownIssue('the result of getOrSet after a delete by another client', 'new', async () => {
-  const peer = await peers.open('a');
-  await using db = await connect(peer.url);
-  const loader = new EventEmitter();
-  const started = once(loader, 'start');
-  const first = db.getOrSet('k', async () => {
-    loader.emit('start');
-    await once(loader, 'finish');
-    return 'old';
-  });
-  await started;
-  await peer.delete('k');
-  const second = db.getOrSet('k', () => 'new');
-  // Replies arrive in order, so the second call has finished its own read after this one.
-  await db.get('k');
-  loader.emit('finish');
-  await first;
-  return await second;
-});
 
 describeKnownIssue(
   'whether a coarse token misses the write of a disconnected temporary peer',
