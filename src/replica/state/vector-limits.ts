@@ -1,3 +1,5 @@
+import { RumeurError } from '../../model/base/errors.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 import { atMost, highest } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
@@ -56,7 +58,7 @@ export function widenGcWatermark(
   return wider;
 }
 
-/** The number of writer id slots reserved for this peer, which needs a new id after each crash. */
+/** The number of writer id slots reserved for this peer's internal writes, which must not fail. */
 const RESERVED_OWN_WRITERS = 1024;
 const MAX_REMOTE_WRITERS = MAX_WRITER_IDS - RESERVED_OWN_WRITERS;
 /** The minimum interval between logs about the writer id limit. */
@@ -65,6 +67,18 @@ const LOG_INTERVAL_MS = 60_000;
 /** Returns whether the version vector already contains this remote writer id, or has room to add it. */
 export const canAddWriter = (vector: VersionVector, writerId: WriterId): boolean =>
   vector.size < MAX_REMOTE_WRITERS || vector.get(writerId).length > 0;
+
+/**
+ * Whether other peers with the same writer ids have room for this peer's. A vector exceeds their limit only
+ * if an internal write of this peer has used a reserved slot.
+ */
+export const canReplicateOwnWrites = (vector: VersionVector, ownId: WriterId): boolean =>
+  vector.size <= MAX_REMOTE_WRITERS && canAddWriter(vector, ownId);
+
+export const createWriterLimitError = ({ name }: BucketState): RumeurError =>
+  new RumeurError('INVALID_STATE', `bucket '${toUserName(name)}' has reached its limit of writer ids`, {
+    hint: 'write at a peer that has written to the bucket since it started, or export the data to a new cluster',
+  });
 
 /** Returns the write ids in `more` that belong to new writers for which `vector` has no room. */
 export function findOverWriterLimit(vector: VersionVector, more: VersionVector): VersionVector {

@@ -51,6 +51,20 @@ describe('at the limit of writer ids', () => {
     expect(countWarnings(subject)).toBe(2);
   });
 
+  test.each([1, 2])('refuses a local write of %i keys with a new writer id', (count) => {
+    const { subject } = createAtLimit();
+    const ops = Array.from({ length: count }, (_, i) => [`k${i}`, 'v'] as const);
+    expect(subject.write(...ops)).toMatchObject({ code: 'INVALID_STATE' });
+    expect(subject.data).toEqual({ b: 'b' });
+  });
+
+  test('accepts further local writes of the last writer id that fits', () => {
+    const { subject } = createAtLimit(1);
+    subject.write(['first', 'v']);
+    subject.write(['second', 'v']);
+    expect(subject.data).toEqual({ b: 'b', first: 'v', second: 'v' });
+  });
+
   test('accepts new writer ids up to the limit', () => {
     const { subject, link } = createAtLimit(1);
     subject.receiveWrites(link, op('x', 1, 1, 'x'), op('y', 1, 1, 'y'));
