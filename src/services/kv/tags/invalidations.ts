@@ -131,7 +131,7 @@ export class Invalidations {
     this.#rules.reserve(hashText(caller), bucket, filter);
     const before = createStamp(this.readClock());
     return () => {
-      const rule = this.#rules.add(hashText(caller), bucket, filter, before);
+      const rule = this.#rules.addReserved(hashText(caller), bucket, filter, before);
       this.#applyLater(rule);
       return this.#store.write(bucket, [toRuleOp(rule)]);
     };

@@ -117,7 +117,7 @@ export class InvalidationRules {
   }
 
   /**
-   * Takes the quota for a later `add`, by adding a rule that applies to no further write.
+   * Takes the quota for a later `addReserved`, by adding a rule that applies to no further write.
    * @throws RumeurError `RATE_LIMITED`
    */
   reserve(caller: string, bucket: BucketName, filter: RuleFilter): void {
@@ -127,12 +127,23 @@ export class InvalidationRules {
     if (wasPending) this.pending.add(rule);
   }
 
-  #insert({ caller, bucket, filter, before }: InvalidationRule, account: string, maxTotal: number): Rule {
+  /**
+   * Adds a rule after `reserve`. It never fails, because the caller has already deleted keys. The usage can
+   * therefore exceed the limit, by one rule for each call that has outlasted its reservation.
+   */
+  addReserved(caller: string, bucket: BucketName, filter: RuleFilter, before: Stamp): InvalidationRule {
+    return this.#insert({ caller, bucket, filter, before }, caller);
+  }
+
+  /** @param maxTotal if it is omitted, the rule is charged but no limit is checked */
+  #insert({ caller, bucket, filter, before }: InvalidationRule, account: string, maxTotal?: number): Rule {
     this.#dropExpired();
     const id = toRuleId(caller, bucket, filter);
     const bytes = (RULE_OVERHEAD_BYTES + id.length) * (needsMatching(filter) ? MATCHING_FACTOR : 1);
     const same = this.#rules.get(id);
-    const hasRoom = this.#shares.hasRoom(account, bytes) && this.#shares.total + bytes <= maxTotal;
+    const hasRoom =
+      maxTotal === undefined ||
+      (this.#shares.hasRoom(account, bytes) && this.#shares.total + bytes <= maxTotal);
     if (same) this.#remove(same);
     else if (!hasRoom) throw createRuleLimitError();
     const tables = getOrCreate(this.#tables, bucket, () => ({

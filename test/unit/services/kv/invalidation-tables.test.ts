@@ -70,6 +70,18 @@ describe('invalidation rules', () => {
     expect(rules.appliesTo(DEFAULT_BUCKET, 'key', [], createStamp(1))).toBe(true);
   });
 
+  test('can be added after their reservation has expired and the quota is used up', () => {
+    let now = 0;
+    const rules = new InvalidationRules(() => now);
+    const filter = { from: 'a much later key' };
+    rules.reserve('shop', DEFAULT_BUCKET, filter);
+    now = RULE_LIFETIME_MS;
+    fill(rules, 'shop');
+    expect(() => rules.add('shop', DEFAULT_BUCKET, filter, NOW)).toThrow('too many');
+    rules.addReserved('shop', DEFAULT_BUCKET, filter, NOW);
+    expect(rules.appliesTo(DEFAULT_BUCKET, 'key', [], createStamp(1))).toBe(true);
+  });
+
   test('use no more memory when the same invalidation is repeated', () => {
     const rules = new InvalidationRules(() => 0);
     rules.add('', DEFAULT_BUCKET, { pattern: 'a*b' }, NOW);
