@@ -42,6 +42,8 @@ export interface KnownAddress {
   isVerified: boolean;
   /** Whether a peer of this cluster has answered a dial since startup, even if it had no room for a link. */
   hasAnswered?: true;
+  /** The last neighbour that reported the address as its own. It is unverified, so dialling ignores it. */
+  claimedBy?: Pick<Voter, 'peer' | 'name'>;
   /** The process that answered the last successful dial. */
   session?: SessionId | undefined;
   /** Whether the address was learned since startup, and has not yet been announced to any neighbour. */
@@ -170,8 +172,9 @@ export class AddressBook {
    * id, that id is cleared, and the next dial determines which peer is at the address. The neighbour's id is
    * not stored, because a false report could stop the local peer from dialling the real owner of the address.
    */
-  onClaimed(url: string, id: PeerId): void {
+  onClaimed(url: string, id: PeerId, name: string): void {
     const known = this.#known.get(url);
+    if (known) known.claimedBy = { peer: id, name };
     if (!known || known.record.removed || known.record.id === undefined || known.record.id === id) return;
     known.record = { url, source: known.record.source };
     known.dueAt = 0;

@@ -109,18 +109,3 @@ describeKnownIssue(
     return missesWrite(second, token, names[0]);
   },
 );
-
-describeKnownIssue('the listed name of a stopped in-memory seed that had dialled in', 'b', async () => {
-  // Nothing listens on this port, so only `b` can open the link.
-  const advertise = 'http://127.0.0.1:1';
-  const a = await peers.open('a', [], { peers: [advertise] });
-  const b = await peers.open('b', [a], { advertise, storage: 'memory' });
-  const isLinked = async (): Promise<boolean> =>
-    (await a.getPeers()).some(({ direction }) => direction === 'in');
-  await eventually('the link opens', isLinked);
-  await b.close();
-  await eventually('the link closes', async () => !(await isLinked()));
-  const rows = await a.getPeers();
-  expect(rows).toHaveLength(1);
-  return rows[0]?.name;
-});

@@ -3,8 +3,6 @@ import type { SimPeer } from '../../simulator/sim-peer.js';
 import { World } from '../../simulator/world.js';
 import { isLive } from '../../src/model/cell.js';
 import type { PeerMessage } from '../../src/protocol/messages.js';
-import { findWriteError } from '../../src/runtime/inspection/write-health.js';
-import { getRaftGroup, LeaderCluster } from '../simulation/leader/cluster.js';
 import { getOnlyBucket, planPeers, rewriteMessages, scriptPlan } from '../simulation/mutants/mutant.js';
 import { PlanExecutor } from '../simulation/plan-executor.js';
 import type { PlannedPeer, Write } from '../simulation/plan/plan.js';
@@ -98,20 +96,3 @@ describeKnownIssue(
     return runUntil(() => storesSecret(isolated));
   },
 );
-
-describeKnownIssue('the write error of a non-voter that cannot reach the leader', 'NOT_LEADER', () => {
-  const cluster = new LeaderCluster(SEED);
-  const settings = { fullMeshMaxPeers: 6, activeViewSize: 4 };
-  const leader = cluster.add([0], { settings });
-  const others = Array.from({ length: 9 }, () => cluster.add([0], { settings }));
-  cluster.within(WAIT_MS);
-  const distant = others.find((peer) => getRaftGroup(peer).leadership.presumedLeader) as SimPeer;
-  cluster.world.network.partition(leader, distant);
-  const lock = { do: 'lock', mode: 'exclusive', ttlMs: 100, waitMs: 0, waitedMs: 0, by: 'test' } as const;
-  expect(cluster.execute(distant, { ...lock, name: 'job', id: 'test' })).toMatchObject({
-    code: 'NOT_LEADER',
-  });
-  cluster.within(WAIT_MS);
-  const conditions = { core: distant.replica.core, storeError: undefined, now: 0, wall: 0 };
-  return findWriteError(conditions, 'default', getRaftGroup(distant).leadership)?.code;
-});

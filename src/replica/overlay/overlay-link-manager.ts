@@ -206,7 +206,7 @@ export class Overlay implements Component {
       return this.#refuse(turn, link, rejection.code, rejection.reason, level);
     }
     if (link.url !== undefined) this.#core.addresses.dialAnswered(link.url);
-    if (hello.url !== null) this.#core.addresses.onClaimed(hello.url, hello.peer);
+    if (hello.url !== null) this.#core.addresses.onClaimed(hello.url, hello.peer, hello.name);
     this.#discovery.learn(link, toAddresses(hello.url, hello.peer, hello.name));
     const others = [...this.#core.links.values()].filter((l) => l.hello?.peer === hello.peer && !l.closing);
     if (others.length === 0 && !this.#ensureSlot(turn, link, hello)) return;
@@ -424,11 +424,16 @@ export function removePeer(core: ReplicaCore, turn: Turn, target: string): Link[
   const isKnown = [...addresses.active()].some(
     ({ record }) => record.url === target || (id !== undefined && record.id === id),
   );
-  if (!isKnown && links.length === 0) {
+  // The peer list shows an address without an id under the peer that has claimed it.
+  const claimed = [...addresses.active()].filter(
+    ({ record, claimedBy }) => record.id === undefined && claimedBy?.peer === target,
+  );
+  if (!isKnown && claimed.length === 0 && links.length === 0) {
     const hint = 'getPeers lists the known peers';
     throw new RumeurError('NOT_FOUND', `unknown peer '${target}'`, { hint });
   }
   const urls = new Set<string>(isId(target) ? [] : [target]);
+  for (const { record } of claimed) urls.add(record.url);
   for (const { url, hello } of links) {
     if (url !== undefined) urls.add(url);
     // Also block the URL that the removed peer advertises, unless another peer is known at that URL.

@@ -8,7 +8,7 @@ import { isReplaced } from '../../protocol/member-records.js';
 import type { PeerInfo, PeerState, Status } from '../../contract/schemas/status.js';
 
 /** A peer is reported as down after this many failed connection attempts. */
-const MAX_DIAL_FAILURES = 3;
+export const MAX_DIAL_FAILURES = 3;
 /** A status lists at most this many replaced members. */
 const MAX_REPLACED_MEMBERS = 16;
 
@@ -35,11 +35,11 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
     const { url } = known.record;
     if (known.record.temporary || (known.record.id === undefined && linkedAt.has(url))) continue;
     // An address record gets an id only after a successful outgoing connection. Until then, look the peer up
-    // by URL in the member table.
-    const member = known.record.id === undefined ? membersByUrl.get(url) : undefined;
+    // by URL in the member table. An in-memory peer is not a member, so only its own report identifies it.
+    const owner = known.record.id === undefined ? (membersByUrl.get(url) ?? known.claimedBy) : undefined;
     const address =
-      member && member.peer !== core.self.peer && !byId.has(member.peer)
-        ? { ...known, record: { ...known.record, id: member.peer, name: member.name } }
+      owner && owner.peer !== core.self.peer && !byId.has(owner.peer)
+        ? { ...known, record: { ...known.record, id: owner.peer, name: owner.name } }
         : known;
     const { id } = address.record;
     if (id !== undefined && (listed.has(id) || core.members.isBanned(id))) continue;

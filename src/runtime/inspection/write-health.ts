@@ -6,6 +6,7 @@ import type { ReplicaCore } from '../../replica/core/shared-state.js';
 import { explainMissingLeader } from '../../replica/consensus/status.js';
 import { findMemoryError } from '../../replica/core/memory-pressure.js';
 import type { WriteError } from '../../contract/schemas/shared-reply-fields.js';
+import { MAX_DIAL_FAILURES } from './peer-list.js';
 
 /** The parts of a peer's state that determine whether the peer accepts writes. */
 export interface WriteConditions {
@@ -34,14 +35,7 @@ export function findWriteError(
   if (error) return { code: error.code, message: error.message, ...(error.hint && { hint: error.hint }) };
   if (!leadership) return undefined;
   const { leader, presumedLeader, role, failureTolerance } = leadership;
-  // With discovery, a write dials the leader. The voters report whether it is still in office.
-  if (presumedLeader && core.options.discovery) return undefined;
-  if (presumedLeader)
-    return {
-      code: 'NOT_LEADER',
-      message: `this peer has no link to the leader of bucket '${toUserName(bucket)}'`,
-      hint: `discovery is off: add the voters to "peers", or send writes to ${presumedLeader.name}`,
-    };
+  if (presumedLeader) return findRouteError(core, bucket, presumedLeader);
   // If this peer is the leader but has lost its quorum, report that the bucket has no leader. Such a leader
   // keeps its role for two election timeouts, but cannot commit anything.
   if (leader && (role !== 'leader' || failureTolerance >= 0)) return undefined;
@@ -50,4 +44,28 @@ export function findWriteError(
     message: `bucket '${toUserName(bucket)}' has no leader`,
     hint: explainMissingLeader(toUserName(bucket), leadership),
   };
+}
+
+type PresumedLeader = NonNullable<Leadership['presumedLeader']>;
+
+/** Checks the route to a leader that is not a neighbour. The voters report whether it is still in office. */
+function findRouteError(core: ReplicaCore, bucket: string, leader: PresumedLeader): WriteError | undefined {
+  const { discovery } = core.options;
+  // With discovery, a write dials the leader.
+  if (discovery && !areDialsFailing(core, leader)) return undefined;
+  const remedy = discovery
+    ? 'check the network route to the leader'
+    : 'discovery is off: add the voters to "peers"';
+  return {
+    code: 'NOT_LEADER',
+    message: `this peer has no link to the leader of bucket '${toUserName(bucket)}'`,
+    hint: `${remedy}, or send writes to ${leader.name}`,
+  };
+}
+
+function areDialsFailing({ addresses }: ReplicaCore, { id, url }: PresumedLeader): boolean {
+  // Only a pinned peer is always redialled, so the failures of other peers may be outdated.
+  if (!addresses.isPinned(id)) return false;
+  const routes = [...addresses.active()].filter(({ record }) => record.id === id || record.url === url);
+  return routes.every(({ failures }) => failures >= MAX_DIAL_FAILURES);
 }

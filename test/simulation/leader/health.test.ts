@@ -96,3 +96,26 @@ test('without discovery, a non-voter only presumes a leader whose address is not
   voter.crash();
   expect(cluster.within(30_000, () => getNamedLeader(distant) === undefined)).toBe(true);
 });
+
+test('a non-voter reports a write error while it cannot dial the leader', () => {
+  const waitMs = 10_000;
+  cluster = new LeaderCluster(1);
+  const settings = { fullMeshMaxPeers: 6, activeViewSize: 4 };
+  leader = cluster.add([0], { settings });
+  const others = Array.from({ length: 9 }, () => cluster.add([0], { settings }));
+  cluster.within(waitMs);
+  const distant = others.find((peer) => getRaftGroup(peer).leadership.presumedLeader) as SimPeer;
+  const conditions = { core: distant.replica.core, storeError: undefined, now: 0, wall: 0 };
+  const getCode = (): string | undefined => findWriteError(conditions, 'default', view(distant))?.code;
+  expect(getCode()).toBeUndefined();
+  cluster.world.network.partition(leader, distant);
+  const lock = { do: 'lock', mode: 'exclusive', ttlMs: 100, waitMs: 0, waitedMs: 0, by: 'test' } as const;
+  expect(cluster.execute(distant, { ...lock, name: 'job', id: 'test' })).toMatchObject({
+    code: 'NOT_LEADER',
+  });
+  cluster.within(4 * waitMs, () => getCode() !== undefined);
+  expect(getCode()).toBe('NOT_LEADER');
+  cluster.world.network.heal();
+  cluster.within(waitMs, () => getCode() === undefined);
+  expect(getCode()).toBeUndefined();
+});
