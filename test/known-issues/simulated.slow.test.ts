@@ -68,31 +68,3 @@ describeKnownIssue('whether a sync restores a deleted value outside the GC water
   outdated.start();
   return runUntil(() => storesSecret(fresh));
 });
-
-describeKnownIssue(
-  'whether a sync restores a deleted value after two GC watermarks have merged',
-  false,
-  () => {
-    const { world, join, write, dropIf, runUntil } = createScenario();
-    const source = join();
-    const outdated = join(0);
-    const isolated = join(0);
-    world.network.split(new Set([isolated]));
-    write(isolated, { do: 'delete', key: 'unrelated' });
-    write(source, { do: 'set', key: 'secret', n: 1 });
-    for (let n = 0; n < KEPT_KEYS; n++) write(source, { do: 'set', key: `k${n}`, n: 1 });
-    outdated.crash();
-    write(source, { do: 'delete', key: 'secret' });
-    runUntil();
-    expect(getOnlyBucket(source).tombstones).toBe(0);
-    expect(getOnlyBucket(isolated).tombstones).toBe(0);
-
-    dropIf((message, to) => isLaterChunk(message) || (message.type === 'chunk' && to === source));
-    world.network.heal();
-    expect(runUntil(() => getOnlyBucket(isolated).keys > 0)).toBe(true);
-    source.crash();
-    dropIf(() => false);
-    outdated.start();
-    return runUntil(() => storesSecret(isolated));
-  },
-);

@@ -9,6 +9,7 @@ import { flushedVector } from './checks/tombstones.js';
 import { isFullMesh } from './mesh.js';
 import type { Setup } from './plan/plan.js';
 import { Violation } from './violation.js';
+import { activeLinks } from '../../src/replica/core/shared-state.js';
 import { findCurrentPeer } from '../../src/replica/sync/outdated-neighbours.js';
 
 /**
@@ -37,7 +38,9 @@ function evictLost(world: World): void {
   const lost = new Map<PeerId, SimPeer>();
   for (const peer of world.running) {
     const { core, members } = peer.replica;
-    const awaited = [...core.buckets.values()].flatMap((bucket) => findCurrentPeer(core, bucket) ?? []);
+    const awaited = [...core.buckets.values()].flatMap((bucket) =>
+      activeLinks(core).flatMap((link) => findCurrentPeer(core, link, bucket) ?? []),
+    );
     for (const record of [...members.listActive(), ...awaited]) {
       if (!present.has(record.peer) && !lost.has(record.peer)) lost.set(record.peer, peer);
     }

@@ -98,20 +98,20 @@ export class PullScheduler {
     if (isPaused && turn.now < (this.#pausedRequestAt.get(bucket) ?? -Infinity) + PAUSED_REQUEST_MS)
       return undefined;
     let best: { link: Link; count: number; rank: number } | undefined;
-    let hasOutdatedSource = false;
+    let outdated: Link | undefined;
     for (const link of running.keys()) {
       if (!link.shared.has(bucket.name)) continue;
       const count = weighSource(link, bucket);
       if (count === 0) continue;
       if (isOutdatedNeighbour(this.#core, link, bucket)) {
-        hasOutdatedSource = true;
+        outdated = link;
         continue;
       }
       const rank = bucket.backoff.rank(link, turn.now);
       const isBetter = !best || rank < best.rank || (rank === best.rank && count > best.count);
       if (isBetter) best = { link, count, rank };
     }
-    if (!best && hasOutdatedSource) this.#logWait(turn, bucket);
+    if (!best && outdated) this.#logWait(turn, outdated, bucket);
     if (!best) return undefined;
     if ((running.get(best.link) ?? 0) >= MAX_PULLS_PER_LINK) return 'waiting';
     if (isPaused) this.#pausedRequestAt.set(bucket, turn.now);
@@ -120,8 +120,8 @@ export class PullScheduler {
     return 'started';
   }
 
-  #logWait(turn: Turn, bucket: BucketState): void {
-    const current = findCurrentPeer(this.#core, bucket);
+  #logWait(turn: Turn, outdated: Link, bucket: BucketState): void {
+    const current = findCurrentPeer(this.#core, outdated, bucket);
     if (!current) return;
     const message = `sync of bucket '${bucket.name}' is waiting for '${current.name}', because the neighbours may store deleted values; connect that peer, or evict it if its data is lost`;
     const level = this.#logThrottle.level(current.peer, 'outdated', turn.now);

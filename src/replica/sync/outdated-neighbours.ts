@@ -6,7 +6,7 @@
  * send that value as a missing write, or would cover the tombstone and keep the value.
  */
 import type { PeerId } from '../../model/base/ids.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import { isBanned, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
 import { type BucketState, isBehindOwnWatermark } from '../core/bucket-state.js';
@@ -48,16 +48,26 @@ function mayReturn({ self, members }: ReplicaCore, record: MemberRecord): boolea
   return !members.listActive().some(({ name, url }) => name === record.name && url === record.url);
 }
 
-/** Returns a peer that covers this peer's GC watermark, if this peer does not cover it yet. */
-export function findCurrentPeer(core: ReplicaCore, bucket: BucketState): AwaitedPeer | undefined {
+/**
+ * Returns a peer that covers strictly more of this peer's GC watermark than the neighbour, while this peer is
+ * behind that watermark. After two watermarks have merged, possibly no peer covers all of it.
+ */
+export function findCurrentPeer(core: ReplicaCore, link: Link, bucket: BucketState): AwaitedPeer | undefined {
   // In a leader bucket, the source of a delta makes its own check.
   if (bucket.policy.usesConsensus || !isBehindOwnWatermark(bucket)) return undefined;
-  return findPeerWithWrites(core, bucket, (vector) => bucket.gcWatermark.within(vector));
+  const { gcWatermark } = bucket;
+  const known = link.vectors.get(bucket.name) ?? new VersionVector();
+  const lacking = gcWatermark.minus(known);
+  if (lacking.size === 0) return undefined;
+  const required = gcWatermark.intersect(known);
+  // Waiting helps only if the other peer can end this peer's sync.
+  required.merge(gcWatermark.minus(bucket.vector));
+  const isAhead = (vector: VersionVector): boolean =>
+    required.within(vector) && lacking.intersect(vector).size > 0;
+  return findPeerWithWrites(core, bucket, isAhead);
 }
 
 /** Whether this peer must catch up with a current peer before it exchanges old writes on this link. */
 export function isOutdatedNeighbour(core: ReplicaCore, link: Link, bucket: BucketState): boolean {
-  if (!findCurrentPeer(core, bucket)) return false;
-  const vector = link.vectors.get(bucket.name);
-  return !vector || !bucket.gcWatermark.within(vector);
+  return findCurrentPeer(core, link, bucket) !== undefined;
 }
