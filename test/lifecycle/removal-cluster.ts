@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import type { ConfigInput, Peer } from '../../src/index.js';
 import { waitForHolders } from '../placement/router/cluster.js';
 import { withTestCluster } from '../tools/cluster-name.js';
@@ -42,6 +43,10 @@ export class RemovalCluster {
   run({ name, port }: Peer, ...words: string[]): Promise<CliResult> {
     const config = withTestCluster({ name, port, dataDir: name, security: { mode: 'required' } });
     return cli([this.#peers.write(`${name}.json`, JSON.stringify(config)), ...words]);
+  }
+
+  getPath(file: string): string {
+    return join(this.#peers.folder, file);
   }
 
   close(): Promise<void> {

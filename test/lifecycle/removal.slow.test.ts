@@ -150,3 +150,15 @@ test('a peer that has lost its last link is not in sync, even if it holds no buc
   await stop(shop, hq);
   expect((await hq.status()).inSync).toBe(false);
 });
+
+test('the last peer is caught up, although its config lists a decommissioned seed', async () => {
+  const seed = await cluster.open('seed');
+  const last = await cluster.invite('last', seed, { peers: [seed.url] });
+  await waitForHolders(seed, 'default', 2);
+  await waitUntilLinked(seed, last);
+  expect(await cluster.run(seed, 'decommission')).toMatchObject({ code: 0 });
+  await stop(seed, last);
+  const file = cluster.getPath('last.backup');
+  expect(await cluster.run(last, 'backup', 'create', file)).toMatchObject({ code: 0 });
+  expect(await cluster.run(last, 'restore', file)).toMatchObject({ code: 0 });
+});

@@ -387,15 +387,15 @@ export class ReplicaInspector {
   }
 
   /**
-   * Returns whether this peer has all the writes that its neighbours have. A peer with no links is caught up
-   * only if it knows of no other peer.
+   * Returns whether this peer has all the writes that its neighbours have. A peer that is cut off from all
+   * other permanent peers is not caught up.
    */
   isCaughtUp(): boolean {
-    const { buckets, addresses } = this.#replica.core;
+    const { core } = this.#replica;
     const links = this.#links;
-    if (links.length === 0) return addresses.active()[Symbol.iterator]().next().done === true;
+    if (isCutOff(core, links)) return false;
     return links.every((link) =>
-      [...buckets.values()].every(
+      [...core.buckets.values()].every(
         (bucket) =>
           !link.shared.has(bucket.name) ||
           (link.completeVectors.has(bucket.name) && findMissingDots(link, bucket).size === 0),
