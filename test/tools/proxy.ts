@@ -67,21 +67,24 @@ export class Proxy {
 
   #delay(isSlow: boolean): Transform {
     const delayMs = (): number => (isSlow ? this.delayMs : 0);
-    const waiting: Buffer[] = [];
+    const waiting: (() => unknown)[] = [];
+    const releaseOldest = (): unknown => waiting.shift()?.();
+    // Each timer releases the oldest waiting step, which may not be the step that started the timer.
+    // This keeps the data and the end of the stream in order even if a test reduces the delay.
+    const enqueue = (step: () => unknown): void => {
+      waiting.push(step);
+      if (delayMs() === 0 && waiting.length === 1) releaseOldest();
+      else setTimeout(releaseOldest, delayMs());
+    };
     const flow = new Transform({
       // Use a large buffer. With a small one, the added delay would also limit throughput.
       highWaterMark: 2 ** 24,
       transform: (bytes: Buffer, _encoding, done): void => {
         this.bytes += bytes.length;
-        waiting.push(bytes);
-        // Each timer forwards the oldest waiting chunk, which may not be the chunk that started the timer.
-        // This keeps the data in order even if a test reduces the delay.
-        const releaseOldest = (): unknown => flow.push(waiting.shift());
-        if (delayMs() === 0 && waiting.length === 1) releaseOldest();
-        else setTimeout(releaseOldest, delayMs());
+        enqueue(() => flow.push(bytes));
         done();
       },
-      flush: (done): void => void setTimeout(done, delayMs()),
+      flush: (done): void => enqueue(() => setTimeout(done)),
     });
     return flow;
   }
