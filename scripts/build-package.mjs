@@ -17,10 +17,10 @@ const ENTRIES = Object.values(JSON.parse(readFileSync(join(ROOT, 'package.json')
 const ERRORS = { source: 'model/base/errors', name: 'errors' };
 
 /**
- * Removes comments and indentation from the two further copies of the engine, for CommonJS and for the CLI.
+ * Minifies the two further copies of the engine, for CommonJS and for the CLI.
  * Names stay, so that stack traces are readable. The ES modules in dist/lib keep their formatting.
  */
-export const COMPACT = { minifyWhitespace: true, lineLimit: 200 };
+export const COMPACT = { minifyWhitespace: true, minifySyntax: true, lineLimit: 200 };
 
 const toEntryPoint = ({ source, name }) => ({ in: `src/${source}.ts`, out: name });
 
