@@ -43,6 +43,7 @@ export const FAULTS = [
   'kill',
   'freeze',
   'partition',
+  'client-partition',
   'stall',
   'slow-links',
   'pause-connector',

@@ -58,6 +58,18 @@ export const BEGIN_FAULT: Record<FaultName, BeginFault> = {
 
   partition: (context) => splitNetwork(context, (proxy) => proxy.partition()),
 
+  /** Separates the application from one peer. Both still reach all other peers. */
+  'client-partition'({ deployment, choose }) {
+    const peer = choose.oneIfAny(deployment.peers.filter(({ isProcess }) => isProcess));
+    if (!peer) return undefined;
+    deployment.recorder.log(`# the fault separates the application from ${peer.name}`);
+    const proxies = deployment.network.listBetween(APPLICATION_HOST, peer.host);
+    for (const proxy of proxies) proxy.partition();
+    return () => {
+      for (const proxy of proxies) proxy.heal();
+    };
+  },
+
   stall: (context) => splitNetwork(context, (proxy) => proxy.hold('both')),
 
   'slow-links': (context) =>

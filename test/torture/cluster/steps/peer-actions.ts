@@ -93,10 +93,12 @@ export const editConfig: OperatorAction = (context) =>
 async function isDispensable(peer: OperatedPeer, isDead: boolean, deployment: Deployment): Promise<boolean> {
   const others = deployment.permanentPeers.filter((other) => other !== peer).map(({ name }) => name);
   for (const bucket of Object.keys(await peer.admin.send<object>('GET', '/buckets'))) {
-    const { placement, policy, shards, on } = await peer.admin.send<BucketDetails>(
+    const { placement, policy, shards, replicas, on } = await peer.admin.send<BucketDetails>(
       'GET',
       `/buckets/${bucket}`,
     );
+    // The only copy of a shard may still move to the peer before it dies.
+    if (isDead && shards !== null && replicas === 1) return false;
     const canMove = !isDead && shards !== null && on.length === 0;
     const hasOtherCopy = placement.every(({ holders }) =>
       holders.some(({ name }) => others.includes(name ?? '')),

@@ -45,6 +45,12 @@ export class RoutedNetwork {
     return crossing.map(({ proxy }) => proxy);
   }
 
+  /** Returns the proxies between two hosts. */
+  listBetween(first: number, second: number): Proxy[] {
+    const ofSecond = this.listCrossings([second]);
+    return this.listCrossings([first]).filter((proxy) => ofSecond.includes(proxy));
+  }
+
   async close(): Promise<void> {
     await Promise.all(this.#routes.map(({ proxy }) => proxy.close()));
   }
