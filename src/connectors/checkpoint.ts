@@ -26,6 +26,8 @@ const checkpoint = z.object({
   session: z.string().optional(),
   /** Whether the target may have keys of buckets that have no position. */
   hasResynced: z.boolean(),
+  /** The buckets that need a sweep, because the sink received their deletes while it was behind. */
+  deferredSweeps: z.array(z.string()).optional(),
 });
 export type ConnectorCheckpoint = z.output<typeof checkpoint>;
 
@@ -50,11 +52,14 @@ export function parseCheckpoint(
     });
   const isSource = createBucketFilter(from.bucket);
   const positions = [...(stored?.positions ?? [])].filter(([bucket]) => isSource(bucket));
-  if (stored?.prefix === from.prefix && !isResync) return { ...stored, positions: new Map(positions) };
+  const deferredSweeps = stored?.deferredSweeps?.filter(isSource);
+  if (stored?.prefix === from.prefix && !isResync)
+    return { ...stored, positions: new Map(positions), deferredSweeps };
   return {
     prefix: from.prefix,
     positions: new Map(positions.map(([bucket]) => [bucket, createCopy('recopy')])),
     hasResynced: isResync || stored !== undefined,
+    deferredSweeps,
   };
 }
 

@@ -11,6 +11,8 @@ import type { TargetSession } from './target.js';
 /** The longest interval at which the runner renews the retention of a bucket's deletes, in milliseconds. */
 const MAX_RETAIN_INTERVAL_MS = 10_000;
 const MAX_REFRESHED_KEYS = 100;
+/** How often an idle runner checks whether the sink has caught up, in milliseconds. */
+const SINK_POLL_MS = 1_000;
 
 export interface DeliveryContext extends SourceContext {
   readonly target: TargetSession;
@@ -48,13 +50,11 @@ export class SinkDelivery {
     try {
       for (;;) {
         feeds.signal.throwIfAborted();
-        const [committedPhases, queuedPhases] = [this.#checkpoint, feeds].map(({ positions }) =>
+        const phases = [this.#checkpoint, feeds].flatMap(({ positions }) =>
           [...feeds.readable].map((bucket) => positions.get(bucket)?.phase),
         );
-        const isCopying = [committedPhases, queuedPhases]
-          .flat()
-          .some((phase) => phase === 'copy' || phase === 'recopy');
-        const isSweepDue = committedPhases?.includes('sweep') === true;
+        const isCopying = phases.some((phase) => phase === 'copy' || phase === 'recopy');
+        const isSweepDue = this.#listDueSweeps(feeds.readable).size > 0;
         if (feeds.hasStarted) {
           monitor.state = isCopying || isSweepDue ? 'copying' : 'streaming';
           if (isProbe || (isSweepDue && !isCopying)) return feeds.readable;
@@ -66,7 +66,7 @@ export class SinkDelivery {
         // A probe discards its pages, because a full queue would block the feeds that have not started.
         if (isProbe) feeds.take();
         const delayMs = feeds.isFull ? 0 : takenAt + connector.batch.maxDelayMs - Date.now();
-        if (isProbe || feeds.isEmpty) await feeds.whenChanged();
+        if (isProbe || feeds.isEmpty) await this.#waitForWork(feeds);
         else if (delayMs > 0 && delayMs <= connector.batch.maxDelayMs)
           await waitAtMost(feeds.whenChanged(), delayMs);
         else {
@@ -81,21 +81,49 @@ export class SinkDelivery {
     }
   }
 
+  #waitForWork(feeds: SourceFeeds): Promise<void> {
+    if (!this.#checkpoint.deferredSweeps?.length) return feeds.whenChanged();
+    return waitAtMost(feeds.whenChanged(), SINK_POLL_MS);
+  }
+
   /** Deletes the target's keys that the source lacks, in each readable bucket whose sweep is due. */
   async sweep(readable: ReadonlySet<string>): Promise<void> {
-    const { source, records, target } = this.#context;
-    const { positions } = this.#checkpoint;
-    const due = new Map(
-      [...positions].filter(([bucket, { phase }]) => phase === 'sweep' && readable.has(bucket)),
-    );
+    const { source, records, target, sink } = this.#context;
+    const { positions, deferredSweeps } = this.#checkpoint;
+    const due = this.#listDueSweeps(readable);
     if (due.size === 0) return;
     const isDue = (bucket: string): boolean => due.has(bucket);
+    const mayMissKeys = sink.isBehind === true;
     for await (const deletes of target.findExtraKeys(source, records, isDue, this.#checkpoint))
       if (deletes.length > 0) await this.commit(deletes, true);
-    for (const [bucket, { copy, bucketId, cursor }] of due)
+    if (mayMissKeys) this.#deferSweeps(due);
+    else this.#checkpoint.deferredSweeps = deferredSweeps?.filter((bucket) => !isDue(bucket));
+    for (const [bucket, { copy, bucketId, cursor, phase }] of positions) {
+      if (phase !== 'sweep' || !isDue(bucket)) continue;
       if (cursor === undefined) positions.delete(bucket);
       else positions.set(bucket, { copy, bucketId, cursor });
+    }
     await this.commit([]);
+  }
+
+  #listDueSweeps(readable: ReadonlySet<string>): Set<string> {
+    const { positions, deferredSweeps = [] } = this.#checkpoint;
+    const due = new Set([...readable].filter((bucket) => positions.get(bucket)?.phase === 'sweep'));
+    if (this.#context.sink.isBehind === true) return due;
+    // A bucket without a position has been deleted.
+    for (const bucket of deferredSweeps) if (readable.has(bucket) || !positions.has(bucket)) due.add(bucket);
+    return due;
+  }
+
+  /** Adds the buckets to the next checkpoint, so that a later runner sweeps them too. */
+  #deferSweeps(buckets: Iterable<string>): void {
+    for (const bucket of buckets) {
+      const deferred = this.#checkpoint.deferredSweeps ?? [];
+      if (deferred.includes(bucket)) continue;
+      this.#checkpoint.deferredSweeps = [...deferred, bucket];
+      const message = `may miss deletes of bucket '${bucket}', and will sweep it once every peer of the target is reachable`;
+      this.#context.monitor.log('warn', message);
+    }
   }
 
   /** Delivers the current state of keys. The feeds stop meanwhile, because they may hold older states. */
@@ -146,6 +174,10 @@ export class SinkDelivery {
   async commit(records: readonly PreparedRecord[], hasReads = false): Promise<void> {
     const { sink, source, state, connector, monitor } = this.#context;
     if (hasReads || this.#checkpoint.session !== undefined) this.#checkpoint.session = source.sessionToken();
+    if (sink.isBehind === true) {
+      const deletes = records.filter(({ value, error }) => value === undefined && !error);
+      this.#deferSweeps(deletes.map(({ bucket }) => bucket));
+    }
     const checkpoint = formatCheckpoint(this.#checkpoint);
     const failed = records.filter(({ error }) => error);
     await this.#reject(failed.map((record) => ({ record, error: toRumeurError(record.error) })));

@@ -98,6 +98,11 @@ export interface Sink {
    */
   readonly maxBatchRecords?: number;
   /**
+   * True while the sink may not see what it wrote before `open`, so that a delete or `scan` can miss a key.
+   * The runner continues, and sweeps the affected buckets afterwards. It may become true only during `open`.
+   */
+  readonly isBehind?: boolean;
+  /**
    * Connects to the target. With `storesCheckpoint`, it also stores the fence and returns the checkpoint.
    * @throws `CONNECTOR_FENCED` if the target has seen a higher token or another scope
    */

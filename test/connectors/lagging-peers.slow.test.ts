@@ -1,18 +1,10 @@
 /** A connector loses no delete and moves no key back, whichever peers it reaches. */
 import { expect, jest, test } from '@jest/globals';
-import { parseConnector } from '../../src/connectors/definition.js';
-import {
-  type ConnectorDefinition,
-  getConnector,
-  runConnector,
-  type Sink,
-} from '../../src/connectors/index.js';
-import { loadSink } from '../../src/connectors/load-sink.js';
+import { getConnector, runConnector, type Sink } from '../../src/connectors/index.js';
 import { readStates } from '../../src/connectors/records.js';
-import { TargetSession } from '../../src/connectors/target.js';
 import type { Database } from '../../src/index.js';
 import { KvService } from '../../src/services/kv/kv-service.js';
-import { EPHEMERAL, type Fixture, waitForValue, withFixture } from '../ephemeral/fixture.js';
+import { EPHEMERAL, type Fixture, withFixture } from '../ephemeral/fixture.js';
 import { eventually } from '../tools/eventually.js';
 import { MemoryTarget } from './memory-target.js';
 import { openRumeurSink } from './sinks/open-rumeur-sink.js';
@@ -96,32 +88,6 @@ test.each([{}, { shards: 2, replicas: 2 }])(
 );
 
 test(
-  'the rumeur sink deletes a value that has not reached its peer yet',
-  withFixture(async (fixture) => {
-    const source = await fixture.open();
-    const deliver = async (url: string, value: number | undefined): Promise<void> => {
-      const definition: ConnectorDefinition = {
-        from: { bucket: 'default' },
-        to: { type: 'rumeur', endpoints: [url], bucket: 'default', acks: 1 },
-      };
-      const connector = parseConnector('c', definition);
-      const target = fixture.track(new TargetSession(await loadSink(connector), connector));
-      await target.open({ source, readSecret: () => Promise.resolve(''), isTakeover: false });
-      await target.sink.write({
-        records: [{ id: '', bucket: 'default', key: 'k', version: '', value }],
-        checkpoint: '',
-      });
-    };
-    const first = await fixture.open({ dataDir: `${fixture.folder}/first` });
-    const second = await fixture.open({ dataDir: `${fixture.folder}/second` });
-    await deliver(first.url, 1);
-    await deliver(second.url, undefined);
-    await second.addPeer(first.url);
-    await waitForValue(first, 'k', undefined);
-  }),
-);
-
-test(
   'a receiver that drops repeated ids sees each disappearance and return of an ephemeral key',
   withFixture(async (fixture) => {
     const peer = await fixture.open();
@@ -144,24 +110,19 @@ test(
   }),
 );
 
-test.each([
-  { layout: { policy: 'lww' }, ageMs: 0, writes: 1 },
-  { layout: { policy: 'lww' }, ageMs: 120_000, writes: 0 },
-  { layout: { policy: 'leader', voters: 1 }, ageMs: 0, writes: 0 },
-] as const)(
-  'the rumeur sink deletes an absent key only if its value may be in transit: %j',
-  ({ layout, ageMs, writes }) =>
+test.each([{ policy: 'lww' }, { policy: 'leader', voters: 1 }] as const)(
+  'the rumeur sink writes nothing for the delete of an absent key: %j',
+  (layout) =>
     withFixture(async (fixture) => {
       const peer = await fixture.open({ dataDir: `${fixture.folder}/peer` });
       await peer.createBucket('copy', layout);
       await eventually('the bucket is writable', () => peer.bucket('copy').set('other', 1));
-      const deliverDelete = await openRumeurSink(fixture, peer, 'copy');
-      const now = performance.now.bind(performance);
-      jest.spyOn(performance, 'now').mockImplementation(() => now() + ageMs);
+      const sink = await openRumeurSink(fixture, peer, 'copy');
+      const record = { id: '', bucket: 'origin', key: 'absent', version: '', value: undefined };
       const write = jest.spyOn(KvService.prototype, 'write');
       try {
-        await deliverDelete('absent');
-        expect(write).toHaveBeenCalledTimes(writes);
+        await sink.write({ records: [record], checkpoint: '' });
+        expect(write).not.toHaveBeenCalled();
       } finally {
         jest.restoreAllMocks();
       }

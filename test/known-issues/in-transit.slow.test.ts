@@ -2,25 +2,7 @@ import { Peer } from '../../src/index.js';
 import { type BucketName, DEFAULT_BUCKET } from '../../src/model/base/ids.js';
 import { createStamp } from '../../src/model/timestamp.js';
 import { InvalidationRules } from '../../src/services/kv/tags/recent-invalidation-rules.js';
-import { openRumeurSink } from '../connectors/sinks/open-rumeur-sink.js';
-import { waitForValue, withFixture } from '../ephemeral/fixture.js';
 import { describeKnownIssue } from './known-issue.js';
-
-describeKnownIssue("another writer's value after a delete by a new connector", 1, async () => {
-  let value: unknown;
-  await withFixture(async (fixture) => {
-    const other = await fixture.open({ dataDir: `${fixture.folder}/other` });
-    await other.set('k', 1);
-    const target = await fixture.open({ dataDir: `${fixture.folder}/target` });
-    const deliverDelete = await openRumeurSink(fixture, target, 'default');
-    await deliverDelete('k');
-    await target.set('last', 1);
-    await target.addPeer(other.url);
-    await waitForValue(other, 'last', 1);
-    value = await other.get('k');
-  })();
-  return value;
-});
 
 describeKnownIssue('the stored result of a load that takes over a minute', 1, async () => {
   let aheadMs = 0;

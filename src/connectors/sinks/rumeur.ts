@@ -5,20 +5,20 @@
  * is the id of a peer with that source bucket, because cluster names and bucket names are not unique. The path
  * reveals a loop before the sink writes. Its last hop shows which keys of the target the connector may delete.
  */
+import { waitAtMost } from '../../contract/abort.js';
 import { bytesToJson, isByteArray } from '../../contract/bytes-value.js';
 import type { Database } from '../../contract/database.js';
 import type { Json, KeyChange, KeyValue } from '../../contract/types/options.js';
 import { assert, type ErrorCode, RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { LruMap } from '../../model/base/lru-map.js';
 import { getPolicy } from '../../model/policies/registry.js';
 import type { RecordKey, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
 import type { RumeurSinkOptions } from './options.js';
+import { TargetBarrier } from './rumeur-barrier.js';
 
 /** A value has at most this many tags. */
 const MAX_HOPS = 16;
-const MIN_REMEMBERED_KEYS = 10_000;
-/** How long the writes of an earlier connection are assumed to be in transit, in milliseconds. */
-const HANDOVER_MS = 60_000;
+/** How long `open` waits for the barrier. A healthy target passes it sooner, which saves a sweep. */
+const BARRIER_WAIT_MS = 1_000;
 const HOP_TAG = /^via:(\d+):([^:]+):([^:]+):([^:]+)$/;
 /** The errors that blame a record. */
 const REJECTIONS = /^(KEY_|VALUE_|ARGUMENT_INVALID)/;
@@ -27,16 +27,14 @@ const INVALID_TARGET = /^(UNAUTHENTICATED|FORBIDDEN|PEER_REFUSED|BUCKET_UNKNOWN|
 const BATCH_ERRORS: readonly ErrorCode[] = ['CROSS_SHARD', 'BATCH_TOO_LARGE'];
 
 interface OpenTarget {
-  readonly db: Database;
+  db: Database;
   readonly session: SinkSession;
   /** The ids of the peers that hold the target bucket. */
   readonly holders: readonly string[];
   /** In a leader bucket, only a linearizable read is sure to see the writes of a former runner. */
   readonly consistency: 'linearizable' | undefined;
-  /** The keys that this connection has recently set or deleted. */
-  readonly writtenKeys: LruMap<string, true>;
-  /** Monotonic time in milliseconds. */
-  readonly openedAt: number;
+  /** In an `lww` bucket, reads see those writes once this barrier has passed. */
+  readonly barrier: TargetBarrier | undefined;
 }
 
 export class RumeurSink implements Sink {
@@ -50,6 +48,10 @@ export class RumeurSink implements Sink {
     this.#options = options;
   }
 
+  get isBehind(): boolean {
+    return this.#opened?.barrier?.isWaiting === true;
+  }
+
   async open(session: SinkSession): Promise<undefined> {
     const client = await connectTarget(this.#options, session).catch(throwTargetError);
     // The runner may have given up on this call, and closed the sink already.
@@ -59,28 +61,30 @@ export class RumeurSink implements Sink {
     // The session keeps the reads and writes in order across the peers of the target.
     const db = (client ?? session.source).session();
     const holders = await listHolders(db, this.#options.bucket).catch(throwTargetError);
-    const { policy } = await db.showBucket(this.#options.bucket).catch(throwTargetError);
+    const { name, policy } = await db.showBucket(this.#options.bucket).catch(throwTargetError);
     const consistency = getPolicy(policy).usesConsensus ? 'linearizable' : undefined;
-    const writtenKeys = new LruMap<string, true>(MIN_REMEMBERED_KEYS);
-    this.#opened = { db, session, holders, consistency, writtenKeys, openedAt: performance.now() };
+    const barrier = consistency === undefined ? new TargetBarrier(name) : undefined;
+    session.signal.throwIfAborted();
+    this.#opened = { db, session, holders, consistency, barrier };
+    if (barrier) await waitAtMost(barrier.wait(db, this.#options, session.signal), BARRIER_WAIT_MS);
   }
 
   async write({ records }: SinkBatch): Promise<RejectedRecord[]> {
-    const { db, session, writtenKeys } = this.#state;
+    this.#applyBarrier();
+    const { db, session } = this.#state;
     const { bucket, acks } = this.#options;
     const sourceHolders = new Map<string, string | undefined>();
     for (const name of new Set(records.filter(({ value }) => value !== undefined).map((one) => one.bucket)))
       sourceHolders.set(name, (await listHolders(session.source, name))[0]);
     const toChange = async (record: SinkRecord): Promise<KeyChange<Json | Uint8Array>[]> => {
       const [key, { value, expiresAt }] = [this.#toKey(record), record];
-      if (value === undefined) return (await this.#needsDelete(record)) ? [{ key, deleted: true }] : [];
+      if (value === undefined) return (await this.#readOwn(record)) ? [{ key, deleted: true }] : [];
       return [{ key, value, expiresAt, tags: this.#extendPath(record, sourceHolders.get(record.bucket)) }];
     };
     const apply = async (some: readonly SinkRecord[]): Promise<RejectedRecord[]> => {
       try {
         const changes = (await Promise.all(some.map(toChange))).flat();
         if (changes.length > 0) await db.batch(changes, { bucket, acks, signal: session.signal });
-        for (const change of changes) writtenKeys.set(change.key, true);
         return [];
       } catch (thrown) {
         const { code, message, hint } = toRumeurError(thrown);
@@ -96,6 +100,7 @@ export class RumeurSink implements Sink {
   }
 
   async *scan(): AsyncIterable<RecordKey[]> {
+    this.#applyBarrier();
     const { db, session } = this.#state;
     const { bucket, keyPrefix } = this.#options;
     const range = { bucket, prefix: keyPrefix, limit: this.maxBatchRecords, signal: session.signal };
@@ -116,6 +121,7 @@ export class RumeurSink implements Sink {
   }
 
   async compare(records: readonly SinkRecord[]): Promise<{ record: SinkRecord; isMissing: boolean }[]> {
+    this.#applyBarrier();
     const entries = await Promise.all(records.map((record) => this.#readOwn(record))).catch(throwTargetError);
     return records.flatMap((record, i) => {
       const entry = entries[i];
@@ -132,6 +138,11 @@ export class RumeurSink implements Sink {
     return this.#opened;
   }
 
+  #applyBarrier(): void {
+    const state = this.#state;
+    if (state.barrier) state.db = state.barrier.applyTo(state.db);
+  }
+
   #toKey({ bucket, key }: RecordKey): string {
     return `${this.#options.keyPrefix}${this.#state.session.hasSeveralBuckets ? `${bucket}/` : ''}${key}`;
   }
@@ -142,37 +153,15 @@ export class RumeurSink implements Sink {
     return last?.connector === this.#state.session.connector ? last.bucket : undefined;
   }
 
-  async #needsDelete(record: RecordKey): Promise<boolean> {
-    const entry = await this.#read(record);
-    if (entry === 'too-long') return false;
-    if (entry) return this.#findSourceBucket(entry) === record.bucket;
-    return this.#mayBeInTransit(record);
-  }
-
-  /** Whether an earlier connection may have written a value that the target's peer still lacks. */
-  #mayBeInTransit(record: RecordKey): boolean {
-    const { consistency, writtenKeys, openedAt } = this.#state;
-    if (consistency === 'linearizable') return false;
-    // The session has shown this connection's write, which replaces any earlier one.
-    if (writtenKeys.get(this.#toKey(record))) return false;
-    return performance.now() - openedAt < HANDOVER_MS;
-  }
-
   /** Returns the target's entry for a record, if this connector has written it. */
   async #readOwn(record: RecordKey): Promise<KeyValue | undefined> {
-    const entry = await this.#read(record);
-    if (entry === undefined || entry === 'too-long') return undefined;
-    return this.#findSourceBucket(entry) === record.bucket ? entry : undefined;
-  }
-
-  /** Returns `too-long` if the target cannot have the key. */
-  async #read(record: RecordKey): Promise<KeyValue | 'too-long' | undefined> {
     const { db, session, consistency } = this.#state;
     const options = { bucket: this.#options.bucket, consistency, signal: session.signal };
     try {
-      return await db.entry(this.#toKey(record), options);
+      const entry = await db.entry(this.#toKey(record), options);
+      return entry && this.#findSourceBucket(entry) === record.bucket ? entry : undefined;
     } catch (thrown) {
-      if (toRumeurError(thrown).code === 'KEY_TOO_LONG') return 'too-long';
+      if (toRumeurError(thrown).code === 'KEY_TOO_LONG') return undefined;
       throw thrown;
     }
   }
