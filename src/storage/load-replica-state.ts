@@ -11,7 +11,8 @@ export function* loadStoredState(
   { peer, writerId }: { readonly peer: PeerId; readonly writerId: WriterId },
 ): Generator<undefined, StoredState, undefined> {
   const buckets = new Map<BucketName, StoredBucket>();
-  for (const [name, { vector, gcWatermark, recentWriters, droppedUpTo, raftLog, copy }] of state.buckets) {
+  for (const [name, metadata] of state.buckets) {
+    const { vector, gcWatermark, syncTarget, recentWriters, droppedUpTo, raftLog, copy } = metadata;
     const counts = yield* totals.finish(name, raftLog !== undefined, (key) => index.get(name, key));
     buckets.set(name, {
       vector: vector.clone(),
@@ -21,6 +22,7 @@ export function* loadStoredState(
       removals: state.removals.get(name),
       ...counts,
       findSiblingCells: () => index.siblingCells(name),
+      ...(syncTarget && { syncTarget }),
       ...(raftLog && { raftLog }),
       ...(copy && { copy }),
     });

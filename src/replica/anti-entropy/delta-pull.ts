@@ -19,7 +19,7 @@ import { isReplicationPaused } from '../core/memory-pressure.js';
 import type { ActiveSync } from '../sync/sync-fairness.js';
 import type { Turn } from '../core/turn-context.js';
 import type { DigestRounds } from './digest-round-tracker.js';
-import { isOutdatedNeighbour } from '../sync/outdated-neighbours.js';
+import { clearReachedTarget, isOutdatedNeighbour } from '../sync/outdated-neighbours.js';
 
 /** A delta that delivers no chunk for this long is cancelled and requested from another neighbour. */
 const STALL_MS = 15_000;
@@ -169,6 +169,7 @@ export class DeltaPull {
     }
     if (bucket.lastPurge && bucket.gcWatermark.within(bucket.vector)) bucket.lastPurge = undefined;
     bucket.lastPurge?.accept(link, link.vectors.get(bucket.name));
+    clearReachedTarget(turn, bucket);
     if (chunk.last) this.#finish(turn, pull);
     else if (pull.exact && isFragmented(bucket.vector)) {
       turn.send(link, { type: 'cancel', request, reason: 'too many gaps' });

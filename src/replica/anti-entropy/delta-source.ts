@@ -11,14 +11,15 @@ import type { Link } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { Chunk, DeltaRequest } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
+import { findLink, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
 import { mergeRemoteVector, MAX_REMOTE_INTERVALS } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn-context.js';
 import { Heap } from '../../model/base/binary-heap.js';
 import { type Intervals, subtract, atLeast, atMost } from '../../model/base/intervals.js';
 import type { Policy } from '../../model/policies/policy.js';
 import type { DotOrder, StoreView } from '../state/store-interface.js';
-import { isOutdatedNeighbour } from '../sync/outdated-neighbours.js';
+import { LogThrottle } from '../core/rate-limits.js';
+import { findCurrentPeer, logSyncWait } from '../sync/outdated-neighbours.js';
 
 /** The approximate size of an entry without its key and value, in bytes. */
 const ENTRY_OVERHEAD = 20;
@@ -50,6 +51,7 @@ interface OutgoingDelta {
  */
 export class DeltaSource {
   readonly #core: ReplicaCore;
+  readonly #logThrottle = new LogThrottle();
   /**
    * The deltas being served, at most one per link and bucket. A new request replaces the previous request,
    * which limits the memory that one peer can use.
@@ -120,7 +122,10 @@ export class DeltaSource {
   /** Sends the next chunk of a delta, and returns whether more chunks follow. */
   #serveOne(turn: Turn, serving: OutgoingDelta): boolean {
     const { link, bucket, request } = serving;
-    if (isOutdatedNeighbour(this.#core, link, bucket)) {
+    const current = findCurrentPeer(this.#core, link, bucket);
+    if (current) {
+      const isStalled = !bucket.activeSync && !findLink(this.#core, current.peer);
+      if (isStalled) logSyncWait(turn, this.#logThrottle, bucket, current);
       refuseOutdated(turn, link, request);
       return false;
     }

@@ -7,7 +7,12 @@ import { findYieldReason } from '../sync/sync-fairness.js';
 import type { Turn } from '../core/turn-context.js';
 import type { DeltaPull } from './delta-pull.js';
 import { LogThrottle } from '../core/rate-limits.js';
-import { findCurrentPeer, isOutdatedNeighbour } from '../sync/outdated-neighbours.js';
+import {
+  type AwaitedPeer,
+  findCurrentPeer,
+  isOutdatedNeighbour,
+  logSyncWait,
+} from '../sync/outdated-neighbours.js';
 
 /**
  * How often to check whether a running delta or repair session must be interrupted so that this peer can sync
@@ -98,34 +103,27 @@ export class PullScheduler {
     if (isPaused && turn.now < (this.#pausedRequestAt.get(bucket) ?? -Infinity) + PAUSED_REQUEST_MS)
       return undefined;
     let best: { link: Link; count: number; rank: number } | undefined;
-    let outdated: Link | undefined;
+    let awaited: AwaitedPeer | undefined;
     for (const link of running.keys()) {
       if (!link.shared.has(bucket.name)) continue;
       const count = weighSource(link, bucket);
       if (count === 0) continue;
-      if (isOutdatedNeighbour(this.#core, link, bucket)) {
-        outdated = link;
+      const current = findCurrentPeer(this.#core, link, bucket);
+      if (current) {
+        awaited = current;
         continue;
       }
       const rank = bucket.backoff.rank(link, turn.now);
       const isBetter = !best || rank < best.rank || (rank === best.rank && count > best.count);
       if (isBetter) best = { link, count, rank };
     }
-    if (!best && outdated) this.#logWait(turn, outdated, bucket);
+    if (!best && awaited) logSyncWait(turn, this.#logThrottle, bucket, awaited);
     if (!best) return undefined;
     if ((running.get(best.link) ?? 0) >= MAX_PULLS_PER_LINK) return 'waiting';
     if (isPaused) this.#pausedRequestAt.set(bucket, turn.now);
     countPull(running, best.link);
     this.#pull.start(turn, best.link, bucket);
     return 'started';
-  }
-
-  #logWait(turn: Turn, outdated: Link, bucket: BucketState): void {
-    const current = findCurrentPeer(this.#core, outdated, bucket);
-    if (!current) return;
-    const message = `sync of bucket '${bucket.name}' is waiting for '${current.name}', because the neighbours may store deleted values; connect that peer, or evict it if its data is lost`;
-    const level = this.#logThrottle.level(current.peer, 'outdated', turn.now);
-    turn.log(level, 'outdated-neighbour', message, { peer: current.peer });
   }
 
   /**

@@ -229,8 +229,8 @@ export class EagerPush {
 
   /** Whether a collected tombstone that the sender has missed may have deleted one of the new writes. */
   #mayBeDeleted(link: Link, bucket: BucketState, { writerId }: Frame, seqs: Intervals): boolean {
-    const collected = bucket.gcWatermark.get(writerId);
-    if (collected.length === 0 || equal(subtract(seqs, collected), seqs)) return false;
+    const awaited = bucket.syncTarget?.awaited.get(writerId);
+    if (!awaited || equal(subtract(seqs, awaited), seqs)) return false;
     return isOutdatedNeighbour(this.#core, link, bucket);
   }
 

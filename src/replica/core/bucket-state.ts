@@ -5,7 +5,7 @@ import { getPolicy } from '../../model/policies/registry.js';
 import type { Policy, PolicyName } from '../../model/policies/policy.js';
 import { RecentWriters, VersionVector } from '../../model/vector/version-vector.js';
 import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
-import type { StoredBucket } from '../state/store-interface.js';
+import type { StoredBucket, SyncTarget } from '../state/store-interface.js';
 import { ConflictIndex } from '../state/conflict-index.js';
 import { RemovalHistory } from '../state/removal-history.js';
 import type { PurgeRecord } from '../sync/purge-record.js';
@@ -55,6 +55,8 @@ export interface BucketState {
   consistentFrom: number;
   /** The last purge, while it may still permit claims in the GC watermark (rule "fresh purge"). */
   lastPurge: PurgeRecord | undefined;
+  /** Set from the adoption of a GC watermark until the sync ends. Only `Turn.setSyncTarget` changes it. */
+  syncTarget: SyncTarget | undefined;
   readonly removals: RemovalHistory;
   /** Whether a repair may have removed values. It is not stored, so a peer that restarts during a sync assumes so. */
   mayHavePurged: boolean;
@@ -112,6 +114,7 @@ export function openBucket(
     gcWatermark,
     consistentFrom: stored?.raftLog?.hardState.consistentFrom ?? 0,
     lastPurge: undefined,
+    syncTarget: stored?.syncTarget,
     removals: new RemovalHistory(gcWatermark, stored?.removals),
     mayHavePurged: stored !== undefined && !gcWatermark.within(stored.vector),
     stateHash: hashTree.total,

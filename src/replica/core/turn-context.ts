@@ -22,6 +22,7 @@ import {
   type StoreBatch,
   type VectorRow,
   type StoreView,
+  type SyncTarget,
   wipesBucket,
 } from '../state/store-interface.js';
 import type { RemovalHistory } from '../state/removal-history.js';
@@ -77,6 +78,8 @@ export class Turn {
   #dropped: Set<BucketState> | undefined;
   /** Buckets whose removal history has changed. */
   #removals: Set<BucketState> | undefined;
+  /** Buckets whose sync target has changed. */
+  #syncTargets: Set<BucketState> | undefined;
   /** The changed member records. `undefined` marks a removal. */
   #members: Map<PeerId, MemberRecord | undefined> | undefined;
   readonly #sends: { link: LinkId; bytes: Uint8Array }[] = [];
@@ -318,6 +321,12 @@ export class Turn {
     }
   }
 
+  setSyncTarget(bucket: BucketState, target: SyncTarget | undefined): void {
+    bucket.syncTarget = target;
+    this.#syncTargets ??= new Set();
+    this.#syncTargets.add(bucket);
+  }
+
   /** Records the greatest timestamp of any garbage-collected tombstone. */
   setDropped(bucket: BucketState, upTo: Stamp): void {
     bucket.droppedUpTo = upTo;
@@ -350,7 +359,13 @@ export class Turn {
     (this.#copies ??= []).push(row);
     if (!wipesBucket(row)) return;
     if (this.#puts?.delete(row.bucket) === true) this.#otherChanges++;
-    for (const changed of [this.#vectors, this.#gcWatermarks, this.#dropped, this.#removals])
+    for (const changed of [
+      this.#vectors,
+      this.#gcWatermarks,
+      this.#dropped,
+      this.#removals,
+      this.#syncTargets,
+    ])
       for (const bucket of changed?.keys() ?? []) if (bucket.name === row.bucket) changed?.delete(bucket);
     this.#raftLogChanges = this.#raftLogChanges?.filter(({ bucket }) => bucket !== row.bucket);
   }
@@ -470,6 +485,7 @@ export class Turn {
       this.#gcWatermarks,
       this.#dropped,
       this.#removals,
+      this.#syncTargets,
       this.#members,
       this.#raftLogChanges,
       this.#copies,
@@ -497,6 +513,9 @@ export class Turn {
       removalChanges:
         this.#removals &&
         Array.from(this.#removals, ({ name, removals }) => ({ bucket: name, ...removals.takeChange() })),
+      syncTargets:
+        this.#syncTargets &&
+        Array.from(this.#syncTargets, ({ name, syncTarget }) => ({ bucket: name, target: syncTarget })),
       members: members.flatMap(([, record]) => record ?? []),
       removedMembers: members.flatMap(([peer, record]) => (record ? [] : [peer])),
       clock: more.clock,

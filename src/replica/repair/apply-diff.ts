@@ -12,6 +12,7 @@ import { widenGcWatermark, isFragmented, canAddWriter } from '../state/vector-li
 import type { ReplicaCore } from '../core/shared-state.js';
 import { invalidateIfCollected, invalidateShadowedBy } from '../state/invalidate-stale-renewals.js';
 import type { Turn } from '../core/turn-context.js';
+import { adoptWatermark } from '../sync/outdated-neighbours.js';
 import { parseAnswer } from './parse-answer.js';
 import { recordDifference } from '../core/repair-result.js';
 import { findListed, mayBeCollected } from './entry-comparison.js';
@@ -74,7 +75,7 @@ function recordPurge(turn: Turn, { bucket, mode, start }: StartedSession): void 
   if (mode !== 'purge' || bucket.policy.usesConsensus) return;
   bucket.mayHavePurged = true;
   bucket.lastPurge = undefined;
-  turn.raiseGcWatermark(bucket, start.gcWatermark);
+  adoptWatermark(turn, bucket, start);
 }
 
 /**

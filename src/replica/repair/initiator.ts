@@ -18,6 +18,7 @@ import {
   type RepairReport,
 } from '../core/repair-result.js';
 import type { Turn } from '../core/turn-context.js';
+import { adoptWatermark } from '../sync/outdated-neighbours.js';
 import { PurgeRecord } from '../sync/purge-record.js';
 import { MAX_PASSES, ROUND_TRIP_COST_BYTES, STALL_MS, VERIFY_TIMEOUT_MS } from './limits.js';
 import { recordDifferences } from './report-differences.js';
@@ -147,7 +148,7 @@ export class RepairInitiator {
       else this.#startPass(session, session.start);
     } else if (!session.start || session.isDeferred) this.#end(turn, session, 'deferred');
     else {
-      turn.raiseGcWatermark(bucket, session.start.gcWatermark);
+      adoptWatermark(turn, bucket, session.start);
       bucket.lastPurge = new PurgeRecord(bucket, session.link, session.start);
       this.#end(turn, session, 'done');
     }

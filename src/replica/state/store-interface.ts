@@ -86,6 +86,7 @@ export interface StoreBatch {
    */
   readonly dropped: readonly DroppedRow[];
   readonly removalChanges?: readonly RemovalChange[] | undefined;
+  readonly syncTargets?: readonly SyncTargetRow[] | undefined;
   /** The member records that changed. */
   readonly members: readonly MemberRecord[];
   /**
@@ -114,6 +115,20 @@ export interface StoreBatch {
    * batch.
    */
   readonly copies?: readonly CopyRow[] | undefined;
+}
+
+/** What a peer knows about the source of an unfinished sync (rule "sync target"). It is immutable. */
+export interface SyncTarget {
+  /** The source's GC watermark. A neighbour that lacks a part of it may have missed a delete. */
+  readonly collected: VersionVector;
+  /** The source's writes that this peer lacked. A collected tombstone may have deleted any of them. */
+  readonly awaited: VersionVector;
+}
+
+export interface SyncTargetRow {
+  readonly bucket: BucketName;
+  /** Replaces the stored target. It is `undefined` once the sync has finished. */
+  readonly target: SyncTarget | undefined;
 }
 
 /** What a store records about its copy of a bucket. See docs/internals/placement.md. */
@@ -201,6 +216,7 @@ export interface StoredBucket {
   readonly hashTree: RangeHashTree;
   readonly vector: VersionVector;
   readonly gcWatermark: VersionVector;
+  readonly syncTarget?: SyncTarget | undefined;
   /** The writer ids whose rows in `vector` changed most recently, newest first. */
   readonly recentWriters?: readonly WriterId[];
   /** The Raft state. Only leader buckets have it. */

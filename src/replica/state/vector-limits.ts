@@ -22,6 +22,10 @@ const MAX_GAPS = 2 * MAX_EXACT_INTERVALS;
 export const isFragmented = (vector: VersionVector): boolean =>
   vector.intervalCount() > MAX_EXACT_INTERVALS + vector.size;
 
+/** Returns whether a version vector has more gaps than an honest peer's can have. */
+export const hasTooManyGaps = (vector: VersionVector): boolean =>
+  vector.intervalCount() - vector.size > MAX_GAPS;
+
 /**
  * Checks that a version vector would still fit in a message after `more` is merged into it.
  *
@@ -35,7 +39,7 @@ export function checkVectorGrowth(vector: VersionVector, more: VersionVector): v
   if (vector.intervalCount() + more.intervalCount() <= MAX_GAPS + vector.size) return;
   const whole = vector.clone();
   whole.merge(more);
-  if (whole.intervalCount() - whole.size > MAX_GAPS) throw new MalformedMessage('claims leave too many gaps');
+  if (hasTooManyGaps(whole)) throw new MalformedMessage('claims leave too many gaps');
 }
 
 /**

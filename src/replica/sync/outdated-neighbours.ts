@@ -1,7 +1,7 @@
 /*
- * Implements the rule "outdated neighbour" in docs/internals/replication.md.
+ * Implements the rules "sync target" and "outdated neighbour" in docs/internals/replication.md.
  *
- * A peer adopts a GC watermark before it receives the writes in it. Until it has them, it may cover a
+ * A peer adopts a GC watermark before it receives its source's writes. Until it has them, it may cover a
  * collected tombstone but not the value that the tombstone deleted. A neighbour that missed the delete would
  * send that value as a missing write, or would cover the tombstone and keep the value.
  */
@@ -9,8 +9,12 @@ import type { PeerId } from '../../model/base/ids.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import { isBanned, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
-import { type BucketState, isBehindOwnWatermark } from '../core/bucket-state.js';
+import type { RepairStart } from '../../protocol/messages.js';
+import type { BucketState } from '../core/bucket-state.js';
+import type { LogThrottle } from '../core/rate-limits.js';
 import { activeLinks, findLink, type ReplicaCore } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
+import { findOverWriterLimit, hasTooManyGaps } from '../state/vector-limits.js';
 
 /** Another peer that has writes which this peer is waiting for. */
 export interface AwaitedPeer {
@@ -49,22 +53,68 @@ function mayReturn({ self, members }: ReplicaCore, record: MemberRecord): boolea
 }
 
 /**
- * Returns a peer that covers strictly more of this peer's GC watermark than the neighbour, while this peer is
- * behind that watermark. After two watermarks have merged, possibly no peer covers all of it.
+ * Merges the source's GC watermark into this peer's, and stores the target of the sync that follows.
+ *
+ * The merged watermark cannot serve as that target. It omits a deleted value that some member lacked when the
+ * tombstone was collected, and it includes this peer's own collections, which the source may lack.
+ */
+export function adoptWatermark(turn: Turn, bucket: BucketState, source: RepairStart): void {
+  turn.raiseGcWatermark(bucket, source.gcWatermark);
+  // In a leader bucket, the source of a delta makes its own check.
+  if (bucket.policy.usesConsensus) return;
+  clearReachedTarget(turn, bucket);
+  // The source cannot claim the part of its watermark that it lacks itself.
+  const collected = source.gcWatermark.intersect(source.vector);
+  const awaited = source.vector.minus(bucket.vector);
+  const previous = bucket.syncTarget;
+  if (previous) {
+    extendWithinLimits(collected, previous.collected.intersect(source.vector));
+    extendWithinLimits(awaited, previous.awaited.minus(bucket.vector));
+    // A long purge adopts the same watermark with each response.
+    if (collected.equals(previous.collected) && awaited.within(previous.awaited)) return;
+  }
+  if (awaited.size > 0) turn.setSyncTarget(bucket, { collected, awaited });
+}
+
+/** Without limits, a dishonest source could grow the target with every purge. */
+function extendWithinLimits(vector: VersionVector, more: VersionVector): void {
+  if (!hasTooManyGaps(more)) vector.merge(more.minus(findOverWriterLimit(vector, more)));
+}
+
+export function clearReachedTarget(turn: Turn, bucket: BucketState): void {
+  if (bucket.syncTarget?.awaited.within(bucket.vector)) turn.setSyncTarget(bucket, undefined);
+}
+
+/**
+ * Returns a peer that can continue this peer's sync, and that has received strictly more of the collected
+ * deletes than the neighbour. That order has no cycles, so two neighbours never exclude each other.
  */
 export function findCurrentPeer(core: ReplicaCore, link: Link, bucket: BucketState): AwaitedPeer | undefined {
-  // In a leader bucket, the source of a delta makes its own check.
-  if (bucket.policy.usesConsensus || !isBehindOwnWatermark(bucket)) return undefined;
-  const { gcWatermark } = bucket;
+  if (!bucket.syncTarget) return undefined;
+  const { collected, awaited } = bucket.syncTarget;
   const known = link.vectors.get(bucket.name) ?? new VersionVector();
-  const lacking = gcWatermark.minus(known);
+  const lacking = collected.minus(known);
   if (lacking.size === 0) return undefined;
-  const required = gcWatermark.intersect(known);
-  // Waiting helps only if the other peer can end this peer's sync.
-  required.merge(gcWatermark.minus(bucket.vector));
-  const isAhead = (vector: VersionVector): boolean =>
-    required.within(vector) && lacking.intersect(vector).size > 0;
-  return findPeerWithWrites(core, bucket, isAhead);
+  const missing = awaited.minus(bucket.vector);
+  const required = collected.intersect(known);
+  required.merge(collected.minus(bucket.vector));
+  return findPeerWithWrites(core, bucket, (vector) => {
+    // A part is enough, because the source may have lost its newest writes in a crash.
+    if (missing.intersect(vector).size === 0) return false;
+    return required.within(vector) && lacking.intersect(vector).size > 0;
+  });
+}
+
+/** Names the peer that an operator must connect or evict to end the wait. */
+export function logSyncWait(
+  turn: Turn,
+  throttle: LogThrottle,
+  bucket: BucketState,
+  current: AwaitedPeer,
+): void {
+  const message = `sync of bucket '${bucket.name}' is waiting for '${current.name}', because the neighbours may store deleted values; connect that peer, or evict it if its data is lost`;
+  const level = throttle.level(current.peer, 'outdated', turn.now);
+  turn.log(level, 'outdated-neighbour', message, { peer: current.peer });
 }
 
 /** Whether this peer must catch up with a current peer before it exchanges old writes on this link. */

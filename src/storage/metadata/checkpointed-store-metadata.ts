@@ -9,6 +9,7 @@ import {
   type CopyRow,
   type StoreBatch,
   type StoredCopy,
+  type SyncTarget,
   wipesBucket,
 } from '../../replica/state/store-interface.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
@@ -18,6 +19,8 @@ import {
   type Checkpoint,
   decodeMember,
   encodeMember,
+  decodeSyncTarget,
+  encodeSyncTarget,
   toVectorRows,
   parseStamp,
   decodeVector,
@@ -33,6 +36,7 @@ export interface BucketMetadata {
   readonly vector: VersionVector;
   readonly recentWriters: RecentWriters;
   readonly gcWatermark: VersionVector;
+  syncTarget?: SyncTarget | undefined;
   droppedUpTo: Stamp;
   /** The policy under which the data was written, or `undefined` if it was never recorded. */
   policy: string | undefined;
@@ -126,6 +130,11 @@ export class StoreMetadata {
       const more = subtract(intervals, this.bucket(bucket).gcWatermark.get(writer));
       if (more.length > 0) (metadata.gcWatermarks ??= []).push([bucket, writer, more]);
     }
+    if (batch.syncTargets)
+      metadata.syncTargets = batch.syncTargets.map(({ bucket, target }) => ({
+        bucket,
+        ...(target && { target: encodeSyncTarget(target) }),
+      }));
     if (dropped.length > 0)
       metadata.droppedUpTo = dropped.map(({ bucket, upTo }) => [bucket, stampToText(upTo)]);
     if (clock !== undefined && clock !== this.clock) metadata.clock = stampToText(clock);
@@ -152,6 +161,8 @@ export class StoreMetadata {
     }
     for (const [bucket, writerId, seqs] of metadata.gcWatermarks ?? [])
       this.bucket(bucket).gcWatermark.addAll(writerId, seqs);
+    for (const { bucket, target } of metadata.syncTargets ?? [])
+      this.bucket(bucket).syncTarget = target && decodeSyncTarget(target);
     for (const [bucket, stamp] of metadata.droppedUpTo ?? [])
       this.bucket(bucket).droppedUpTo = parseStamp(stamp);
     if (metadata.clock !== undefined) this.clock = parseStamp(metadata.clock);
@@ -169,10 +180,11 @@ export class StoreMetadata {
       ...(this.cluster === undefined ? {} : { cluster: this.cluster }),
       ...(this.generation && { generation: this.generation }),
       buckets: [...this.buckets].map(
-        ([name, { vector, gcWatermark, recentWriters, droppedUpTo, policy, raftLog, copy }]) => ({
+        ([name, { vector, gcWatermark, syncTarget, recentWriters, droppedUpTo, policy, raftLog, copy }]) => ({
           name,
           vector: toVectorRows(vector),
           gcWatermark: encodeVector(gcWatermark, vector),
+          ...(syncTarget && { syncTarget: encodeSyncTarget(syncTarget) }),
           ...(vector.isLarge && { recentWriters: recentWriters.newest(MAX_STORED_WRITERS) }),
           droppedUpTo: stampToText(droppedUpTo),
           ...(policy === undefined ? {} : { policy }),
@@ -193,6 +205,7 @@ export class StoreMetadata {
       name,
       vector: rows,
       gcWatermark,
+      syncTarget,
       recentWriters,
       droppedUpTo,
       policy,
@@ -207,6 +220,7 @@ export class StoreMetadata {
         vector,
         recentWriters: new RecentWriters(recentWriters),
         gcWatermark: decodeVector(gcWatermark, vector),
+        syncTarget: syncTarget && decodeSyncTarget(syncTarget),
         droppedUpTo: parseStamp(droppedUpTo),
       });
     }

@@ -6,7 +6,7 @@ import type { AddressRecord } from '../../protocol/address-book.js';
 import type { Generation } from '../../protocol/generation.js';
 import { type MemberRecord, STATUS_FIELDS, type StatusStamps } from '../../protocol/member-records.js';
 import type { RaftLogChange, StoredRaftLog } from '../../replica/core/raft-hard-state.js';
-import type { CopyRow, StoredCopy } from '../../replica/state/store-interface.js';
+import type { CopyRow, StoredCopy, SyncTarget } from '../../replica/state/store-interface.js';
 
 /*
  * The metadata of log records. It is JSON so that other tools can read a log. docs/internals/log-format.md
@@ -53,6 +53,8 @@ export interface ChangeMetadata {
    */
   vectors?: BucketRow[];
   gcWatermarks?: BucketRow[];
+  /** A row without a target removes the stored one. */
+  syncTargets?: readonly { readonly bucket: BucketName; readonly target?: EncodedSyncTarget }[];
   droppedUpTo?: (readonly [bucket: BucketName, stamp: string])[];
   removalChanges?: readonly EncodedRemovals[];
   /**
@@ -69,6 +71,11 @@ export interface ChangeMetadata {
   raftLogChanges?: readonly RaftLogChange[];
   /** Marks that all readable writes have been recovered from the quarantined segments. */
   restored?: true;
+}
+
+export interface EncodedSyncTarget {
+  readonly collected: VectorRows;
+  readonly awaited: VectorRows;
 }
 
 /** See `RemovalChange`. */
@@ -94,6 +101,7 @@ export interface EncodedBucket {
   readonly name: BucketName;
   readonly vector: VectorRows;
   readonly gcWatermark: EncodedVector;
+  readonly syncTarget?: EncodedSyncTarget;
   /**
    * The ids of the writers that were most recently updated in the version vector, newest first. Stored only
    * if the vector is large.
@@ -148,6 +156,16 @@ export const decodeVector = (encoded: EncodedVector, base = new VersionVector())
   'base' in encoded
     ? base.patched({ ...encoded, rows: new VersionVector(encoded.rows) })
     : new VersionVector(encoded);
+
+export const encodeSyncTarget = ({ collected, awaited }: SyncTarget): EncodedSyncTarget => ({
+  collected: toVectorRows(collected),
+  awaited: toVectorRows(awaited),
+});
+
+export const decodeSyncTarget = ({ collected, awaited }: EncodedSyncTarget): SyncTarget => ({
+  collected: new VersionVector(collected),
+  awaited: new VersionVector(awaited),
+});
 
 export const encodeMember = (record: MemberRecord, getBase: BaseVectors): EncodedMember => ({
   peer: record.peer,

@@ -254,7 +254,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'outdated neighbour: a copy that has adopted a watermark pulls from any holder',
     /resurrected/,
     145,
-    ['replica/sync/outdated-neighbours', 'findCurrentPeer(core, link, bucket) !== undefined', 'false'],
+    ['replica/sync/outdated-neighbours', 'if (!bucket.syncTarget)', 'if (true)'],
   ),
   mutant(
     'fresh purge: an adopted watermark permits claims after any write',

@@ -2,7 +2,12 @@ import { describe, expect, test } from '@jest/globals';
 import type { WriterId } from '../../../src/model/base/ids.js';
 import { createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { decodeMember, encodeMember } from '../../../src/storage/metadata/metadata-records.js';
+import { StoreMetadata } from '../../../src/storage/metadata/checkpointed-store-metadata.js';
+import {
+  type Checkpoint,
+  decodeMember,
+  encodeMember,
+} from '../../../src/storage/metadata/metadata-records.js';
 import { type MemberRecord, NO_STATUS_STAMPS } from '../../../src/protocol/member-records.js';
 import { BUCKET, peerId } from '../replica/builders.js';
 
@@ -33,5 +38,30 @@ describe('the large vector of a member in the log', () => {
     const read = decodeMember(metadata, () => writers(0, 990));
     expect(read.vectors).toEqual([]);
     expect(read.number).toBeLessThan(record.number);
+  });
+});
+
+describe('a stored sync target', () => {
+  const target = { collected: writers(0, 2), awaited: writers(1, 4) };
+  const emptyBatch = { puts: [], vectors: [], gcWatermarks: [], dropped: [], members: [] };
+
+  function storeTarget(): StoreMetadata {
+    const state = new StoreMetadata();
+    state.applyBatch({ ...emptyBatch, syncTargets: [{ bucket: BUCKET, target }] });
+    return state;
+  }
+
+  test('survives a checkpoint', () => {
+    const reopened = new StoreMetadata();
+    reopened.reset(JSON.parse(JSON.stringify(storeTarget().toCheckpoint())) as Checkpoint);
+    const { syncTarget } = reopened.bucket(BUCKET);
+    expect(syncTarget?.collected.toText()).toBe(target.collected.toText());
+    expect(syncTarget?.awaited.toText()).toBe(target.awaited.toText());
+  });
+
+  test('is removed by a row without a target', () => {
+    const state = storeTarget();
+    state.applyBatch({ ...emptyBatch, syncTargets: [{ bucket: BUCKET, target: undefined }] });
+    expect(state.bucket(BUCKET).syncTarget).toBeUndefined();
   });
 });
