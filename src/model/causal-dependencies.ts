@@ -5,11 +5,14 @@
  * check moved from replication to reads.
  */
 import type { WriterId } from './base/ids.js';
-import type { Dependencies } from './entry-metadata.js';
+import type { Dependencies, EntryMeta } from './entry-metadata.js';
+import type { Dot } from './vector/dot.js';
 import { VersionVector } from './vector/version-vector.js';
 
 /** The maximum number of intervals in the dependencies of one write. It keeps them below 16 kB. */
 export const MAX_DEPENDENCIES = 256;
+
+export type CausalMeta = Pick<EntryMeta, 'after' | 'inherited'>;
 
 /** Returns the first `MAX_DEPENDENCIES` intervals of a vector, or `undefined` if it is empty. */
 export function toDependencies(dots: VersionVector): Dependencies | undefined {
@@ -27,9 +30,8 @@ export function addDependencies(dots: VersionVector, after: Dependencies = []): 
 }
 
 /**
- * Returns the dependencies of a write that builds on earlier entries, such as an increment or a renewal. The
- * write replaces those entries, so it takes over their dependencies. It omits the ones that this peer lacks,
- * because they may be lost, and a regularly renewed key would then block its readers permanently.
+ * Returns the dependencies of a write that replaces earlier increments or renewals. It takes over those of
+ * their dependencies that this peer has, which for the peer's own increments is all of them.
  */
 export function inheritDependencies(
   own: Dependencies | undefined,
@@ -40,4 +42,29 @@ export function inheritDependencies(
   const dots = addDependencies(new VersionVector(), own);
   dots.merge(earlier.reduce(addDependencies, new VersionVector()).intersect(local));
   return toDependencies(dots);
+}
+
+/**
+ * Returns the dependencies of a renewal. It repeats a value, so it keeps the original write of that value and
+ * all of its causes, even those that this peer lacks. They stay apart from the causes of the renewal itself,
+ * because a reader judges by the original write whether they are lost.
+ */
+export function buildRenewalDependencies(
+  own: Dependencies | undefined,
+  renewed: Dot & { readonly meta?: CausalMeta | undefined },
+  writerId: WriterId,
+  local: VersionVector,
+): CausalMeta | undefined {
+  const { after = [], inherited } = renewed.meta ?? {};
+  // Readers infer the earlier writes of the same writer.
+  if (renewed.writerId === writerId && after.length === 0) return own && { after: own };
+  if (inherited === undefined || after.length === 0)
+    return joinDependencies([[renewed.writerId, 1, renewed.seq], ...after], own);
+  const ofRenewals = inheritDependencies(own, [after.slice(inherited)], local);
+  return joinDependencies(after.slice(0, inherited), ofRenewals);
+}
+
+function joinDependencies(ofValue: Dependencies, ofRenewals: Dependencies = []): CausalMeta {
+  const after = [...ofValue, ...ofRenewals].slice(0, MAX_DEPENDENCIES);
+  return { after, inherited: Math.min(ofValue.length, MAX_DEPENDENCIES) };
 }

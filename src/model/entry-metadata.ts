@@ -34,6 +34,8 @@ export interface EntryMeta {
   readonly fromBackup?: true;
   /** The writes that a session must see once it has read this one. See `causal-dependencies.ts`. */
   readonly after?: Dependencies;
+  /** In a renewal, how many leading rows of `after` belong to the value. The first ends at its original write. */
+  readonly inherited?: number;
 }
 
 /** The limit for the metadata of one entry, in UTF-16 code units of its JSON text. */

@@ -1,23 +1,11 @@
 import { expect } from '@jest/globals';
-import type { Dependencies } from '../../src/model/entry-metadata.js';
 import { FeedReader } from '../../src/services/watch/feed-reader.js';
-import { BUCKET, op, push, TestReplica, writerId } from '../unit/replica/builders.js';
+import { BUCKET, TestReplica } from '../unit/replica/builders.js';
 import { describeKnownIssue } from './known-issue.js';
-
-const CAUSES: Dependencies = [[writerId('a'), 1, 1]];
 
 function renew(subject: TestReplica, key: string): void {
   subject.handle({ kind: 'writes', writes: [{ bucket: BUCKET, ops: [{ key, touch: true }] }] });
 }
-
-describeKnownIssue('the causes of a value that is renewed before they arrive', CAUSES, () => {
-  const subject = new TestReplica();
-  const readCauses = (): unknown => subject.storage.get(BUCKET, 'index').at(-1)?.meta?.after;
-  subject.receive(subject.connect('B'), push({ ...op('b', 1, 0, 'index'), meta: { after: CAUSES } }));
-  expect(readCauses()).toEqual(CAUSES);
-  renew(subject, 'index');
-  return readCauses();
-});
 
 describeKnownIssue('whether a feed page splits a batch that was renewed 3 MiB later', false, () => {
   const subject = new TestReplica();

@@ -1,4 +1,4 @@
-import { expect, test } from '@jest/globals';
+import { describe, expect, test } from '@jest/globals';
 import type { WriterId } from '../../src/model/base/ids.js';
 import type { Dependencies } from '../../src/model/entry-metadata.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
@@ -34,7 +34,7 @@ function setUp(local: Rows, ...members: Rows[]) {
   const changes = [{ entry: ENTRY }];
   causes.recordChanges({ bucket: 'default', from: {}, changes } as unknown as ChangeList);
   const read = new VersionVector();
-  causes.addWrite(read, bucket, WRITE, AFTER);
+  causes.addWrite(read, bucket, WRITE, ENTRY.meta);
   return { read: toRows(read), scan: toRows(causes.findAll(bucket)) };
 }
 
@@ -66,4 +66,43 @@ test('after a restart, a scan still depends on the causes of a write that arrive
 test('if the store is too large to search, a scan depends on the writes that other members report', () => {
   const { bucket, causes } = open(LOCAL, [ALL], Array<object>(30_000).fill(WRITE));
   expect(toRows(causes.findAll(bucket))).toEqual(ALL);
+});
+
+describe('a renewal that no other member has reported', () => {
+  const RENEWER = 'r' as WriterId;
+  const OF_VALUE: Dependencies = [[WRITE.writerId, 1, WRITE.seq], ...AFTER];
+  const RENEWED = { ...LOCAL, r: [1, 1] };
+
+  function readRenewal({ bucket, causes }: ReturnType<typeof open>, seq: number, own: Dependencies = []) {
+    const meta = { after: [...OF_VALUE, ...own], inherited: OF_VALUE.length };
+    const entry = { writerId: RENEWER, seq, meta };
+    bucket.vector.add(RENEWER, seq, seq);
+    causes.recordChanges({ bucket: 'default', from: {}, changes: [{ entry }] } as unknown as ChangeList);
+    const read = new VersionVector();
+    causes.addWrite(read, bucket, entry, meta);
+    return { read: toRows(read), scan: toRows(causes.findAll(bucket)) };
+  }
+
+  test('depends on the original write and its causes', () => {
+    const expected = { ...ALL, r: [1, 1] };
+    expect(readRenewal(open({}, [{}]), 1)).toEqual({ read: expected, scan: expected });
+  });
+
+  test('does not depend on lost causes of the original write', () => {
+    expect(readRenewal(open(LOCAL, [LOCAL]), 1)).toEqual({ read: RENEWED, scan: RENEWED });
+  });
+
+  test('depends on its own causes, which can be newer than the reports', () => {
+    const expected = { ...RENEWED, c: [1, 1] };
+    const own: Dependencies = [['c' as WriterId, 1, 1]];
+    expect(readRenewal(open(LOCAL, [LOCAL]), 1, own)).toEqual({ read: expected, scan: expected });
+  });
+
+  test('does not depend on a lost original write once every member reports an earlier renewal', () => {
+    const member: Rows = {};
+    const subject = open({}, [member]);
+    readRenewal(subject, 1);
+    member[RENEWER] = [1, 1];
+    expect(readRenewal(subject, 2)).toEqual({ read: { r: [1, 2] }, scan: { r: [1, 2] } });
+  });
 });

@@ -30,6 +30,7 @@ const VALIDATORS: { readonly [Field in keyof EntryMeta]-?: (value: unknown) => b
   follows: isVersionRef,
   fromBackup: (value) => value === true,
   after: (value) => Array.isArray(value) && value.length <= MAX_DEPENDENCIES && value.every(isDependency),
+  inherited: isPositiveInteger,
 };
 const FIELDS = Object.entries(VALIDATORS);
 

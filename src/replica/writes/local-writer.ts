@@ -2,8 +2,11 @@ import { splitIntoBatches } from '../../model/atomic-batch.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { type WriterId, isSystemBucket } from '../../model/base/ids.js';
-import { inheritDependencies } from '../../model/causal-dependencies.js';
-import type { Dependencies } from '../../model/entry-metadata.js';
+import {
+  buildRenewalDependencies,
+  type CausalMeta,
+  inheritDependencies,
+} from '../../model/causal-dependencies.js';
 import { type Cell, EMPTY_CELL } from '../../model/cell.js';
 import { checkPrecondition, type LocalOp } from '../../model/write-op.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
@@ -290,11 +293,11 @@ export class LocalWriter {
       checkMemory(this.#core.memory, cell);
     if ('value' in op && content?.value === null && !isSystemBucket(bucket.name))
       checkDeleteMemory(this.#core.memory, cell);
-    const after = findDependencies(op, visible, bucket, this.#core.writerId);
+    const causes = findDependencies(op, visible, bucket, this.#core.writerId);
     return {
       cell,
       found,
-      content: content && after ? { ...content, meta: { ...content.meta, after } } : content,
+      content: content && causes ? { ...content, meta: { ...content.meta, ...causes } } : content,
     };
   }
 
@@ -502,12 +505,10 @@ function findDependencies(
   visible: Cell,
   { vector }: BucketState,
   writerId: WriterId,
-): Dependencies | undefined {
-  if (!('touch' in op || 'increment' in op)) return op.after;
-  const earlier = 'touch' in op ? visible : visible.filter((entry) => entry.writerId === writerId);
-  return inheritDependencies(
-    op.after,
-    earlier.map(({ meta }) => meta?.after),
-    vector,
-  );
+): CausalMeta | undefined {
+  if ('touch' in op && visible[0]) return buildRenewalDependencies(op.after, visible[0], writerId, vector);
+  if (!('increment' in op)) return op.after && { after: op.after };
+  const earlier = visible.filter((entry) => entry.writerId === writerId).map(({ meta }) => meta?.after);
+  const after = inheritDependencies(op.after, earlier, vector);
+  return after && { after };
 }

@@ -64,7 +64,7 @@ export function findDependencies(
     hasAbsentKey ||= cell.length === 0;
     // A later call may already have replaced this call's own entry. The session does not depend on that write.
     for (const entry of cell)
-      causes.addWrite(dots, bucket, entry.writerId === own?.writerId ? own : entry, entry.meta?.after);
+      causes.addWrite(dots, bucket, entry.writerId === own?.writerId ? own : entry, entry.meta);
   }
   if (hasAbsentKey && collected && collected.size > 0) dots.merge(collected.intersect(bucket.vector));
   return dots;

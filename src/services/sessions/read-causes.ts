@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { addDependencies } from '../../model/causal-dependencies.js';
+import { addDependencies, type CausalMeta } from '../../model/causal-dependencies.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { highest, pairs, prefix } from '../../model/base/intervals.js';
@@ -23,6 +23,12 @@ interface EarlyWrites {
   missing: VersionVector;
 }
 
+/** When this peer first found that no peer reports some causes, and the write that depended on them. */
+interface FirstMiss {
+  readonly at: number;
+  readonly write: Dot;
+}
+
 /**
  * Finds the writes that a session must see after it has read a write: the earlier writes of the same writer,
  * and the write's recorded dependencies. This peer may lack some of them, because replication is not causal.
@@ -31,7 +37,7 @@ export class ReadCauses {
   readonly #engine: Engine;
   /** The writes that arrived before their dependencies. Each bucket has at most one row for each writer. */
   readonly #early = new Map<BucketName, Map<WriterId, EarlyWrites>>();
-  readonly #missingSince = new LruMap<string, number>(128);
+  readonly #firstMisses = new LruMap<string, FirstMiss>(128);
   /** The copies whose stored writes `#early` includes. */
   readonly #loaded = new WeakSet<BucketState>();
 
@@ -40,14 +46,16 @@ export class ReadCauses {
   }
 
   /** Adds a write and its causes to `dots`. */
-  addWrite(dots: VersionVector, bucket: BucketState, write: Dot, after?: Dependencies): void {
+  addWrite(dots: VersionVector, bucket: BucketState, write: Dot, meta?: CausalMeta): void {
+    const after = meta?.after;
     const { writerId, seq } = write;
     const { vector } = bucket;
     if (seq <= prefix(vector.get(writerId)) && !after?.some((row) => isMissing(vector, row))) {
       addDependencies(dots, after).add(writerId, 1, seq);
       return;
     }
-    const causes = addDependencies(new VersionVector([[writerId, [1, seq]]]), after);
+    const causes = this.#listRecorded(bucket, write, meta);
+    causes.add(writerId, 1, seq);
     dots.merge(this.#withoutLost(bucket, write, causes));
   }
 
@@ -72,11 +80,11 @@ export class ReadCauses {
   recordChanges(list: ChangeList): void {
     if (!list.from) return;
     if (!(list instanceof FrameUpdate))
-      for (const { entry } of list.changes) this.#recordArrival(list.bucket, entry, entry.meta?.after);
+      for (const { entry } of list.changes) this.#recordArrival(list.bucket, entry, entry.meta);
     else if (list.frame.hasMeta)
       for (let i = list.start; i < list.end; i++) {
-        const after = list.frame.meta(i)?.after;
-        if (after) this.#recordArrival(list.bucket, list.entry(i), after);
+        const meta = list.frame.meta(i);
+        if (meta?.after) this.#recordArrival(list.bucket, list.entry(i), meta);
       }
   }
 
@@ -100,7 +108,7 @@ export class ReadCauses {
       for (const [lo, hi] of pairs(seqs))
         for (const entry of state.view.dots(name, writerId, lo, hi, 'falling')) {
           if (left-- <= 0) break;
-          this.#recordArrival(name, entry, entry.meta?.after);
+          this.#recordArrival(name, entry, entry.meta);
         }
       // Any write that this peer is known to lack may be a cause of the entries that were not read.
       if (left < 0) this.#getEarly(name, { writerId, seq: highest(seqs) }).missing.merge(lacking);
@@ -114,33 +122,55 @@ export class ReadCauses {
     return writes;
   }
 
-  #recordArrival(name: BucketName, write: Dot, after: Dependencies | undefined): void {
-    const vector = after && this.#engine.buckets().find((bucket) => bucket.name === name)?.vector;
-    if (!vector || !after.some((row) => isMissing(vector, row))) return;
+  #recordArrival(name: BucketName, write: Dot, meta: CausalMeta | undefined): void {
+    const after = meta?.after;
+    const bucket = after && this.#engine.buckets().find((one) => one.name === name);
+    if (!bucket || !after.some((row) => isMissing(bucket.vector, row))) return;
+    const missing = this.#listRecorded(bucket, write, meta).minus(bucket.vector);
+    if (missing.size === 0) return;
     const writes = this.#getEarly(name, write);
-    writes.missing = addDependencies(writes.missing, after).minus(vector);
+    missing.merge(writes.missing.minus(bucket.vector));
+    writes.missing = missing;
+  }
+
+  /** Returns the recorded causes of a write. For a renewal, it omits the lost causes of the original write. */
+  #listRecorded(
+    bucket: BucketState,
+    write: Dot,
+    { after = [], inherited = 0 }: CausalMeta = {},
+  ): VersionVector {
+    const causes = addDependencies(new VersionVector(), after.slice(inherited));
+    if (inherited === 0 || !after[0]) return causes;
+    const [writerId, , seq] = after[0];
+    const ofValue = addDependencies(new VersionVector(), after.slice(0, inherited));
+    causes.merge(this.#withoutLost(bucket, write, ofValue, { writerId, seq }));
+    return causes;
   }
 
   /**
    * Removes the causes that no peer has any more. Otherwise one destroyed disk would make every reader of
-   * `write` wait for ever. The writer had the causes before `write`, so once every member reports `write`,
-   * some member also reports each cause that still exists.
+   * `write` wait for ever. The causes are older than `write`, so once every member reports `write`, some member
+   * also reports each cause that still exists. Any other write with these causes proves the same, which matters
+   * if a key is renewed faster than the members report.
+   * @param original the write whose value `write` renews
    */
-  #withoutLost(bucket: BucketState, write: Dot, causes: VersionVector): VersionVector {
+  #withoutLost(bucket: BucketState, write: Dot, causes: VersionVector, original = write): VersionVector {
     const { inspector } = this.#engine;
     const others = inspector.listRemoteVectors(bucket);
     const lost = others.reduce((rest, other) => rest.minus(other), causes.minus(bucket.vector));
     if (lost.size === 0) return causes;
+    const first = this.#recordMiss(bucket, write, lost);
     // In-memory peers are not members, and the local copies of their vectors can be seconds behind.
-    const isKnown = inspector.members().length > 0 || this.#hasBeenMissingForLong(bucket, lost);
-    return isKnown && others.every((other) => other.covers(write)) ? causes.minus(lost) : causes;
+    if (inspector.members().length === 0 && performance.now() - first.at <= LOST_AFTER_MS) return causes;
+    const isReportedByAll = (dot: Dot): boolean => others.every((other) => other.covers(dot));
+    return [write, original, first.write].some(isReportedByAll) ? causes.minus(lost) : causes;
   }
 
-  #hasBeenMissingForLong({ name }: BucketState, missing: VersionVector): boolean {
+  #recordMiss({ name }: BucketState, { writerId, seq }: Dot, missing: VersionVector): FirstMiss {
     const id = `${name}.${Buffer.from(missing.hash()).toString('base64')}`;
-    const since = this.#missingSince.get(id) ?? performance.now();
-    this.#missingSince.set(id, since);
-    return performance.now() - since > LOST_AFTER_MS;
+    const first = this.#firstMisses.get(id) ?? { at: performance.now(), write: { writerId, seq } };
+    this.#firstMisses.set(id, first);
+    return first;
   }
 }
 
