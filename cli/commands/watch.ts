@@ -42,8 +42,9 @@ export const command: CommandModule = {
         const isUpToDateMarker = isRecord(change) && change['upToDate'] === true;
         if (!isUpToDateMarker)
           pending += `${session.json ? formatChangeJson(change) : formatChange(change)}\n`;
-        if (!isRecord(change) || typeof change['cursor'] !== 'string') return '';
-        since = change['cursor'];
+        const cursor = isRecord(change) && (change['cursor'] ?? change['partialCursor']);
+        if (typeof cursor !== 'string') return '';
+        since = cursor;
         if (isUpToDateMarker && session.json && given !== undefined)
           pending += `${JSON.stringify({ upToDate: true, cursor: since })}\n`;
         const text = pending;

@@ -67,9 +67,9 @@ export class RemoteStreams {
     const receive = (item: StreamItem): void => {
       if ('error' in item) return buffer.fail(this.#connection.parseError(item['error']));
       push(item, measureItem(item));
-      if (!isFeed || item['cursor'] === undefined || buffer.bytes <= MAX_FEED_BUFFER_BYTES) return;
-      pausedAt = item['cursor'];
-      stop();
+      if (!isFeed || buffer.bytes <= MAX_FEED_BUFFER_BYTES) return;
+      pausedAt = item['cursor'] ?? item['partialCursor'];
+      if (pausedAt) stop();
     };
     const start = (given: unknown): (() => void) => this.#start(name, args, given, buffer, receive);
     let stop = start(options);

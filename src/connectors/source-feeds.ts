@@ -280,7 +280,8 @@ export class SourceFeeds {
       this.signal.throwIfAborted();
       for await (const item of feed) {
         if (!item.upToDate) changes.push(item);
-        const { cursor } = item;
+        // Waiting for the end of an atomic batch could take as much memory as the bucket.
+        const cursor = item.cursor ?? item.partialCursor;
         if (cursor === undefined) continue;
         const hasReads = changes.some(({ member }) => member !== undefined);
         const states = hasReads ? await readSets(this.#context, changes, bucket, cursor) : changes;

@@ -5,7 +5,7 @@
 import type { Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
 import { formatChange, STORED_CODEC } from '../contract/value-codec.js';
 import { StreamBuffer } from '../contract/stream-buffer.js';
-import type { RowChange, FeedBatch } from '../contract/types/watch-and-topic-events.js';
+import { type RowChange, type FeedBatch, toCursorField } from '../contract/types/watch-and-topic-events.js';
 import { LOCAL_ROUTER } from '../services/placement/local-router.js';
 import type { Caller, Dispatcher } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
@@ -104,7 +104,7 @@ function readFeed(caller: Caller, scope: StreamScope, since: string): StreamSour
 async function* flattenFeed(feed: AsyncIterable<FeedBatch>): AsyncGenerator<StreamItem, undefined> {
   for await (const { rows, cursor, isUpToDate } of feed) {
     for (const [i, row] of rows.entries())
-      yield i < rows.length - 1 ? toItem(row) : { ...toItem(row), cursor };
+      yield i < rows.length - 1 ? toItem(row) : { ...toItem(row), ...toCursorField(cursor) };
     if (isUpToDate) yield { upToDate: true, cursor };
   }
 }

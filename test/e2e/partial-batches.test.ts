@@ -2,7 +2,9 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { connect } from '../../src/client/connect.js';
 import { Peer } from '../../src/index.js';
+import type { FeedItem } from '../../src/contract/types/options.js';
 import { collectEntries } from '../../src/protocol/frame/frame-builder.js';
 import { TEST_CLUSTER } from '../tools/cluster-name.js';
 import { eventually } from '../tools/eventually.js';
@@ -30,6 +32,17 @@ async function offer(covered: string): Promise<number> {
   return (await neighbour.waitFor('deltaRequest')).request;
 }
 
+/** Returns the keys up to the first cursor. Calls `onPartial` at each partial cursor. */
+async function readUntilCursor(feed: AsyncIterable<FeedItem>, onPartial?: () => void): Promise<string[]> {
+  const keys: string[] = [];
+  for await (const item of feed) {
+    if (!item.upToDate) keys.push(item.key);
+    if (item.cursor !== undefined) break;
+    if (item.partialCursor !== undefined) onPartial?.();
+  }
+  return keys;
+}
+
 beforeEach(async () => {
   dataDir = await mkdtemp(join(tmpdir(), 'rumeur-partial-'));
   await open();
@@ -38,6 +51,29 @@ afterEach(async () => {
   await close();
   await rm(dataDir, { recursive: true, force: true });
 });
+
+test.each(['default', 'sharded', 'siblings'])(
+  'no cursor splits a batch whose key was renewed or got a sibling much later: %s',
+  async (bucket) => {
+    neighbour.destroy();
+    if (bucket === 'sharded') await peer.createBucket(bucket, { shards: 2, replicas: 1 });
+    if (bucket === 'siblings') await peer.createBucket(bucket, { policy: 'siblings' });
+    const db = peer.bucket(bucket);
+    await db.set('{a}x', 0);
+    const stale = bucket === 'siblings' ? await db.siblings('{a}x') : undefined;
+    await db.setMany([
+      ['{a}x', 1],
+      ['{a}y', 1],
+    ]);
+    await Promise.all(Array.from({ length: 48 }, (_, i) => db.set(`{a}${i}`, 'v'.repeat(64 * 1024))));
+    if (stale) await db.set('{a}x', 2, { context: stale.context });
+    else await db.touch('{a}x', { ttlMs: 600_000 });
+    await using client = await connect(peer.url);
+    const keys = await readUntilCursor(client.changes({ bucket, since: 'start' }));
+    expect(keys).toContain('{a}x');
+    expect(keys).toContain('{a}y');
+  },
+);
 
 describe('a renewal that arrives before its batch', () => {
   /** Sends the second renewal of `x`, and returns the writes of its batch. */
@@ -63,6 +99,20 @@ describe('a renewal that arrives before its batch', () => {
     neighbour.send(push(...batch));
     expect(await values).toEqual(['new', 'new']);
     await expect(snapshot.get('x')).rejects.toMatchObject(CATCHING_UP);
+  });
+
+  test('delays the cursor of a feed until the batch arrives', async () => {
+    const batch = await sendRenewal();
+    await offer('m:1-4');
+    const keys = await readUntilCursor(peer.changes({ since: 'start' }), () =>
+      neighbour.send(push(...batch)),
+    );
+    expect(keys).toEqual(['x', 'y']);
+  });
+
+  test('is followed by a cursor if no peer has the batch', async () => {
+    await sendRenewal();
+    expect(await readUntilCursor(peer.changes({ since: 'start' }))).toEqual(['x']);
   });
 
   test('is readable if no peer has the batch', async () => {
@@ -104,6 +154,15 @@ describe('a repair that removes what a batch has deleted', () => {
     neighbour.send(chunk({ request, entries: [ORDER], claims: vector(CURRENT), last: true }));
     expect(await values).toEqual([undefined, 'order']);
     await expect(snapshot.get('cart')).rejects.toMatchObject(CATCHING_UP);
+  });
+
+  test('delays the cursor of a feed until the batch arrives', async () => {
+    const { request } = await neighbour.waitFor('deltaRequest');
+    await peer.set('other', 1);
+    const keys = await readUntilCursor(peer.changes({ since: 'start' }), () =>
+      neighbour.send(chunk({ request, entries: [ORDER], claims: vector(CURRENT), last: true })),
+    );
+    expect(keys).toEqual(['other', 'order']);
   });
 
   test('is remembered after a restart, for as long as a peer has the batch', async () => {

@@ -92,7 +92,7 @@ export class ResumingStream implements StreamSource {
 
   #receive(item: StreamItem): void {
     if ('topic' in item) return this.#push(item, measureItem(item));
-    const { cursor, ...change } = item;
+    const { partialCursor, cursor = partialCursor, ...change } = item;
     const bytes = measureItem(item);
     const isNew = 'key' in change && !this.#isRepeated(change);
     const isMarker = !('key' in item || 'upToDate' in item);

@@ -347,11 +347,14 @@ export type FeedItem<T = Json> =
        * change of each batch carries a cursor. Most batches contain a single change.
        */
       readonly cursor?: string;
+      /** Replaces `cursor` while the rest of an atomic batch is still to come. It is also valid as `since`. */
+      readonly partialCursor?: string;
     })
   | {
       /** Emitted once when the reader has caught up, and then every 15 seconds while nothing changes. */
       readonly upToDate: true;
       readonly cursor: string;
+      readonly partialCursor?: never;
       readonly bucket?: never;
       readonly key?: never;
       readonly value?: never;

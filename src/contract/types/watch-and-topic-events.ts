@@ -21,7 +21,7 @@ export interface RowChange extends Pick<
 /** One batch of a change feed. */
 export interface FeedBatch {
   readonly rows: readonly RowChange[];
-  /** The position after these rows. The feed can resume from it at any peer. */
+  /** The position after these rows. The feed can resume from it at any peer. It may be partial. */
   readonly cursor: string;
   /**
    * True if this batch brings the reader up to date. While nothing changes, the feed periodically sends
@@ -29,6 +29,15 @@ export interface FeedBatch {
    */
   readonly isUpToDate: boolean;
 }
+
+/** The last part of a cursor that may point into an atomic batch. */
+export const PARTIAL_MARK = 'p';
+
+export const isPartialCursor = (cursor: string): boolean => cursor.endsWith(`~${PARTIAL_MARK}`);
+
+/** Returns the field of a feed item that carries a position. A `cursor` never points into an atomic batch. */
+export const toCursorField = (cursor: string): { cursor: string } | { partialCursor: string } =>
+  isPartialCursor(cursor) ? { partialCursor: cursor } : { cursor };
 
 /** A message for the current subscribers of a topic. */
 export interface TopicMessage {

@@ -367,6 +367,12 @@ export class ReplicaInspector {
     return findPeerWithWrites(this.#replica.core, bucket, (vector) => dots.within(vector))?.name;
   }
 
+  /** Whether a neighbour, or a member that may return, has any of these writes. */
+  canFetchAny(bucket: BucketState, dots: VersionVector): boolean {
+    const hasAny = (vector: VersionVector): boolean => dots.intersect(vector).size > 0;
+    return findPeerWithWrites(this.#replica.core, bucket, hasAny) !== undefined;
+  }
+
   /** Whether a neighbour is known to have writes that this peer lacks. */
   isBehind(): boolean {
     const buckets = [...this.#replica.core.buckets.values()];

@@ -5,7 +5,12 @@ import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import { formatChange, toListedValue, renderLine } from '../../contract/value-codec.js';
 import type { OperationSpec } from '../../contract/operation.js';
 import { type Caller, findStart, openFeed, resolveStreamBucket } from '../../services/dispatcher.js';
-import type { RowChange, FeedBatch } from '../../contract/types/watch-and-topic-events.js';
+import {
+  type RowChange,
+  type FeedBatch,
+  isPartialCursor,
+  toCursorField,
+} from '../../contract/types/watch-and-topic-events.js';
 import { checkKeyPart, checkKey } from '../../contract/key-value-validation.js';
 import { type RequestParts, parseQuery } from './request.js';
 import { normalizeError, toHttpError } from './errors.js';
@@ -69,7 +74,9 @@ async function* toNdjson(feed: AsyncIterable<FeedBatch>): AsyncGenerator<string>
   let hasStarted = false;
   try {
     for await (const { rows, cursor, isUpToDate } of feed) {
-      const items = rows.map((row, i) => (i < rows.length - 1 ? toItem(row) : { ...toItem(row), cursor }));
+      const items = rows.map((row, i) =>
+        i < rows.length - 1 ? toItem(row) : { ...toItem(row), ...toCursorField(cursor) },
+      );
       if (isUpToDate) items.push({ upToDate: true, cursor });
       yield items.map((item) => `${renderLine(item)}\n`).join('');
       hasStarted = true;
@@ -103,7 +110,8 @@ async function* toServerSentEvents(
       for await (const { rows, cursor, isUpToDate } of feed) {
         const data = rows.map((row) => `data: ${renderLine(toItem(row))}\n`);
         if (isUpToDate) data.push('event: up-to-date\ndata: {}\n');
-        yield `${data.join('\n')}id: ${cursor}\n\n`;
+        const id = isPartialCursor(cursor) ? '' : `id: ${cursor}\n`;
+        yield `${data.join('\n')}${id}\n`;
       }
       return;
     } catch (thrown) {

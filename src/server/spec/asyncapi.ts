@@ -27,7 +27,11 @@ const failure = z.strictObject({ ok: z.literal(false), error });
 const SERVER_EVENTS = {
   change: z
     .union([
-      change.extend({ id: z.string(), cursor: z.string().exactOptional() }),
+      change.extend({
+        id: z.string(),
+        cursor: z.string().exactOptional(),
+        partialCursor: z.string().exactOptional(),
+      }),
       z.strictObject({ id: z.string(), upToDate: z.literal(true), cursor: z.string() }),
     ])
     .describe(

@@ -228,7 +228,7 @@ function buildResponseSchema(operation: Operation): z.ZodType {
 const cursor = z.string().exactOptional().describe('the position from which to resume, on any peer');
 /** One line of the change feed. */
 const feedLine = z.union([
-  change.extend({ cursor }),
+  change.extend({ cursor, partialCursor: cursor.describe('replaces `cursor` inside an atomic batch') }),
   z.strictObject({ upToDate: z.literal(true), cursor }),
   errorSchema,
 ]);

@@ -82,12 +82,15 @@ async function* streamPages(
     }
     aheadSince = undefined;
     const isDurable = reader.kind === 'consumer';
+    const { isPartial } = reader;
+    // The page that completes a batch may have no change to carry its cursor, so `upToDate` must follow.
+    if (isPartial) isBehind = true;
     const isDone = read?.isLast === true && read.rows.length === 0;
     // Under continuous writes no read is empty, but a durable consumer must learn that its copy is complete.
     const hasCaughtUp = isBehind && (isDurable ? read?.isLast === true : isDone);
-    const isHeartbeatDue = buffer.isCursorStale || now - sentAt >= HEARTBEAT_MS;
-    const isUpToDate = hasCaughtUp || (isDone && isHeartbeatDue);
-    if (read && (isUpToDate || read.rows.length > 0)) {
+    const isHeartbeat = isDone && (buffer.isCursorStale || now - sentAt >= HEARTBEAT_MS);
+    const isUpToDate = !isPartial && (hasCaughtUp || isHeartbeat);
+    if (read && (isUpToDate || isHeartbeat || read.rows.length > 0)) {
       buffer.isCursorStale = false;
       // A crash must not undo a write that a durable consumer has received.
       if (isDurable) await source.whenFlushed?.();
@@ -99,7 +102,7 @@ async function* streamPages(
       sentAt = performance.now();
     } else if (!read || isDone) {
       // No change can be missed, because there is no `await` between the read and the start of this wait.
-      await waitForChange(source, read ? HEARTBEAT_MS - (now - sentAt) : POLL_MS, signal);
+      await waitForChange(source, read && !isPartial ? HEARTBEAT_MS - (now - sentAt) : POLL_MS, signal);
     }
     const windowMs = BATCH_WINDOW_MS[reader.kind];
     const rest = read?.isLast === false ? 0 : windowMs - (performance.now() - now);

@@ -2,7 +2,11 @@ import { nanoid } from 'nanoid';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { Bookmark } from './cursor-cache.js';
-import type { RowChange, FeedBatch } from '../../contract/types/watch-and-topic-events.js';
+import {
+  type RowChange,
+  type FeedBatch,
+  toCursorField,
+} from '../../contract/types/watch-and-topic-events.js';
 import { formatChange } from '../../contract/value-codec.js';
 import { createOverflowError } from '../../contract/stream-buffer.js';
 import type { Caller } from '../define-operation.js';
@@ -108,7 +112,7 @@ export class ConnectionWatches {
 
   async #sendFeed(id: string, feed: AsyncIterable<FeedBatch>, raw: boolean): Promise<void> {
     for await (const { rows, cursor, isUpToDate } of feed) {
-      rows.forEach((row, i) => this.#send(id, row, raw, i === rows.length - 1 ? { cursor } : {}));
+      rows.forEach((row, i) => this.#send(id, row, raw, i === rows.length - 1 ? toCursorField(cursor) : {}));
       if (isUpToDate) this.#listener.change({ id, upToDate: true, cursor });
       // Backpressure: stop reading from the store until the client has caught up.
       while (this.#stops.has(id) && this.#listener.backlog > this.#client.limits.clientBufferBytes / 2)
@@ -183,7 +187,7 @@ export class ConnectionWatches {
     this.#bookmarks.get(id)?.countDelivery();
   }
 
-  #send(id: string, change: RowChange, raw: boolean, more: { readonly cursor?: string }): void {
+  #send(id: string, change: RowChange, raw: boolean, more: object): void {
     const format = (value: string): object => ({ value: this.#client.codec.decode(value, { raw }) });
     try {
       this.#listener.change({ id, ...formatChange(change, format), ...more });

@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib';
+import { PARTIAL_MARK } from '../../contract/types/watch-and-topic-events.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { type Dot, dotFromText, dotToText, isDotText } from '../../model/vector/dot.js';
 import { type Stamp, stampFromText, stampToText } from '../../model/timestamp.js';
@@ -31,6 +32,16 @@ export interface FeedCursor {
   readonly scans?: readonly ScanProgress[];
   readonly expiry: ExpiryPosition;
   readonly reader: ReaderKind;
+  /** Present in a partial cursor. */
+  readonly open?: OpenBatchPosition | undefined;
+}
+
+/** The atomic batches of which a reader has received only a part. See `open-batches.ts`. */
+export interface OpenBatchPosition {
+  /** The timestamp of the oldest batch. */
+  readonly oldest: Stamp;
+  /** Includes a write of each batch that had not reached the peer. */
+  readonly awaited: VersionVector;
 }
 
 /**
@@ -85,13 +96,14 @@ const MAX_WATERMARK_CHARACTERS = 120;
 /**
  * Encodes a cursor as opaque text that is valid on every peer. The format is
  * `bucket~checksum~covered~gcWatermark~initial`, followed by `~vector~stamp~dot` for each scan, and by one
- * part for the expiries and the kind of reader. The checksum detects only accidental changes. That is enough, because a
+ * part for the expiries and the kind of reader. A partial cursor ends with `~stamp~vector~p`.
+ * The checksum detects only accidental changes. That is enough, because a
  * forged cursor affects only the client that sent it.
  * @param tables if given, the cursor is compact: each vector is encoded as a diff against its writer table,
  *   and a long watermark is omitted
  */
 export function cursorToText(scope: FeedScope, cursor: FeedCursor, tables?: TablesByVector): string {
-  const { covered, initial, scans = [] } = cursor;
+  const { covered, initial, scans = [], open } = cursor;
   const encode = (vector: VersionVector): string => encodeVector(vector, tables?.get(vector));
   // The GC watermark is a set of versions. Encode only the versions that are in neither `covered` nor
   // `initial`. For an up-to-date reader, few such versions remain.
@@ -103,6 +115,7 @@ export function cursorToText(scope: FeedScope, cursor: FeedCursor, tables?: Tabl
     ...scans.flatMap(({ vector, last }) => [encode(vector), stampToText(last.stamp), dotToText(last)]),
     formatLastPart(cursor),
   ];
+  if (open) parts.push(stampToText(open.oldest), encodeVector(open.awaited), PARTIAL_MARK);
   const body = parts.join('~');
   return `${toCursorBucket(scope.bucket)}~${computeChecksum(scope, body)}~${body}`;
 }
@@ -127,6 +140,7 @@ export function cursorFromText(
   checkCursorBucket(bucket, scope.bucket);
   if (checksum !== computeChecksum(scope, parts.join('~')))
     throw createInvalidCursorError('it is truncated or modified, or belongs to another prefix');
+  const open = takeOpenBatches(parts);
   const lastPart = parseLastPart(parts.pop() ?? '');
   const decode = (i: number): VersionVector | undefined => {
     const tableName = readTableName(parts[i] ?? '');
@@ -148,7 +162,17 @@ export function cursorFromText(
     if (!vector) return undefined;
     scans.push({ vector, last: { ...dotFromText(dot), stamp } });
   }
-  return { covered, gcWatermark, initial, scans, ...lastPart };
+  return { covered, gcWatermark, initial, scans, ...lastPart, ...(open && { open }) };
+}
+
+/** Removes and decodes the parts that only a partial cursor has. */
+function takeOpenBatches(parts: string[]): OpenBatchPosition | undefined {
+  if (parts.at(-1) !== PARTIAL_MARK) return undefined;
+  parts.pop();
+  const awaited = decodeVector(parts.pop() ?? '');
+  const oldest = stampFromText(parts.pop() ?? '');
+  if (!awaited || oldest === undefined) throw createInvalidCursorError('it is malformed');
+  return { oldest, awaited };
 }
 
 function formatLastPart({ expiry: { upTo, scan }, reader }: FeedCursor): string {

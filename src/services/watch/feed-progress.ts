@@ -14,6 +14,7 @@ import {
   type TablesByVector,
 } from './cursor-codec.js';
 import { ExpiryProgress } from './expiry-progress.js';
+import { OpenBatches } from './open-batches.js';
 import type { WriterTables } from './cursor-base-vectors.js';
 
 /**
@@ -25,7 +26,7 @@ const MAX_LISTED_WRITERS = 24;
 const EMPTY_VECTOR = new VersionVector();
 
 /** The writes that a reader has received. */
-export type WritePosition = Omit<FeedCursor, 'expiry' | 'reader'>;
+export type WritePosition = Omit<FeedCursor, 'expiry' | 'reader' | 'open'>;
 
 export interface FeedStart {
   readonly tables?: WriterTables | undefined;
@@ -61,6 +62,7 @@ export class FeedProgress {
   position: WritePosition = this.#compact;
   expiry: ExpiryProgress;
   reader: ReaderKind = { kind: 'feed' };
+  batches = new OpenBatches();
 
   /**
    * @param since `now`, `start` or a cursor
@@ -101,6 +103,7 @@ export class FeedProgress {
     this.#unresolved = undefined;
     this.expiry = new ExpiryProgress(cursor.expiry);
     this.reader = cursor.reader;
+    this.batches = new OpenBatches(cursor.open);
     this.#begin(cursor);
     return true;
   }
@@ -139,11 +142,16 @@ export class FeedProgress {
     this.#compact = { ...this.#compact, scans: [...further, { vector, last: { writerId, seq, stamp } }] };
   }
 
+  /** The batches that make the cursor partial. A watch does not keep batches together. */
+  get open(): FeedCursor['open'] {
+    return this.reader.kind === 'watch' ? undefined : this.batches.position;
+  }
+
   toText(): string {
     if (this.#unresolved !== undefined) return this.#unresolved;
     const { covered, initial, gcWatermark, scans = [] } = this.position;
     const writers = Math.max(covered.size, initial.size, gcWatermark.size);
-    const rest = { expiry: this.expiry.position, reader: this.reader };
+    const rest = { expiry: this.expiry.position, reader: this.reader, open: this.open };
     return writers <= MAX_LISTED_WRITERS && scans.length === 0
       ? cursorToText(this.#scope, { ...this.position, ...rest })
       : cursorToText(this.#scope, { ...this.#compact, ...rest }, this.#tablesByVector);

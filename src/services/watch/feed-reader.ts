@@ -1,4 +1,3 @@
-import { getVersion, type Version } from '../../model/renewals-and-invalidations.js';
 import type { WriterId } from '../../model/base/ids.js';
 import type { Cell } from '../../model/cell.js';
 import { dotFromText, isSameDot } from '../../model/vector/dot.js';
@@ -14,6 +13,7 @@ import type { BufferedChanges } from './change-buffer.js';
 import { createCursorExpiredError, type FeedScope, type ReaderKind } from './cursor-codec.js';
 import type { ExpiryState } from './expiry-progress.js';
 import { FeedProgress, type FeedStart, type WritePosition } from './feed-progress.js';
+import type { BatchArrivals } from './open-batches.js';
 import { VisibilityChanges, type VisibilitySource } from './visibility-changes.js';
 import type { WriterTables } from './cursor-base-vectors.js';
 
@@ -27,7 +27,7 @@ const MAX_PAGE_CHARACTERS = 2 ** 16;
 const MAX_PAGE_GROWTH = 32;
 
 /** The state of a bucket. It is valid only until control returns to the event loop. */
-export interface FeedState extends ExpiryState {
+export interface FeedState extends ExpiryState, Pick<BatchArrivals, 'awaitsRepair' | 'canFetchAny'> {
   /**
    * The number of times that this peer has removed versions from its version vectors. A removed version may
    * later be assigned to a different write, so each removal invalidates the reader's position.
@@ -96,6 +96,11 @@ export class FeedReader {
   /** The cursor from which another reader can resume. */
   get cursor(): string {
     return this.#progress.toText();
+  }
+
+  /** Whether the reader may have received only a part of an atomic batch. */
+  get isPartial(): boolean {
+    return this.#progress.open !== undefined;
   }
 
   /**
@@ -184,13 +189,12 @@ export class FeedReader {
       : scanMissing(view, bucket, covered, NO_SCAN_PROGRESS);
     const rows: RowChange[] = [];
     const scanned: Entry[] = [];
+    const { batches } = this.#progress;
     const cutter = new BatchCutter();
     let characters = 0;
-    let oldestShown: Version | undefined;
     let end: Entry | undefined;
     for (const entry of writes) {
-      // All writes of a batch have the same timestamp.
-      const growth = oldestShown && entry.stamp >= oldestShown.stamp ? MAX_PAGE_GROWTH : 1;
+      const growth = batches.mayFollow(scanned.at(-1)) ? MAX_PAGE_GROWTH : 1;
       const isFull = scanned.length >= growth * MAX_PAGE_WRITES || characters >= growth * MAX_PAGE_CHARACTERS;
       if (cutter.endsBefore(scanned.at(-1), entry, isFull)) {
         end = scanned.at(-1);
@@ -202,13 +206,13 @@ export class FeedReader {
       if (!row) continue;
       rows.push(row);
       characters += measureChange(row);
-      for (const shown of listEarlierWrites(entry, stored))
-        if (!covered.covers(shown) && shown.stamp < (oldestShown ?? entry).stamp) oldestShown = shown;
+      batches.recordChange(entry, stored, covered, bucket.vector);
     }
     const claims = buildClaims(bucket, covered, scanned, end === undefined);
     covered.merge(VersionVector.fromDots(scanned));
     covered.merge(claims);
     this.#progress.advance(bucket, end);
+    batches.endPage(state, end);
     if (bucket.policy.superseder === 'newer') rows.reverse();
     return { rows, end };
   }
@@ -292,13 +296,6 @@ export class FeedReader {
   #findNewestUnreported(cell: Cell): Entry | undefined {
     return cell.findLast((entry) => !this.#position.covered.covers(entry));
   }
-}
-
-/** Lists the writes that may belong to batches, and whose values appear in the change for `entry`. */
-function listEarlierWrites(entry: Entry, stored: Cell): readonly Version[] {
-  // A renewal repeats the value of the version that it has replaced.
-  if (stored.length === 1) return [getVersion(entry)];
-  return stored.filter(({ batch }) => batch !== undefined);
 }
 
 /** Returns the new writes of the given keys, in the order in which `scanMissing` would find them. */

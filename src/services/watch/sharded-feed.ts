@@ -5,7 +5,11 @@
  */
 import { Buffer } from 'node:buffer';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
-import type { FeedBatch } from '../../contract/types/watch-and-topic-events.js';
+import {
+  type FeedBatch,
+  isPartialCursor,
+  PARTIAL_MARK,
+} from '../../contract/types/watch-and-topic-events.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import { checkCursorBucket, createInvalidCursorError, toCursorBucket } from './cursor-codec.js';
 
@@ -17,8 +21,10 @@ const HEARTBEAT_MS = 10_000;
 const [MAX_BASE_BYTES, MAX_EXPANSION] = [2 ** 16, 32];
 
 /** @param bucket the qualified name */
-export const joinCursors = (bucket: string, cursors: readonly string[]): string =>
-  `${toCursorBucket(bucket)}~${deflateRawSync(cursors.join('\n')).toString('base64url')}`;
+export function joinCursors(bucket: string, cursors: readonly string[]): string {
+  const joined = `${toCursorBucket(bucket)}~${deflateRawSync(cursors.join('\n')).toString('base64url')}`;
+  return cursors.some(isPartialCursor) ? `${joined}~${PARTIAL_MARK}` : joined;
+}
 
 /** Returns the position in each shard. @throws `ARGUMENT_INVALID`, `CURSOR_EXPIRED` */
 export function splitCursor(bucket: string, shards: number, since: string): string[] {
@@ -78,6 +84,11 @@ export async function* mergeFeeds(
       cursors[shard] = batch.cursor;
       if (batch.isUpToDate) behind.delete(shard);
       else if (batch.rows.length === 0) behind.add(shard);
+      if (isPartialCursor(batch.cursor)) {
+        behind.add(shard);
+        // The reader needs a cursor as soon as the shard has completed its atomic batch.
+        heartbeatAt = 0;
+      }
       pull(shard);
     }
     const rows = taken.flatMap(({ batch }) => batch.rows);

@@ -26,6 +26,7 @@ import type { RowChange, FeedBatch } from '../../contract/types/watch-and-topic-
 import { RumeurError } from '../../model/base/errors.js';
 import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
+import { findRepairError } from '../kv/reads/partial-batches.js';
 import { findCopyError } from '../kv/reads/serving-copy.js';
 import { parseStoredName } from '../../model/placement/stored-names.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
@@ -252,7 +253,15 @@ export class WatchService implements EngineListener {
     if (error) throw error;
     const { vectorRollbacks } = this.#engine.inspector.counters;
     const bucket = this.#engine.bucket(name);
-    return { view, bucket, vectorRollbacks, now: this.#now, expiries: this.#ttl.readTimes(bucket.name) };
+    return {
+      view,
+      bucket,
+      vectorRollbacks,
+      now: this.#now,
+      expiries: this.#ttl.readTimes(bucket.name),
+      awaitsRepair: findRepairError(this.#engine, bucket) !== undefined,
+      canFetchAny: (dots) => this.#engine.inspector.canFetchAny(bucket, dots),
+    };
   }
 
   onChanges(list: ChangeList): void {

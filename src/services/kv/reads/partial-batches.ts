@@ -13,7 +13,7 @@ import { type BucketState, isBehindOwnWatermark } from '../../../replica/core/bu
 import type { Engine } from '../../../runtime/replica-engine-interface.js';
 
 /** The time in which a neighbour reports a write that it has. Until then, a missing batch is not lost. */
-const REPORT_DELAY_MS = 1_000;
+export const REPORT_DELAY_MS = 1_000;
 
 /**
  * @param covered the version vector of the state that is read. Default: the current one

@@ -1,5 +1,7 @@
-import { expect, test } from '@jest/globals';
+import { describe, expect, test } from '@jest/globals';
 import { type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.js';
+import { isPartialCursor } from '../../../../src/contract/types/watch-and-topic-events.js';
+import { joinCursors, splitCursor } from '../../../../src/services/watch/sharded-feed.js';
 import { BUCKET, TestReplica } from '../../replica/builders.js';
 
 const buildBatch = (name: string, count: number) =>
@@ -45,4 +47,40 @@ test('a delete whose tombstone was collected is in the same page as its batch', 
   subject.advance(60_000);
   expect(subject.storage.get(BUCKET, 'old')).toEqual([]);
   expect(readPages(subject, cursor, false).at(-1)).toEqual(['old', 'new']);
+});
+
+describe('a batch whose key was renewed 5 MiB later', () => {
+  function writeAndRenew(subject: TestReplica, y: string | null): void {
+    subject.write(['x', 'batch'], ['y', y]);
+    for (let i = 0; i < 80; i++) subject.write([`filler${i}`, 'v'.repeat(64 * 1024)]);
+    subject.handle({ kind: 'writes', writes: [{ bucket: BUCKET, ops: [{ key: 'x', touch: true }] }] });
+  }
+
+  test.each(['batch', null])('keeps the cursors of resumed readers partial until y is %s', (y) => {
+    const subject = new TestReplica({ durable: true });
+    subject.write(['y', 'old']);
+    let { cursor } = new FeedReader(subject.bucket, '', 'now');
+    subject.write(...buildBatch('earlier', 900));
+    writeAndRenew(subject, y);
+    subject.advance(60_000);
+    const pages: string[][] = [];
+    do {
+      const reader = new FeedReader(subject.bucket, '', cursor);
+      pages.push(reader.read(getFeedState(subject)).rows.map(({ key }) => key));
+      cursor = reader.cursor;
+    } while (isPartialCursor(cursor));
+    expect(pages).toHaveLength(3);
+    expect(pages[0]).toContain('x');
+    expect(pages[2]).toContain('y');
+  });
+
+  test('makes the cursor of a sharded feed partial', () => {
+    const subject = new TestReplica();
+    writeAndRenew(subject, 'batch');
+    const reader = new FeedReader(subject.bucket, '', 'start');
+    reader.read(getFeedState(subject));
+    const joined = joinCursors(BUCKET, [reader.cursor, 'start']);
+    expect(isPartialCursor(joined)).toBe(true);
+    expect(splitCursor(BUCKET, 2, joined)).toEqual([reader.cursor, 'start']);
+  });
 });
