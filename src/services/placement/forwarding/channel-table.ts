@@ -105,7 +105,7 @@ export class ChannelTable {
     const { channel, id } = call;
     const succeed = (reply: Reply): void => stream.send({ type: 'reply', channel, id, reply });
     const fail = (thrown: unknown): void => {
-      const { code, message, hint, details } = toRumeurError(thrown).toBody();
+      const { code, message, hint, details } = this.#toForwardedError(thrown).toBody();
       stream.send({
         type: 'error',
         channel,
@@ -129,6 +129,13 @@ export class ChannelTable {
     } catch (thrown) {
       fail(thrown);
     }
+  }
+
+  /** A draining holder refuses writes. The forwarding peer must then try another holder. */
+  #toForwardedError(thrown: unknown): RumeurError {
+    const error = toRumeurError(thrown);
+    const isDraining = error.code === 'READ_ONLY' && this.#engine.writeRefusal !== undefined;
+    return isDraining ? new RumeurError('BUCKET_UNAVAILABLE', 'the holder is draining') : error;
   }
 
   #closeLink(link: LinkId): void {
