@@ -8,8 +8,12 @@ const ACCOUNTS = ['a', 'b', 'c', 'd'].map((name) => ACCOUNT_PREFIX + name);
 /** Every caller reads this account. The transactions on the other accounts never conflict. */
 const CONTENDED_ACCOUNT = `${ACCOUNT_PREFIX}a`;
 
+/** The accounts with a transfer of unknown outcome, which may still be running until the next checkpoint. */
+const accountsInDoubt = new Set<string>();
+
 function listConflictCodes(account: string): string[] {
-  return account === CONTENDED_ACCOUNT ? ['KEY_LOCKED', 'TRANSACTION_ABORTED'] : [];
+  const mayConflict = account === CONTENDED_ACCOUNT || accountsInDoubt.has(account);
+  return mayConflict ? ['KEY_LOCKED', 'TRANSACTION_ABORTED'] : [];
 }
 
 /** Returns the buckets of the accounts, which no action deletes. */
@@ -40,6 +44,7 @@ async function transfer(deployment: Deployment, account: string, choose: Choices
     `${account} transfer ${amount}`,
     commit,
   );
+  if (status === 'unknown') accountsInDoubt.add(account);
   for (const { target, key, by } of increments) target.model.counter(key).add(by, status);
 }
 
@@ -75,6 +80,9 @@ export function createBankWorkloads(deployment: Deployment): ClusterWorkload[] {
       for (const { name } of listBankBuckets(deployment))
         total += Number(contents.get(name)?.get(account) ?? 0);
       return total === 0 ? [] : [`wrong total: ${account} is ${total}`];
+    },
+    settle(): void {
+      accountsInDoubt.delete(account);
     },
   }));
 }
