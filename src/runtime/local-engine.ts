@@ -29,7 +29,7 @@ const NEW_WRITES: readonly LeaderCommand['do'][] = ['write', 'lock', 'commit', '
 
 export type EngineOptions = Omit<
   SupervisorOptions,
-  'onChange' | 'onCopyChange' | 'onRemovals' | 'onDelivery' | 'onLoss'
+  'onChange' | 'onAbsentDelete' | 'onCopyChange' | 'onRemovals' | 'onDelivery' | 'onLoss'
 >;
 
 /**
@@ -56,6 +56,7 @@ export class LocalEngine implements Engine {
     this.supervisor = new Supervisor(first, {
       ...options,
       onChange: (change, at) => this.#emitChange(change, at),
+      onAbsentDelete: (bucket, key) => this.#emitAbsentDelete(bucket, key),
       onCopyChange: (change) => this.#listeners.forEach((listener) => listener.onCopyChange?.(change)),
       onRemovals: (bucket) => this.#emitRemovals(bucket),
       onDelivery: (delivery) => this.#listeners.forEach((listener) => listener.onDelivery?.(delivery)),
@@ -195,6 +196,11 @@ export class LocalEngine implements Engine {
     if ('changes' in change || isVisible(change))
       for (const listener of this.#listeners) listener.onChanges?.(list, at);
     else for (const listener of this.#listeners) listener.onCollect?.(list);
+  }
+
+  #emitAbsentDelete(bucket: BucketName, key: string): void {
+    if (!this.#core.buckets.has(bucket)) return;
+    for (const listener of this.#listeners) listener.onAbsentDelete?.(bucket, key);
   }
 
   #emitRemovals(name: BucketName): void {

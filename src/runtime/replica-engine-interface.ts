@@ -114,6 +114,8 @@ export interface EngineListener {
    * `onChanges`. The copies that exist when the store is opened are not reported.
    */
   onCopyChange?(change: CopyChange): void;
+  /** A commit has deleted a key that had no value. */
+  onAbsentDelete?(bucket: BucketName, key: string): void;
   /** A commit has changed a bucket's removal history. */
   onRemovals?(bucket: BucketState): void;
   /** An ephemeral message has arrived. */

@@ -54,6 +54,7 @@ export interface LoopOptions {
    *   always before the change was sent to another peer.
    */
   readonly onChange: (change: CellUpdate | ChangeList, at: number) => void;
+  readonly onAbsentDelete?: (bucket: BucketName, key: string) => void;
   readonly onCopyChange?: (change: CopyChange) => void;
   readonly onRemovals?: (bucket: BucketName) => void;
   readonly onDelivery: (delivery: Delivery) => void;
@@ -293,6 +294,7 @@ export class ReplicaLoop {
     if (effects.writeOutcomes) this.#acknowledge(effects.writeOutcomes);
     for (const reply of effects.replies) this.#requests.reply(reply);
     for (const change of effects.changes) this.#options.onChange(change, wall);
+    for (const { bucket, key } of effects.absentDeletes ?? []) this.#options.onAbsentDelete?.(bucket, key);
     if (effects.copyChanges) for (const change of effects.copyChanges) this.#options.onCopyChange?.(change);
     if (effects.persist?.removalChanges)
       for (const { bucket } of effects.persist.removalChanges) this.#options.onRemovals?.(bucket);

@@ -22,7 +22,14 @@ import { MAX_BACKLOG_BYTES } from '../net/peer-link.js';
 
 type LoopHooks = Pick<
   LoopOptions,
-  'wallClock' | 'onChange' | 'onCopyChange' | 'onRemovals' | 'onDelivery' | 'onLog' | 'onFailure'
+  | 'wallClock'
+  | 'onChange'
+  | 'onAbsentDelete'
+  | 'onCopyChange'
+  | 'onRemovals'
+  | 'onDelivery'
+  | 'onLog'
+  | 'onFailure'
 >;
 
 /** The options that all incarnations of a peer share. */

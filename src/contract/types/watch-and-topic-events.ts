@@ -16,6 +16,11 @@ export interface RowChange extends Pick<
   readonly expiresAt?: number;
   /** For a set: the member that was added or removed. */
   readonly member?: { readonly name: string; readonly added: boolean };
+  /**
+   * Set if the key had no value at this peer before the write either. Only a resumed reader needs such a change,
+   * because it may have received a value from another peer after its last cursor.
+   */
+  readonly wasAbsent?: true;
 }
 
 /** One batch of a change feed. */

@@ -293,7 +293,7 @@ export interface LogEvent {
  * 1. Commit `persist` to the store as one transaction. Reads through `StoreView` must include it at once.
  * 2. If `flushMark` is set, start a flush.
  * 3. Perform `sends`, then `closes`, then `dials`. Messages on one link must keep their order.
- * 4. Pass on `writeOutcomes`, `replies`, `changes`, `copyChanges`, `deliveries` and `logEvents`.
+ * 4. Pass on `writeOutcomes`, `replies`, `changes`, `absentDeletes`, `copyChanges`, `deliveries` and `logEvents`.
  * 5. Schedule a `wake` input for `wakeAt`.
  *
  * Nothing may be sent before `persist` is committed, but sends need not wait for the disk. The replica itself
@@ -314,6 +314,8 @@ export interface Effects {
   readonly writeOutcomes: readonly WriteOutcome[] | undefined;
   /** The changes that readers can notice, in order. */
   readonly changes: readonly (CellUpdate | ChangeList)[];
+  /** The keys that were deleted while they had no value. `changes` omits them. */
+  readonly absentDeletes?: readonly { readonly bucket: BucketName; readonly key: string }[] | undefined;
   readonly copyChanges?: readonly CopyChange[] | undefined;
   readonly deliveries: readonly Delivery[] | undefined;
   readonly logEvents: readonly LogEvent[];

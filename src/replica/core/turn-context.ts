@@ -28,7 +28,8 @@ import {
 import type { RemovalHistory } from '../state/removal-history.js';
 import { countEntry, countFrameWrite } from '../state/write-totals.js';
 import type { BucketState } from './bucket-state.js';
-import { FrameUpdate } from './frame-update.js';
+import { hasValue } from '../../model/ttl.js';
+import { FrameUpdate, isChange } from './frame-update.js';
 import { UncommittedCells } from './uncommitted-cells.js';
 import type { ReplicaCounters } from './shared-state.js';
 import type { ReplicaEvent } from './component-events.js';
@@ -95,6 +96,7 @@ export class Turn {
   readonly changes: (CellUpdate | FrameUpdate)[] = [];
   /** The changes of this peer's copies, to report to the services. */
   copyChanges: CopyChange[] | undefined;
+  #absentDeletes: { bucket: BucketName; key: string }[] | undefined;
   readonly #logEvents: LogEvent[] = [];
   /**
    * The frames whose writes were all applied during this `Replica.handle` call. `#framedWrites` counts those
@@ -208,6 +210,7 @@ export class Turn {
       countFrameWrite(bucket, 1, frame, i, key, check);
       if (isValueChecksum(check)) bucket.keys++;
       update.add(check, before);
+      if (!isChange(check, before)) this.#recordAbsentDelete(name, key);
       if (earlier) earlier.after = [update.entry(i)];
       else puts.putFrameWrite(update, i);
     }
@@ -252,6 +255,13 @@ export class Turn {
     const [lost, gained] = isUnshadowed ? [removed, added] : [without(was, is), without(is, was)];
     if (lost.some(isDeletable) || gained.some(isDeletable))
       this.#recordChange({ bucket: bucket.name, entry, before: was, cell: is, from: this.source });
+    const staysAbsent = !is.some(hasValue) && !was.some(hasValue);
+    if (staysAbsent && gained.length > 0) this.#recordAbsentDelete(bucket.name, entry.key);
+  }
+
+  #recordAbsentDelete(bucket: BucketName, key: string): void {
+    this.#absentDeletes ??= [];
+    this.#absentDeletes.push({ bucket, key });
   }
 
   #getPuts({ name }: BucketState): UncommittedCells {
@@ -469,6 +479,7 @@ export class Turn {
       replies: this.#replies,
       writeOutcomes: this.writeOutcomes,
       changes: this.changes,
+      absentDeletes: this.#absentDeletes,
       copyChanges: this.copyChanges,
       deliveries: this.#deliveries,
       logEvents: this.#logEvents,

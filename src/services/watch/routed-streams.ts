@@ -261,7 +261,7 @@ async function* pullBatches(
       if (!hasStarted || !isTemporary) throw thrown;
       failingSince ??= performance.now();
       if (performance.now() - failingSince >= HOLDER_WAIT.maxMs) throw thrown;
-      // This batch tells a merged feed that it is not up to date.
+      // This batch marks a merged feed as not up to date.
       yield { rows: [], cursor: since, isUpToDate: false };
       await sleep(HOLDER_WAIT.retryMs);
     }
@@ -287,7 +287,10 @@ export class RoutedWatch {
     this.#cursor ?? this.#caller.service.watch.cursor(this.#scope.bucket, this.#scope.prefix, 'now', 'watch');
 
   /** Returns a function that stops the watch. */
-  start(listener: (change: RowChange) => void, onEnd: (error: RumeurError) => void): () => void {
+  start(onChange: (change: RowChange) => void, onEnd: (error: RumeurError) => void): () => void {
+    const listener = (change: RowChange): void => {
+      if (!change.wasAbsent) onChange(change);
+    };
     let stop: () => void;
     const follow = (since: string): void => {
       const ending = new AbortController();

@@ -15,7 +15,7 @@ import { createPeerBehindError, type FeedScope } from './cursor-codec.js';
 import { FeedProgress, type FeedStart } from './feed-progress.js';
 import { formatHold, parseHolds, toHoldKey, toHoldPrefix } from '../../model/consumer-holds.js';
 import type { RetainResult } from '../../contract/types/options.js';
-import { readRowChange, toRemovalRow } from './row-change.js';
+import { isDelete, readRowChange, toRemovalRow } from './row-change.js';
 import type { VisibilitySource } from './visibility-changes.js';
 import { createWatchEndedError, Watchers } from './watchers.js';
 import { WriterTables } from './cursor-base-vectors.js';
@@ -273,6 +273,13 @@ export class WatchService implements EngineListener {
     for (const change of list.changes)
       this.#watchers.emitChange(bucket.policy, change, this.#now, reportedAt);
     this.#refreshCursors(bucket);
+  }
+
+  onAbsentDelete(bucket: BucketName, key: string): void {
+    if (!this.#watchers.isWatched(bucket)) return;
+    const row = readRowChange(this.#engine.state.view, this.#engine.bucket(bucket), key, this.#now);
+    // A later write of the same commit may have set the key again.
+    if (row && isDelete(row)) this.#watchers.emitRow(bucket, { ...row, wasAbsent: true });
   }
 
   /** The delete of an absent key is not a change, but it also fills the removal history. */

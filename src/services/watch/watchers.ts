@@ -93,9 +93,12 @@ export class Watchers {
     const { bucket, entry, before } = change;
     const row = toRowChange(policy, change, now);
     if (!row) return;
-    // The watchers already know that the key has no value.
-    if (row.value === null && !row.member && !readVisibleValue(policy, before, reportedAt)) return;
     const isRemoved = findByDot(before, entry) !== undefined;
+    const staysAbsent = row.value === null && !row.member && !readVisibleValue(policy, before, reportedAt);
+    if (staysAbsent) {
+      if (!isRemoved) this.emitRow(bucket, { ...row, wasAbsent: true });
+      return;
+    }
     this.emitRow(bucket, row, isRemoved ? toRemoval(entry, Infinity) : undefined);
   }
 
