@@ -78,7 +78,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
     [QUERIES, "(shared.get(bucket.name) ?? 'joining') !== 'joining'", 'shared.has(bucket.name)'],
     [QUERIES, "bucket.copy === 'joining' || ", ''],
   ),
-  mutant('stored state: a joining copy serves after a restart', /not found/, 55, [
+  mutant('stored state: a joining copy serves after a restart', /not found/, 41, [
     COPIES,
     "copy.state === 'joining' ? 'joining' : 'serving'",
     "'serving'",
