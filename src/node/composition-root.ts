@@ -278,6 +278,11 @@ export class PeerNode {
     await this.services.ephemeral.close();
     await this.services.cluster.handOverWrites();
     const handoverError = this.config.temporary ? await this.#handOver() : undefined;
+    const isPermanent = !this.config.temporary && this.config.storage !== 'memory';
+    if (!isPermanent && !handoverError) {
+      this.#refuseWrites();
+      await this.services.sessions.depart();
+    }
     const { supervisor } = this.#engine;
     await supervisor.leave();
     await Promise.all([supervisor.stop(), this.#http.close()]);
@@ -287,10 +292,14 @@ export class PeerNode {
     if (handoverError) throw handoverError;
   }
 
-  /** Refuses new writes, and waits until a member has the earlier ones on disk. Returns the error, if any. */
-  async #handOver(): Promise<RumeurError | undefined> {
+  #refuseWrites(): void {
     const hint = 'use another peer';
     this.#engine.writeRefusal = new RumeurError('READ_ONLY', 'this peer is stopping', { hint });
+  }
+
+  /** Refuses new writes, and waits until a member has the earlier ones on disk. Returns the error, if any. */
+  async #handOver(): Promise<RumeurError | undefined> {
+    this.#refuseWrites();
     try {
       const { handOver } = await import('../services/lifecycle/on-demand.js');
       await handOver(this.#engine, 'all', this.config.handoverTimeoutMs);

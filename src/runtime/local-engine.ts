@@ -154,6 +154,10 @@ export class LocalEngine implements Engine {
     return loop.writeAndMap(bucket, after ? ops.map((op) => Object.assign({}, op, { after })) : ops, map);
   }
 
+  writeDespiteRefusal(bucket: BucketName, ops: readonly LocalOp[]): Promise<void> {
+    return this.#loop.writeAndMap(bucket, ops, () => undefined);
+  }
+
   setWriteDependencies(bucket: BucketName, after: Dependencies | undefined): void {
     if (after) this.#dependencies.set(bucket, after);
     else this.#dependencies.delete(bucket);

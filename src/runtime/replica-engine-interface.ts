@@ -41,6 +41,9 @@ export interface Engine {
   /** Set while the peer hands over its writes, and afterwards. New writes and locks fail with this error. */
   writeRefusal: RumeurError | undefined;
 
+  /** Like `write`, but ignores `writeRefusal`. It is for the last record of a peer that leaves. */
+  writeDespiteRefusal(bucket: BucketName, ops: readonly LocalOp[]): Promise<void>;
+
   /**
    * Returns the local wall-clock time, corrected for this peer's clock offset from the cluster, in
    * milliseconds since 1970.

@@ -267,5 +267,6 @@ async function readAllPages(scan: Operation, caller: Caller, given: Options): Pr
   if (session === undefined) return { value: pages() };
   const isComplete = first.after === undefined || (first.value as readonly unknown[]).length >= remaining;
   if (isComplete) return { value: pages(), session };
-  return { value: pages(), session: sessions.coverLaterPages(session, name, placement.isPlain(name)) };
+  const routed = placement.isPlain(name) ? [] : placement.resolve(name).stored;
+  return { value: pages(), session: sessions.coverLaterPages(session, name, routed) };
 }

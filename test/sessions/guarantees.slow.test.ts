@@ -3,7 +3,7 @@ import { connect } from '../../src/client/connect.js';
 import type { Database } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 import { getOutcomeCode } from '../tools/voters.js';
-import { openPair, type PeerPair, record, retryWhileBehind } from './peer-pair.js';
+import { hasCoarseWriters, openPair, type PeerPair, record, retryWhileBehind } from './peer-pair.js';
 
 const MANY = Array.from({ length: 70 }, (_, i) => `bucket-${i}`);
 let pair: PeerPair;
@@ -193,7 +193,7 @@ test('a token is coarse while a member lacks its writes, and shrinks afterwards'
   for (const db of [session, moved])
     await eventually('the token is pruned', async () => {
       await db.set('tick', 1);
-      return !db.sessionToken().includes('*');
+      return !hasCoarseWriters(db.sessionToken());
     });
   const values = await Promise.all(MANY.map((name) => retryWhileBehind(() => moved.bucket(name).get('k'))));
   expect(values).toEqual(MANY.map(() => 1));

@@ -2,6 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConfigInput, type Database, Peer } from '../../src/index.js';
+import { isCoarse, isPruned, parseSession } from '../../src/model/base/session-token.js';
 import { eventually } from '../tools/eventually.js';
 import { findFreePorts } from '../tools/ports.js';
 import { Proxy } from '../tools/proxy.js';
@@ -83,3 +84,7 @@ export async function record(db: Database, action: (session: Database) => Promis
   await action(session);
   return session.sessionToken();
 }
+
+/** Whether a token needs the answers of its writers. A pruned row does not. */
+export const hasCoarseWriters = (token: string): boolean =>
+  [...parseSession(token).rows.values()].some((row) => isCoarse(row) && !isPruned(row));

@@ -23,9 +23,9 @@ test('a token stays short after many restarts, and a new peer serves it after it
     await web.set(`k${i}`, i);
     await eventually('the hub has the write', () => hub.has(`k${i}`));
   }
-  const token = await eventually('a scan needs no row', async () => {
+  const token = await eventually('a scan needs only a pruned row', async () => {
     const scanned = await record(hub, (db) => db.keys().toArray());
-    return scanned.length < 30 && scanned;
+    return !scanned.includes('default') && scanned;
   });
   await using joined = await open();
   expect(
@@ -37,10 +37,9 @@ test('a token stays short after many restarts, and a new peer serves it after it
     ),
   ).toHaveLength(34);
 
-  // The members do not wait for this peer, so it cannot know what they have pruned while it is cut off.
+  // This peer has the hub's announcement and its writes, so it no longer needs the hub.
   await hub.close();
-  const read = (): Promise<unknown> => getOutcomeCode(joined.session(token as string).get('k0'));
-  await eventually('the token is refused', async () => (await read()) === 'SESSION_BEHIND');
+  expect(await eventually('the token is served', () => joined.session(token as string).get('k1'))).toBe(1);
   const local = joined.session();
   await local.set('offline', 1);
   expect(await local.get('offline')).toBe(1);

@@ -12,6 +12,7 @@ import type { Reply } from '../../contract/operation.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import {
   formatWithin,
+  isPruned,
   MAX_WIRE_TOKEN_LENGTH,
   parseSession,
   type SessionRow,
@@ -75,8 +76,6 @@ export class PlainSession {
     try {
       const added = parseSession(update.added);
       const removed = parseSession(update.removed);
-      // The other peers must learn that they may lack writes which no row names.
-      if (added.isPruned) for (const other of this.#remembered.values()) other.isPruned = false;
       for (const state of [this.state, this.#remembered.get(connection)]) {
         state?.add(added);
         state?.remove(removed.rows.values());
@@ -126,7 +125,7 @@ export class PlainSession {
     const remembered = this.#remembered.get(connection);
     if (!remembered) return;
     const rows = listUnseen(remembered, selectRows(state.rows.values(), call));
-    if (rows.length === 0 && (remembered.isPruned || !state.isPruned)) return;
+    if (rows.length === 0) return;
     remembered.add(state, rows);
     connection.socket.emit(SESSION_EVENT, { added: formatWithin(state, rows, MAX_WIRE_TOKEN_LENGTH) });
   }
@@ -154,11 +153,11 @@ export class PlainSession {
   #forget(rows: readonly SessionRow[]): void {
     this.#stall = undefined;
     this.state.remove(rows);
-    this.state.isPruned = false;
+    // A pruned row may have grown since the failure, and still includes the older writes.
+    this.state.remove([...this.state.rows.values()].filter(isPruned));
     for (const [{ socket }, remembered] of this.#remembered) {
       const removed = [...remembered.rows.values()].filter((row) => !this.state.rows.has(toRowKey(row)));
       remembered.remove(removed);
-      remembered.isPruned = false;
       socket.emit(SESSION_EVENT, { removed: formatWithin(remembered, removed, MAX_WIRE_TOKEN_LENGTH) });
     }
   }

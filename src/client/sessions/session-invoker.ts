@@ -6,6 +6,7 @@ import type { CallKind, Invoker, StreamSource } from '../../contract/invoker.js'
 import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
 import type { Reply } from '../../contract/operation.js';
 import {
+  ALL_BUCKETS,
   formatRow,
   formatWithin,
   MAX_ROWS_LENGTH,
@@ -53,8 +54,9 @@ export class SessionInvoker implements Invoker {
     return andThen(result, (reply) => {
       if (!reply.session) return reply;
       const received = parseSession(reply.session);
-      // The sent token matters only if the peer has pruned it, or if the session has been reset since.
-      if (received.isPruned || state !== this.state) this.state.mergeReply(parseSession(sent), received);
+      // The sent token matters only if the peer has shortened it, or if the session has been reset since.
+      if (reply.session.includes(ALL_BUCKETS) || state !== this.state)
+        this.state.mergeReply(parseSession(sent), received);
       else state.add(received);
       return reply;
     });

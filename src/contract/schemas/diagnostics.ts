@@ -166,6 +166,8 @@ export const nodeSummary = z.object({
   /** The responding peer's current time, in milliseconds since 1970. */
   clock: z.int(),
   status: peerSummary,
+  /** The responding peer's current writer id. */
+  writerId: id.exactOptional(),
   /** The version vector of each bucket. */
   vectors: z.record(bucket, z.array(z.tuple([id as unknown as z.ZodType<WriterId>, intervals]))),
   /** The state of each copy that is not `serving`. Absent if there is none. */

@@ -40,6 +40,9 @@ export const TRUST_BUCKET = 'rumeur-trust' as BucketName;
  */
 export const WRITERS_BUCKET = 'rumeur-writers' as BucketName;
 
+/** The key in `WRITERS_BUCKET` of a writer's departure record. See `services/sessions/departures.ts`. */
+export const toDepartureKey = (writerId: string): string => `departed:${writerId}`;
+
 /** The internal bucket that stores the definitions of buckets. See docs/internals/placement.md. */
 export const CATALOG_BUCKET = 'rumeur-catalog' as BucketName;
 

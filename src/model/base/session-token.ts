@@ -3,12 +3,16 @@
  * for each bucket and writer id (Terry et al., "Session Guarantees for Weakly Consistent Replicated Data",
  * 1994). Peers and clients share this module, so it must not import engine code.
  *
- * The text is `1` (the format), `e` (exact) or `p` (pruned), and the cluster. Rows of the form
+ * The text is `2` (the format) and the cluster. Rows of the form
  * `!bucket.writer.lo.hi` follow, with numbers in base 36, and then `!` and a checksum. The checksum detects
  * damage, not forgery. A forged token grants nothing: it can only make its calls wait and then fail.
  *
- * A *coarse* row replaces rows that do not fit. Its bucket ends with `*`, and it covers everything that
- * its writer had written there when the row was made. Its interval is only an id for that moment.
+ * A *coarse* row replaces rows that do not fit. Its bucket ends with `*`, and in place of a writer id it has
+ * the short ids of its *witnesses*. It covers everything that those writers had written there when the row was
+ * made. Its interval is only an id for that moment.
+ *
+ * A *pruned* row is a coarse row whose witnesses follow a `~`. They are peers, each of which had reported the
+ * replaced writes by the time at which the interval ends.
  */
 import { RumeurError } from './errors.js';
 import type { WriterId } from './ids.js';
@@ -22,12 +26,16 @@ export const MAX_TOKEN_LENGTH = 2000;
 export const MAX_ROWS_LENGTH = 1970;
 /** The maximum length of the token of a call that uses many shards at once. */
 export const MAX_WIRE_TOKEN_LENGTH = 131_072;
-/** A coarse token leaves room for exact rows, because each further coarsening costs a status query. */
-const MAX_COARSE_LENGTH = 1200;
 
-/** The bucket and the writer of the coarsest rows. */
+/** The bucket of the coarsest rows. */
 export const ALL_BUCKETS = '*';
-export const ALL_WRITERS = '*' as WriterId;
+/** A witness that stands for every known peer. It makes a barrier, and never replaces rows. */
+export const ALL_WRITERS = '_____' as WriterId;
+export const PRUNED_MARK = '~';
+/** A short id has 30 random bits. `ROW` and `listWitnesses` repeat this number. */
+const SHORT_ID_LENGTH = 5;
+/** Replaces witnesses that do not fit. It never answers, so the calls of the session fail by name. */
+const UNKNOWN_WITNESS = '-----';
 
 /** Some writes of one writer in one bucket. */
 export interface SessionRow {
@@ -42,8 +50,6 @@ export interface SessionRow {
 export interface Session {
   /** The hashes of the cluster's name and id. It is empty in a new session. */
   readonly cluster: string;
-  /** Whether the rows omit writes that every member has stored. */
-  readonly isPruned: boolean;
   /** The rows, keyed by `bucket.writer`. No row is empty. */
   readonly rows: ReadonlyMap<string, SessionRow>;
 }
@@ -51,11 +57,26 @@ export interface Session {
 type SessionHeader = Omit<Session, 'rows'>;
 
 /** A stored bucket name, the number of shards, a writer id and the bounds. A shard's name contains a dot. */
-const ROW = /^(\*|[a-z0-9][a-z0-9_-]{0,63}(?:@[a-z0-9.*]{1,16})?)(?:~(\d{1,3}))?\.([\w-]{21}|\*)\.(.+)$/;
+const ROW =
+  /^(\*|[a-z0-9][a-z0-9_-]{0,63}(?:@\*|@[a-z0-9.]{1,16})?)(?:~(\d{1,3}))?\.(~?[\w-]{5,2000})\.(.+)$/;
 
-const NEW_SESSION: Session = { cluster: '', isPruned: false, rows: new Map() };
+const NEW_SESSION: Session = { cluster: '', rows: new Map() };
 
 export const isCoarse = ({ bucket }: SessionRow): boolean => bucket.endsWith('*');
+
+export const isPruned = ({ writerId }: SessionRow): boolean => writerId.startsWith(PRUNED_MARK);
+
+export const toShortId = (id: string): string => id.slice(0, SHORT_ID_LENGTH);
+
+/** Returns the short ids of the writers or peers that can confirm a row. */
+export const listWitnesses = (row: SessionRow): string[] =>
+  isCoarse(row) ? (row.writerId.match(/[\w-]{5}/g) as string[]) : [toShortId(row.writerId)];
+
+export const createCoarseRow = (bucket: string, witnesses: string[], seqs: Intervals): SessionRow => ({
+  bucket,
+  writerId: [...new Set(witnesses)].join('') as WriterId,
+  seqs,
+});
 
 /** Whether a row names writes of a stored bucket. */
 export const coversBucket = (row: SessionRow, stored: string): boolean =>
@@ -77,9 +98,9 @@ export function formatRow({ bucket, shards, writerId, seqs }: SessionRow): strin
 }
 
 /** Formats some rows of a session exactly. The result may have any length. */
-export function formatSession({ cluster, isPruned }: SessionHeader, rows: readonly SessionRow[]): string {
-  if (!isPruned && rows.length === 0) return NEW_SESSION_TOKEN;
-  const text = `1${isPruned ? 'p' : 'e'}${cluster}${rows.map(formatRow).join('')}`;
+export function formatSession({ cluster }: SessionHeader, rows: readonly SessionRow[]): string {
+  if (rows.length === 0) return NEW_SESSION_TOKEN;
+  const text = `2${cluster}${rows.map(formatRow).join('')}`;
   return `${text}!${hashText(text)}`;
 }
 
@@ -89,20 +110,10 @@ export function formatWithin(header: SessionHeader, rows: readonly SessionRow[],
   if (token.length <= maxLength) return token;
   const id = parseInt(hashText(token), 36) + 1;
   const seqs = [id, id];
-  const steps: ((row: SessionRow) => SessionRow)[] = [
-    (row) =>
-      row.shards || isCoarse(row)
-        ? { bucket: row.bucket.replace(/@.*/, '@*'), writerId: row.writerId, seqs }
-        : row,
-    ({ writerId }) => ({ bucket: ALL_BUCKETS, writerId, seqs }),
-    () => ({ bucket: ALL_BUCKETS, writerId: ALL_WRITERS, seqs }),
-  ];
-  for (const coarsen of steps) {
-    const distinct = new Map(rows.map(coarsen).map((row) => [toRowKey(row), row]));
-    token = formatSession(header, [...distinct.values()]);
-    if (token.length <= MAX_COARSE_LENGTH) break;
-  }
-  return token;
+  const writers = rows.filter((row) => !isPruned(row)).flatMap(listWitnesses);
+  token = formatSession(header, [...rows.filter(isPruned), createCoarseRow(ALL_BUCKETS, writers, seqs)]);
+  if (token.length <= MAX_TOKEN_LENGTH) return token;
+  return formatSession(header, [createCoarseRow(ALL_BUCKETS, [UNKNOWN_WITNESS], seqs)]);
 }
 
 /** Returns the token of a whole session, by default for a cookie or a header. */
@@ -126,7 +137,7 @@ function parseText(token: string): Session | undefined {
   const end = token.lastIndexOf('!');
   const text = token.slice(0, end);
   const [header = '', ...texts] = text.split('!');
-  if (token.slice(end + 1) !== hashText(text) || !/^1[ep]\w{0,15}$/.test(header)) return undefined;
+  if (token.slice(end + 1) !== hashText(text) || !/^2\w{0,15}$/.test(header)) return undefined;
   const rows = new Map<string, SessionRow>();
   for (const rowText of texts) {
     const [, bucket = '', shards, writerId, bounds = ''] = ROW.exec(rowText) ?? [];
@@ -135,7 +146,7 @@ function parseText(token: string): Session | undefined {
     const row = { bucket, shards: Number(shards) || undefined, writerId: writerId as WriterId, seqs };
     rows.set(toRowKey(row), row);
   }
-  return { cluster: header.slice(2), isPruned: header[1] === 'p', rows };
+  return { cluster: header.slice(1), rows };
 }
 
 /** Returns the session's writes for the bucket and writer of a row. */
@@ -158,17 +169,21 @@ export function addRows(session: Session, added: Iterable<SessionRow>): Session 
 }
 
 /**
- * Removes the writes that every member has stored, wherever that shortens the token.
- * @param findStable returns those writes for the bucket and writer of a row
+ * Replaces stable writes with a pruned row, wherever that shortens their rows.
+ * @param findStable returns the writes of a row that `pruned` covers
  */
-export function pruneSession(session: Session, findStable: (row: SessionRow) => Intervals): Session {
+export function pruneSession(
+  session: Session,
+  pruned: SessionRow,
+  findStable: (row: SessionRow) => Intervals,
+): Session {
   const rows = new Map<string, SessionRow>();
-  let { isPruned } = session;
+  let isChanged = false;
   for (const [key, row] of session.rows) {
     const seqs = subtract(row.seqs, findStable(row));
     const isShorter = seqs.length < row.seqs.length;
-    isPruned ||= isShorter;
+    isChanged ||= isShorter;
     if (seqs.length > 0) rows.set(key, isShorter ? { ...row, seqs } : row);
   }
-  return { cluster: session.cluster, isPruned, rows };
+  return isChanged ? addRows({ cluster: session.cluster, rows }, [pruned]) : session;
 }

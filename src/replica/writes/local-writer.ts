@@ -1,7 +1,7 @@
 import { splitIntoBatches } from '../../model/atomic-batch.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { getOrCreate } from '../../model/base/collections.js';
-import { type WriterId, isSystemBucket } from '../../model/base/ids.js';
+import { type WriterId, isSystemBucket, toDepartureKey, WRITERS_BUCKET } from '../../model/base/ids.js';
 import {
   buildRenewalDependencies,
   type CausalMeta,
@@ -73,9 +73,15 @@ export class LocalWriter {
    * a retry would then apply the write twice.
    */
   readonly #awaitingFlush: { readonly mark: number; readonly fresh: NewEntries }[] = [];
+  /** The stored writer id, if a departure record states that it makes no more writes. */
+  readonly #departedId: WriterId | undefined;
 
   constructor(core: ReplicaCore) {
     this.#core = core;
+    const hasDeparted =
+      core.buckets.has(WRITERS_BUCKET) &&
+      core.view.get(WRITERS_BUCKET, toDepartureKey(core.writerId)).length > 0;
+    this.#departedId = hasDeparted ? core.writerId : undefined;
     for (const bucket of core.buckets.values()) this.onBucketOpened(bucket);
   }
 
@@ -113,6 +119,8 @@ export class LocalWriter {
     if (!rejection && (!this.#isAlone || isExhausted(clock.last)) && clock.ranAhead(turn.wall)) {
       this.#changeWriterId(turn, 'the wall clock ran ahead and was corrected');
     }
+    if (this.#core.writerId === this.#departedId)
+      this.#changeWriterId(turn, 'this peer has returned after it left the cluster', 'info');
     // An internal write runs in an event listener, where an exception would not stop the replica.
     const outcomes = rejection || !isAwaited ? [] : writeBlind(this.#core, turn, writes);
     for (const write of writes.slice(outcomes.length)) {

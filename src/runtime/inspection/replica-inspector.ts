@@ -16,7 +16,7 @@ import type { MemoryState } from '../../model/heap-pressure-levels.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { Link } from '../../protocol/link-state.js';
-import { isEvicted } from '../../protocol/member-records.js';
+import { isEvicted, type MemberRecord } from '../../protocol/member-records.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { activeLinks, findLink, type ReplicaCounters } from '../../replica/core/shared-state.js';
 import { isReachableFrom } from '../../replica/core/remote-host.js';
@@ -197,11 +197,9 @@ export class ReplicaInspector {
     return this.#replica.members.listActive().map(({ peer: id, name }) => ({ id, name }));
   }
 
-  /** Whether the cluster has members, and this peer or another has declared each of them down. */
-  areAllMembersDown(): boolean {
-    const { core, members, liveness } = this.#replica;
-    const active = members.listActive();
-    return active.length > 0 && active.every(({ peer }) => peer !== core.self.peer && liveness.isDown(peer));
+  /** Returns the last announcement of each past and present member. */
+  listAnnouncements(): MemberRecord[] {
+    return [...this.#replica.members.all()];
   }
 
   /** Returns the ids of all past and present members. */
@@ -230,15 +228,6 @@ export class ReplicaInspector {
     return vectors.length === 0
       ? new VersionVector()
       : vectors.reduce((all, one) => all.intersect(one), bucket.vector);
-  }
-
-  /** Returns the writes that all holders of a bucket have announced, if every assigned peer is among them. */
-  findAnnouncedWrites(bucket: BucketName): VersionVector {
-    const announced = [...this.#replica.members.listAnnouncedVectors(bucket)];
-    const hasAnnounced = (id: PeerId): boolean => announced.some(([{ peer }]) => peer === id);
-    if (announced.length === 0 || !this.#replica.core.placement.listAssigned(bucket).every(hasAnnounced))
-      return new VersionVector();
-    return announced.map(([, vector]) => vector).reduce((all, one) => all.intersect(one));
   }
 
   /** Returns the last known vector of each other member, and of each linked peer that shares the bucket. */

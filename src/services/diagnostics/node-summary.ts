@@ -80,6 +80,7 @@ export function buildNodeSummary(
       ...(checkup && { checkup }),
     },
     unreachable: listUnreachable(local),
+    writerId: inspector.writerId,
     vectors: Object.fromEntries(all.map((bucket) => [bucket.name, [...bucket.vector.entries()]])),
     ...(moving.length > 0 && { copies: Object.fromEntries(moving.map((one) => [one.name, one.copy])) }),
     ...(trustHash !== undefined && { trustHash }),

@@ -25,6 +25,7 @@ import {
 } from './decommission-checks.js';
 import type { DecommissionState } from './decommission-state.js';
 import { type DecommissionStep, MAX_STEP_WAIT_MS } from './decommission-step.js';
+import { recordDeparture } from '../sessions/departures.js';
 import { handOver } from './handover.js';
 import { planVoterChanges } from './voter-changes.js';
 
@@ -153,6 +154,7 @@ async function handOverAll({ engine, state }: DecommissionDependencies): Promise
   // A replica that restarted after a disk failure would acknowledge its own writes again.
   engine.enqueue({ kind: 'retire' });
   await handOver(engine, 'linked', MAX_STEP_WAIT_MS);
+  await recordDeparture(engine);
   await state.enter('handed-over');
 }
 

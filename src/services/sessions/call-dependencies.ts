@@ -43,14 +43,12 @@ export function listWrittenDots({ value }: Reply): (Dot | undefined)[] {
  * A call that names keys depends on the entries of those keys, including tombstones, and on their causes. A
  * call that covers a range or a set depends on the whole bucket, because listing its entries would double its
  * cost.
- * @param collected the collected tombstones on which an absent key depends, or `undefined` to omit them
  */
 export function findDependencies(
   { operation, args: [subject], written }: CompletedCall,
   bucket: BucketState,
   causes: Causes,
   readCell: (key: string) => Cell,
-  collected: VersionVector | undefined,
 ): VersionVector {
   if (operation.resource === 'range' || bucket.policy.storesMembers) return causes.findAll(bucket);
   const dots = new VersionVector();
@@ -66,6 +64,8 @@ export function findDependencies(
     for (const entry of cell)
       causes.addWrite(dots, bucket, entry.writerId === own?.writerId ? own : entry, entry.meta);
   }
-  if (hasAbsentKey && collected && collected.size > 0) dots.merge(collected.intersect(bucket.vector));
+  // An absent key may have had any of the collected tombstones.
+  const collected = bucket.gcWatermark;
+  if (hasAbsentKey && collected.size > 0) dots.merge(collected.intersect(bucket.vector));
   return dots;
 }

@@ -1,88 +1,131 @@
-import { getOrCreate } from '../../model/base/collections.js';
-import { type BucketName, isSystemBucket } from '../../model/base/ids.js';
+import type { BucketName } from '../../model/base/ids.js';
+import { highest } from '../../model/base/intervals.js';
 import { LruMap } from '../../model/base/lru-map.js';
-import { coversBucket, type SessionRow } from '../../model/base/session-token.js';
+import {
+  coversBucket,
+  formatRow,
+  isPruned,
+  listWitnesses,
+  type SessionRow,
+  toShortId,
+} from '../../model/base/session-token.js';
+import { parseStoredName } from '../../model/placement/stored-names.js';
+import { stampMillis } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { QueryResult } from '../diagnostics/cluster-status-query.js';
+import { type CoverageCheck, RowEvidence } from './row-evidence.js';
 
-const MAX_BARRIERS = 128;
-/** A query that has not let a call through is repeated after this time, in milliseconds. */
+const MAX_BARRIERS = 512;
+/** A query that has not confirmed a row is repeated after this time, in milliseconds. */
 const REPEAT_AFTER_MS = 2_000;
 
-/** What the peers had when they answered a status query. */
-interface ClusterWrites {
-  readonly vectors: ReadonlyMap<BucketName, VersionVector>;
-  readonly answered: ReadonlySet<string>;
-  readonly isComplete: boolean;
-}
-
 interface Barrier {
-  writes?: ClusterWrites;
+  /** The copies that are known to have the row's writes. */
+  readonly passed: WeakSet<BucketState>;
+  found?: { readonly vectors: RowEvidence['vectors']; readonly covers: CoverageCheck };
   /** `Infinity` while the query runs. */
   repeatAt: number;
 }
 
 /**
- * Finds the writes that a coarse row stands for. They were all made before the row was. So a status query
- * that starts after this peer has received the row returns a superset, provided that the row's writer answers.
- * No clock is involved. The result is cached under the row's id, so a token costs one query at each peer.
+ * Decides whether this peer has the writes of a coarse row. It accepts only evidence from the row's witnesses,
+ * because a peer that is cut off or evicted may see no sign of that. The result is cached for each row.
  */
 export class CoarseBarriers {
   readonly #engine: Engine;
   readonly #queryPeers: () => Promise<QueryResult>;
+  readonly #wallClock: () => number;
   readonly #barriers = new LruMap<string, Barrier>(MAX_BARRIERS);
-  readonly #summaries = new WeakMap<QueryResult, ClusterWrites>();
+  readonly #evidence = new WeakMap<QueryResult, RowEvidence>();
 
-  constructor(engine: Engine, queryPeers: () => Promise<QueryResult>) {
+  constructor(engine: Engine, queryPeers: () => Promise<QueryResult>, wallClock: () => number) {
     this.#engine = engine;
     this.#queryPeers = queryPeers;
+    this.#wallClock = wallClock;
   }
 
   /** Whether this peer has the row's writes in a bucket. Starts a query if that is not known. */
-  isPassed(row: SessionRow, { name, vector }: BucketState): boolean {
-    const id = row.seqs.join();
-    const barrier = this.#barriers.get(id) ?? { repeatAt: 0 };
-    this.#barriers.set(id, barrier);
-    const vectors = this.#findVectors(row);
-    if (vectors && (vectors.get(name)?.within(vector) ?? true)) return true;
-    if (performance.now() >= barrier.repeatAt) void this.#query(barrier);
-    // This peer has its own writes. It needs the query only to prune the row later.
-    return row.writerId === this.#engine.inspector.writerId;
+  isPassed(row: SessionRow, bucket: BucketState): boolean {
+    const barrier = this.#getBarrier(row);
+    if (barrier.passed.has(bucket)) return true;
+    if (this.#isWitness(row) || hasFoundWrites(barrier, bucket) || this.#hasAnnouncedWrites(row, bucket)) {
+      barrier.passed.add(bucket);
+      return true;
+    }
+    this.#queryIfDue(row, barrier);
+    return false;
   }
 
-  /** Whether every member has the row's writes. @param findStable returns the writes that they all have */
-  isStable(row: SessionRow, findStable: (bucket: BucketName) => VersionVector): boolean {
-    const vectors = this.#findVectors(row);
-    if (!vectors) return false;
-    return [...vectors].every(([name, dots]) => !coversBucket(row, name) || dots.within(findStable(name)));
+  /** Whether `stable` includes the row's writes. Starts a query if those are not known. */
+  isStable(row: SessionRow, stable: ReadonlyMap<string, VersionVector>): boolean {
+    const barrier = this.#getBarrier(row);
+    const { found } = barrier;
+    const { catalog } = this.#engine.placement;
+    // A bucket whose holders are all silent is in no response.
+    const known = new Set([...stable.keys(), ...(found?.vectors.keys() ?? [])] as BucketName[]);
+    const names = [...known].filter(
+      (name) => coversBucket(row, name) && !catalog.isDeleted(parseStoredName(name)),
+    );
+    // The witnesses must have answered even if this peer knows none of the row's buckets.
+    if (!found?.covers(row.bucket as BucketName) || !names.every(found.covers)) {
+      this.#queryIfDue(row, barrier);
+      return false;
+    }
+    return names.every(
+      (name) => found.vectors.get(name)?.within(stable.get(name) ?? new VersionVector()) ?? true,
+    );
   }
 
-  #findVectors({ writerId, seqs }: SessionRow): ClusterWrites['vectors'] | undefined {
-    const writes = this.#barriers.get(seqs.join())?.writes;
-    if (!writes) return undefined;
-    if (writes.isComplete) return writes.vectors;
-    const writer = this.#engine.inspector.identifyWriter(writerId);
-    return writer && writes.answered.has(writer.id) ? writes.vectors : undefined;
+  #getBarrier(row: SessionRow): Barrier {
+    const key = formatRow(row);
+    const barrier = this.#barriers.get(key) ?? { passed: new WeakSet(), repeatAt: 0 };
+    this.#barriers.set(key, barrier);
+    return barrier;
   }
 
-  async #query(barrier: Barrier): Promise<void> {
+  /** Whether this peer can confirm the row alone. */
+  #isWitness(row: SessionRow): boolean {
+    const { peerId, inspector } = this.#engine;
+    if (isPruned(row)) return listWitnesses(row).includes(toShortId(peerId));
+    return row.writerId === toShortId(inspector.writerId);
+  }
+
+  /** Whether this peer has what a witness of a pruned row has announced since. That saves most queries. */
+  #hasAnnouncedWrites(row: SessionRow, bucket: BucketState): boolean {
+    if (!isPruned(row)) return false;
+    const witnesses = new Set(listWitnesses(row));
+    return this.#engine.inspector.listAnnouncements().some(({ peer, number, vectors, copies }) => {
+      if (!witnesses.has(toShortId(peer)) || stampMillis(number) < highest(row.seqs)) return false;
+      if (!this.#engine.placement.mayPeerHold(peer, bucket.name)) return false;
+      // A copy that is moving may be incomplete.
+      if (copies?.some(([name]) => name === bucket.name)) return false;
+      return vectors.some(([name, announced]) => name === bucket.name && announced.within(bucket.vector));
+    });
+  }
+
+  #queryIfDue(row: SessionRow, barrier: Barrier): void {
+    if (performance.now() < barrier.repeatAt) return;
     barrier.repeatAt = Infinity;
     // If the query fails, the waiting calls fail with `SESSION_BEHIND`.
-    const result = await this.#queryPeers().catch(() => undefined);
-    barrier.repeatAt = performance.now() + REPEAT_AFTER_MS;
-    if (!result) return;
-    barrier.writes = this.#summaries.get(result) ?? summarize(result);
-    this.#summaries.set(result, barrier.writes);
+    void this.#query(row, barrier)
+      .catch(() => undefined)
+      .finally(() => {
+        barrier.repeatAt = performance.now() + REPEAT_AFTER_MS;
+      });
+  }
+
+  async #query(row: SessionRow, barrier: Barrier): Promise<void> {
+    const askedAt = this.#wallClock();
+    const result = await this.#queryPeers();
+    const evidence = this.#evidence.get(result) ?? new RowEvidence(this.#engine, result);
+    this.#evidence.set(result, evidence);
+    barrier.found = { vectors: evidence.vectors, covers: evidence.createCheck(row, askedAt) };
   }
 }
 
-function summarize({ responses, silent }: QueryResult): ClusterWrites {
-  const vectors = new Map<BucketName, VersionVector>();
-  for (const [stored, vector] of responses.flatMap((response) => [...response.vectors])) {
-    const name = stored as BucketName;
-    if (!isSystemBucket(name)) getOrCreate(vectors, name, () => new VersionVector()).merge(vector);
-  }
-  return { vectors, answered: new Set(responses.map(({ id }) => id)), isComplete: silent.length === 0 };
+function hasFoundWrites({ found }: Barrier, { name, vector }: BucketState): boolean {
+  if (!found?.covers(name)) return false;
+  return found.vectors.get(name)?.within(vector) ?? true;
 }

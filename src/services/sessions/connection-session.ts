@@ -4,8 +4,10 @@ import {
   formatSession,
   formatWithin,
   isCoarse,
+  isPruned,
   MAX_WIRE_TOKEN_LENGTH,
   parseSession,
+  type Session,
 } from '../../model/base/session-token.js';
 import {
   listDifference,
@@ -34,8 +36,6 @@ export class ConnectionSession {
   readonly #caller: SessionCaller;
   readonly #waitMs: number;
   readonly #state = new SessionState();
-  /** Whether the client's rows were pruned elsewhere. This peer has the writes that it prunes itself. */
-  #isPrunedElsewhere = false;
   #pruneAt = 0;
   /** The token of the last call, if it had all rows. */
   #cached: { readonly version: number; readonly token: string } | undefined;
@@ -53,9 +53,7 @@ export class ConnectionSession {
   receive(update: unknown): void {
     const { added = '', removed } = Object(update) as SessionUpdate;
     if (removed !== undefined) return this.#forget(removed);
-    const session = parseSession(added);
-    this.#state.add(session);
-    this.#isPrunedElsewhere ||= session.isPruned;
+    this.#state.add(parseSession(added));
     this.#limitSize(added);
   }
 
@@ -64,10 +62,8 @@ export class ConnectionSession {
     const rows = [...parseSession(token).rows.values()];
     // A coarse row summarizes other rows, but does not list them. So a coarse row in the token may refer to
     // any stored row, and a stored coarse row may include any row of the token.
-    if (rows.some(isCoarse)) state.rows.clear();
+    if (rows.some((row) => isCoarse(row) && !isPruned(row))) state.rows.clear();
     state.remove([...rows, ...[...state.rows.values()].filter(isCoarse)]);
-    state.isPruned = false;
-    this.#isPrunedElsewhere = false;
   }
 
   /** Returns the option `session` for a call. */
@@ -75,7 +71,7 @@ export class ConnectionSession {
     const { version, rows } = this.#state;
     if (this.#cached?.version === version) return this.#cached.token;
     // The client has checked the identity of the cluster, so the token needs none.
-    const header = { cluster: '', isPruned: this.#isPrunedElsewhere };
+    const header = { cluster: '' };
     const isSmall = rows.size <= MAX_UNSELECTED_ROWS;
     const selected = isSmall ? [...rows.values()] : selectRows(rows.values(), call);
     const token = this.#sessions.formatPlainRequest(header, selected, this.#waitMs);
@@ -88,25 +84,29 @@ export class ConnectionSession {
     if (reply.session === undefined) return reply;
     const { session: token, ...rest } = reply;
     const state = this.#state;
-    const wasPruned = state.isPruned;
     const rows = state.add(this.#sessions.parse(token));
-    const removed = this.#prune();
-    if (rows.length === 0 && removed === undefined && wasPruned === state.isPruned) return rest;
+    const pruned = this.#pruneIfDue();
+    let removed: string | undefined;
+    if (pruned !== state) {
+      const stable = listDifference(state, pruned);
+      state.remove(stable);
+      rows.push(...state.add(pruned));
+      removed = formatWithin(state, stable, MAX_WIRE_TOKEN_LENGTH);
+    }
+    if (rows.length === 0 && removed === undefined) return rest;
     const added = formatSession(state, rows);
     this.#limitSize(added);
     return Object.assign(rest, { seen: { added, removed } });
   }
 
-  /** Returns a token of the pruned writes, if there are any. */
-  #prune(): string | undefined {
+  /** Returns the state itself if nothing is pruned. */
+  #pruneIfDue(): Session {
     const state = this.#state;
-    if (state.rows.size <= MAX_EXACT_ROWS || performance.now() < this.#pruneAt) return undefined;
+    // A pruned row must be renewed when the members change.
+    if (state.rows.size <= MAX_EXACT_ROWS && ![...state.rows.values()].some(isPruned)) return state;
+    if (performance.now() < this.#pruneAt) return state;
     this.#pruneAt = performance.now() + PRUNE_INTERVAL_MS;
-    const rows = listDifference(state, this.#sessions.prune(state, this.#caller));
-    if (rows.length === 0) return undefined;
-    state.remove(rows);
-    state.isPruned = true;
-    return formatWithin(state, rows, MAX_WIRE_TOKEN_LENGTH);
+    return this.#sessions.prune(state, this.#caller);
   }
 
   /** Makes the rows coarse if they no longer fit in a token. It measures them only now and then. */

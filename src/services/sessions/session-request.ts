@@ -1,7 +1,9 @@
 /** The option `session` inside a peer and between peers: a token, with a prefix if it is a plain client's. */
+import { isId } from '../../model/base/ids.js';
 import {
   createInvalidSessionError,
   isCoarse,
+  listWitnesses,
   parseSession,
   type Session,
   type SessionRow,
@@ -11,6 +13,7 @@ import { MAX_SESSION_WAIT_MS } from './session-waiters.js';
 const PLAIN_PREFIX = /^plain(\d{1,4}):/;
 /** Every shard of a call checks the coarse rows. An issued token has less than half as many intervals. */
 const MAX_COARSE_INTERVALS = 256;
+const MAX_WITNESSES = 2_048;
 
 export interface SessionRequest {
   readonly session: Session;
@@ -26,7 +29,12 @@ export const formatRequest = (token: string, plainWaitMs: number | undefined): s
 export function parseRequest(text: string): SessionRequest {
   const [prefix = '', waitMs] = PLAIN_PREFIX.exec(text) ?? [];
   const session = parseSession(text.slice(prefix.length));
-  const coarseRows = [...session.rows.values()].filter(isCoarse);
+  const rows = [...session.rows.values()];
+  if (!rows.every((row) => isCoarse(row) || isId(row.writerId)))
+    throw createInvalidSessionError('has an invalid writer id');
+  const coarseRows = rows.filter(isCoarse);
+  if (coarseRows.flatMap(listWitnesses).length > MAX_WITNESSES)
+    throw createInvalidSessionError('names too many peers');
   if (coarseRows.reduce((sum, { seqs }) => sum + seqs.length / 2, 0) > MAX_COARSE_INTERVALS)
     throw createInvalidSessionError('has too many coarse rows');
   const plainWaitMs = waitMs === undefined ? undefined : Math.min(Number(waitMs), MAX_SESSION_WAIT_MS);

@@ -14,17 +14,20 @@ import type { Dot } from '../../model/vector/dot.js';
 import { highest, type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
 import {
   addRows,
-  ALL_WRITERS,
   coversBucket,
+  createCoarseRow,
   formatSession,
   formatWithin,
   isCoarse,
+  isPruned,
+  listWitnesses,
   MAX_TOKEN_LENGTH,
   MAX_WIRE_TOKEN_LENGTH,
   pruneSession,
   type Session,
   type SessionRow,
   toRowKey,
+  toShortId,
   toToken,
 } from '../../model/base/session-token.js';
 import { listUnseen } from '../../model/base/sessions/session-state.js';
@@ -37,19 +40,23 @@ import type { ReadContext } from '../kv/reads/reader-provider.js';
 import type { StatusService } from '../status/status-service.js';
 import { type CompletedCall, findDependencies, listWrittenDots, NO_CAUSES } from './call-dependencies.js';
 import { CoarseBarriers } from './coarse-barriers.js';
+import { recordDeparture } from './departures.js';
 import { formatRequest, parseRequest, type SessionRequest } from './session-request.js';
+import { StableWrites, type StableView } from './stable-writes.js';
 import { TokenScope } from './token-scope.js';
 import { ReadCauses } from './read-causes.js';
 import { MAX_SESSION_WAIT_MS, SessionWaiters } from './session-waiters.js';
 import { WriteCauses } from './write-causes.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
-import { MAX_SHARDS, parseStoredName, toUserName } from '../../model/placement/stored-names.js';
+import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
 import { findCopyError } from '../kv/reads/serving-copy.js';
 
 /** A longer token is pruned. The rest of `MAX_TOKEN_LENGTH` leaves room for the rows of concurrent calls. */
 const MAX_EXACT_LENGTH = 1_200;
-/** If a bucket has more writer ids than this, tokens omit the writes that every member has. */
+/** If a call depends on more writer ids than this, its token omits the writes that every member has. */
 const MAX_EXACT_WRITERS = 32;
+/** This many rows fit in a token, even with the longest bucket names. */
+const MIN_ROWS_PER_TOKEN = 16;
 /** How long the service reuses its view of the writes that every member has, in milliseconds. */
 const STABLE_REFRESH_MS = 1_000;
 const MAX_CACHED_TOKENS = 128;
@@ -74,6 +81,7 @@ export interface SessionDependencies {
   readonly tables: TableRegistry;
   readonly clusterName: string;
   readonly queryPeers: () => Promise<QueryResult>;
+  readonly wallClock: () => number;
 }
 
 /**
@@ -94,20 +102,20 @@ export class SessionService implements EngineListener {
   readonly #parsed = new LruMap<string, SessionRequest>(MAX_CACHED_TOKENS);
   /** A long token is needed again only by the other shards of its call. */
   readonly #parsedLong = new LruMap<string, SessionRequest>(1);
-  /** For each bucket, the writes that every member has. */
+  /** For each bucket, the writes that a new write need not record as its causes. */
   readonly #stable = new Map<string, { readonly dots: VersionVector; refreshAt: number }>();
-  /** Like `#stable`, for the buckets and shards that only other peers serve. */
-  readonly #remoteStable = new LruMap<BucketName, { readonly dots: VersionVector; refreshAt: number }>(
-    MAX_SHARDS,
-  );
+  readonly #stableWrites: StableWrites;
   /** For each bucket, the last write of this peer that is known to be durable. */
   readonly #durable = new Map<BucketName, Dot>();
+  /** Whether a token names this peer as the witness of a scan. */
+  #hasCoveredScan = false;
 
-  constructor({ engine, reads, status, tables, clusterName, queryPeers }: SessionDependencies) {
+  constructor({ engine, reads, status, tables, clusterName, queryPeers, wallClock }: SessionDependencies) {
     this.#engine = engine;
     this.#reads = reads;
     this.#scope = new TokenScope(engine, status, clusterName);
-    this.#barriers = new CoarseBarriers(engine, queryPeers);
+    this.#barriers = new CoarseBarriers(engine, queryPeers, wallClock);
+    this.#stableWrites = new StableWrites(engine, queryPeers, wallClock);
     this.#waiters = new SessionWaiters(tables);
     this.#readCauses = new ReadCauses(engine);
     this.#writeCauses = new WriteCauses(engine);
@@ -172,21 +180,24 @@ export class SessionService implements EngineListener {
     if (tokens.length === 0) return {};
     const { session } = this.#parse(options.session);
     const received = tokens.map((token) => this.parse(token));
-    const isPruned = [session, ...received].some((one) => one.isPruned);
     const rows = received.flatMap((one) => [...one.rows.values()]);
-    const merged = addRows({ cluster: this.#scope.cluster, isPruned, rows: session.rows }, rows);
+    const merged = addRows({ cluster: this.#scope.cluster, rows: session.rows }, rows);
     return { session: this.#format(merged, caller) };
   }
 
   /**
    * Extends a token by everything that a scan will still read in a bucket. A streamed response needs this,
    * because it sends its token first.
-   * @param isLocal whether the scan reads only this peer's copy
+   * @param routed the stored buckets that the scan may read at other peers
    */
-  coverLaterPages(token: string, bucket: string, isLocal: boolean): string {
+  coverLaterPages(token: string, bucket: string, routed: readonly BucketName[]): string {
+    const { inspector, placement } = this.#engine;
+    const holders = new Set(routed.flatMap((name) => placement.listCopies(name)).map(({ peer }) => peer));
+    const records = inspector.listAnnouncements().filter(({ peer }) => holders.has(peer));
+    const writerIds = [inspector.writerId, ...records.flatMap((record) => record.writerIds[0] ?? [])];
+    this.#hasCoveredScan = true;
     const id = randomInt(1, MAX_COARSE_ID);
-    const writerId = isLocal ? this.#engine.inspector.writerId : ALL_WRITERS;
-    const row = { bucket: `${toUserName(bucket)}@*`, writerId, seqs: [id, id] };
+    const row = createCoarseRow(`${toUserName(bucket)}@*`, writerIds.map(toShortId), [id, id]);
     const { session } = this.#parse(token);
     return toToken(addRows({ ...session, cluster: this.#scope.cluster }, [row]));
   }
@@ -195,9 +206,15 @@ export class SessionService implements EngineListener {
   getPeerToken(): string {
     const buckets = this.#engine.buckets();
     const rows = buckets.flatMap((bucket) => this.#listRows(bucket, bucket.vector));
-    const isPruned = buckets.some((bucket) => this.#omitsStable(bucket));
-    const session = addRows({ cluster: this.#scope.cluster, isPruned, rows: new Map() }, rows);
+    const session = addRows({ cluster: this.#scope.cluster, rows: new Map() }, rows);
     return this.#format(session, { auth: { isAllowed: () => true } }, MAX_TOKEN_LENGTH);
+  }
+
+  /** Keeps the coarse tokens that name this peer usable after it has left. Refuse new writes first. */
+  async depart(): Promise<void> {
+    const { inspector } = this.#engine;
+    const hasWritten = this.#engine.buckets().some(({ vector }) => vector.get(inspector.writerId).length > 0);
+    if (inspector.linkCount > 0 && (hasWritten || this.#hasCoveredScan)) await recordDeparture(this.#engine);
   }
 
   onChanges(list: ChangeList): void {
@@ -258,7 +275,7 @@ export class SessionService implements EngineListener {
     const { writerId } = this.#engine.inspector;
     const bucket = this.#engine.bucket(name);
     // A coarse row may stand for any write that this peer has.
-    const isCoarseBucket = coarseRows.some((row) => coversBucket(row, name));
+    const isCoarseBucket = coarseRows.some((row) => !isPruned(row) && coversBucket(row, name));
     const seen = isCoarseBucket ? this.#listRows(bucket, bucket.vector) : [...session.rows.values()];
     const rows = seen.filter((row) => row.bucket === name && row.writerId !== writerId);
     if (rows.length === 0) return write();
@@ -290,10 +307,22 @@ export class SessionService implements EngineListener {
       if (missing) return false;
       // A write does not record the causes that every member has, and this peer may not have them yet.
       if (needsCauses && this.#scope.isFetching) return false;
-      if (session.isPruned && !this.#scope.hasStableWrites) return false;
+      if (coarseRows.some((row) => this.#mustCatchUp(row))) return false;
       // Check every row, so that their queries start together.
       return coarseRows.filter((row) => !this.#barriers.isPassed(row, bucket)).length === 0;
     };
+  }
+
+  /** A witness of a pruned row relies on its own store, which may have lost writes before the start. */
+  #mustCatchUp(row: SessionRow): boolean {
+    if (this.#scope.isCaughtUp) return false;
+    return isPruned(row) && listWitnesses(row).includes(toShortId(this.#engine.peerId));
+  }
+
+  #findStableView(): StableView | undefined {
+    const { view } = this.#stableWrites;
+    // This peer would reject its own token.
+    return view && this.#mustCatchUp(view.row) ? undefined : view;
   }
 
   #extendReply(
@@ -312,9 +341,8 @@ export class SessionService implements EngineListener {
     const dots =
       isServing || hasGroup ? this.#findDependencies(call, bucket, plainWaitMs !== undefined) : bucket.vector;
     const added = listUnseen(session, this.#listRows(bucket, dots));
-    const isPruned = session.isPruned || this.#omitsStable(bucket);
-    if (added.length === 0 && isPruned === session.isPruned) return reply;
-    const next = addRows({ cluster: this.#scope.cluster, isPruned, rows: session.rows }, added);
+    if (added.length === 0) return reply;
+    const next = addRows({ cluster: this.#scope.cluster, rows: session.rows }, added);
     const extended = Object.assign({ session: this.#format(next, caller) }, reply);
     return andThen(this.#whenDurable(name, added, call), () => extended);
   }
@@ -328,20 +356,34 @@ export class SessionService implements EngineListener {
     }
     // The call has succeeded, so a store that has failed since then must not make it throw.
     if (this.#engine.state.error) return bucket.vector;
-    const collected = this.#omitsStable(bucket) ? undefined : bucket.gcWatermark;
     const readCell = (key: string): Cell => this.#reads.reader.cell(bucket, key);
-    return findDependencies(call, bucket, isPlain ? NO_CAUSES : this.#readCauses, readCell, collected);
+    return findDependencies(call, bucket, isPlain ? NO_CAUSES : this.#readCauses, readCell);
   }
 
-  #omitsStable({ vector }: BucketState): boolean {
-    return vector.size > MAX_EXACT_WRITERS && this.#scope.hasStableWrites;
+  /** Returns a view if the rows of one call must be pruned at once, however short its token is. */
+  #findEarlyView({ name, policy, vector }: BucketState, dots: VersionVector): StableView | undefined {
+    if (dots.size > MAX_EXACT_WRITERS) return this.#findStableView();
+    const { inspector, placement } = this.#engine;
+    const hasOnlyOwnWrites = dots.size === Number(dots.get(inspector.writerId).length > 0);
+    if (hasOnlyOwnWrites || policy.usesConsensus) return undefined;
+    const mayOverflow =
+      placement.isPlaced(name) || vector.size * this.#engine.buckets().length > MIN_ROWS_PER_TOKEN;
+    const view = mayOverflow ? this.#findStableView() : undefined;
+    // A client may combine the rows of concurrent calls into a coarse row, whose writers must all answer.
+    for (const [writerId] of dots.entries()) {
+      const hasStableWrites = (view?.vectors.get(name)?.get(writerId).length ?? 0) > 0;
+      if (hasStableWrites && !view?.writerIds.has(writerId)) return view;
+    }
+    return undefined;
   }
 
   #listRows(bucket: BucketState, dots: VersionVector): SessionRow[] {
     const { name } = bucket;
-    const needed = this.#omitsStable(bucket) ? dots.minus(this.#getStable(bucket)) : dots;
+    const view = this.#findEarlyView(bucket, dots);
+    const stable = view?.vectors.get(name);
+    const needed = stable ? dots.minus(stable) : dots;
     const shards = this.#engine.placement.catalog.findOwner(name)?.shards;
-    const rows: SessionRow[] = [];
+    const rows = view && stable ? [view.row] : [];
     for (const [writerId, seqs] of needed.entries()) rows.push({ bucket: name, shards, writerId, seqs });
     return rows;
   }
@@ -357,26 +399,32 @@ export class SessionService implements EngineListener {
     return token;
   }
 
-  /** Removes the writes that every member has, and those of deleted buckets. */
+  /** Replaces the writes that every member has, and those of deleted buckets, with a pruned row. */
   prune(session: Session, { auth }: SessionCaller): Session {
-    // This peer would reject its own token.
-    if (!this.#scope.hasStableWrites) return session;
-    const { placement } = this.#engine;
-    const findStable = (name: BucketName): VersionVector => {
-      if (isSystemBucket(name) || !mayUse(auth, name)) return new VersionVector();
-      const isServing = placement.getCopyState(name) === 'serving';
-      return isServing ? this.#getStable(this.#engine.bucket(name)) : this.#getRemoteStable(name);
-    };
-    return pruneSession(session, (row): Intervals => {
+    const view = this.#findStableView();
+    if (!view) return session;
+    return pruneSession(session, view.row, (row): Intervals => {
       const name = row.bucket as BucketName;
-      if (isCoarse(row)) return this.#barriers.isStable(row, findStable) ? row.seqs : NO_INTERVALS;
-      if (placement.catalog.isDeleted(parseStoredName(name))) return row.seqs;
-      return findStable(name).get(row.writerId);
+      if (isCoarse(row)) return this.#canReplace(row, view) ? row.seqs : NO_INTERVALS;
+      if (this.#engine.placement.catalog.isDeleted(parseStoredName(name))) return row.seqs;
+      if (isSystemBucket(name) || !mayUse(auth, name)) return NO_INTERVALS;
+      return view.vectors.get(name)?.get(row.writerId) ?? NO_INTERVALS;
     });
   }
 
+  /** Whether the pruned row of `view` covers another coarse row. */
+  #canReplace(row: SessionRow, view: StableView): boolean {
+    // Rows with the same witnesses merge by themselves.
+    if (row.writerId === view.row.writerId) return false;
+    if (isPruned(row) && highest(row.seqs) <= highest(view.row.seqs)) {
+      const witnesses = new Set(listWitnesses(row));
+      if (listWitnesses(view.row).every((id) => witnesses.has(id))) return true;
+    }
+    return this.#barriers.isStable(row, view.vectors);
+  }
+
   /**
-   * Returns the writes that every member has. The result only grows, so that tokens stay short when a new
+   * Returns the writes that every member has. The result only grows, so that causes stay short when a new
    * member joins.
    */
   #getStable(bucket: BucketState): VersionVector {
@@ -390,15 +438,6 @@ export class SessionService implements EngineListener {
       stable.dots.merge(this.#engine.inspector.findStableWrites(bucket));
     }
     return stable.dots;
-  }
-
-  /** Without this, a token would keep a row for each shard that its session has ever used. */
-  #getRemoteStable(name: BucketName): VersionVector {
-    const cached = this.#remoteStable.get(name);
-    if (cached && performance.now() < cached.refreshAt) return cached.dots;
-    const dots = this.#engine.inspector.findAnnouncedWrites(name);
-    this.#remoteStable.set(name, { dots, refreshAt: performance.now() + STABLE_REFRESH_MS });
-    return dots;
   }
 
   /**

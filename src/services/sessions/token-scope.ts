@@ -14,7 +14,7 @@ interface MembershipSnapshot {
   readonly knownIds: ReadonlySet<string>;
   readonly isMember: boolean;
   readonly isFetching: boolean;
-  readonly hasStableWrites: boolean;
+  readonly isCaughtUp: boolean;
 }
 
 /** Decides which tokens this peer may serve at all, given its cluster and its place in that cluster. */
@@ -36,9 +36,9 @@ export class TokenScope {
     return `${this.#nameHash}_${this.#view.clusterId}`;
   }
 
-  /** Whether this peer has the writes that every member has. Only then may it serve or issue a pruned token. */
-  get hasStableWrites(): boolean {
-    return this.#view.hasStableWrites;
+  /** Whether this peer has caught up since its start. Until then, it may lack writes that it once reported. */
+  get isCaughtUp(): boolean {
+    return this.#view.isCaughtUp;
   }
 
   /** Whether this peer is new, restarted or no member, and is still fetching writes from a neighbour. */
@@ -96,16 +96,7 @@ export class TokenScope {
       knownIds: new Set(inspector.listRecordedIds().map(hashText)),
       isMember,
       isFetching,
-      hasStableWrites: this.#hasSynced && !isFetching && (!progress || !this.#isCutOff(progress.isIsolated)),
+      isCaughtUp: this.#hasSynced && !isFetching,
     };
-  }
-
-  #isCutOff(isIsolated: boolean): boolean {
-    const { inspector } = this.#engine;
-    if (isIsolated) return true;
-    // The remaining neighbours are cut off too, and may lack the same writes.
-    if (inspector.areAllMembersDown()) return true;
-    // A silent link stays open until the ping timeout.
-    return inspector.linkCount > 0 && inspector.responsiveLinks().length === 0;
   }
 }

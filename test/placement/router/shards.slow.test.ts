@@ -4,6 +4,7 @@ import { connect } from '../../../src/client/connect.js';
 import type { Peer } from '../../../src/index.js';
 import { RumeurStore } from '../../../src/integrations/express-session.js';
 import { findShard } from '../../../src/model/base/find-shard.js';
+import { hasCoarseWriters } from '../../sessions/peer-pair.js';
 import { eventually } from '../../tools/eventually.js';
 import { TestCluster, waitForHolders } from './cluster.js';
 
@@ -95,7 +96,7 @@ test('a scan of many shards leaves a session token that fits in a cookie', async
   await eventually('the token of a scan is short', async () => {
     const session = b.session();
     expect(await session.bucket('wide').keys().toArray()).toEqual(KEYS);
-    return !session.sessionToken().includes('*');
+    return !hasCoarseWriters(session.sessionToken());
   });
 }, 60_000);
 

@@ -23,7 +23,6 @@ const KEYED_CALLS = /^(get|entry|smembers|set|delete|touch|incr|sadd|srem|getMan
 /** A session that changes in place. Its rows are ordered by their last change, oldest first. */
 export class SessionState implements Session {
   cluster = '';
-  isPruned = false;
   /** Increases with every change of the rows, so that callers can cache what they derive from them. */
   version = 0;
   readonly rows = new Map<string, SessionRow>();
@@ -34,7 +33,6 @@ export class SessionState implements Session {
    */
   add(from: Session, rows: Iterable<SessionRow> = from.rows.values()): SessionRow[] {
     this.cluster = from.cluster || this.cluster;
-    this.isPruned ||= from.isPruned;
     this.version++;
     const added: SessionRow[] = [];
     for (const row of rows) {
@@ -66,7 +64,7 @@ export class SessionState implements Session {
    * a three-way merge: it removes the writes that the peer pruned, and adds the rows that the peer extended.
    */
   mergeReply(sent: Session, received: Session): void {
-    if (received.isPruned) this.remove(listDifference(sent, received));
+    this.remove(listDifference(sent, received));
     this.add(received, listUnseen(sent, received.rows.values()));
   }
 }

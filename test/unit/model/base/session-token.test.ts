@@ -6,7 +6,10 @@ import {
   findUnseen,
   coversBucket,
   hashText,
+  createCoarseRow,
   isCoarse,
+  isPruned,
+  listWitnesses,
   toToken,
   parseSession,
   pruneSession,
@@ -17,7 +20,8 @@ import { findShard } from '../../../../src/model/base/find-shard.js';
 import { selectRows, SessionState } from '../../../../src/model/base/sessions/session-state.js';
 import fc from '../../../tools/properties.js';
 
-const EMPTY: Session = { cluster: hashText('rumeur'), isPruned: false, rows: new Map() };
+const EMPTY: Session = { cluster: hashText('rumeur'), rows: new Map() };
+const PRUNED = createCoarseRow('*', ['~', 'peer1', 'peer2'], [1, 99]);
 const INVALID = expect.objectContaining({ code: 'SESSION_INVALID' }) as unknown as Error;
 
 const anyRow: fc.Arbitrary<SessionRow> = fc.record({
@@ -44,7 +48,7 @@ const range = (length: number): number[] => Array.from({ length }, (_, i) => i);
 
 function listShardRows(buckets: number, shards: number, writers: number): SessionRow[] {
   const names = range(buckets).flatMap((i) => range(shards).map((shard) => `b${i}@id.${shard}`));
-  const writerIds = range(writers).map((i) => String(i).padStart(21, '0') as WriterId);
+  const writerIds = range(writers).map((i) => String(i).padEnd(21, 'x') as WriterId);
   return names.flatMap((bucket) => writerIds.map((writerId) => ({ bucket, shards, writerId, seqs: [1, 9] })));
 }
 
@@ -70,8 +74,8 @@ describe('a call needs the rows', () => {
 describe('a session token', () => {
   test('round-trips, and needs no escaping in a cookie or a URL', () => {
     fc.assert(
-      fc.property(anyRows, fc.boolean(), (rows, isPruned) => {
-        const session = addRows({ ...EMPTY, isPruned }, rows);
+      fc.property(anyRows, fc.boolean(), (rows, hasPrunedRow) => {
+        const session = addRows(EMPTY, hasPrunedRow ? [...rows, PRUNED] : rows);
         const token = toToken(session);
         expect(parseSession(token)).toEqual(session);
         expect(encodeURIComponent(token)).toBe(token);
@@ -93,22 +97,23 @@ describe('a session token', () => {
   test.each(['.5.1', '.0.1', '.1', '', '.1.zzzzzzzzzzzz', '.1.2.2.3'])(
     'is rejected if it has a correct checksum and the bounds "%s"',
     (bounds) => {
-      const text = `1eabc!default.${'a'.repeat(21)}${bounds}`;
+      const text = `2abc!default.${'a'.repeat(21)}${bounds}`;
       expect(() => parseSession(`${text}!${hashText(text)}`)).toThrow(INVALID);
     },
   );
 
   test.each([
-    [2, 256, 3, 6],
-    [100, 4, 3, 3],
-    [1, 4, 100, 1],
-  ])('of %i buckets, %i shards and %i writers becomes %i coarse rows', (buckets, shards, writers, count) => {
+    [2, 256, 3],
+    [100, 4, 3],
+    [1, 4, 100],
+  ])('of %i buckets, %i shards and %i writers becomes one coarse row', (buckets, shards, writers) => {
     const rows = listShardRows(buckets, shards, writers);
     const token = toToken(addRows(EMPTY, rows));
     const coarse = [...parseSession(token).rows.values()].filter(isCoarse);
     expect(token.length).toBeLessThan(2000);
     expect(encodeURI(token)).toBe(token);
-    expect(coarse).toHaveLength(count);
+    expect(coarse).toHaveLength(1);
+    expect(coarse.flatMap(listWitnesses)).toHaveLength(writers);
     expect(rows.filter(({ bucket }) => !coarse.some((row) => coversBucket(row, bucket)))).toEqual([]);
   });
 });
@@ -123,7 +128,7 @@ describe('concurrent replies', () => {
         for (const { sentAt, seen, prunes } of calls) {
           const sent = states[sentAt % states.length] as Session;
           const extended = addRows(sent, seen);
-          const received = prunes ? pruneSession(extended, findStable) : extended;
+          const received = prunes ? pruneSession(extended, PRUNED, findStable) : extended;
           states.push(mergeReply(states.at(-1) as Session, sent, received));
         }
         const last = states.at(-1) as Session;
@@ -132,8 +137,10 @@ describe('concurrent replies', () => {
           calls.flatMap(({ seen }) => seen),
         );
         for (const row of all.rows.values())
-          expect(subtract(findUnseen(last, row), last.isPruned ? findStable(row) : [])).toEqual([]);
-        for (const row of last.rows.values()) expect(findUnseen(all, row)).toEqual([]);
+          expect(
+            subtract(findUnseen(last, row), [...last.rows.values()].some(isPruned) ? findStable(row) : []),
+          ).toEqual([]);
+        for (const row of last.rows.values()) expect(findUnseen(addRows(all, [PRUNED]), row)).toEqual([]);
       }),
     );
   });
@@ -142,7 +149,8 @@ describe('concurrent replies', () => {
     fc.assert(
       fc.property(anyRows, (rows) => {
         const sent = addRows(EMPTY, rows);
-        expect(mergeReply(sent, sent, pruneSession(sent, findIn(sent))).rows.size).toBe(0);
+        const merged = mergeReply(sent, sent, pruneSession(sent, PRUNED, findIn(sent)));
+        expect([...merged.rows.values()]).toEqual([PRUNED]);
       }),
     );
   });
@@ -154,11 +162,28 @@ test.each(['sequential', 'concurrent'])('pruning bounds a row that every %s repl
   // The session makes every tenth write, and all earlier writes are stable by then.
   for (let seq = 10; seq <= 1000; seq += 10) {
     const extended = addRows(session, [{ bucket: 'default', writerId, seqs: [seq, seq] }]);
-    const received = pruneSession(extended, () => [1, seq - 1]);
+    const received = pruneSession(extended, PRUNED, (row) => (isPruned(row) ? [] : [1, seq - 1]));
     session = kind === 'sequential' ? received : mergeReply(session, session, received);
   }
-  expect([session.isPruned, [...session.rows.values()].map(({ seqs }) => seqs)]).toEqual([
-    true,
-    [[1000, 1000]],
-  ]);
+  const rows = [...session.rows.values()];
+  expect(rows.filter(isPruned)).toEqual([PRUNED]);
+  expect(rows.filter((row) => !isPruned(row))).toMatchObject([{ seqs: [1000, 1000] }]);
+});
+
+test('a coarse token keeps its pruned row and all of its writers, also if it is shortened twice', () => {
+  const first = parseSession(toToken(addRows(EMPTY, [PRUNED, ...listShardRows(1, 4, 300)])));
+  const second = parseSession(toToken(addRows(first, listShardRows(100, 4, 1))));
+  const [pruned, coarse] = second.rows.values();
+  expect(pruned).toEqual(PRUNED);
+  expect(listWitnesses(coarse as SessionRow)).toHaveLength(300);
+});
+
+test('the bucket of a coarse row does not absorb a short id', () => {
+  const session = addRows(EMPTY, [createCoarseRow('b@*', ['abcde'], [2 ** 30, 2 ** 30])]);
+  expect(parseSession(toToken(session))).toEqual(session);
+});
+
+test('a token with too many writers names a witness that never answers', () => {
+  const { rows } = parseSession(toToken(addRows(EMPTY, listShardRows(1, 1, 500))));
+  expect([...rows.values()].flatMap(listWitnesses)).toEqual(['-----']);
 });

@@ -19,7 +19,7 @@ const listWriters = (count: number): WriterId[] =>
 
 function forge(writers: readonly WriterId[]): string {
   const rows = writers.map((writerId) => ({ bucket: 'b', writerId, seqs: [1, 1] }));
-  return formatSession({ cluster: '', isPruned: false }, rows);
+  return formatSession({ cluster: '' }, rows);
 }
 
 test('a commit does not compare the whole token of each waiting call again', async () => {
