@@ -123,6 +123,7 @@ export class PeerNode {
       address: ownAddress,
       wallClock: clock,
       tables,
+      onLog,
       security,
       dns,
       decommissionStage,

@@ -2,6 +2,7 @@ import type { Config } from '../config/config.js';
 import { CONNECTORS_BUCKET } from '../model/base/ids.js';
 import type { TableRegistry } from '../model/base/table-size-metrics.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';
+import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import type { Engine } from '../runtime/replica-engine-interface.js';
 import type { BackupDependencies } from '../services/backup/backup-dependencies.js';
 import { BackupStreams } from '../services/backup/backup-streams.js';
@@ -39,6 +40,7 @@ export interface ServiceEnvironment {
   readonly wallClock: () => number;
   /** Services register their in-memory tables here, so that the metrics report their sizes. */
   readonly tables: TableRegistry;
+  readonly onLog: (event: LogEvent) => void;
   /** Absent if security is off. */
   readonly security: SecurityModule | undefined;
   /** Absent if `peers` has no DNS entries. */

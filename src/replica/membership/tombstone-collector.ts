@@ -3,6 +3,7 @@ import { isRelease, RESTORE_WINDOW_MS } from '../../model/ephemeral-keys.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { pairs } from '../../model/base/intervals.js';
 import { WRITERS_BUCKET } from '../../model/base/ids.js';
+import { isPlaceholder, PLACEHOLDER_RETENTION_MS } from '../../model/consensus/load-placeholder.js';
 import { type ConsumerHold, parseHolds, toHoldPrefix } from '../../model/consumer-holds.js';
 import { toRemoval } from '../../model/removal.js';
 import { getExpiry, MAX_RETENTION_MS, MIN_RETENTION_MS } from '../../model/ttl.js';
@@ -172,6 +173,9 @@ export class TombstoneCollector {
       if (isInternalRecordKey(row.key)) continue;
       const end = getExpiry(row);
       if (end < Infinity && end > expiredUpTo) continue;
+      // A slow load still needs its placeholder.
+      const isLease = bucket.policy.usesConsensus && end < Infinity && isPlaceholder(row);
+      if (isLease && end + PLACEHOLDER_RETENTION_MS > horizon) continue;
       // A release proves to a returning owner that no user has deleted its key.
       if (isRelease(row) && stampMillis(row.stamp) + RESTORE_WINDOW_MS > horizon) continue;
       if (

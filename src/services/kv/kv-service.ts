@@ -89,6 +89,7 @@ export class KvService implements Reads, EngineListener {
       ...source,
       view: (bucket) => reads.reader.completeView(bucket),
       tables,
+      onLog: dependencies.onLog,
       engine,
       whenApplied: () => this.#whenApplied(),
       scan: (bucket, range) => this.scan(bucket, range),
@@ -356,6 +357,7 @@ export class KvService implements Reads, EngineListener {
   }
 
   onCopyChange({ bucket, after }: CopyChange): void {
+    if (after === 'serving') this.#invalidations.observe(bucket);
     if (after !== undefined) return;
     this.#bucketEngines.delete(bucket);
     this.#invalidations.forget(bucket);

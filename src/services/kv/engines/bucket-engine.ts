@@ -7,6 +7,7 @@ import type { TableRegistry } from '../../../model/base/table-size-metrics.js';
 import type { SetMembersOp } from '../../../model/consensus/leader-command-types.js';
 import type { PolicyFeature, PolicyName } from '../../../model/policies/policy.js';
 import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
+import type { LogEvent } from '../../../replica/core/inputs-and-effects.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { Engine } from '../../../runtime/replica-engine-interface.js';
 import type { ConsensusService } from '../../consensus/consensus-service.js';
@@ -50,6 +51,7 @@ export interface KvDependencies {
   readonly consensus: ConsensusService;
   readonly limits: Config['limits'];
   readonly tables: TableRegistry;
+  readonly onLog: (event: LogEvent) => void;
 }
 
 /** The policy that error messages recommend for each feature. */

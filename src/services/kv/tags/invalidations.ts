@@ -5,7 +5,7 @@ import { findLargest, type TableRegistry } from '../../../model/base/table-size-
 import type { Entry } from '../../../model/entry.js';
 import { type WallClock, getExpiry, hasValue } from '../../../model/ttl.js';
 import { createStamp, type Stamp, stampMillis } from '../../../model/timestamp.js';
-import type { ChangeList, CellUpdate } from '../../../replica/core/inputs-and-effects.js';
+import type { ChangeList, CellUpdate, LogEvent } from '../../../replica/core/inputs-and-effects.js';
 import type { StoreView } from '../../../replica/state/store-interface.js';
 import { type InvalidateFilter, getCommonPrefix } from '../../../contract/wildcard-pattern.js';
 import type { WriteOp } from '../../../model/write-op.js';
@@ -16,10 +16,13 @@ import {
   type InvalidationRule,
   InvalidationRules,
   MAX_RULE_BYTES,
+  MAX_RULE_HISTORY_BYTES,
+  RULE_LIFETIME_MS,
   type RuleFilter,
 } from './recent-invalidation-rules.js';
 import { MAX_TAG_INDEX_BYTES, TagIndex, getTags } from './tag-index.js';
 import { hashText, RULE_PREFIX } from '../../../model/idempotency-record-keys.js';
+import { toUserName } from '../../../model/placement/stored-names.js';
 import { getVersion } from '../../../model/renewals-and-invalidations.js';
 import type { Engine, ReadableState } from '../../../runtime/replica-engine-interface.js';
 import { parseRule, toRuleOp } from './stored-rules.js';
@@ -42,6 +45,7 @@ const APPLY_DELAY_MS = 1_000;
 export interface InvalidationStore {
   readonly now: WallClock;
   readonly tables: TableRegistry;
+  readonly onLog: (event: LogEvent) => void;
   readonly engine: Pick<Engine, 'state' | 'buckets' | 'closedError' | 'peekStamp'>;
   /** @throws if the bucket cannot be read */
   view(bucket: BucketName): StoreView;
@@ -67,6 +71,16 @@ export interface InvalidationRequest {
   readonly hasLeader: boolean;
 }
 
+/** Summarizes the rules of a bucket that did not fit in the index, and are only in the store. */
+interface RuleOverflow {
+  /** None of them has a later `before`. */
+  readonly before: Stamp;
+  /** When the last of them expires. Monotonic time in milliseconds. */
+  readonly expiresAt: number;
+  /** Whether they have to be applied to the stored values again. */
+  isPending: boolean;
+}
+
 interface IndexSlot {
   readonly index: TagIndex;
   readonly loaded: Promise<void>;
@@ -88,12 +102,22 @@ export class Invalidations {
   readonly #rules = new InvalidationRules();
   /** The store whose rules have been loaded. */
   #loaded: ReadableState | undefined;
-  /** True until the pending rules have been applied. */
-  #isScheduled = false;
+  /** Since when this peer has received the rules of each copy, in milliseconds since 1970. */
+  readonly #observedSince = new Map<BucketName, number>();
+  readonly #overflows = new Map<BucketName, RuleOverflow>();
+  /** A bucket stays here until its pending rules have been applied. */
+  readonly #scheduled = new Set<BucketName>();
+  /** Resolves when the last queued rule has been applied. */
+  #queue: Promise<unknown> = Promise.resolve();
 
   constructor(store: InvalidationStore) {
     this.#store = store;
     store.tables.register('invalidation_rules_bytes', MAX_RULE_BYTES, () => this.#rules.bytes);
+    store.tables.register(
+      'invalidation_history_bytes',
+      MAX_RULE_HISTORY_BYTES,
+      () => this.#rules.historyBytes,
+    );
     store.tables.register('tag_index_bytes', MAX_TAG_INDEX_BYTES, () =>
       findLargest(this.#indexes.values(), ({ index }) => index.bytes),
     );
@@ -142,21 +166,50 @@ export class Invalidations {
     return Math.min(Math.floor(this.#store.now()), stampMillis(this.#store.engine.peekStamp()));
   }
 
-  /** Whether a recent rule deletes a value with this key, these tags and this timestamp. */
-  appliesTo(bucket: BucketName, key: string, tags: readonly string[], stamp: Stamp): boolean {
+  /**
+   * Whether a value with this key and these tags was invalidated at `time` or later. It also returns true if
+   * this peer cannot know.
+   * @param time a result of `readClock` at any peer
+   */
+  mayBeInvalidatedSince(bucket: BucketName, key: string, tags: readonly string[], time: number): boolean {
     this.#loadRules();
-    return this.#rules.appliesTo(bucket, key, tags, stamp);
+    const hasObserved = time >= (this.#observedSince.get(bucket) ?? Infinity);
+    // A rule may have expired before this peer started, or before it got its copy.
+    if (!hasObserved && this.readClock() - time >= RULE_LIFETIME_MS) return true;
+    return this.#rules.mayHaveApplied(bucket, key, tags, createStamp(time - 1));
+  }
+
+  /** Call this when a copy starts to serve. */
+  observe(bucket: BucketName): void {
+    this.#observedSince.set(bucket, Math.floor(this.#store.now()));
   }
 
   /** Starts to enforce a rule that another peer, or an earlier run of this peer, has stored. */
   adoptRule(bucket: BucketName, entry: Entry): void {
-    try {
-      const rule = parseRule(bucket, entry);
-      if (rule) this.#applyLater(this.#rules.adopt(rule));
-    } catch {
-      // There is no room for the rule, which the peer that accepted it still enforces.
-      // Or the store is unreadable, and its rules are loaded again when it is reopened.
-    }
+    const rule = parseRule(bucket, entry);
+    if (!rule) return;
+    if (this.#rules.adopt(rule)) this.#applyLater(rule);
+    else this.#addOverflow(rule);
+  }
+
+  #addOverflow({ bucket, before }: InvalidationRule): void {
+    const earlier = this.#findOverflow(bucket);
+    this.#overflows.set(bucket, {
+      before: earlier && earlier.before > before ? earlier.before : before,
+      expiresAt: performance.now() + RULE_LIFETIME_MS,
+      isPending: true,
+    });
+    this.#schedule(bucket);
+    if (earlier) return;
+    const message = `the invalidations of bucket '${toUserName(bucket)}' exceed their memory, so this peer applies them more slowly`;
+    this.#store.onLog({ level: 'warn', event: 'invalidations-overflow', message });
+  }
+
+  #findOverflow(bucket: BucketName): RuleOverflow | undefined {
+    const overflow = this.#overflows.get(bucket);
+    if (!overflow || performance.now() < overflow.expiresAt) return overflow;
+    this.#overflows.delete(bucket);
+    return undefined;
   }
 
   #loadRules(): void {
@@ -164,34 +217,73 @@ export class Invalidations {
     const { state } = engine;
     if (state === this.#loaded || state.error) return;
     this.#loaded = state;
-    for (const { name } of engine.buckets())
+    for (const { name } of engine.buckets()) {
+      this.observe(name);
       for (const [entry] of state.view.cells(name, { prefix: RULE_PREFIX }))
         if (entry) this.adoptRule(name, entry);
+    }
   }
 
   #applyLater(rule: InvalidationRule): void {
     this.#rules.markPending(rule);
-    this.#schedule();
+    this.#schedule(rule.bucket);
   }
 
-  #schedule(): void {
-    if (this.#rules.pending.size === 0 || this.#store.engine.closedError) return;
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
-    setTimeout(() => void this.#applyPending(), APPLY_DELAY_MS).unref();
+  #schedule(bucket: BucketName): void {
+    if (this.#scheduled.has(bucket) || this.#store.engine.closedError) return;
+    if (this.#rules.getPending(bucket).size === 0 && !this.#findOverflow(bucket)?.isPending) return;
+    this.#scheduled.add(bucket);
+    setTimeout(() => void this.#applyPending(bucket), APPLY_DELAY_MS).unref();
   }
 
-  async #applyPending(): Promise<void> {
-    for (const rule of [...this.#rules.pending]) {
-      this.#rules.pending.delete(rule);
-      // This fails while the copy does not serve, or the peer cannot write. The status reports both.
-      await this.#deleteMatches({ ...rule, hasLeader: false }, rule.before).catch(() =>
-        this.#rules.markPending(rule),
-      );
-      await nextTurn();
+  async #applyPending(bucket: BucketName): Promise<void> {
+    // Both fail while the copy does not serve, or the peer cannot write. The status reports either cause.
+    await Promise.all([
+      this.#applyIndexed(bucket),
+      this.#applyOverflow(bucket).catch(() => this.#applyOverflowLater(bucket)),
+    ]);
+    this.#scheduled.delete(bucket);
+    this.#schedule(bucket);
+  }
+
+  async #applyIndexed(bucket: BucketName): Promise<void> {
+    const pending = this.#rules.getPending(bucket);
+    for (const rule of [...pending]) {
+      pending.delete(rule);
+      await this.#applyInTurn(rule).catch(() => this.#rules.markPending(rule));
     }
-    this.#isScheduled = false;
-    this.#schedule();
+  }
+
+  #applyOverflowLater(bucket: BucketName): void {
+    const overflow = this.#findOverflow(bucket);
+    if (overflow) overflow.isPending = true;
+    this.#schedule(bucket);
+  }
+
+  /** Applies the stored rules that the index lacks. It reads one at a time, so it needs no memory for them. */
+  async #applyOverflow(bucket: BucketName): Promise<void> {
+    const overflow = this.#findOverflow(bucket);
+    if (!overflow?.isPending) return;
+    overflow.isPending = false;
+    let entry = this.#readNextRule(bucket, RULE_PREFIX);
+    while (entry) {
+      const rule = parseRule(bucket, entry);
+      if (rule && !this.#rules.has(rule)) await this.#applyInTurn(rule);
+      else await nextTurn();
+      entry = this.#readNextRule(bucket, entry.key);
+    }
+  }
+
+  #readNextRule(bucket: BucketName, after: string): Entry | undefined {
+    const [cell] = this.#store.view(bucket).cells(bucket, { prefix: RULE_PREFIX, after });
+    return cell?.[0];
+  }
+
+  /** One rule runs at a time. The buckets take turns, so a flood of rules in one does not block the others. */
+  #applyInTurn(rule: InvalidationRule): Promise<unknown> {
+    const applied = this.#queue.then(() => this.#deleteMatches({ ...rule, hasLeader: false }, rule.before));
+    this.#queue = Promise.allSettled([applied]).then(() => nextTurn());
+    return applied;
   }
 
   /** @param before if it is given, only values with an earlier timestamp are deleted */
@@ -298,19 +390,27 @@ export class Invalidations {
   forget(bucket: BucketName): void {
     this.#indexes.delete(bucket);
     this.#rules.forget(bucket);
+    this.#overflows.delete(bucket);
+    this.#observedSince.delete(bucket);
+  }
+
+  #mayHaveRules(bucket: BucketName): boolean {
+    return !this.#rules.isEmpty || this.#overflows.has(bucket);
   }
 
   recordChanges(list: ChangeList): void {
     this.#loadRules();
-    if (this.#indexes.has(list.bucket) || (list.from && !this.#rules.isEmpty))
+    if (this.#indexes.has(list.bucket) || (list.from && this.#mayHaveRules(list.bucket)))
       for (const change of list.changes) this.recordChange(change);
   }
 
   recordChange({ bucket, entry: { key }, before, cell, from }: CellUpdate): void {
     this.#indexes.get(bucket)?.index.update(key, before, cell);
     const [current] = cell;
-    if (!from || !current || !isDeletable(current) || this.#rules.isEmpty) return;
+    if (!from || !current || !isDeletable(current) || !this.#mayHaveRules(bucket)) return;
     const version = getVersionToInvalidate(current);
+    const overflow = this.#findOverflow(bucket);
+    if (overflow && version.stamp < overflow.before) this.#applyOverflowLater(bucket);
     const rule = this.#rules.find(bucket, key, getTags(cell), version.stamp);
     if (rule) this.#store.write(bucket, [{ key, invalidates: version }]).catch(() => this.#applyLater(rule));
   }

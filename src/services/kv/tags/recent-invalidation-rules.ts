@@ -8,6 +8,8 @@ import { PrefixIndex } from '../../../model/base/prefix-index.js';
 import { type InvalidateFilter, createMatcher, getCommonPrefix } from '../../../contract/wildcard-pattern.js';
 import { compareUtf8 } from '../../../model/base/bytes.js';
 import type { IndexRange } from '../../../model/key-range.js';
+import { toUserName } from '../../../model/placement/stored-names.js';
+import { RuleHistory } from './rule-history.js';
 
 /** How long an invalidation rule keeps applying to writes that arrive from other peers, in milliseconds. */
 export const RULE_LIFETIME_MS = 60_000;
@@ -19,6 +21,8 @@ export const RULE_LIFETIME_MS = 60_000;
 export const MAX_RULE_BYTES = Math.min(128 * 2 ** 20, Math.floor(processHeap.maxBytes / 16));
 /** Other peers' rules cannot raise the memory usage above this. The rest is kept for this peer's callers. */
 const MAX_BYTES_AFTER_ADOPTION = 0.75 * MAX_RULE_BYTES;
+/** The memory limit for the rules that only leases still need. */
+export const MAX_RULE_HISTORY_BYTES = Math.floor(MAX_RULE_BYTES / 8);
 /** Estimated heap bytes of a rule and of its entry in the store, apart from its text. */
 const RULE_OVERHEAD_BYTES = 890;
 /**
@@ -54,6 +58,10 @@ export interface InvalidationRule {
 export const toRuleId = (caller: string, bucket: BucketName, filter: RuleFilter): string =>
   JSON.stringify([caller, bucket, filter.tag, filter.prefix, filter.pattern, filter.from, filter.to]);
 
+function measureRule(id: string, filter: RuleFilter): number {
+  return (RULE_OVERHEAD_BYTES + id.length) * (needsMatching(filter) ? MATCHING_FACTOR : 1);
+}
+
 interface Rule extends InvalidationRule {
   readonly id: string;
   readonly bytes: number;
@@ -77,8 +85,9 @@ interface Rule extends InvalidationRule {
  * part, its new rule is rejected. Existing rules are never dropped before they expire.
  */
 export class InvalidationRules {
-  /** The rules that still have to be applied to the stored values. A rule leaves this set when it expires. */
-  readonly pending = new Set<InvalidationRule>();
+  /** The rules that still have to be applied to the stored values. A rule leaves its set when it expires. */
+  readonly #pending = new Map<BucketName, Set<InvalidationRule>>();
+  readonly #history = new RuleHistory(MAX_RULE_HISTORY_BYTES);
   readonly #clock: () => number;
   /** The rules, ordered by expiry time. */
   readonly #rules = new Map<string, Rule>();
@@ -100,20 +109,38 @@ export class InvalidationRules {
     return this.#shares.total;
   }
 
+  get historyBytes(): number {
+    return this.#history.bytes;
+  }
+
   /**
    * Adds a rule. If the caller already has an identical rule, that rule is renewed instead.
    * @throws RumeurError `RATE_LIMITED` if the caller has used up its share of `MAX_RULE_BYTES`
    */
   add(caller: string, bucket: BucketName, filter: RuleFilter, before: Stamp): InvalidationRule {
-    return this.#insert({ caller, bucket, filter, before }, caller, MAX_RULE_BYTES);
+    const rule = { caller, bucket, filter, before };
+    if (!this.#hasRoom(rule, caller, MAX_RULE_BYTES)) throw createRuleLimitError();
+    return this.#insert(rule, caller);
   }
 
   /**
-   * Adds another peer's rule. That peer can name any caller, so the rule never uses a local caller's share.
-   * @throws RumeurError `RATE_LIMITED`
+   * Adds another peer's rule. That peer can name any caller, so the rule uses the share of its bucket.
+   * @returns false if there is no room. The caller must then enforce the rule from the store.
    */
-  adopt(rule: InvalidationRule): InvalidationRule {
-    return this.#insert(rule, `remote:${rule.caller}`, MAX_BYTES_AFTER_ADOPTION);
+  adopt(rule: InvalidationRule): boolean {
+    const { caller, bucket, filter, before } = rule;
+    const account = `remote:${toUserName(bucket)}`;
+    if (this.#hasRoom(rule, account, MAX_BYTES_AFTER_ADOPTION)) {
+      this.#insert(rule, account);
+      return true;
+    }
+    const id = toRuleId(caller, bucket, filter);
+    this.#history.add({ id, bucket, before, bytes: measureRule(id, filter), selects: buildSelector(filter) });
+    return false;
+  }
+
+  has({ caller, bucket, filter }: InvalidationRule): boolean {
+    return this.#rules.has(toRuleId(caller, bucket, filter));
   }
 
   /**
@@ -122,9 +149,9 @@ export class InvalidationRules {
    */
   reserve(caller: string, bucket: BucketName, filter: RuleFilter): void {
     const same = this.#rules.get(toRuleId(caller, bucket, filter));
-    const wasPending = same !== undefined && this.pending.has(same);
+    const wasPending = same !== undefined && this.getPending(bucket).has(same);
     const rule = this.add(caller, bucket, filter, createStamp(0));
-    if (wasPending) this.pending.add(rule);
+    if (wasPending) this.getPending(bucket).add(rule);
   }
 
   /**
@@ -135,17 +162,20 @@ export class InvalidationRules {
     return this.#insert({ caller, bucket, filter, before }, caller);
   }
 
-  /** @param maxTotal if it is omitted, the rule is charged but no limit is checked */
-  #insert({ caller, bucket, filter, before }: InvalidationRule, account: string, maxTotal?: number): Rule {
+  #hasRoom({ caller, bucket, filter }: InvalidationRule, account: string, maxTotal: number): boolean {
     this.#dropExpired();
     const id = toRuleId(caller, bucket, filter);
-    const bytes = (RULE_OVERHEAD_BYTES + id.length) * (needsMatching(filter) ? MATCHING_FACTOR : 1);
+    // A repeated rule replaces the earlier one.
+    if (this.#rules.has(id)) return true;
+    const bytes = measureRule(id, filter);
+    return this.#shares.hasRoom(account, bytes) && this.#shares.total + bytes <= maxTotal;
+  }
+
+  #insert({ caller, bucket, filter, before }: InvalidationRule, account: string): Rule {
+    const id = toRuleId(caller, bucket, filter);
+    const bytes = measureRule(id, filter);
     const same = this.#rules.get(id);
-    const hasRoom =
-      maxTotal === undefined ||
-      (this.#shares.hasRoom(account, bytes) && this.#shares.total + bytes <= maxTotal);
     if (same) this.#remove(same);
-    else if (!hasRoom) throw createRuleLimitError();
     const tables = getOrCreate(this.#tables, bucket, () => ({
       byTag: new PrefixIndex<Rule>(),
       byKey: new PrefixIndex<Rule>(),
@@ -174,6 +204,11 @@ export class InvalidationRules {
     return this.find(bucket, key, tags, stamp) !== undefined;
   }
 
+  /** Like `appliesTo`, but includes the rules that have expired or did not fit. If in doubt, it returns true. */
+  mayHaveApplied(bucket: BucketName, key: string, tags: readonly string[], stamp: Stamp): boolean {
+    return this.appliesTo(bucket, key, tags, stamp) || this.#history.mayApplyTo(bucket, key, tags, stamp);
+  }
+
   /** Like `appliesTo`, but returns one of those rules. */
   find(bucket: BucketName, key: string, tags: readonly string[], stamp: Stamp): InvalidationRule | undefined {
     const tables = this.#tables.get(bucket);
@@ -184,11 +219,16 @@ export class InvalidationRules {
     return undefined;
   }
 
-  /** Adds a rule to `pending`, unless it has expired. */
+  /** Returns the pending rules of a bucket. The caller deletes those that it applies. */
+  getPending(bucket: BucketName): Set<InvalidationRule> {
+    return this.#pending.get(bucket) ?? new Set();
+  }
+
+  /** Makes a rule pending, unless it has expired. */
   markPending({ caller, bucket, filter }: InvalidationRule): void {
     this.#dropExpired();
     const current = this.#rules.get(toRuleId(caller, bucket, filter));
-    if (current) this.pending.add(current);
+    if (current) getOrCreate(this.#pending, bucket, () => new Set()).add(current);
   }
 
   /** Removes the rules of a bucket. */
@@ -196,6 +236,8 @@ export class InvalidationRules {
     for (const table of Object.values(this.#tables.get(bucket) ?? {}))
       for (const rule of table.all()) this.#remove(rule);
     this.#tables.delete(bucket);
+    this.#pending.delete(bucket);
+    this.#history.forget(bucket);
   }
 
   #dropExpired(): void {
@@ -203,12 +245,13 @@ export class InvalidationRules {
     for (const rule of this.#rules.values()) {
       if (rule.expiresAt > now) return;
       this.#remove(rule);
+      this.#history.add(rule);
     }
   }
 
   #remove(rule: Rule): void {
     this.#rules.delete(rule.id);
-    this.pending.delete(rule);
+    this.#pending.get(rule.bucket)?.delete(rule);
     rule.table.delete(rule);
     this.#shares.charge(rule.account, -rule.bytes);
   }

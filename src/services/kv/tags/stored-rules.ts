@@ -26,11 +26,21 @@ export function toRuleOp({ caller, bucket, filter, before }: InvalidationRule): 
   };
 }
 
-/** Returns `undefined` if the entry is malformed. @throws if its value cannot be read */
+function readValue(entry: Entry): unknown {
+  try {
+    return JSON.parse(entry.value ?? 'null');
+  } catch {
+    // The entry is forged or gone, or the store has failed. A reopened store loads its rules again.
+    return undefined;
+  }
+}
+
+/** Returns `undefined` if the entry is malformed or unreadable. */
 export function parseRule(bucket: BucketName, entry: Entry): InvalidationRule | undefined {
-  const stored = storedRule.safeParse(JSON.parse(entry.value ?? 'null')).data;
+  const stored = storedRule.safeParse(readValue(entry)).data;
+  if (!stored) return undefined;
   const invalidatedAt = getExpiry(entry) - RULE_LIFETIME_MS;
-  if (!stored || invalidatedAt < 0 || invalidatedAt === Infinity) return undefined;
+  if (invalidatedAt < 0 || invalidatedAt === Infinity) return undefined;
   // A peer that has the entry writes above its timestamp, so the rule never applies to those writes.
   const before = createStamp(Math.min(invalidatedAt, stampMillis(entry.stamp)));
   return { ...stored, bucket, before };

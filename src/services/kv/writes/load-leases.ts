@@ -8,18 +8,16 @@ import { isDeepStrictEqual } from 'node:util';
 import { nanoid } from 'nanoid';
 import type { WriteResult } from '../../../contract/types/rows.js';
 import { RumeurError } from '../../../model/base/errors.js';
-import { createStamp, stampFromText, stampToText } from '../../../model/timestamp.js';
+import { PLACEHOLDER_TAG } from '../../../model/consensus/load-placeholder.js';
+import { stampFromText, stampToText } from '../../../model/timestamp.js';
 import { createLeaseError, type PutOp } from '../../../model/write-op.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { Engine } from '../../../runtime/replica-engine-interface.js';
 import type { ReadContext } from '../reads/reader-provider.js';
 import type { Invalidations } from '../tags/invalidations.js';
-import { RULE_LIFETIME_MS } from '../tags/recent-invalidation-rules.js';
 
 /** The time, the timestamp and the number of forgotten removals at the start of a load. */
 const GOSSIP_LEASE = /^([1-9]\d{0,13})\.([\da-f]{16})\.(\d{1,16})$/;
-/** The start of a lease in a leader bucket. The whole lease is the first tag of a placeholder. */
-const PLACEHOLDER_TAG = 'lease:';
 /** A placeholder expires this long before it is written, so that a peer with a slower clock hides it too. */
 const PLACEHOLDER_AGE_MS = 15_000;
 /** A timer of this length ends in a later millisecond. */
@@ -65,10 +63,7 @@ export class LoadLeases {
       });
     // Under the other policies, a write wins against a concurrent delete.
     if (!bucket.policy.hasAmendments) return ifAbsent;
-    const startedAt = Number(time);
-    const mayMissRule = this.#readClock() - startedAt >= RULE_LIFETIME_MS;
-    if (mayMissRule || this.#isInvalidatedSince(bucket, op.key, op.tags ?? [], startedAt))
-      throw createLeaseError(op.key);
+    if (this.#isInvalidatedSince(bucket, op.key, op.tags ?? [], Number(time))) throw createLeaseError(op.key);
     return { ...ifAbsent, load: { stamp, forgottenRemovals: Number(forgotten) } };
   }
 
@@ -77,7 +72,7 @@ export class LoadLeases {
   }
 
   #isInvalidatedSince({ name }: BucketState, key: string, tags: readonly string[], time: number): boolean {
-    return this.#invalidations.appliesTo(name, key, tags, createStamp(time - 1));
+    return this.#invalidations.mayBeInvalidatedSince(name, key, tags, time);
   }
 
   /** A placeholder is an expired value. No read shows it, but every kind of delete removes it. */

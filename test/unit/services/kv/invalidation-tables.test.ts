@@ -2,15 +2,53 @@ import { describe, expect, test } from '@jest/globals';
 import {
   InvalidationRules,
   MAX_RULE_BYTES,
+  MAX_RULE_HISTORY_BYTES,
   RULE_LIFETIME_MS,
 } from '../../../../src/services/kv/tags/recent-invalidation-rules.js';
 import { TagIndex } from '../../../../src/services/kv/tags/tag-index.js';
-import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.js';
+import { type BucketName, DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.js';
 import type { Cell } from '../../../../src/model/cell.js';
 import { sealEntry } from '../../../../src/model/entry.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
 
 const NOW = createStamp(1000);
+
+/** Adopts rules until one does not fit. */
+function flood(rules: InvalidationRules, bucket: BucketName): void {
+  for (let i = 0; i < 100_000; i++)
+    if (!rules.adopt({ caller: `c${i}`, bucket, filter: { pattern: 'a*b' }, before: NOW })) return;
+  throw new Error('the rules have no limit');
+}
+
+describe('after a flood of rules from other peers', () => {
+  const rule = { caller: 'honest', bucket: DEFAULT_BUCKET, filter: { pattern: 'x*y' }, before: NOW };
+
+  test('another bucket still has room', () => {
+    const rules = new InvalidationRules(() => 0);
+    flood(rules, 'shop' as BucketName);
+    expect(rules.adopt(rule)).toBe(true);
+  });
+
+  test('a rule without room still ends a lease', () => {
+    const rules = new InvalidationRules(() => 0);
+    flood(rules, DEFAULT_BUCKET);
+    expect(rules.adopt(rule)).toBe(false);
+    expect(rules.mayHaveApplied(DEFAULT_BUCKET, 'x-y', [], createStamp(1))).toBe(true);
+    expect(rules.mayHaveApplied(DEFAULT_BUCKET, 'other', [], createStamp(1))).toBe(false);
+  });
+
+  test('a forgotten rule ends the older leases of its bucket only', () => {
+    let now = 0;
+    const rules = new InvalidationRules(() => now);
+    rules.adopt(rule);
+    flood(rules, DEFAULT_BUCKET);
+    now = RULE_LIFETIME_MS;
+    expect(rules.mayHaveApplied(DEFAULT_BUCKET, 'x-y', [], createStamp(1))).toBe(true);
+    expect(rules.mayHaveApplied(DEFAULT_BUCKET, 'x-y', [], NOW)).toBe(false);
+    expect(rules.mayHaveApplied('shop' as BucketName, 'x-y', [], createStamp(1))).toBe(false);
+    expect(rules.historyBytes).toBeLessThanOrEqual(MAX_RULE_HISTORY_BYTES);
+  });
+});
 
 describe('invalidation rules', () => {
   function fill(rules: InvalidationRules, caller: string): number {
@@ -51,11 +89,7 @@ describe('invalidation rules', () => {
 
   test('of other peers leave room for local callers, whichever callers they name', () => {
     const rules = new InvalidationRules(() => 0);
-    const flood = (): void => {
-      for (let i = 0; i < 100_000; i++)
-        rules.adopt({ caller: `c${i}`, bucket: DEFAULT_BUCKET, filter: { pattern: 'a*b' }, before: NOW });
-    };
-    expect(flood).toThrow('too many');
+    for (const bucket of ['a', 'b', 'c', 'd', 'e']) flood(rules, bucket as BucketName);
     expect(fill(rules, 'c0')).toBeGreaterThan(100);
   });
 
