@@ -158,6 +158,11 @@ function testWrites(fixture: SinkFixture, harness: SinkHarness): void {
     expect('scan' in sink || 'mark' in sink).toBe(true);
   });
 
+  test('catches up with a healthy target', async () => {
+    const { sink } = await fixture.open();
+    await eventually('the sink is not behind', () => sink.isBehind !== true);
+  });
+
   test('writes, replaces and deletes keys, and accepts a repeated or empty batch', async () => {
     const { sink } = await fixture.open();
     await sink.write(
