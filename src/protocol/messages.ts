@@ -359,6 +359,19 @@ export const MESSAGE_TABLE = {
   copyReport: [48, record({ bucket, round: uint, isServing: flag, vector })],
   relay: [49, record({ payload: bytes })],
   trust: [50, record({ records: listOf(content, MAX_SENT_TRUST_RECORDS) })],
+  bootstrapQuery: [
+    51,
+    record({ request: uint, bucket, candidate: peer, session, round: uint, viaSeeds: flag }),
+  ],
+  bootstrapReply: [
+    52,
+    record({
+      request: uint,
+      objection: orNull(reason),
+      answered: listOf(peer, MAX_MEMBERS),
+      holders: listOf(peer, MAX_MEMBERS),
+    }),
+  ],
 } satisfies Record<string, [number, unknown]>;
 
 type Table = typeof MESSAGE_TABLE;
@@ -417,6 +430,9 @@ export type Shuffled = MessageOfType<'shuffled'>;
 export type AckRequest = MessageOfType<'ackRequest'>;
 export type AckResponse = MessageOfType<'ackResponse'>;
 export type VoterHello = MessageOfType<'voterHello'>;
+export type BootstrapQuery = MessageOfType<'bootstrapQuery'>;
+export type BootstrapReply = MessageOfType<'bootstrapReply'>;
+export type BootstrapPollResult = Omit<BootstrapReply, 'type' | 'request'>;
 export type RequestVote = MessageOfType<'requestVote'>;
 export type Vote = MessageOfType<'vote'>;
 export type Append = MessageOfType<'append'>;

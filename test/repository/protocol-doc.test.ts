@@ -79,6 +79,8 @@ const TYPES: Readonly<Record<PeerMessage['type'], number | undefined>> = {
   copyReport: 48,
   relay: 49,
   trust: 50,
+  bootstrapQuery: 51,
+  bootstrapReply: 52,
 };
 
 const page = readPage('docs/internals/protocol.md');

@@ -6,6 +6,7 @@
 import type { PeerId } from '../../model/base/ids.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
 import { isEvicted, isSuccessor } from '../../protocol/member-records.js';
+import type { BootstrapPollResult } from '../../protocol/messages.js';
 import { activeLinks, findLink, type ReplicaCore, resolvePeerId } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
 import type { GroupContext, VoterCandidate } from './group-context.js';
@@ -27,6 +28,28 @@ export function explainUnmetSeed(context: GroupContext, { now }: Turn): string |
     if (hasBucket && !peers.getHello(link)) return STILL_CONNECTING;
     // A neighbour without the bucket reports the holders in its member records.
     if (!hasBucket && !context.areMembersKnown(now)) return STILL_CONNECTING;
+  }
+  return undefined;
+}
+
+/** Lists the peers that have answered at the address of a seed. */
+export const listSeedPeers = (core: ReplicaCore): PeerId[] =>
+  listSeeds(core).flatMap(({ record }) => resolvePeerId(core, record.url) ?? []);
+
+const listSeeds = ({ addresses }: ReplicaCore): KnownAddress[] =>
+  [...addresses.active()].filter(({ record }) => record.source !== 'gossip');
+
+/** Makes a candidate that has joined through this peer wait for the seeds of this peer. */
+export function explainUnknownSeed(core: ReplicaCore): string | undefined {
+  const { name, usesDns } = core.options;
+  if (usesDns && !core.addresses.isResolved) return `DNS has not returned any address to ${name} yet`;
+  for (const seed of listSeeds(core)) {
+    const { url } = seed.record;
+    const peer = resolvePeerId(core, url);
+    // The record of a member shows whether it is a holder.
+    if (peer && core.members.get(peer)) continue;
+    if (isAwaited(core, seed))
+      return `${name} has not reached its seed ${url}: start that seed, or remove it there with \`rumeur <config> removePeer\``;
   }
   return undefined;
 }
@@ -53,13 +76,32 @@ export function explainUnmetHolder(context: GroupContext): string | undefined {
   const { core } = context;
   for (const { peer, name } of listUnmetHolders(context)) {
     if (findLink(core, peer)) return STILL_CONNECTING;
-    if (!isReachable(core, peer))
-      return `${name} has a copy of the bucket, but is unreachable: start it, or evict it with \`rumeur <config> removePeer --evict -- ${peer}\``;
-    if (announcesMissingWrites(context, peer))
-      return `${name} has the bucket already, but is not a neighbour: link this peer to a holder with \`rumeur <config> addPeer\``;
+    if (!isReachable(core, peer)) return describeUnreachableHolder(name, peer);
+    if (announcesMissingWrites(context, peer)) return describeDistantHolder(name);
   }
   return undefined;
 }
+
+/** Waits for the holders that a poll has not reached. They may have failed too recently to count as down. */
+export function explainSilentHolder(
+  context: GroupContext,
+  { holders, answered }: BootstrapPollResult,
+): string | undefined {
+  for (const peer of holders) {
+    if (answered.includes(peer)) continue;
+    // The holder has connected since the poll began, and may be a candidate too.
+    if (findLink(context.core, peer)) return STILL_CONNECTING;
+    const record = context.core.members.get(peer);
+    if (!record || isAbsent(context, record)) return describeUnreachableHolder(record?.name ?? peer, peer);
+  }
+  return undefined;
+}
+
+const describeUnreachableHolder = (name: string, peer: PeerId): string =>
+  `${name} has a copy of the bucket, but is unreachable: start it, or evict it with \`rumeur <config> removePeer --evict -- ${peer}\``;
+
+export const describeDistantHolder = (name: string): string =>
+  `${name} has the bucket already, but is not a neighbour: link this peer to a holder with \`rumeur <config> addPeer\``;
 
 /** Every leader writes to the bucket. Restored writes prove no leader, but this peer has those too. */
 function announcesMissingWrites({ core, log }: GroupContext, peer: PeerId): boolean {

@@ -10,6 +10,7 @@ import { clearRemoteVector } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn-context.js';
 import { getClockOffset } from '../core/clock-offset.js';
 import { explainUnmetHolder, explainUnmetSeed, explainWaitingNeighbour } from './bootstrap-checks.js';
+import { BootstrapPoll } from './bootstrap-poll.js';
 import type { GroupContext } from './group-context.js';
 import { chooseBaseIndex, getBaseIndex } from './raft-log.js';
 import { LEADER_KEY } from './system-keys.js';
@@ -30,6 +31,7 @@ const DEFAULT_GROUP_SIZES = [3, 5];
 export class Bootstrapper {
   /** Why the group is not bootstrapped yet. Shown in the status. */
   blockedReason = 'the peer has only just started';
+  readonly poll: BootstrapPoll;
   readonly #context: GroupContext;
   readonly #onBootstrapped: (turn: Turn, isOwn: boolean) => void;
   /** The peer ids of the configured voters. Empty unless this peer is connected to all of them. */
@@ -49,6 +51,7 @@ export class Bootstrapper {
    */
   constructor(context: GroupContext, onBootstrapped: (turn: Turn, isOwn: boolean) => void) {
     this.#context = context;
+    this.poll = new BootstrapPoll(context);
     this.#onBootstrapped = onBootstrapped;
     this.#awaitsSeed = !this.#isKnownToBeNew;
   }
@@ -130,6 +133,7 @@ export class Bootstrapper {
     if (log.hardState.bootstrapConfig)
       for (const link of core.links.values()) turn.close(link, 'the quorum of a bucket was recovered');
     log.saveHardState(turn, { bootstrapConfig: config, logTerm: 0 }, uncommitted);
+    this.poll.cancel();
     this.#onBootstrapped(turn, false);
   }
 
@@ -171,11 +175,21 @@ export class Bootstrapper {
     return Math.max(0, chooseBaseIndex({ wall }, lastKnownToken) - getBaseIndex(config));
   }
 
-  /**
-   * Bootstraps the group if all voters are connected and agree on the voter set. Only the first voter in the
-   * set does this.
-   */
+  /** Bootstraps the group if this peer is the first of the agreed voters, and no connected peer objects. */
   tryBootstrap(turn: Turn): void {
+    const voters = this.#agreeOnVoters(turn);
+    if (typeof voters === 'string') {
+      this.blockedReason = voters;
+      this.poll.cancel();
+      return;
+    }
+    const objection = this.#isKnownToBeNew ? undefined : this.poll.advance(turn);
+    if (objection === undefined) this.bootstrap(turn, this.#buildConfig(turn, voters));
+    else this.blockedReason = objection;
+  }
+
+  /** Returns the voters if all are connected and agree, and this peer is the first. Otherwise returns why not. */
+  #agreeOnVoters(turn: Turn): Voter[] | string {
     const { core, peers } = this.#context;
     const unmetSeed = this.#isKnownToBeNew ? undefined : explainUnmetSeed(this.#context, turn);
     const awaitsSeed = unmetSeed !== undefined;
@@ -186,20 +200,19 @@ export class Bootstrapper {
       this.#proposedVoters = proposedVoters;
       this.#sendHelloToAll(turn);
     }
-    if (typeof voters === 'string') return void (this.blockedReason = voters);
+    if (typeof voters === 'string') return voters;
     const getProposedVoters = ({ peer }: Voter): readonly PeerId[] =>
       peers.getHello(peers.findLink(peer))?.proposedVoters ?? proposedVoters;
     const other = voters.find(
       (voter) => getProposedVoters(voter).toSorted().join() !== proposedVoters.toSorted().join(),
     );
-    if (other)
-      return void (this.blockedReason = `${other.name} is configured with different voters, or is not connected to all of them`);
+    if (other) return `${other.name} is configured with different voters, or is not connected to all of them`;
     // The first voter listed in the config bootstraps the group. If the peers' configs disagree on which
     // voter is first, the voters are sorted by name and the first one bootstraps the group.
     const isAgreed = voters.every((voter) => getProposedVoters(voter)[0] === proposedVoters[0]);
     const inOrder = isAgreed ? voters : sortVoters(voters);
-    this.blockedReason = `waiting for ${inOrder[0]?.name} to bootstrap the bucket`;
-    if (inOrder[0]?.peer === core.self.peer) this.bootstrap(turn, this.#buildConfig(turn, inOrder));
+    if (inOrder[0]?.peer === core.self.peer) return inOrder;
+    return `waiting for ${inOrder[0]?.name} to bootstrap the bucket`;
   }
 
   /** Returns the voters or, if they are incomplete or the group may exist elsewhere, the reason to wait. */

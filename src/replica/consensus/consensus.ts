@@ -5,6 +5,8 @@ import type { StoredState } from '../state/store-interface.js';
 import type { ReplicaCore } from '../core/shared-state.js';
 import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
 import type { Turn } from '../core/turn-context.js';
+import type { BootstrapQuery } from '../../protocol/messages.js';
+import { BootstrapEcho } from './bootstrap-echo.js';
 import { RaftGroup } from './raft-group.js';
 import { GroupPeers, type GroupContext, type ConsensusOptions } from './group-context.js';
 import { RaftLog } from './raft-log.js';
@@ -33,6 +35,7 @@ export class Consensus implements Component {
   readonly #core: ReplicaCore;
   readonly #getOptions: (bucket: BucketName) => ConsensusOptions;
   readonly #queries: MembershipQueries;
+  readonly #echo: BootstrapEcho;
   /** The stored Raft state of the buckets that have not been opened yet. */
   readonly #storedLogs = new Map<BucketName, StoredRaftLog>();
   #hasTables = false;
@@ -40,6 +43,8 @@ export class Consensus implements Component {
   readonly handlers: MessageHandlers = {
     voterHello: (turn, link, hello) =>
       this.#findSharedGroup(link, hello)?.bootstrapper.onHello(turn, link, hello),
+    bootstrapQuery: (turn, link, query) => this.#echo.onQuery(turn, link, query),
+    bootstrapReply: (turn, link, reply) => this.#echo.onReply(turn, link, reply),
     requestVote: (turn, link, request) =>
       this.#findBootstrappedGroup(link, request)?.onVoteRequest(turn, link, request),
     vote: (turn, link, vote) => this.#findBootstrappedGroup(link, vote)?.onVote(turn, link, vote),
@@ -76,7 +81,10 @@ export class Consensus implements Component {
   readonly on: EventListeners = {
     purge: (turn, { bucket, remote }) => this.#markDirty(bucket.name)?.context.log.onPurged(turn, remote),
     linked: (turn, { link }) => this.#forEachGroup(({ bootstrapper }) => bootstrapper.sendHello(turn, link)),
-    unlinked: (turn, { link }) => this.#forEachGroup((group) => group.onLinkDown(turn, link)),
+    unlinked: (turn, { link }) => {
+      this.#echo.onLinkDown(turn, link);
+      this.#forEachGroup((group) => group.onLinkDown(turn, link));
+    },
     // An earlier component may emit `shared` before this one has received `bucketOpened`.
     shared: (turn, { link, bucket }) => this.#open(bucket)?.bootstrapper.sendHello(turn, link),
     unshared: (turn, { link, bucket }) => this.#markDirty(bucket.name)?.onLinkDown(turn, link),
@@ -101,6 +109,7 @@ export class Consensus implements Component {
     this.#core = core;
     this.#getOptions = getOptions;
     this.#queries = queries;
+    this.#echo = new BootstrapEcho(core, (turn, query) => this.#answerPoll(turn, query));
     for (const [name, { raftLog }] of stored.buckets) if (raftLog) this.#storedLogs.set(name, raftLog);
     for (const bucket of core.buckets.values()) this.#open(bucket);
   }
@@ -114,9 +123,18 @@ export class Consensus implements Component {
     this.#storedLogs.delete(name);
     const peers = new GroupPeers(core, log);
     const options = this.#getOptions(name);
-    this.groups.set(name, new RaftGroup({ core, log, options, peers, ...this.#queries }));
+    const startPoll: GroupContext['startPoll'] = (turn, onResult) =>
+      this.#echo.start(turn, name, (_later, result) => {
+        onResult(result);
+        this.#markDirty(name);
+      });
+    this.groups.set(name, new RaftGroup({ core, log, options, peers, startPoll, ...this.#queries }));
     if (!this.#hasTables) this.#registerTables(core);
     return this.groups.get(name);
+  }
+
+  #answerPoll(turn: Turn, { bucket, candidate }: BootstrapQuery): string | undefined {
+    return this.#markDirty(bucket)?.bootstrapper.poll.answer(turn, candidate);
   }
 
   #registerTables({ tables }: ReplicaCore): void {

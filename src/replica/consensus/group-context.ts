@@ -2,10 +2,11 @@ import type { PeerId } from '../../model/base/ids.js';
 import { LruMap } from '../../model/base/lru-map.js';
 import { MAX_VOTERS } from '../../protocol/limits.js';
 import type { ReplicaCore } from '../core/shared-state.js';
+import type { Turn } from '../core/turn-context.js';
 import type { RaftLog } from './raft-log.js';
 import type { Voter } from '../../protocol/raft-bootstrap-config.js';
 import type { Link } from '../../protocol/link-state.js';
-import type { VoterHello } from '../../protocol/messages.js';
+import type { BootstrapPollResult, VoterHello } from '../../protocol/messages.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
 
 /** The settings of a leader bucket. See docs/reference/config.md. */
@@ -50,6 +51,8 @@ export interface GroupContext {
   readonly options: ConsensusOptions;
   readonly log: RaftLog;
   readonly peers: GroupPeers;
+  /** Starts a bootstrap poll. The group advances in the turn in which `onResult` runs. */
+  readonly startPoll: (turn: Turn, onResult: (result: BootstrapPollResult) => void) => void;
   /** Returns whether a peer has stopped responding. It never affects elections or commits. */
   readonly isSuspect: (peer: PeerId) => boolean;
   /** Returns whether every neighbour has sent its member records. */

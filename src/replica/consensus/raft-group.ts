@@ -317,6 +317,7 @@ export class RaftGroup {
     this.dueAt = Math.min(
       workAt,
       (this.#leader ?? this.#election).dueAt,
+      this.bootstrapper.poll.dueAt,
       this.queue.dueAt,
       this.readBarrier.dueAt,
       this.#quorumRecovery?.dueAt ?? Infinity,

@@ -20,6 +20,8 @@ const CONTROL_MESSAGES: ReadonlySet<PeerMessage['type']> = new Set([
   'seenSeqs',
   'subscribeSender',
   'voterHello',
+  'bootstrapQuery',
+  'bootstrapReply',
   'requestVote',
   'vote',
   'statusRequest',

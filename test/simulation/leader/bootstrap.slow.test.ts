@@ -122,3 +122,64 @@ test('the first peer of a cascade bootstraps, although a holder is not its neigh
   cluster.within(SETTLE_MS);
   expect(getGroupId(last)).toBeDefined();
 });
+
+describe('of two holders with disjoint voters, only one bootstraps', () => {
+  const WITHOUT_BUCKET = { buckets: { other: { policy: 'lww' } } } as const;
+  const addRelay = (...seeds: number[]): SimPeer =>
+    cluster.add(undefined, { ...withSeeds(...seeds), discovery: false, settings: WITHOUT_BUCKET });
+  const addSoleVoter = (...seeds: number[]): SimPeer =>
+    cluster.add([cluster.world.peers.length], { ...withSeeds(...seeds), discovery: false });
+
+  function expectOneLeader(holders: readonly SimPeer[]): void {
+    cluster.within(SETTLE_MS);
+    expect(holders.filter((holder) => getRaftGroup(holder).role === 'leader')).toHaveLength(1);
+  }
+
+  test.each([1, 4])('if %i peers without the bucket are between them', (relays) => {
+    const founder = addSoleVoter();
+    for (let i = 0; i < relays; i++) addRelay(i);
+    cluster.within(SETTLE_MS, () => getRaftGroup(founder).role === 'leader');
+    const added = addSoleVoter(relays);
+    expectOneLeader([founder, added]);
+    expect(getRaftGroup(added).leadership.warning).toContain('addPeer');
+  });
+
+  test('if they join at the same time', () => {
+    addRelay();
+    expectOneLeader([addSoleVoter(0), addSoleVoter(0)]);
+  });
+
+  test('if they are neighbours', () => {
+    expectOneLeader([addSoleVoter(1), addSoleVoter(0)]);
+  });
+
+  test('if the peers between them have not reached the first yet', () => {
+    const founder = stopAfterBootstrap(addSoleVoter());
+    addRelay(0);
+    addRelay(1);
+    const added = addSoleVoter(2);
+    cluster.within(SETTLE_MS);
+    expect(getRaftGroup(added).leadership.warning).toContain(`its seed ${founder.url}`);
+    founder.start();
+    expectOneLeader([founder, added]);
+  });
+
+  test('in a partial view', () => {
+    const settings = { fullMeshMaxPeers: 6, activeViewSize: 4 };
+    for (let i = 0; i < 12; i++)
+      cluster.add(undefined, { ...withSeeds(0), settings: { ...settings, ...WITHOUT_BUCKET } });
+    cluster.within(2_000);
+    const one = cluster.add([12], { ...withSeeds(3), settings });
+    const two = cluster.add([13], { ...withSeeds(9), settings });
+    expectOneLeader([one, two]);
+  });
+});
+
+test('the unreachable seed of a non-voter does not block the voters that it has joined', () => {
+  cluster.add([1, 2], withSeeds(9));
+  cluster.add([1, 2]);
+  cluster.within(1_000);
+  cluster.add([1, 2]);
+  cluster.within(SETTLE_MS);
+  expect(cluster.leaders).toHaveLength(1);
+});

@@ -28,6 +28,13 @@ const LOG_IS_UP_TO_DATE = 'log.compareLog(request) >= 0';
 /** Member records usually reveal a holder too, but they may arrive late. This patch simulates that delay. */
 const NO_MEMBER_RECORDS = ['bootstrap-checks', 'isAbsent(context, holder)', 'false'] as const;
 
+/** The poll hides some faults of a selection. Lists of voters keep it, or this patch alone would fail a seed. */
+const NO_POLL = [
+  'bootstrapper',
+  'this.poll.advance(turn)',
+  '(this.#context.options.voterCount ? undefined : this.poll.advance(turn))',
+] as const;
+
 export const MUTANTS: readonly LeaderMutant[] = [
   mutant('persist before reply: replies before the flush', SPLIT_BRAIN, [
     'raft-log',
@@ -191,7 +198,7 @@ export const MUTANTS: readonly LeaderMutant[] = [
     /inconsistent retry/,
     ['proposals/proposal-handler', ' && !(outcome instanceof RumeurError)', ''],
   ),
-  mutant('monotonic selection: forgets the selected voters', TWO_GROUPS, NO_MEMBER_RECORDS, [
+  mutant('monotonic selection: forgets the selected voters', TWO_GROUPS, NO_POLL, NO_MEMBER_RECORDS, [
     'voter-selection',
     '...absent, ',
     '',
@@ -215,9 +222,25 @@ export const MUTANTS: readonly LeaderMutant[] = [
     'meet before bootstrap: ignores a missing voterHello',
     TWO_GROUPS,
     NO_MEMBER_RECORDS,
+    NO_POLL,
     ['bootstrap-checks', 'options.voterCount === undefined', 'true'],
     ['bootstrap-checks', '!peers.getHello(link)', 'false'],
   ),
+  mutant('poll before bootstrap: does not poll', TWO_GROUPS, [
+    'bootstrapper',
+    'this.poll.advance(turn)',
+    'undefined',
+  ]),
+  mutant('poll before bootstrap: ignores a concurrent poll', TWO_GROUPS, [
+    'bootstrap-poll',
+    'if (!this.#running) return undefined;',
+    'return undefined;',
+  ]),
+  mutant('poll before bootstrap: ignores a silent holder', TWO_GROUPS, [
+    'bootstrap-checks',
+    'answered.includes(peer)',
+    'true',
+  ]),
   mutant('replace only the dead: does not wait for the eviction', /live voter replaced/, [
     'voter-maintenance',
     '(!record || isEvicted(record))',

@@ -103,7 +103,10 @@ const voterMeetsOtherPeers: LeaderScenario = (cluster) => {
 const newPodsMeetFirst: LeaderScenario = (cluster) => {
   const { network, random } = cluster.world;
   const old = startPods(cluster);
-  const added = Array.from({ length: 3 }, () => addPod(cluster, [0, 3, 4, 5], { discovery: false }));
+  // If only the first new peer knows an old one, the others have no reason to object to its poll.
+  const otherSeeds = random.float() < 0.5 ? [0, 3, 4, 5] : [3, 4, 5];
+  const seedLists = [[0, 3, 4, 5], otherSeeds, otherSeeds];
+  const added = seedLists.map((seeds) => addPod(cluster, seeds, { discovery: false }));
   const holdAnswers = (): void => {
     for (const from of old) for (const to of added) network.partitionOneWay(from, to, 'hold');
   };
@@ -112,6 +115,32 @@ const newPodsMeetFirst: LeaderScenario = (cluster) => {
   else if (fault === 'stop') for (const pod of old) pod.leave();
   else cluster.world.after(random.integer(10, 30), holdAnswers);
   cluster.within(500);
+  // The final checks need a link from every peer to the voters.
+  for (const pod of added) pod.request({ kind: 'addPeer', url: buildPeerUrl(0) });
+};
+
+/** The peers at both ends of a cascade each list only themselves as voters. The first may crash. */
+const disjointVoters: LeaderScenario = (cluster) => {
+  const { world } = cluster;
+  const addAfter = (seed: number, voters: readonly number[] | undefined): SimPeer =>
+    cluster.add(voters, { peers: [buildPeerUrl(seed)], discovery: false });
+  cluster.add(undefined, { discovery: false });
+  addAfter(0, undefined);
+  const first = addAfter(0, [2]);
+  if (world.random.float() < 0.5) {
+    // The config reaches the disk, but no other peer.
+    world.run(SETTLE_MS, () => hasConfig(first));
+    for (const other of world.peers) if (other !== first) world.network.partition(first, other, 'hold');
+    cluster.within(100);
+    first.crash();
+  }
+  world.run(world.now + world.random.integer(0, 40));
+  const second = addAfter(1, [3]);
+  cluster.within(3_000);
+  // The final checks need a link from every peer to the voter.
+  world.heal();
+  for (const voter of [first, second])
+    for (const { url } of world.peers.slice(0, voter.index)) voter.request({ kind: 'addPeer', url });
 };
 
 /** A voter returns empty. At first it receives no deltas, so it cannot catch up. */
@@ -200,4 +229,5 @@ export const VOTER_SCENARIOS: readonly LeaderScenario[] = [
   majorityReturnsEmpty,
   twinOfLiveVoter,
   placeIsVacated,
+  disjointVoters,
 ];

@@ -1,0 +1,89 @@
+import type { PeerId } from '../../model/base/ids.js';
+import type { BootstrapPollResult } from '../../protocol/messages.js';
+import type { Turn } from '../core/turn-context.js';
+import { describeDistantHolder, explainSilentHolder } from './bootstrap-checks.js';
+import type { GroupContext } from './group-context.js';
+
+/** The first retry is quick, because peers that start together close their duplicate links. */
+const MIN_RETRY_MS = 10;
+const MAX_RETRY_MS = 2_000;
+/** The timeout doubles whenever it expires, because a long cascade needs many round trips. */
+const MIN_TIMEOUT_MS = 2_000;
+const MAX_TIMEOUT_MS = 60_000;
+
+/**
+ * Asks all connected peers whether this peer, the *candidate*, may bootstrap a bucket (rule "poll before
+ * bootstrap" in docs/internals/consensus.md).
+ *
+ * Two connected candidates never both succeed. A peer consents only if it has no bootstrap config, and
+ * abandons its own poll when it does. Each successful poll would thus have started after the other.
+ */
+export class BootstrapPoll {
+  /** When `advance` must run next. */
+  dueAt = Infinity;
+  readonly #context: GroupContext;
+  #running: { result?: BootstrapPollResult } | undefined;
+  #reason = 'waiting for all connected peers to confirm that the bucket is new';
+  #retryMs = MIN_RETRY_MS;
+  #timeoutMs = MIN_TIMEOUT_MS;
+
+  constructor(context: GroupContext) {
+    this.#context = context;
+  }
+
+  /** A peer with the role `member` does not replicate a bucket without a definition. */
+  get #isLocal(): boolean {
+    const { placement, self } = this.#context.core;
+    const { name } = this.#context.log.bucket;
+    return !placement.mayPeerHold(self.peer, name) && !placement.catalog.findOwner(name);
+  }
+
+  /** Polls until all peers consent. Returns the reason to wait, or `undefined` if the caller must bootstrap now. */
+  advance(turn: Turn): string | undefined {
+    if (this.#isLocal) return undefined;
+    const isDue = this.dueAt === Infinity || turn.now >= this.dueAt;
+    if (isDue && !this.#running?.result) this.#start(turn);
+    const result = this.#running?.result;
+    if (!result) return this.#reason;
+    const objection = result.objection ?? explainSilentHolder(this.#context, result);
+    if (objection !== undefined) this.#retryLater(turn, objection);
+    return objection;
+  }
+
+  /** Call it when this peer is no longer a candidate. */
+  cancel(): void {
+    this.#running = undefined;
+    this.dueAt = Infinity;
+  }
+
+  /** Answers the poll of another candidate. Returns the objection, or `undefined` to consent. */
+  answer(turn: Turn, candidate: PeerId): string | undefined {
+    const { core, log } = this.#context;
+    if (this.#isLocal) return undefined;
+    if (log.hardState.bootstrapConfig) return describeDistantHolder(core.options.name);
+    if (!this.#running) return undefined;
+    // The lower peer id wins, so that one of two concurrent polls succeeds.
+    if (core.self.peer < candidate) return describeRival(core.options.name);
+    this.#retryLater(turn, describeRival(core.members.get(candidate)?.name ?? candidate));
+    return undefined;
+  }
+
+  #start(turn: Turn): void {
+    if (this.#running) this.#timeoutMs = Math.min(2 * this.#timeoutMs, MAX_TIMEOUT_MS);
+    const poll: { result?: BootstrapPollResult } = {};
+    this.#running = poll;
+    this.dueAt = turn.now + this.#timeoutMs;
+    this.#context.startPoll(turn, (result) => {
+      poll.result = result;
+    });
+  }
+
+  #retryLater({ now }: Turn, reason: string): void {
+    this.#running = undefined;
+    this.#reason = reason;
+    this.dueAt = now + this.#retryMs;
+    this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS);
+  }
+}
+
+const describeRival = (name: string): string => `${name} is about to bootstrap the bucket with other voters`;
