@@ -80,10 +80,14 @@ export class ResumingStream implements StreamSource {
   }
 
   async #forward(source: StreamSource): Promise<void> {
+    const page: StreamItem[] = [];
     while (!this.#isEnded) {
       const { done, value } = await source.next();
       if (done) return;
-      this.#receive(value);
+      page.push(value);
+      // An unfinished page may end inside a batch, and the next peer may send a cursor before the rest.
+      if (this.#isFeed && !('cursor' in value || 'partialCursor' in value)) continue;
+      for (const item of page.splice(0)) this.#receive(item);
       // The source pauses the feed at the peer once its own buffer has filled too.
       if (this.#isFeed && this.#buffer.bytes > MAX_FEED_BUFFER_BYTES)
         await (this.#pause = createLatch()).promise;

@@ -109,3 +109,12 @@ test('a resuming feed depends on its session until it has been up to date', asyn
   ]);
   await finish();
 });
+
+test('a feed withholds a page that a failover has cut short, because it may end inside a batch', async () => {
+  const { db, streams, finish } = openClient();
+  const feed = db.changes({ since: 'old' });
+  await deliver(streams[0], { cursor: 'old' }, { key: 'half of a batch', deleted: true }, LOST);
+  await deliver(streams[1], { cursor: 'old' }, { key: 'newer', deleted: true, cursor: 'next' });
+  expect((await feed.next()).value).toMatchObject({ key: 'newer' });
+  await finish();
+});
