@@ -4,16 +4,19 @@
  * copy of one of its values. A read of several keys must not show either without the batch.
  */
 import { RumeurError } from '../../../model/base/errors.js';
+import { LruMap } from '../../../model/base/lru-map.js';
 import type { Cell } from '../../../model/cell.js';
 import { toUserName } from '../../../model/placement/stored-names.js';
 import { getVersion } from '../../../model/renewals-and-invalidations.js';
 import { stampMillis } from '../../../model/timestamp.js';
+import { dotToText } from '../../../model/vector/dot.js';
 import { VersionVector } from '../../../model/vector/version-vector.js';
 import { type BucketState, isBehindOwnWatermark } from '../../../replica/core/bucket-state.js';
 import type { Engine } from '../../../runtime/replica-engine-interface.js';
 
 /** The time in which a neighbour reports a write that it has. Until then, a missing batch is not lost. */
 export const REPORT_DELAY_MS = 1_000;
+const MIN_REMEMBERED_VERSIONS = 10_000;
 
 /**
  * @param covered the version vector of the state that is read. Default: the current one
@@ -22,13 +25,18 @@ export const REPORT_DELAY_MS = 1_000;
 export type RenewalCheck = (bucket: BucketState, cell: Cell, covered?: VersionVector) => void;
 
 export function createRenewalCheck(engine: Engine): RenewalCheck {
+  // The delay counts from the first renewal of a version. Otherwise a busy key would extend it forever.
+  const firstRenewalTimes = new LruMap<string, number>(MIN_REMEMBERED_VERSIONS);
   return (bucket, cell, covered = bucket.vector) => {
     const entry = cell[0];
     if (!bucket.policy.hasAmendments || !entry?.meta?.renewsBatch) return;
     const version = getVersion(entry);
     if (covered.covers(version)) return;
     const source = engine.inspector.findPeerWith(bucket, VersionVector.fromDots([version]));
-    const isRecent = engine.now() - stampMillis(entry.stamp) < REPORT_DELAY_MS;
+    const id = `${bucket.name} ${dotToText(version)}`;
+    const renewedAt = firstRenewalTimes.get(id) ?? stampMillis(entry.stamp);
+    firstRenewalTimes.set(id, renewedAt);
+    const isRecent = engine.now() - renewedAt < REPORT_DELAY_MS;
     const hasArrivedSince = bucket.vector.covers(version);
     if (source !== undefined || isRecent || hasArrivedSince) throw createPartialBatchError(bucket, source);
   };
