@@ -124,9 +124,13 @@ describe('peers that write concurrently', () => {
   });
 
   test('explain names the peer that wrote a value and the peer that delivered it', async () => {
-    const [a, b] = [await start('a'), await start('b')];
+    const a = await start('a');
+    const firstRun = await start('b');
     await a.set('city', 'Lyon');
-    await b.set('city', 'Paris');
+    await firstRun.set('city', 'Paris');
+    // Without the restart, a lazy push of the recent write could arrive before the delta.
+    await firstRun.close();
+    const b = await start('b');
     await b.addPeer(a.url);
     await synced(a, b);
     await eventually('a knows the writer id of b', async () => {
