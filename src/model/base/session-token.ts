@@ -29,7 +29,7 @@ export const MAX_WIRE_TOKEN_LENGTH = 131_072;
 
 /** The bucket of the coarsest rows. */
 export const ALL_BUCKETS = '*';
-/** A witness that stands for every known peer. It makes a barrier, and never replaces rows. */
+/** A witness that represents every known peer. It makes a barrier, and never replaces rows. */
 export const ALL_WRITERS = '_____' as WriterId;
 export const PRUNED_MARK = '~';
 /** A short id has 30 random bits. `ROW` and `listWitnesses` repeat this number. */

@@ -48,7 +48,7 @@ export interface Leadership {
   readonly leader: LeaderInfo | null;
   /**
    * Present only at a non-voter without a link to the last elected leader, while no failure is known. This peer
-   * cannot tell whether that leader is still in office, so `leader` is `null`.
+   * does not know whether that leader is still in office, so `leader` is `null`.
    */
   readonly presumedLeader?: LeaderInfo;
   /** Empty until the bucket is bootstrapped. */

@@ -86,7 +86,7 @@ function mayLackRecord(core: ReplicaCore, turn: Turn, bucket: BucketState, key: 
 const createMissingRecordError = (key: string): RumeurError =>
   new RumeurError(
     'CATCHING_UP',
-    `this peer lacks earlier writes, and cannot tell whether '${key}' already includes this increment`,
+    `this peer lacks earlier writes, and does not know whether '${key}' already includes this increment`,
     {
       hint: 'retry with the same idempotency key, later or at another peer',
     },

@@ -10,7 +10,7 @@ const SILENT_HINT =
 
 export const isShard = (stored: BucketName): boolean => parseStoredName(stored).shard !== undefined;
 
-/** In a minority, this peer cannot tell a dead peer from one that runs behind a partition. */
+/** In a minority, this peer cannot distinguish a dead peer from one that runs behind a partition. */
 export function checkMajority({ responsive, silent }: Survey, target: NamedPeer): void {
   const absent = silent.filter(({ id }) => id !== target.id);
   if (absent.length === 0 || leavesMajority(responsive.length + absent.length, absent.length)) return;

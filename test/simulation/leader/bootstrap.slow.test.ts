@@ -18,20 +18,20 @@ const withSeeds = (...indexes: number[]): Partial<SimPeerOptions> => ({ peers: i
 const getGroupId = (peer: SimPeer): string | undefined =>
   getRaftGroup(peer).context.log.hardState.bootstrapConfig?.writerId;
 
-/** Checks that `added` starts no group while `founder` is down, and joins its group when it returns. */
-function expectToWaitFor(founder: SimPeer, added: SimPeer): void {
+/** Checks that `added` starts no group while `firstVoter` is down, and joins its group when it returns. */
+function expectToWaitFor(firstVoter: SimPeer, added: SimPeer): void {
   cluster.within(SETTLE_MS);
   expect(getGroupId(added)).toBeUndefined();
-  founder.start();
+  firstVoter.start();
   cluster.within(SETTLE_MS);
   expect(getGroupId(added)).toBeDefined();
-  expect(getGroupId(added)).toBe(getGroupId(founder));
+  expect(getGroupId(added)).toBe(getGroupId(firstVoter));
 }
 
-function stopAfterBootstrap(founder: SimPeer): SimPeer {
+function stopAfterBootstrap(firstVoter: SimPeer): SimPeer {
   cluster.within(2 * SETTLE_MS);
-  founder.leave();
-  return founder;
+  firstVoter.leave();
+  return firstVoter;
 }
 
 describe('a new peer does not bootstrap', () => {
@@ -39,22 +39,22 @@ describe('a new peer does not bootstrap', () => {
     ['a number', 1],
     ['a list', [1]],
   ])('with %s of voters, while a seed is unreachable', (_name, voters) => {
-    const founder = stopAfterBootstrap(cluster.add(1));
-    expectToWaitFor(founder, cluster.add(voters, withSeeds(0)));
+    const firstVoter = stopAfterBootstrap(cluster.add(1));
+    expectToWaitFor(firstVoter, cluster.add(voters, withSeeds(0)));
   });
 
   test('while the seed of its seed is unreachable', () => {
-    const founder = stopAfterBootstrap(cluster.add(1));
+    const firstVoter = stopAfterBootstrap(cluster.add(1));
     const added = cluster.add(1, withSeeds(2));
     cluster.add(1, withSeeds(0));
-    expectToWaitFor(founder, added);
+    expectToWaitFor(firstVoter, added);
   });
 
   test('while its seed lacks the bucket, and a holder is unreachable', () => {
-    const founder = cluster.add(1);
+    const firstVoter = cluster.add(1);
     cluster.add(undefined, { ...withSeeds(0), settings: { buckets: { other: { policy: 'lww' } } } });
-    stopAfterBootstrap(founder);
-    expectToWaitFor(founder, cluster.add([2], withSeeds(1)));
+    stopAfterBootstrap(firstVoter);
+    expectToWaitFor(firstVoter, cluster.add([2], withSeeds(1)));
   });
 });
 
@@ -101,7 +101,7 @@ test('fencing tokens increase after the only copy of a bucket was lost', () => {
 });
 
 test('a new voter that joins through a peer without the bucket waits for a link to a holder', () => {
-  const founder = cluster.add(1, { discovery: false });
+  const firstVoter = cluster.add(1, { discovery: false });
   const settings = { buckets: { other: { policy: 'lww' } } } as const;
   cluster.add(undefined, { ...withSeeds(0), discovery: false, settings });
   cluster.within(SETTLE_MS);
@@ -109,9 +109,9 @@ test('a new voter that joins through a peer without the bucket waits for a link 
   cluster.within(SETTLE_MS);
   expect(getGroupId(added)).toBeUndefined();
   expect(getRaftGroup(added).leadership.warning).toContain('addPeer');
-  added.request({ kind: 'addPeer', url: founder.url });
+  added.request({ kind: 'addPeer', url: firstVoter.url });
   cluster.within(SETTLE_MS);
-  expect(getGroupId(added)).toBe(getGroupId(founder));
+  expect(getGroupId(added)).toBe(getGroupId(firstVoter));
 });
 
 test('the first peer of a cascade bootstraps, although a holder is not its neighbour', () => {
@@ -136,11 +136,11 @@ describe('of two holders with disjoint voters, only one bootstraps', () => {
   }
 
   test.each([1, 4])('if %i peers without the bucket are between them', (relays) => {
-    const founder = addSoleVoter();
+    const firstVoter = addSoleVoter();
     for (let i = 0; i < relays; i++) addRelay(i);
-    cluster.within(SETTLE_MS, () => getRaftGroup(founder).role === 'leader');
+    cluster.within(SETTLE_MS, () => getRaftGroup(firstVoter).role === 'leader');
     const added = addSoleVoter(relays);
-    expectOneLeader([founder, added]);
+    expectOneLeader([firstVoter, added]);
     expect(getRaftGroup(added).leadership.warning).toContain('addPeer');
   });
 
@@ -154,14 +154,14 @@ describe('of two holders with disjoint voters, only one bootstraps', () => {
   });
 
   test('if the peers between them have not reached the first yet', () => {
-    const founder = stopAfterBootstrap(addSoleVoter());
+    const firstVoter = stopAfterBootstrap(addSoleVoter());
     addRelay(0);
     addRelay(1);
     const added = addSoleVoter(2);
     cluster.within(SETTLE_MS);
-    expect(getRaftGroup(added).leadership.warning).toContain(`its seed ${founder.url}`);
-    founder.start();
-    expectOneLeader([founder, added]);
+    expect(getRaftGroup(added).leadership.warning).toContain(`its seed ${firstVoter.url}`);
+    firstVoter.start();
+    expectOneLeader([firstVoter, added]);
   });
 
   test('in a partial view', () => {

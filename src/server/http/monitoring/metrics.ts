@@ -100,7 +100,7 @@ export const GAUGES: readonly (readonly [
   ],
   [
     'has_leader',
-    '1 if this peer is the leader of the bucket, or is currently in contact with the leader. NaN at a non-voter that cannot tell, because it has no link to the leader.',
+    '1 if this peer is the leader of the bucket, or is currently in contact with the leader. NaN at a non-voter that does not know, because it has no link to the leader.',
     (scrape) =>
       byConsensusBucket(scrape, ({ leader, presumedLeader }) => (presumedLeader ? NaN : leader !== null)),
     'bucket',
