@@ -37,6 +37,8 @@ export interface StreamFrame {
 export class StreamSender {
   readonly #publish: (frame: StreamFrame) => void;
   readonly #sent = new ExpiringMap<number, Omit<StreamFrame, 'oldest'>>(RETENTION_MS);
+  /** Every receiver gets a resent frame, so further copies would only congest the links. */
+  readonly #resentInTick = new Set<number>();
   #starts: StreamFrame['starts'];
   #startsUntil = 0;
   #pending = '';
@@ -71,7 +73,9 @@ export class StreamSender {
     const first = Math.max(start, this.#next - this.#sent.count);
     for (let seq = first; seq < Math.min(end, first + MAX_RESENT_FRAMES); seq++) {
       const frame = this.#sent.get(seq);
-      if (frame) this.#send(frame);
+      if (!frame || this.#resentInTick.has(seq)) continue;
+      this.#resentInTick.add(seq);
+      this.#send(frame);
     }
     if (first > start) this.probe();
   }
@@ -90,6 +94,7 @@ export class StreamSender {
 
   tick(): void {
     this.#sent.sweep();
+    this.#resentInTick.clear();
     if (performance.now() > this.#startsUntil) this.#starts = undefined;
     if (PROBE_TICKS.includes(++this.#idleTicks)) this.probe();
   }

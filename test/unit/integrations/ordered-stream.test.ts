@@ -59,3 +59,16 @@ test('the lines of one event loop iteration share a frame, which names the start
   await new Promise(setImmediate);
   expect(inTransit.slice(1)).toMatchObject([{ seq: 0, text: 'a\nb\n', starts: { new: 0 } }]);
 });
+
+test('the requests of one tick share one copy of a frame', () => {
+  const { inTransit, sender } = createPair();
+  sender.write('a');
+  sender.flush();
+  inTransit.length = 0;
+  sender.resend(0, 1);
+  sender.resend(0, 1);
+  expect(inTransit).toHaveLength(1);
+  sender.tick();
+  sender.resend(0, 1);
+  expect(inTransit).toHaveLength(2);
+});
