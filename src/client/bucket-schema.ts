@@ -11,7 +11,7 @@ export function checkSchema(schema: unknown): void {
   const { '~standard': standard } = Object(schema) as Partial<StandardSchema>;
   if (typeof standard?.validate === 'function') return;
   throw new RumeurError('ARGUMENT_INVALID', `schema must be a Standard Schema, not ${describeType(schema)}`, {
-    hint: 'use a library listed at https://standardschema.dev, such as Zod',
+    hint: 'use a library such as Zod',
   });
 }
 

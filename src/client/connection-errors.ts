@@ -65,7 +65,7 @@ export function toConnectError(url: string, failure: ConnectFailure, hints: Hint
   const code = cause?.code;
   if (code === 'ERR_SSL_WRONG_VERSION_NUMBER' || code === 'ERR_SSL_PACKET_LENGTH_TOO_LONG')
     return createUnreachableError(url, 'the server does not support TLS', {
-      hint: 'check the port. A peer with security off accepts neither tokens nor invitations. To turn security on, change its security.mode, then restart it',
+      hint: 'check the port. A peer with security off accepts no tokens or invitations: change its security.mode',
     });
   if (code !== undefined && /CERT|_SIGNATURE/.test(code))
     return new RumeurError('PEER_REFUSED', `the certificate of ${url} is not trusted (${code})`, {

@@ -96,12 +96,12 @@ export function createGetOrSet(
       ).finally(forget));
 
     // A running load may predate a delete that this call must see. The next load cannot, and it reads first.
-    const isFresh = hasWaited ?? !load.text;
+    const startedAfterCall = hasWaited ?? !load.text;
     load.waiters++;
     try {
       const text = await (signal ? unlessAborted(signal, start) : start());
       await extendSession(guard, load, key, bucket);
-      if (isFresh) return text;
+      if (startedAfterCall) return text;
     } finally {
       if (--load.waiters === 0 && signal?.aborted) {
         forget();

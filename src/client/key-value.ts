@@ -31,7 +31,7 @@ type Untyped<I> = {
  */
 type Row = Readonly<Record<string, unknown>> & { readonly key?: string; readonly value?: string };
 
-const READ_HINT = 'another program may have written the value. To inspect it, read it without the schema';
+const READ_HINT = 'to see the value, read it without the schema';
 
 const waitForAll = <T>(items: MaybePromise<T>[]): MaybePromise<T[]> =>
   items.some((item) => item instanceof Promise) ? Promise.all(items) : (items as T[]);

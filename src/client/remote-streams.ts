@@ -40,7 +40,7 @@ export class RemoteStreams {
     for (const name of ['change', 'message', 'failed'])
       connection.socket.on(name, (event: StreamEvent) => this.#receive(event));
     connection.socket.on('disconnect', () => {
-      const hint = 'start the stream again; changes() resumes from its last cursor and misses nothing';
+      const hint = 'start the stream again; changes() resumes from its last cursor';
       const error = new RumeurError('PEER_UNREACHABLE', `lost the connection to ${connection.url}`, { hint });
       for (const buffer of this.#buffers) buffer.fail(error);
     });

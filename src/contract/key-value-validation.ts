@@ -48,7 +48,7 @@ export function checkKeyPart(
   checkString(text, what);
   if (!text.isWellFormed()) {
     throw new RumeurError('KEY_INVALID', `${what} contains an unpaired surrogate`, {
-      hint: 'keys must be well-formed Unicode; check for a string that was split inside a character',
+      hint: 'check for a string that was split inside a character',
     });
   }
   const bytes = measureUtf8(text, limits.keyBytes);

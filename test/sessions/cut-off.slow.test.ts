@@ -7,6 +7,7 @@ import { cli } from '../tools/peer-process.js';
 import { eventually } from '../tools/eventually.js';
 import { Proxy } from '../tools/proxy.js';
 import { getOutcomeCode } from '../tools/voters.js';
+import { declare, nameBuckets, read, writeAndPrune, writeToAll } from './long-tokens.js';
 import { hasCoarseWriters, record, retryWhileBehind } from './peer-pair.js';
 
 jest.setTimeout(120_000);
@@ -17,17 +18,6 @@ afterEach(async () => {
   await peers.close();
   peers = new TestCluster();
 });
-
-/** Long names make a token exceed its limits with few buckets. */
-const nameBuckets = (count: number): string[] =>
-  Array.from({ length: count }, (_, i) => `b${i}-`.padEnd(40, 'x'));
-const declare = (names: string[]) => Object.fromEntries(names.map((name) => [name, {}]));
-
-const writeToAll = (peer: Peer, names: string[]): Promise<string> =>
-  record(peer, (db) => Promise.all(names.map((bucket) => db.set('k', 1, { bucket }))));
-
-const read = (peer: Peer, token: string, [bucket]: string[]): Promise<unknown> =>
-  peer.session(token).get('k', { bucket });
 
 async function expectRefused(peer: Peer, token: string, names: string[]): Promise<void> {
   expect(await getOutcomeCode(read(peer, token, names))).toBe('SESSION_BEHIND');
@@ -109,18 +99,6 @@ test('a coarse token includes a leader bucket', async () => {
   await expectServed(peer, token, names);
   await expectServed(peer, token, ['ledger']);
 });
-
-async function writeAndPrune(member: Peer, names: string[]): Promise<string> {
-  const exact = await writeToAll(member, names);
-  let token = exact;
-  await eventually('the token is pruned', async () => {
-    const session = member.session(exact);
-    await session.set('other', 1);
-    token = session.sessionToken();
-    return !hasCoarseWriters(token) && names.every((name) => !token.includes(name));
-  });
-  return token;
-}
 
 async function evictDuringPartition(names: string[]): Promise<{ member: Peer; evicted: Peer }> {
   const config = { gossip: { ...gossip, durableWatermarkIntervalMs: 50 }, buckets: declare(names) };

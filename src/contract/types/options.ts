@@ -351,7 +351,7 @@ export type FeedItem<T = Json> =
       readonly partialCursor?: string;
     })
   | {
-      /** Emitted once when the reader has caught up, and then every 15 seconds while nothing changes. */
+      /** Emitted when the reader has caught up, and then every 15 seconds while nothing changes. */
       readonly upToDate: true;
       readonly cursor: string;
       readonly partialCursor?: never;

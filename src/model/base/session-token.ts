@@ -110,6 +110,12 @@ export function formatWithin(header: SessionHeader, rows: readonly SessionRow[],
   if (token.length <= maxLength) return token;
   const id = parseInt(hashText(token), 36) + 1;
   const seqs = [id, id];
+  // Shorten the rows of shards first, so that an unreachable writer delays only its own buckets.
+  const withoutShards = rows.map((row) =>
+    row.shards ? createCoarseRow(row.bucket.replace(/@.*/, '@*'), listWitnesses(row), seqs) : row,
+  );
+  token = formatSession(header, [...addRows(NEW_SESSION, withoutShards).rows.values()]);
+  if (token.length <= MAX_TOKEN_LENGTH) return token;
   const writers = rows.filter((row) => !isPruned(row)).flatMap(listWitnesses);
   token = formatSession(header, [...rows.filter(isPruned), createCoarseRow(ALL_BUCKETS, writers, seqs)]);
   if (token.length <= MAX_TOKEN_LENGTH) return token;

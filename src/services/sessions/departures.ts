@@ -48,7 +48,15 @@ export function findDeparture(engine: Engine, shortId: string): DepartureRecord 
   const [cell] = view.cells(WRITERS_BUCKET, { prefix: toDepartureKey(shortId) });
   const entry = cell?.[0];
   if (!cell || (entry?.meta?.expiresAt ?? 0) <= engine.now()) return undefined;
-  const { data } = lastSeqsSchema.safeParse(JSON.parse(entry?.value ?? 'null'));
+  const lastSeqs = parseLastSeqs(entry?.value ?? '');
   const writerId = getCellKey(cell).slice(toDepartureKey('').length) as WriterId;
-  return data && { writerId, lastSeqs: data };
+  return lastSeqs && { writerId, lastSeqs };
+}
+
+function parseLastSeqs(text: string): DepartureRecord['lastSeqs'] | undefined {
+  try {
+    return lastSeqsSchema.parse(JSON.parse(text));
+  } catch {
+    return undefined;
+  }
 }

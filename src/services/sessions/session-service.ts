@@ -361,7 +361,10 @@ export class SessionService implements EngineListener {
   }
 
   /** Returns a view if the rows of one call must be pruned at once, however short its token is. */
-  #findEarlyView({ name, policy, vector }: BucketState, dots: VersionVector): StableView | undefined {
+  #findViewForImmediatePruning(
+    { name, policy, vector }: BucketState,
+    dots: VersionVector,
+  ): StableView | undefined {
     if (dots.size > MAX_EXACT_WRITERS) return this.#findStableView();
     const { inspector, placement } = this.#engine;
     const hasOnlyOwnWrites = dots.size === Number(dots.get(inspector.writerId).length > 0);
@@ -379,7 +382,7 @@ export class SessionService implements EngineListener {
 
   #listRows(bucket: BucketState, dots: VersionVector): SessionRow[] {
     const { name } = bucket;
-    const view = this.#findEarlyView(bucket, dots);
+    const view = this.#findViewForImmediatePruning(bucket, dots);
     const stable = view?.vectors.get(name);
     const needed = stable ? dots.minus(stable) : dots;
     const shards = this.#engine.placement.catalog.findOwner(name)?.shards;

@@ -250,7 +250,7 @@ export class Invalidations {
     const pending = this.#rules.getPending(bucket);
     for (const rule of [...pending]) {
       pending.delete(rule);
-      await this.#applyInTurn(rule).catch(() => this.#rules.markPending(rule));
+      await this.#enqueueRule(rule).catch(() => this.#rules.markPending(rule));
     }
   }
 
@@ -268,7 +268,7 @@ export class Invalidations {
     let entry = this.#readNextRule(bucket, RULE_PREFIX);
     while (entry) {
       const rule = parseRule(bucket, entry);
-      if (rule && !this.#rules.has(rule)) await this.#applyInTurn(rule);
+      if (rule && !this.#rules.has(rule)) await this.#enqueueRule(rule);
       else await nextTurn();
       entry = this.#readNextRule(bucket, entry.key);
     }
@@ -280,7 +280,7 @@ export class Invalidations {
   }
 
   /** One rule runs at a time. The buckets take turns, so a flood of rules in one does not block the others. */
-  #applyInTurn(rule: InvalidationRule): Promise<unknown> {
+  #enqueueRule(rule: InvalidationRule): Promise<unknown> {
     const applied = this.#queue.then(() => this.#deleteMatches({ ...rule, hasLeader: false }, rule.before));
     this.#queue = Promise.allSettled([applied]).then(() => nextTurn());
     return applied;

@@ -103,7 +103,6 @@ describe('a session token', () => {
   );
 
   test.each([
-    [2, 256, 3],
     [100, 4, 3],
     [1, 4, 100],
   ])('of %i buckets, %i shards and %i writers becomes one coarse row', (buckets, shards, writers) => {
@@ -176,6 +175,14 @@ test('a coarse token keeps its pruned row and all of its writers, also if it is 
   const [pruned, coarse] = second.rows.values();
   expect(pruned).toEqual(PRUNED);
   expect(listWitnesses(coarse as SessionRow)).toHaveLength(300);
+});
+
+test('the writers of many shards do not become witnesses for other buckets', () => {
+  const exact = { bucket: 'default', writerId: 'a'.repeat(21) as WriterId, seqs: [1, 1] };
+  const { rows } = parseSession(toToken(addRows(EMPTY, [exact, ...listShardRows(2, 256, 3)])));
+  const listCovering = (bucket: string) => [...rows.values()].filter((row) => coversBucket(row, bucket));
+  expect(listCovering('default')).toEqual([exact]);
+  expect(listCovering('b1@id.7').flatMap(listWitnesses)).toHaveLength(3);
 });
 
 test('the bucket of a coarse row does not absorb a short id', () => {
