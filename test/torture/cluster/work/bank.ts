@@ -1,5 +1,7 @@
 /** Transfers between leader buckets. Each caller has one account in each of two buckets, whose total is zero. */
 import type { Choices } from '../choices.js';
+import { toValueState } from '../model.js';
+import type { PooledClient } from '../testbed/client-pool.js';
 import type { Deployment, LiveBucket } from '../testbed/deployment.js';
 import type { ClusterContents, ClusterWorkload } from './workload.js';
 
@@ -69,17 +71,35 @@ async function readTotal(deployment: Deployment, account: string, choose: Choice
     deployment.recorder.fail(`wrong total in a transaction: ${account} is ${outcome.value}`);
 }
 
+/** A linearizable read waits for a prepared transaction, so no checkpoint passes while one is unfinished. */
+async function findUnfinished(
+  deployment: Deployment,
+  account: string,
+  contents: ClusterContents,
+): Promise<string[]> {
+  const { db } = deployment.clients.all[0] as PooledClient;
+  for (const { name: bucket } of deployment.listBuckets(['leader'])) {
+    for (const key of [account, `transfers/${account}`]) {
+      const value = await db.get(key, { bucket, consistency: 'linearizable' });
+      if (toValueState(value) !== contents.get(bucket)?.get(key))
+        return [`unfinished transaction: ${bucket} ${key}`];
+    }
+  }
+  return [];
+}
+
 export function createBankWorkloads(deployment: Deployment): ClusterWorkload[] {
   return ACCOUNTS.map((account) => ({
     async work(choose: Choices): Promise<void> {
       if (choose.chance(0.8)) await transfer(deployment, account, choose);
       else await readTotal(deployment, choose.one([account, CONTENDED_ACCOUNT]), choose);
     },
-    findViolations(contents: ClusterContents): string[] {
+    async findViolations(contents: ClusterContents): Promise<string[]> {
       let total = 0;
       for (const { name } of listBankBuckets(deployment))
         total += Number(contents.get(name)?.get(account) ?? 0);
-      return total === 0 ? [] : [`wrong total: ${account} is ${total}`];
+      if (total !== 0) return [`wrong total: ${account} is ${total}`];
+      return await findUnfinished(deployment, account, contents);
     },
     settle(): void {
       accountsInDoubt.delete(account);
