@@ -65,6 +65,12 @@ export function widenGcWatermark(
 /** The number of writer id slots reserved for this peer's internal writes, which must not fail. */
 const RESERVED_OWN_WRITERS = 1024;
 const MAX_REMOTE_WRITERS = MAX_WRITER_IDS - RESERVED_OWN_WRITERS;
+/**
+ * The number of writer id slots that only replication may use. A peer that is partitioned, or has not synced
+ * yet, cannot know that a bucket is full, and acknowledges writes that the other peers must still accept. The
+ * number is about ten times the size of the largest clusters.
+ */
+const RESERVED_UNSYNCED_WRITERS = 4096;
 /** The minimum interval between logs about the writer id limit. */
 const LOG_INTERVAL_MS = 60_000;
 
@@ -73,16 +79,16 @@ export const canAddWriter = (vector: VersionVector, writerId: WriterId): boolean
   vector.size < MAX_REMOTE_WRITERS || vector.get(writerId).length > 0;
 
 /**
- * Whether other peers with the same writer ids have room for this peer's. A vector exceeds their limit only
- * if an internal write of this peer has used a reserved slot.
+ * Returns the error for a user's write to a bucket that is running out of writer ids. It also applies to a
+ * writer id that has already written. Otherwise, peers that always write before their first sync would use up
+ * the reserve without a single error.
  */
-export const canReplicateOwnWrites = (vector: VersionVector, ownId: WriterId): boolean =>
-  vector.size <= MAX_REMOTE_WRITERS && canAddWriter(vector, ownId);
-
-export const createWriterLimitError = ({ name }: BucketState): RumeurError =>
-  new RumeurError('INVALID_STATE', `bucket '${toUserName(name)}' has reached its limit of writer ids`, {
-    hint: 'write at a peer that has written to the bucket since it started, or export the data to a new cluster',
-  });
+export function findWriterLimitError(bucket: BucketState | undefined): RumeurError | undefined {
+  if (bucket?.copy !== 'serving') return undefined;
+  if (bucket.vector.size < MAX_REMOTE_WRITERS - RESERVED_UNSYNCED_WRITERS) return undefined;
+  const message = `bucket '${toUserName(bucket.name)}' is read-only, because it has reached its limit of writer ids`;
+  return new RumeurError('INVALID_STATE', message, { hint: 'export the data to a new cluster' });
+}
 
 /** Returns the write ids in `more` that belong to new writers for which `vector` has no room. */
 export function findOverWriterLimit(vector: VersionVector, more: VersionVector): VersionVector {

@@ -16,7 +16,7 @@ import type { FrameUpdate } from '../core/frame-update.js';
 import type { LocalWrite, WriteOutcome } from '../core/inputs-and-effects.js';
 import type { ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
-import { canReplicateOwnWrites } from '../state/vector-limits.js';
+import { findWriterLimitError } from '../state/vector-limits.js';
 
 /**
  * Executes the blind writes at the start of `writes`. A blind write is a single set or delete whose content
@@ -40,7 +40,7 @@ export function writeBlind(core: ReplicaCore, turn: Turn, writes: readonly Local
       break;
     if (draft?.bucket !== bucket) draft = drafts.get(bucket);
     if (!draft?.hasRoom(op)) {
-      if (!canReplicateOwnWrites(bucket.vector, core.writerId)) break;
+      if (findWriterLimitError(bucket)) break;
       draft?.commit();
       drafts.set(bucket, (draft = new FrameDraft(core, turn, bucket, outcomes)));
     }

@@ -33,7 +33,7 @@ import { checkDeleteMemory, checkMemory } from '../core/memory-pressure.js';
 import { reportFailure } from '../core/component.js';
 import type { LocalWrite, OpResult, WriteOutcome } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn-context.js';
-import { canReplicateOwnWrites, createWriterLimitError } from '../state/vector-limits.js';
+import { findWriterLimitError } from '../state/vector-limits.js';
 import { writeBlind } from './blind-writes.js';
 import { writeIdempotent } from './idempotency.js';
 import { checkLoad, rankByLoadStart } from './leased-writes.js';
@@ -125,7 +125,7 @@ export class LocalWriter {
     const outcomes = rejection || !isAwaited ? [] : writeBlind(this.#core, turn, writes);
     for (const write of writes.slice(outcomes.length)) {
       const isDelayed = write.ops[0]?.idempotencyKey !== undefined && activeLinks(this.#core).length > 0;
-      const limitError = isAwaited ? this.#findWriterLimitError(write) : undefined;
+      const limitError = isAwaited ? findWriterLimitError(this.#core.buckets.get(write.bucket)) : undefined;
       outcomes.push(this.#tryWrite(turn, write, isDelayed ? delayed : fresh, rejection ?? limitError));
     }
     if (isAwaited) turn.writeOutcomes = outcomes;
@@ -133,14 +133,6 @@ export class LocalWriter {
     if (delayed.size === 0) return;
     for (const [bucket, entries] of delayed) cover(turn, bucket, entries);
     this.#awaitingFlush.push({ mark: turn.requestFlush(this.#core), fresh: delayed });
-  }
-
-  /** A write that other peers would ignore must not be acknowledged. */
-  #findWriterLimitError(write: LocalWrite): RumeurError | undefined {
-    const bucket = this.#core.buckets.get(write.bucket);
-    if (bucket?.copy !== 'serving') return undefined;
-    if (canReplicateOwnWrites(bucket.vector, this.#core.writerId)) return undefined;
-    return createWriterLimitError(bucket);
   }
 
   /** Broadcasts the writes that were waiting for this flush. */

@@ -1,10 +1,12 @@
 import type { RumeurError } from '../../model/base/errors.js';
+import type { BucketName } from '../../model/base/ids.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { findClockError } from '../../replica/core/clock-offset.js';
 import type { ReplicaCore } from '../../replica/core/shared-state.js';
 import { explainMissingLeader } from '../../replica/consensus/status.js';
 import { findMemoryError } from '../../replica/core/memory-pressure.js';
+import { findWriterLimitError } from '../../replica/state/vector-limits.js';
 import type { WriteError } from '../../contract/schemas/shared-reply-fields.js';
 import { MAX_DIAL_FAILURES } from './peer-list.js';
 
@@ -31,7 +33,9 @@ export function findWriteError(
   const { core, storeError } = conditions;
   // A leader uses logical timestamps, so a wrong clock does not block its writes.
   const clockError = leadership ? undefined : findClockError(core, conditions);
-  const error = storeError ?? clockError ?? findMemoryError(core.memory);
+  // A leader bucket has one writer id.
+  const limitError = leadership ? undefined : findWriterLimitError(core.buckets.get(bucket as BucketName));
+  const error = storeError ?? clockError ?? findMemoryError(core.memory) ?? limitError;
   if (error) return { code: error.code, message: error.message, ...(error.hint && { hint: error.hint }) };
   if (!leadership) return undefined;
   const { leader, presumedLeader, role, failureTolerance } = leadership;

@@ -4,11 +4,14 @@ import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { MAX_WRITER_IDS } from '../../../../src/protocol/limits.js';
 import type { BucketState } from '../../../../src/replica/core/bucket-state.js';
 import { checkVectorGrowth } from '../../../../src/replica/state/vector-limits.js';
+import { findWriteError } from '../../../../src/runtime/inspection/write-health.js';
 import { BUCKET, chunk, EPOCH, op, writerId, TestReplica, vector } from '../builders.js';
 import { RepairPeer, runUntilIdle } from '../repair/sides.js';
 
 /** The number of writer ids that a replica accepts from other peers. */
 const MAX_REMOTE_WRITERS = MAX_WRITER_IDS - 1024;
+/** The part of that number that only replication may use. */
+const RESERVE = 4096;
 const numbered = (i: number): WriterId => String(i).padStart(21, '0') as WriterId;
 
 /** Fills the bucket with writer ids until only `room` more fit. */
@@ -39,6 +42,37 @@ function triggerDeltaRequest(subject: TestReplica, link: LinkId, covered: string
   return subject.sent('deltaRequest', link)[0]?.request;
 }
 
+describe('when only the reserve of writer ids is left', () => {
+  test.each([1, 2])('refuses a local write of %i keys', (count) => {
+    const { subject } = createAtLimit(RESERVE);
+    const ops = Array.from({ length: count }, (_, i) => [`k${i}`, 'v'] as const);
+    expect(subject.write(...ops)).toMatchObject({ code: 'INVALID_STATE' });
+    expect(subject.data).toEqual({ b: 'b' });
+  });
+
+  test('still replicates what another peer acknowledged before its first sync', () => {
+    const { subject, link } = createAtLimit(RESERVE);
+    subject.write(['refused', 'v']);
+    subject.receiveWrites(link, op('x', 1, 1, 'x'));
+    expect(subject.data).toEqual({ b: 'b', x: 'x' });
+  });
+
+  test('refuses further writes of a peer that wrote before its first sync', () => {
+    const subject = new TestReplica();
+    subject.write(['early', 'v']);
+    fill(subject.bucket, RESERVE);
+    expect(subject.write(['late', 'v'])).toMatchObject({ code: 'INVALID_STATE' });
+  });
+
+  test('reports that writes would fail, and not earlier', () => {
+    const { subject } = createAtLimit(RESERVE + 1);
+    const conditions = { core: subject.replica.core, storeError: undefined, now: 0, wall: EPOCH };
+    expect(findWriteError(conditions, BUCKET, undefined)).toBeUndefined();
+    subject.write(['last', 'v']);
+    expect(findWriteError(conditions, BUCKET, undefined)?.code).toBe('INVALID_STATE');
+  });
+});
+
 describe('at the limit of writer ids', () => {
   test('ignores pushes of new writer ids, logs this periodically, and keeps the link', () => {
     const { subject, link } = createAtLimit();
@@ -49,20 +83,6 @@ describe('at the limit of writer ids', () => {
     subject.now += 60_000;
     subject.receiveWrites(link, op('y', 1, 1, 'y'));
     expect(countWarnings(subject)).toBe(2);
-  });
-
-  test.each([1, 2])('refuses a local write of %i keys with a new writer id', (count) => {
-    const { subject } = createAtLimit();
-    const ops = Array.from({ length: count }, (_, i) => [`k${i}`, 'v'] as const);
-    expect(subject.write(...ops)).toMatchObject({ code: 'INVALID_STATE' });
-    expect(subject.data).toEqual({ b: 'b' });
-  });
-
-  test('accepts further local writes of the last writer id that fits', () => {
-    const { subject } = createAtLimit(1);
-    subject.write(['first', 'v']);
-    subject.write(['second', 'v']);
-    expect(subject.data).toEqual({ b: 'b', first: 'v', second: 'v' });
   });
 
   test('accepts new writer ids up to the limit', () => {
