@@ -2,6 +2,7 @@ import { connect } from '../../../../src/client/connect.js';
 import type { Database } from '../../../../src/index.js';
 import type { Choices } from '../choices.js';
 import type { ClusterPlan, InterfaceName } from '../plan.js';
+import { describeError, type HistoryRecorder } from '../recorder.js';
 import { type DataCalls, HttpDataClient } from './http-data-client.js';
 import type { OperatedPeer } from './operated-peer.js';
 
@@ -20,9 +21,11 @@ export class ClientPool {
   #http: PooledClient[] = [];
   #token: string | undefined;
   readonly #plan: ClusterPlan;
+  readonly #onWarning: (warning: Error) => void;
 
-  constructor(plan: ClusterPlan) {
+  constructor(plan: ClusterPlan, recorder: HistoryRecorder) {
     this.#plan = plan;
+    this.#onWarning = (warning) => recorder.log(`a client warns: ${describeError(warning)}`);
   }
 
   get all(): PooledClient[] {
@@ -48,12 +51,13 @@ export class ClientPool {
     if (!interfaces.includes(kind) || this.library.some((client) => client.kind === kind)) return;
     const endpoints = permanentPeers.map((peer) => peer.url);
     const balance = choose.chance(0.5) ? 'round-robin' : undefined;
-    this.library.push({ name: kind, kind, db: await connect({ endpoints, balance, token: this.#token }) });
+    const db = await connect({ endpoints, balance, token: this.#token, onWarning: this.#onWarning });
+    this.library.push({ name: kind, kind, db });
   }
 
   /** Returns a new client, which the caller must close. */
   connectTo(peer: OperatedPeer): Promise<Database> {
-    return connect(peer.url, { token: this.#token });
+    return connect(peer.url, { token: this.#token, onWarning: this.#onWarning });
   }
 
   async disconnectFrom(peer: OperatedPeer): Promise<void> {

@@ -39,7 +39,7 @@ export class Deployment {
 
   constructor(plan: ClusterPlan) {
     this.plan = plan;
-    this.clients = new ClientPool(plan);
+    this.clients = new ClientPool(plan, this.recorder);
     writeFileSync(this.#secretFile, randomBytes(32).toString('base64'), { mode: 0o600 });
   }
 
