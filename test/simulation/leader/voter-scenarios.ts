@@ -119,6 +119,14 @@ const newPodsMeetFirst: LeaderScenario = (cluster) => {
   for (const pod of added) pod.request({ kind: 'addPeer', url: buildPeerUrl(0) });
 };
 
+/** The only voter is down while a new peer starts, which therefore has no neighbour to poll. */
+const onlySeedIsDown: LeaderScenario = (cluster) => {
+  const [voter] = startPods(cluster, 1);
+  voter.leave();
+  addPod(cluster, [voter.index], {}, 1);
+  cluster.within(SETTLE_MS);
+};
+
 /** The peers at both ends of a cascade each list only themselves as voters. The first may crash. */
 const disjointVoters: LeaderScenario = (cluster) => {
   const { world } = cluster;
@@ -230,4 +238,5 @@ export const VOTER_SCENARIOS: readonly LeaderScenario[] = [
   twinOfLiveVoter,
   placeIsVacated,
   disjointVoters,
+  onlySeedIsDown,
 ];
