@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { parseWholeNumber } from '../long/options.js';
 import { SeedProgress } from '../long/progress.js';
-import { type LeaderMutant, MUTANTS } from './mutants.js';
+import { KNOWN_SEEDS, type LeaderMutant, MUTANTS } from './mutants.js';
 import { buildMutant } from './build-mutant.js';
 import { runLeaderSeed } from './run-seed.js';
 
@@ -46,7 +46,8 @@ function playAll(): void {
 
 async function runMutant(mutant: LeaderMutant): Promise<void> {
   const playMutant = await buildMutant(ROOT, mutant);
-  for (let seed = from; seed < from + seeds; seed++) {
+  const range = Array.from({ length: seeds }, (_, index) => from + index);
+  for (const seed of [...KNOWN_SEEDS, ...range]) {
     const result = playMutant(seed);
     if ('kind' in result && mutant.expected.test(result.kind)) {
       print(`| ${mutant.name} | ${result.kind} | ${seed} |`);

@@ -35,6 +35,9 @@ const NO_POLL = [
   '(this.#context.options.voterCount ? undefined : this.poll.advance(turn))',
 ] as const;
 
+/** These seeds detect the mutants that few seeds detect. Trying them first saves most of the search. */
+export const KNOWN_SEEDS = [98, 105, 110, 112, 147, 210, 213, 322, 491, 1064];
+
 export const MUTANTS: readonly LeaderMutant[] = [
   mutant('persist before reply: replies before the flush', SPLIT_BRAIN, [
     'raft-log',
