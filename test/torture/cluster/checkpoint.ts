@@ -12,6 +12,8 @@ import type { ClusterContents } from './work/workload.js';
 
 /** Longer than the longest backoff of a peer, a client or a connector. */
 const MAX_RECOVERY_MS = 40_000;
+/** A peer hides the ephemeral keys of a silent host within about 4 seconds. */
+const HOST_TIMEOUT_MS = 5000;
 const FIRST_POLL_MS = 100;
 const MAX_POLL_MS = 2000;
 
@@ -149,20 +151,25 @@ async function compareWithModel({ deployment, application }: RunContext): Promis
   return [];
 }
 
+const sleepUntil = (time: number): Promise<void> => sleep(Math.max(0, time - Date.now()));
+
 /** Leaves the application paused, and every write at all holders. @throws ViolationFound */
 export async function checkpoint(context: RunContext): Promise<void> {
   const { deployment, application, choose } = context;
   const { recorder, plan } = deployment;
+  const faultEndedAt = Date.now();
   // The work continues while the cluster recovers and its buckets move.
   await waitUntilStable(deployment);
   await application.pause();
   await waitForNoViolation(deployment, () => findBrokenClients(context));
   await waitForNoViolation(deployment, () => findSilentPeers(deployment));
   await application.connector?.start(choose);
-  if (!recorder.isHealthy) allowLossOfEphemeralKeys(deployment);
-  // The model must not settle on a value that is about to expire.
-  if (plan.workloads.includes('ttls'))
-    await sleep(Math.max(0, application.lastCallAt + MAX_TTL_MS - Date.now()));
+  // The model must not settle on a value that is about to disappear.
+  if (plan.workloads.includes('ttls')) await sleepUntil(application.lastCallAt + MAX_TTL_MS);
+  if (plan.workloads.includes('ephemeral') && !recorder.isHealthy) {
+    allowLossOfEphemeralKeys(deployment);
+    await sleepUntil(faultEndedAt + HOST_TIMEOUT_MS);
+  }
   await waitUntilStable(deployment);
   await waitForNoViolation(deployment, () => compareWithModel(context));
   if (recorder.violations.length > 0) throw new ViolationFound();
