@@ -37,9 +37,8 @@ export const LINK_FAULTS = ['breakLink', 'cut', 'heal', 'crash', 'start', 'join'
 export const LOST_WRITE = /^(coverage|superseded|unequal|lost|model|state|store|logged divergence):/;
 
 /**
- * Runs seeds until one fails. Returns the violation and the number of seeds that were run. A `rounds`
- * violation is ignored unless the mutant expects it, because even correct peers occasionally need a third
- * anti-entropy round.
+ * Runs seeds until one fails with the expected violation. Returns that violation and the number of seeds that
+ * were run. Other violations do not count, because they do not show that the intended check works.
  */
 export function runMutant(mutant: Mutant, maxSeeds: number): { seeds: number; finding?: SeedFailure } {
   const { faults = [], policy = 'lww', draw, plan, inject } = mutant;
@@ -49,8 +48,7 @@ export function runMutant(mutant: Mutant, maxSeeds: number): { seeds: number; fi
       : trySeed(seed, 0, { batches: 0, retries: 0, ...draw, faults, policies: [policy], inject });
     if (result.ok) continue;
     const { kind, message } = result.finding;
-    if (kind !== 'rounds' || mutant.expected.test(`${kind}: ${message}`))
-      return { seeds: seed, finding: result.finding };
+    if (mutant.expected.test(`${kind}: ${message}`)) return { seeds: seed, finding: result.finding };
   }
   return { seeds: maxSeeds };
 }
