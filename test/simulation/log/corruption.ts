@@ -1,4 +1,5 @@
 import type { Random } from '../../../src/model/base/random.js';
+import { wipesBucket } from '../../../src/replica/state/store-interface.js';
 import { type LogRecord, RecordReader } from '../../../src/storage/log/record-codec.js';
 import {
   closeMarkerFileName,
@@ -31,8 +32,9 @@ export function corruptFile(disk: Disk, random: Random, history: StateHistory): 
   if (name === undefined || file === undefined || file.size === 0) return undefined;
   const fs = new FaultyFileSystem(disk, random, 0);
   const newest = findNewestCheckpoint(disk, fs);
-  const at = random.integer(0, file.size - 1);
-  const record = readRecords(fs, name).find((one) => one.at <= at && at < one.at + one.length);
+  const records = readRecords(fs, name);
+  const at = chooseOffset(records, file.size, random);
+  const record = records.find((one) => one.at <= at && at < one.at + one.length);
   // Never corrupt the first checkpoint of a new store. If no record follows that checkpoint, replay cannot
   // detect the loss and would resume the old store.
   if (record?.kind === 'checkpoint' && record.metadata.segments.length === 0) return undefined;
@@ -50,6 +52,15 @@ export function corruptFile(disk: Disk, random: Random, history: StateHistory): 
     history.flushed = history.written = Math.max(0, ...safe.map(({ state }) => state));
   }
   return { touched: record.kind === 'checkpoint' ? undefined : listAffectedKeys(record) };
+}
+
+/** Prefers the record of a wipe, which is so short that a uniform choice almost never hits it. */
+function chooseOffset(records: readonly LogRecord[], fileSize: number, random: Random): number {
+  const wipe = records.find(
+    (record) => record.kind === 'change' && record.metadata.copyStates?.some(wipesBucket),
+  );
+  if (wipe && random.float() < 0.5) return wipe.at + random.integer(0, wipe.length - 1);
+  return random.integer(0, fileSize - 1);
 }
 
 function listAffectedKeys(record: LogRecord & { kind: 'change' }): Set<string> {
