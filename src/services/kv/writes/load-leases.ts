@@ -9,6 +9,7 @@ import { nanoid } from 'nanoid';
 import type { WriteResult } from '../../../contract/types/rows.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { PLACEHOLDER_TAG } from '../../../model/consensus/load-placeholder.js';
+import { parseStoredName } from '../../../model/placement/stored-names.js';
 import { stampFromText, stampToText } from '../../../model/timestamp.js';
 import { createLeaseError, type PutOp } from '../../../model/write-op.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
@@ -16,8 +17,8 @@ import type { Engine } from '../../../runtime/replica-engine-interface.js';
 import type { ReadContext } from '../reads/reader-provider.js';
 import type { Invalidations } from '../tags/invalidations.js';
 
-/** The time, the timestamp and the number of forgotten removals at the start of a load. */
-const GOSSIP_LEASE = /^([1-9]\d{0,13})\.([\da-f]{16})\.(\d{1,16})$/;
+/** The time, the timestamp, the number of forgotten removals and the bucket's id at the start of a load. */
+const GOSSIP_LEASE = /^([1-9]\d{0,13})\.([\da-f]{16})\.(\d{1,16})\.(\w+)$/;
 /** A placeholder expires this long before it is written, so that a peer with a slower clock hides it too. */
 const PLACEHOLDER_AGE_MS = 15_000;
 /** A timer of this length ends in a later millisecond. */
@@ -40,11 +41,20 @@ export class LoadLeases {
   async grant(name: string, key: string, tags: readonly string[], write: WriteOps): Promise<string> {
     const bucket = this.#engine.bucket(name);
     if (bucket.policy.usesConsensus) return this.#writePlaceholder(bucket, key, tags, write);
+    if (bucket.policy.keepsSiblings)
+      throw new RumeurError(
+        'UNSUPPORTED_BY_POLICY',
+        'getOrSet and leases do not work under the policy "siblings"',
+        {
+          hint: 'a stale load would survive a concurrent delete: cache in a bucket with the policy "lww" or "leader"',
+        },
+      );
     await this.#engine.whenApplied();
     // An earlier invalidation in the same millisecond would end the lease.
     if (this.#isInvalidatedSince(bucket, key, tags, this.#readClock())) await sleep(CLOCK_TICK_MS);
     const stamp = stampToText(this.#engine.peekStamp());
-    return `${this.#readClock()}.${stamp}.${bucket.removals.forgotten.dots.count()}`;
+    const forgotten = bucket.removals.forgotten.dots.count();
+    return `${this.#readClock()}.${stamp}.${forgotten}.${parseStoredName(bucket.name).id}`;
   }
 
   /**
@@ -55,13 +65,15 @@ export class LoadLeases {
     const bucket = this.#engine.bucket(name);
     const ifAbsent = { ...op, ifVersion: null };
     if (bucket.policy.usesConsensus) return { ...ifAbsent, ifTag: lease };
-    const [, time, stampText = '', forgotten] = GOSSIP_LEASE.exec(lease) ?? [];
+    const [, time, stampText = '', forgotten, bucketId] = GOSSIP_LEASE.exec(lease) ?? [];
     const stamp = stampFromText(stampText);
     if (stamp === undefined)
       throw new RumeurError('ARGUMENT_INVALID', 'the lease was not issued for this bucket', {
         hint: 'pass the result of the operation "lease" unchanged',
       });
-    // Under the other policies, a write wins against a concurrent delete.
+    // The bucket was deleted during the load, and with it the history that the lease is compared with.
+    if (bucketId !== parseStoredName(bucket.name).id) throw createLeaseError(op.key);
+    // Under `fww`, nothing removes a value.
     if (!bucket.policy.hasAmendments) return ifAbsent;
     if (this.#isInvalidatedSince(bucket, op.key, op.tags ?? [], Number(time))) throw createLeaseError(op.key);
     return { ...ifAbsent, load: { stamp, forgottenRemovals: Number(forgotten) } };

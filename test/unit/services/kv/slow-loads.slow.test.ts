@@ -72,3 +72,22 @@ test('a restarted peer rejects a lease that predates an expired rule', async () 
   const response = await fetch(`${url}/key/k?lease=${lease}`, request);
   expect(response.status).toBe(412);
 }, 60_000);
+
+test.each(['lww', 'fww', 'leader'] as const)('a lease ends with its %s bucket', async (policy) => {
+  const peer = await openPeer();
+  await peer.createBucket('cache', { policy });
+  const cache = peer.bucket('cache');
+  await cache.getOrSet('k', async () => {
+    await peer.deleteBucket('cache');
+    await peer.createBucket('cache', { policy });
+    return 'stale';
+  });
+  expect(await cache.get('k')).toBeUndefined();
+});
+
+test('a siblings bucket grants no lease, because a delete could not end it', async () => {
+  const peer = await openPeer();
+  await peer.createBucket('cache', { policy: 'siblings' });
+  const loading = peer.bucket('cache').getOrSet('k', () => 1);
+  await expect(loading).rejects.toMatchObject({ code: 'UNSUPPORTED_BY_POLICY' });
+});
