@@ -246,7 +246,7 @@ describe('over HTTP', () => {
     await one?.set('sse/a', 1);
     const first = await read('prefix=sse/&since=start', { accept });
     expect(first).toMatch(
-      /^event: reset\ndata: \{\}\n\ndata: \{.*"key":"sse\/a","value":1.*\}\nid: \S+\n\nevent: up-to-date\ndata: \{\}\nid: \S+\n\n$/,
+      /^event: reset\ndata: \{\}\nid: start\n\ndata: \{.*"key":"sse\/a","value":1.*\}\nid: \S+\n\nevent: up-to-date\ndata: \{\}\nid: \S+\n\n$/,
     );
     await one?.set('sse/b', 2);
     const id = /id: (\S+)\n\n$/.exec(first)?.[1] ?? '';

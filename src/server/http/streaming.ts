@@ -13,12 +13,13 @@ import {
 } from '../../contract/types/watch-and-topic-events.js';
 import { checkKeyPart, checkKey } from '../../contract/key-value-validation.js';
 import { type RequestParts, parseQuery } from './request.js';
-import { normalizeError, toHttpError } from './errors.js';
+import { HTTP_STATUSES, normalizeError, toHttpError } from './errors.js';
 import { readSessionHeader } from './session-header.js';
 import { StreamBuffer } from '../../contract/stream-buffer.js';
 
 export const NDJSON = 'application/x-ndjson';
 const SSE = 'text/event-stream';
+const SERVICE_UNAVAILABLE = 503;
 
 /** Whether the client prefers server-sent events to NDJSON. */
 export const wantsSse = ({ raw }: FastifyRequest): boolean => accepts(raw).type([NDJSON, SSE]) === SSE;
@@ -39,6 +40,23 @@ export async function sendChanges(
   request: FastifyRequest,
   reply: FastifyReply,
 ): Promise<FastifyReply> {
+  const isSse = wantsSse(request);
+  const isReconnect = isSse && request.headers['last-event-id'] !== undefined;
+  const texts = await openChanges(base, operation, request, reply).catch((thrown: unknown) => {
+    const error = normalizeError(thrown);
+    if (!isReconnect || HTTP_STATUSES[error.code] !== SERVICE_UNAVAILABLE) throw thrown;
+    // An `EventSource` gives up after an error status, but reconnects after a stream that ends.
+    return Readable.from([`: ${error.code}\n\n`]);
+  });
+  return sendStream(reply, isSse, texts);
+}
+
+async function openChanges(
+  base: Caller,
+  operation: OperationSpec,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): Promise<AsyncIterable<string>> {
   const isSse = wantsSse(request);
   const { query, headers } = request as RequestParts;
   const { bucket: name = DEFAULT_BUCKET, prefix = '', since = 'now' } = parseQuery(operation, query);
@@ -67,7 +85,7 @@ export async function sendChanges(
     if (first.done !== true) yield first.value;
     yield* text;
   }
-  return sendStream(reply, isSse, all());
+  return all();
 }
 
 async function* toNdjson(feed: AsyncIterable<FeedBatch>): AsyncGenerator<string> {
@@ -88,8 +106,8 @@ async function* toNdjson(feed: AsyncIterable<FeedBatch>): AsyncGenerator<string>
   }
 }
 
-/** Instructs the client to discard its state, because the feed restarts from the beginning. */
-const RESET = 'event: reset\ndata: {}\n\n';
+/** Instructs the client to discard its state and its cursor, because the feed restarts from the beginning. */
+const RESET = 'event: reset\ndata: {}\nid: start\n\n';
 
 /**
  * Formats the feed as server-sent events. A browser reconnects automatically with the last event id, but

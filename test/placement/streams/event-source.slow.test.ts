@@ -1,0 +1,22 @@
+import { afterEach, expect, test } from '@jest/globals';
+import { TestCluster, waitForHolders } from '../router/cluster.js';
+
+const peers = new TestCluster();
+afterEach(() => peers.close());
+
+test('an EventSource that reconnects while no holder runs is told to reconnect again', async () => {
+  const gateway = await peers.open('gateway');
+  const holder = await peers.open('holder', [gateway], { labels: { role: 'store' } });
+  await holder.createBucket('orders', { on: ['role=store'] });
+  await waitForHolders(gateway, 'orders', ['holder']);
+  let cursor = '';
+  for await (const item of gateway.changes({ bucket: 'orders', since: 'start' })) {
+    cursor = item.cursor ?? '';
+    break;
+  }
+  await holder.close();
+  const headers = { accept: 'text/event-stream', 'last-event-id': cursor };
+  const response = await fetch(`${gateway.url}/changes?bucket=orders`, { headers });
+  expect(response.status).toBe(200);
+  expect(await response.text()).toContain('BUCKET_UNAVAILABLE');
+}, 90_000);
