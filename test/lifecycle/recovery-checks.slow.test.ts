@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { waitForHolders } from '../placement/router/cluster.js';
+import { TestCluster, waitForHolders } from '../placement/router/cluster.js';
 import { eventually } from '../tools/eventually.js';
 import { RemovalCluster, stop, waitForVoters } from './removal-cluster.js';
 
@@ -38,4 +38,19 @@ test('a bucket is not started empty while an assigned peer is silent', async () 
   await expect(admin.updateBucket('orders', { recover: true })).rejects.toThrow('silent may have a complete');
   await admin.removePeer('silent', { evict: true });
   await admin.updateBucket('orders', { recover: true });
+});
+
+test('a bucket is not started again while an in-memory peer serves it', async () => {
+  const peers = new TestCluster();
+  try {
+    const holder = await peers.open('holder', [], { storage: 'memory' });
+    const other = await peers.open('other', [holder], { storage: 'memory' });
+    await holder.createBucket('locks', { policy: 'leader', on: ['name=absent'] });
+    await eventually('the other peer knows the bucket', () => other.showBucket('locks'));
+    await expect(other.updateBucket('locks', { recover: true })).rejects.toThrow(
+      'holder may have a complete',
+    );
+  } finally {
+    await peers.close();
+  }
 });

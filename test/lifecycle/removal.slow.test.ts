@@ -162,3 +162,17 @@ test('the last peer is caught up, although its config lists a decommissioned see
   expect(await cluster.run(last, 'backup', 'create', file)).toMatchObject({ code: 0 });
   expect(await cluster.run(last, 'restore', file)).toMatchObject({ code: 0 });
 });
+
+test('the only relay between two peers is not decommissioned until they have a link', async () => {
+  const hq = await cluster.open('hq', NO_DISCOVERY);
+  const relay = await cluster.invite('relay', hq, NO_DISCOVERY);
+  const shop = await cluster.invite('shop', relay, NO_DISCOVERY);
+  for (const peer of [hq, relay, shop]) await waitForHolders(peer, 'default', 3);
+  const refused = await cluster.run(relay, 'decommission', '--dry-run');
+  expect(refused.stderr).toContain('relay is the only route between');
+
+  await shop.addPeer(hq.url);
+  await waitUntilLinked(hq, relay, shop);
+  expect(await cluster.run(relay, 'decommission')).toMatchObject({ code: 0 });
+  await expect(relay.publish('news', 1)).rejects.toMatchObject({ code: 'READ_ONLY' });
+});

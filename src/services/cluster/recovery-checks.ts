@@ -3,6 +3,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
 import { toUserName } from '../../model/placement/stored-names.js';
+import { listStrandedHolders } from './last-copies.js';
 import { formatPeerNames, type Survey } from './survey.js';
 
 /**
@@ -18,15 +19,26 @@ export function checkCopiesAreLost(
   for (const stored of shards) {
     const copies = placement.listCopies(stored);
     if (copies.some(({ state }) => state !== 'joining')) continue;
+    const [stranded] = listStrandedHolders(placement, stored);
+    if (stranded)
+      throw new RumeurError(
+        'INVALID_STATE',
+        `${stranded.name} has a stranded copy of '${toUserName(stored)}'`,
+        {
+          hint: '`bucket show` explains how to hand that copy over. To give it up, evict the peer',
+        },
+      );
     const holders = [...placement.listAssigned(stored), ...copies.map(({ peer }) => peer)];
     const silent = survey.silent.filter(({ id }) => holders.includes(id));
-    const possible = [...survey.listServing(stored), ...silent];
+    // Temporary and in-memory peers announce no copies, but they would continue the old history too.
+    const serving = survey.running.filter(({ id }) => survey.getCopyState(id, stored) === 'serving');
+    const possible = [...serving, ...silent];
     if (possible.length === 0) continue;
     throw new RumeurError(
       'INVALID_STATE',
       `${formatPeerNames(possible)} may have a complete copy of '${toUserName(stored)}'`,
       {
-        hint: 'start or connect these members, or evict them if their data is lost',
+        hint: 'start or connect these members, or evict them if their data is lost. If such a peer is temporary or in memory, export its data and stop it',
       },
     );
   }
@@ -39,7 +51,7 @@ export function checkCopiesAreLost(
 export function checkQuorumIsLost(survey: Survey, self: PeerId, stored: BucketName): void {
   const bucket = toUserName(stored);
   const ownIndex = survey.getLeadership(self, stored)?.commitIndex ?? 0;
-  for (const { id, name } of survey.responsive) {
+  for (const { id, name } of survey.running) {
     const report = survey.getLeadership(id, stored);
     if (!report || survey.isLinked(self, id)) continue;
     if (report.role === 'leader' && report.failureTolerance >= 0)

@@ -36,6 +36,8 @@ export async function takeSurvey(engine: Engine, query: () => Promise<QueryResul
 
 /** The responses to one query, including that of this peer. */
 export class Survey {
+  /** All peers that have responded, including temporary and in-memory ones. */
+  readonly running: readonly NamedPeer[];
   /** The members that have responded. */
   readonly responsive: readonly NamedPeer[];
   /** The members that have not responded. */
@@ -48,6 +50,7 @@ export class Survey {
   constructor(engine: Engine, responses: readonly PeerResponse[]) {
     this.#engine = engine;
     this.#responses = new Map(responses.map((response) => [response.id, response]));
+    this.running = responses.map(({ id, name }) => ({ id: id as PeerId, name }));
     const members = engine.inspector.members().map(({ id, name }) => ({ id, name: name ?? id }));
     this.responsive = members.filter(({ id }) => this.hasResponded(id));
     this.silent = members.filter(({ id }) => !this.hasResponded(id));

@@ -3,6 +3,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
+import { listCompleteHolders } from '../cluster/last-copies.js';
 import { formatPeerNames, leavesMajority, type NamedPeer, type Survey } from '../cluster/survey.js';
 
 const SILENT_HINT =
@@ -40,8 +41,7 @@ export function checkCopiesOfDeadPeer(
 ): void {
   for (const stored of inspector.listAnnouncedBuckets(target.id)) {
     if (placement.catalog.isDeleted(parseStoredName(stored))) continue;
-    const copy = placement.listCopies(stored).find(({ peer }) => peer === target.id);
-    if (!copy || copy.state === 'joining') continue;
+    if (!listCompleteHolders(placement, stored).includes(target.id)) continue;
     if (survey.listServing(stored).length === 0) throw createLastCopyError(target, stored);
   }
 }
@@ -75,6 +75,26 @@ export function checkShardCanMove(
     'INVALID_STATE',
     `the shards of bucket '${definition.name}' cannot move, because this peer cannot reach ${formatPeerNames(absent)}`,
     { hint: 'first start or decommission these peers' },
+  );
+}
+
+/** The running members must stay connected without this peer. */
+export function checkOtherRoutes(survey: Survey, self: NamedPeer): void {
+  const [first, ...others] = survey.responsive.filter(({ id }) => id !== self.id);
+  if (!first) return;
+  // A breadth-first search: the loop also visits the peers that it adds.
+  const reached = new Set([first.id]);
+  for (const from of reached) {
+    for (const { id } of others) {
+      if (survey.isLinked(from, id) || survey.isLinked(id, from)) reached.add(id);
+    }
+  }
+  const cutOff = others.filter(({ id }) => !reached.has(id));
+  if (cutOff.length === 0) return;
+  throw new RumeurError(
+    'INVALID_STATE',
+    `${self.name} is the only route between ${first.name} and ${formatPeerNames(cutOff)}`,
+    { hint: 'discovery is off: first link these peers with `rumeur <config> addPeer`' },
   );
 }
 

@@ -4,6 +4,7 @@
  * part of the planning, so a dry run fails whenever the command would be refused.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Config } from '../../config/config.js';
 import { waitAtMost } from '../../contract/abort.js';
 import type { DecommissionProgress } from '../../contract/schemas/lock-and-admin-replies.js';
 import { RumeurError } from '../../model/base/errors.js';
@@ -18,6 +19,7 @@ import {
   checkCopiesOfDeadPeer,
   checkMajority,
   checkOtherAdmin,
+  checkOtherRoutes,
   checkOwnCopies,
   checkRecordsKnown,
   checkShardCanMove,
@@ -38,7 +40,7 @@ interface DecommissionDependencies {
   /** A caller without limits, for the calls to holders. */
   readonly caller: Caller;
   readonly state: DecommissionState;
-  readonly config: { readonly name: string; readonly temporary: boolean };
+  readonly config: Pick<Config, 'name' | 'temporary' | 'gossip'>;
   /** Absent if security is off. */
   readonly admissions: Admissions | undefined;
 }
@@ -84,6 +86,8 @@ async function planRetirement(dependencies: DecommissionDependencies): Promise<D
   const voterChanges = await planVoterChanges({ caller, survey, target: self });
   if (state.stage === undefined) {
     checkOwnCopies(engine, survey, self);
+    // With discovery, the other peers replace the links of this one.
+    if (!config.gossip.discovery) checkOtherRoutes(survey, self);
     steps.push({ description: 'drain its clients and refuse writes', run: () => state.enter('draining') });
   }
   const handover = { description: 'hand over its writes', run: () => handOverAll(dependencies) };

@@ -25,11 +25,11 @@ export class PubSubService implements EngineListener {
 
   /**
    * @param message the message, encoded like a stored value
-   * @throws the engine's failure, such as `DISK_FAILED`
+   * @throws the engine's failure, such as `DISK_FAILED`; `READ_ONLY` at a peer that leaves the cluster
    */
   publish(topic: string, message: string): void {
-    const { failure } = this.#engine;
-    if (failure) throw failure;
+    const error = this.#engine.failure ?? this.#engine.writeRefusal;
+    if (error) throw error;
     this.#engine.enqueue({ kind: 'publish', topic, message });
   }
 
