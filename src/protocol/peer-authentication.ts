@@ -37,6 +37,7 @@ const claim = z.object({
   path: failFastList(z.string()),
   macs: failFastList(z.string()).refine(({ length }) => length <= MAX_SECRETS),
   invitation: z.string().optional(),
+  mustStayAdmin: z.boolean().optional(),
 });
 const profile = z.object({
   name: label,
@@ -104,6 +105,11 @@ const REJECTIONS = {
     'the peer is an admin, and an invitation cannot make it a member',
     'evict the peer, delete its data directory, and invite it again',
   ],
+  established: [
+    'PEER_REFUSED',
+    'the invited peer administers buckets or peers of its own, which it would lose with the role "member"',
+    'invite it as an admin; or export its data, empty its data directory, and invite it again',
+  ],
   restricted: [
     'PEER_REFUSED',
     'a peer with the role "member" issued the invitation',
@@ -159,6 +165,8 @@ export interface HeldInvitation {
   readonly key: string;
   readonly secret: string;
   readonly maxClockDriftMs: number;
+  /** Whether the dialer has signed records that would become invalid if it got the role `member`. */
+  readonly mustStayAdmin?: boolean;
 }
 
 /** Lets a listener accept the peers that it has invited. */
@@ -192,7 +200,11 @@ export function* dial(context: HandshakeContext, invited?: HeldInvitation): Hand
   if (invited && trustStore.state.getRole(key) === 'member') return yield* refuse('restricted');
   if (invited && Math.abs(context.clock - clock) > invited.maxClockDriftMs)
     throw createClockDriftError(context.clock - clock);
-  yield JSON.stringify({ ...buildClaim(context, 'dialer', key), invitation: invited?.secret });
+  yield JSON.stringify({
+    ...buildClaim(context, 'dialer', key),
+    invitation: invited?.secret,
+    mustStayAdmin: invited?.mustStayAdmin,
+  });
   const claimed = yield* receive(claim);
   const credential = findCredential(context, 'listener', key, claimed);
   const by = invited ? 'invitation' : yield* authorize(context, key, claimed, credential);
@@ -218,6 +230,7 @@ export function* listen(context: HandshakeContext, redeemer: InvitationRedeemer)
   const access = invitation === undefined ? undefined : redeemer.getAccess(invitation);
   const role = access?.role === 'member' ? access.role : undefined;
   if (role && context.trustStore.state.getRole(key) === 'admin') return yield* refuse('demotion');
+  if (role && claimed.mustStayAdmin) return yield* refuse('established');
   const credential = findCredential(context, 'dialer', key, claimed);
   const by = access ? 'invitation' : yield* authorize(context, key, claimed, credential);
   yield JSON.stringify(buildClaim(context, 'listener', key));

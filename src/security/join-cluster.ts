@@ -1,4 +1,5 @@
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import { toQualifiedName } from '../model/placement/stored-names.js';
 import type { PeerProfile } from '../protocol/peer-authentication.js';
 import { parseInvitation } from '../protocol/invitation.js';
 import { dialMember } from './secure-dial.js';
@@ -17,7 +18,11 @@ export async function join(
   cluster: PeerProfile['cluster'],
 ): Promise<JoinResult> {
   const { name, gossip } = keyring.config;
-  const invited = { ...parseInvitation(invitation), maxClockDriftMs: gossip.maxClockDriftMs };
+  const invited = {
+    ...parseInvitation(invitation),
+    maxClockDriftMs: gossip.maxClockDriftMs,
+    mustStayAdmin: mustStayAdmin(keyring),
+  };
   const { url } = invited;
   if (invited.key === keyring.trustStore.self)
     throw new RumeurError('ARGUMENT_INVALID', 'this peer created the invitation, so it cannot use it', {
@@ -46,6 +51,17 @@ export async function join(
     const { code, message, hint = UNREACHABLE_HINT, details } = toRumeurError(cause);
     throw new RumeurError(code, `cannot join at ${url}: ${message}`, { cause, hint, details });
   }
+}
+
+/** The admissions and bucket definitions that a peer has signed are valid only while it is an admin. */
+function mustStayAdmin({ trustStore: { state }, config }: Keyring): boolean {
+  if (state.isRestricted) return false;
+  if (state.members.size > 0) return true;
+  const deletes = state.catalog.filter(({ kind }) => kind === 'delete');
+  const deleted = new Set(deletes.map(toQualifiedName));
+  // A bucket from the config has the same id at every peer, so the admins' definition of it takes over.
+  const created = state.catalog.filter(({ name }) => !Object.hasOwn(config.buckets, name));
+  return created.some((statement) => !deleted.has(toQualifiedName(statement)));
 }
 
 const UNREACHABLE_HINT =

@@ -202,6 +202,7 @@ export function defineOperation<
   const spec: OperationSpec = { args: [], options: {}, ...definition };
   const needsLeader = accessesLeader(spec);
   const isRouted = !spec.isLocal && (needsLeader || accessesKeys(spec) || spec.resource === 'rangeContent');
+  const access = spec.access === 'read' ? 'read' : 'write';
   const bind = (handle: Handler<A, O>): Operation => {
     const execute: Operation['run'] = (caller, given, options) => {
       const args = spec.args.map((argument, i) => argument.parse(given[i], caller, options));
@@ -213,7 +214,7 @@ export function defineOperation<
       const { placement, consensus } = caller.service;
       const bucket = needsLeader ? (options.bucket ?? consensus.findDefaultName()) : getBucket(options);
       if (bucket === undefined || placement.isPlain(bucket)) {
-        if (bucket !== undefined && spec.access !== 'read') placement.checkPlainWrite(bucket);
+        if (bucket !== undefined) placement.checkPlainAccess(bucket, access);
         return execute(caller, given, options);
       }
       return route

@@ -111,6 +111,10 @@ async function fetchWrites(
       (name) => isPlain(engine, name) && !isReplicated(engine, peer, name),
     ),
   );
+  // Report the writes that this peer made before it became a `member`, because the backup omits them.
+  for (const { name, vector } of engine.buckets()) {
+    if (isSelected(name) && isPrivate(engine, name) && vector.size > 0) unconfirmed.push(name);
+  }
   const served = engine
     .buckets()
     .flatMap(({ name }) => (isSelected(name) && isServed(engine, name) ? name : []));
@@ -144,9 +148,14 @@ export const isPlain = (engine: Engine, name: BucketName): boolean =>
   parseStoredName(name).id === CONFIG_ID && isUnknownToCatalog(engine, name);
 
 /** Whether this peer serves a bucket, and has its definition if a rebuild needs one. */
-const isServed = (engine: Engine, name: BucketName): boolean =>
-  engine.placement.getCopyState(name) === 'serving' &&
-  (isPlain(engine, name) || !isUnknownToCatalog(engine, name));
+function isServed(engine: Engine, name: BucketName): boolean {
+  if (engine.placement.getCopyState(name) !== 'serving' || isPrivate(engine, name)) return false;
+  return isPlain(engine, name) || !isUnknownToCatalog(engine, name);
+}
+
+/** The config buckets of a `member` do not replicate. A restore must not take them for those of the cluster. */
+const isPrivate = (engine: Engine, name: BucketName): boolean =>
+  isPlain(engine, name) && hasMemberRole(engine, engine.peerId);
 
 /** Whether this peer serves a bucket, and receives its writes from `peer`. */
 function isReplicated(engine: Engine, { status: { buckets } }: PeerResponse, name: BucketName): boolean {

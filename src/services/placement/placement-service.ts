@@ -31,16 +31,19 @@ export class PlacementService extends BucketNames {
   }
 
   /**
-   * Checks a write to a plain config bucket.
-   * @throws `FORBIDDEN` at a peer with the role `member`, because the write would never leave this peer
+   * Checks a call on a plain config bucket.
+   * @throws `FORBIDDEN` at a peer with the role `member`, which neither sends nor receives its writes
    */
-  checkPlainWrite(name: string): void {
+  checkPlainAccess(name: string, access: 'read' | 'write'): void {
     if (this.engine.placement.getRole(this.engine.peerId) !== 'member') return;
+    // What the peer wrote before it became a `member` exists nowhere else, and must stay available for an export.
+    if (access === 'read' && this.engine.bucket(name).vector.size > 0) return;
     throw new RumeurError(
       'FORBIDDEN',
-      `a peer with the role \`member\` cannot write to bucket '${name}', because it does not replicate a bucket that only config files declare`,
+      `a peer with the role \`member\` cannot ${access} bucket '${name}', because it does not replicate a bucket that only config files declare`,
       {
         hint: `select a bucket that is placed on this peer, with --bucket or \`db.bucket(name)\`. To share '${name}' with every peer, run \`bucket update ${name} --everywhere\` at an admin peer that declares it`,
+        details: { peerRole: 'member' },
       },
     );
   }

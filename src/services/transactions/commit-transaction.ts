@@ -90,7 +90,7 @@ function resolveBuckets({ service }: Caller, names: ReadonlySet<string>): Map<st
         `a transaction requires leader buckets, but '${name}' has the policy "${policy.name}"`,
         { hint: 'create a bucket with `bucket create <name> --policy leader`, or write with `batch`' },
       );
-    if (placement.isPlain(name)) placement.checkPlainWrite(name);
+    if (placement.isPlain(name)) placement.checkPlainAccess(name, 'write');
     stored.set(name, placement.resolveOne(name));
   }
   // Bounds the quadratic loop below. The coordinator rejects a transaction with more buckets anyway.

@@ -97,6 +97,7 @@ const isUnavailable = (thrown: unknown): boolean => toRumeurError(thrown).code =
  * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`
  */
 export function resolveStreamBucket({ service: { placement } }: Caller, name: string, prefix = ''): string {
+  if (placement.isPlain(name)) placement.checkPlainAccess(name, 'read');
   const bucket = placement.resolve(name);
   const [first, second] = pickShards(bucket.stored, prefix);
   return first !== undefined && second === undefined ? first : toQualifiedName(bucket);

@@ -43,8 +43,8 @@ test('an admin backs up every bucket, and a member only its own', async () => {
   expect(full.buckets).toMatchObject({ default: { keys: 1 }, lyon: { keys: 1 }, nice: { keys: 1 } });
   expect(full.header).toMatchObject({ unreachable: [], unconfirmed: [] });
   const own = await verifyBackup(streamBytes(await takeBackup(lyon)));
-  expect(Object.keys(own.buckets).sort()).toEqual(['default', 'lyon']);
-  expect(own.header.unconfirmed).toEqual(['nice']);
+  expect(Object.keys(own.buckets).sort()).toEqual(['lyon']);
+  expect(own.header.unconfirmed).toEqual(['default', 'nice']);
   await expect(takeBackup(lyon, { withKeys: true })).rejects.toMatchObject({ code: 'FORBIDDEN' });
 }, 90_000);
 

@@ -118,5 +118,8 @@ export const createNotPlacedError = (stored: BucketName): RumeurError =>
   new RumeurError(
     'FORBIDDEN',
     `bucket '${toUserName(stored)}' is not placed on this peer, which has the role "member"`,
-    { hint: 'use a holder or an admin peer; `bucket show` lists the selectors that a member must match' },
+    {
+      hint: 'use a holder or an admin peer; `bucket show` lists the selectors that a member must match',
+      details: { peerRole: 'member' },
+    },
   );
