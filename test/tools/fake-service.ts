@@ -53,7 +53,7 @@ export class FakeService {
     const list = (): object[] =>
       [...this.#buckets.keys()].map((name) => ({ name, label: name, policy: lww, stored: [name] }));
     const resolveOne = (name: string): string => (this.#rows(name), name);
-    const placement = { isPlain: () => true, checkPlainWrite: () => undefined, list, resolveOne };
+    const placement = { isPlain: () => true, checkPlainAccess: () => undefined, list, resolveOne };
     return { ...services, placement, tokens: () => this.tokens() } as unknown as Services;
   }
 
