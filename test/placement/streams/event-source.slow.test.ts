@@ -4,7 +4,7 @@ import { TestCluster, waitForHolders } from '../router/cluster.js';
 const peers = new TestCluster();
 afterEach(() => peers.close());
 
-test('an EventSource that reconnects while no holder runs is told to reconnect again', async () => {
+test('an EventSource that reconnects while no holder runs receives status 200', async () => {
   const gateway = await peers.open('gateway');
   const holder = await peers.open('holder', [gateway], { labels: { role: 'store' } });
   await holder.createBucket('orders', { on: ['role=store'] });
