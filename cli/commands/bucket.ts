@@ -13,7 +13,7 @@ import { print, printDiagnostic } from '../output.js';
 const OPTIONS = new Map([
   ['create', ['policy', 'on', 'shards', 'replicas', 'voters', 'forward']],
   ['show', []],
-  ['update', ['policy', 'on', 'everywhere', 'shards', 'replicas', 'recover']],
+  ['update', ['policy', 'on', 'everywhere', 'shards', 'replicas', 'recover', 'force']],
   ['delete', ['acceptDataLoss', 'force']],
 ]);
 const ALL_OPTIONS = [...new Set([...OPTIONS.values()].flat())];
@@ -39,7 +39,10 @@ export const command: CommandModule = {
       ['--no-forward', 'create: followers of a leader bucket reject writes instead of forwarding them'],
       ['--recover', 'update: start an empty copy of a bucket or shard whose holders were all evicted'],
       ['--accept-data-loss', 'delete: perform the deletion'],
-      ['--force', 'delete: do not wait for the transactions of a leader bucket, which may leave half of one'],
+      [
+        '--force',
+        'delete: do not wait for the transactions of a leader bucket, which may leave half of one. update --recover: confirm that the unreachable in-memory peers have stopped',
+      ],
     ],
     details: `Changes apply to the whole cluster, without a restart. The policy and the number of shards are
       permanent. update replaces the list of selectors, and the data then moves in the background. show lists

@@ -10,6 +10,7 @@ import { loadConfig } from '../../src/config/load-config.js';
 import { join } from '../../src/security/join-cluster.js';
 import type { JoinResult } from '../../src/model/security/join-result.js';
 import { toDiskError } from '../../src/storage/disk-errors.js';
+import { hasStoredWrites } from '../../src/storage/offline-maintenance.js';
 import { listBuckets } from '../import-export/list-buckets.js';
 import { parseInvitation } from '../../src/protocol/invitation.js';
 import { printDiagnostic, escapeControlCharacters, formatName } from '../output.js';
@@ -46,8 +47,9 @@ export async function redeemInvitation(session: CliSession, invitation: string):
   } catch (error) {
     if (!secureConfig || toRumeurError(error).details?.['absent'] !== true) throw error;
   }
+  const hasWrites = await hasStoredWrites(secureConfig.dataDir);
   const joined = await withKeyring(secureConfig, (keyring) =>
-    join(keyring, invitation, secureConfig.cluster.name),
+    join(keyring, invitation, secureConfig.cluster.name, hasWrites),
   );
   return {
     joined,
@@ -82,6 +84,7 @@ async function joinNewPeer(invitation: string): Promise<Redemption> {
   const draft = await draftConfig(url);
   const config = await loadConfig(draft);
   if (!isSecure(config)) throw securityOffError();
+  const hasWrites = await hasStoredWrites(config.dataDir);
   const joined = await withKeyring(config, (keyring) => {
     const { state } = keyring.trustStore;
     if (state.members.size > 0 && !state.isMember(key))
@@ -92,7 +95,7 @@ async function joinNewPeer(invitation: string): Promise<Redemption> {
           hint: 'delete that directory, or join from another directory; the invitation is still valid',
         },
       );
-    return join(keyring, invitation, draft.cluster === undefined ? null : config.cluster.name);
+    return join(keyring, invitation, draft.cluster === undefined ? null : config.cluster.name, hasWrites);
   });
   const fullConfig = { cluster: joined.cluster, buckets: toBucketConfig(joined), ...draft };
   await writeFile(DEFAULT_CONFIG_FILE, `${JSON.stringify(fullConfig, null, 2)}\n`, {

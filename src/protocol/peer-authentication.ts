@@ -107,7 +107,7 @@ const REJECTIONS = {
   ],
   established: [
     'PEER_REFUSED',
-    'the invited peer administers buckets or peers of its own, which it would lose with the role "member"',
+    'the invited peer has data, buckets or peers of its own, which it would lose with the role "member"',
     'invite it as an admin; or export its data, empty its data directory, and invite it again',
   ],
   restricted: [
@@ -165,7 +165,7 @@ export interface HeldInvitation {
   readonly key: string;
   readonly secret: string;
   readonly maxClockDriftMs: number;
-  /** Whether the dialer has signed records that would become invalid if it got the role `member`. */
+  /** Whether the dialer has writes or signed records that it would lose if it got the role `member`. */
   readonly mustStayAdmin?: boolean;
 }
 

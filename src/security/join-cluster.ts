@@ -9,6 +9,7 @@ import type { JoinResult } from '../model/security/join-result.js';
 /**
  * Redeems an invitation. It needs neither a store nor a port, so it can run before the peer's first start.
  * @param cluster the expected cluster name, or `null` to accept that of the inviting peer
+ * @param hasWrites whether the peer's store has writes in a user bucket
  * @throws RumeurError `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`,
  *   `CLUSTER_MISMATCH`
  */
@@ -16,12 +17,13 @@ export async function join(
   keyring: Keyring,
   invitation: string,
   cluster: PeerProfile['cluster'],
+  hasWrites: boolean,
 ): Promise<JoinResult> {
   const { name, gossip } = keyring.config;
   const invited = {
     ...parseInvitation(invitation),
     maxClockDriftMs: gossip.maxClockDriftMs,
-    mustStayAdmin: mustStayAdmin(keyring),
+    mustStayAdmin: mustStayAdmin(keyring, hasWrites),
   };
   const { url } = invited;
   if (invited.key === keyring.trustStore.self)
@@ -53,10 +55,13 @@ export async function join(
   }
 }
 
-/** The admissions and bucket definitions that a peer has signed are valid only while it is an admin. */
-function mustStayAdmin({ trustStore: { state }, config }: Keyring): boolean {
+/**
+ * The admissions and bucket definitions that a peer has signed are valid only while it is an admin. Only an
+ * admin replicates the writes in its config buckets.
+ */
+function mustStayAdmin({ trustStore: { state }, config }: Keyring, hasWrites: boolean): boolean {
   if (state.isRestricted) return false;
-  if (state.members.size > 0) return true;
+  if (hasWrites || state.members.size > 0) return true;
   const deletes = state.catalog.filter(({ kind }) => kind === 'delete');
   const deleted = new Set(deletes.map(toQualifiedName));
   // A bucket from the config has the same id at every peer, so the admins' definition of it takes over.

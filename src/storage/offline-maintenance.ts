@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { RumeurError } from '../model/base/errors.js';
+import { isSystemBucket } from '../model/base/ids.js';
 import { hasLive, isLive, getCellKey } from '../model/cell.js';
 import { isInternalRecordKey } from '../model/idempotency-record-keys.js';
 import type { StoredCopy } from '../replica/state/store-interface.js';
@@ -107,10 +108,25 @@ export async function verifyStore(
  * @throws RumeurError `CONFIG_INVALID` for another format, cluster or policy; `DISK_FAILED`
  */
 export async function checkStoreOpens(directory: string, manifest: Manifest): Promise<void> {
-  if (!existsSync(directory)) return;
+  const found = await replayReadOnly(directory);
+  if (found) checkManifest(found, manifest, directory);
+}
+
+/**
+ * Whether a user bucket has writes, including deletes. It takes no lock and writes nothing.
+ * @throws RumeurError `CONFIG_INVALID` for another format; `DISK_FAILED`
+ */
+export async function hasStoredWrites(directory: string): Promise<boolean> {
+  const found = await replayReadOnly(directory);
+  const buckets = [...(found?.state.buckets ?? [])];
+  return buckets.some(([name, { vector }]) => !isSystemBucket(name) && vector.size > 0);
+}
+
+async function replayReadOnly(directory: string): Promise<ReplayResult | undefined> {
+  if (!existsSync(directory)) return undefined;
   const fs = new DiskFileSystem(resolve(directory));
   try {
-    checkManifest(await runCooperatively(new Replay(fs).run(false)), manifest, directory);
+    return await runCooperatively(new Replay(fs).run(false));
   } catch (error) {
     throw toDiskError(error, directory);
   } finally {

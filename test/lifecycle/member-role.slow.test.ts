@@ -34,6 +34,31 @@ describe('a join as a member', () => {
     await joinAsMember('lyon');
   });
 
+  test('is refused for a peer with data in a plain config bucket, also while it is stopped', async () => {
+    await shop.set('k', 1);
+    await expect(joinAsMember('lyon')).rejects.toThrow('has data');
+    expect(await shop.get('k')).toBe(1);
+    await shop.close();
+    const { invitation } = await office.invite({ role: 'member' });
+    const { stderr } = await cluster.run(shop, 'join', invitation);
+    expect(stderr).toContain('has data');
+  });
+
+  test('is refused for a peer with data in a sharded config bucket', async () => {
+    shop = await cluster.open('nice', { buckets: { events: { shards: 2 } } });
+    await eventually('the bucket accepts a write', () => shop.bucket('events').set('k', 1));
+    await expect(joinAsMember('nice')).rejects.toThrow('has data');
+  });
+
+  test('is accepted for a stopped peer that has deleted its bucket', async () => {
+    await shop.createBucket('own');
+    await shop.bucket('own').set('k', 1);
+    await shop.deleteBucket('own');
+    await shop.close();
+    const { invitation } = await office.invite({ role: 'member' });
+    expect(await cluster.run(shop, 'join', invitation)).toMatchObject({ code: 0 });
+  });
+
   test('is refused for an admin of other peers', async () => {
     await cluster.invite('till', shop);
     await expect(joinAsMember('lyon')).rejects.toThrow('buckets or peers of its own');

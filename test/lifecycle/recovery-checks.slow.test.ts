@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { TestCluster, waitForHolders } from '../placement/router/cluster.js';
 import { eventually } from '../tools/eventually.js';
+import { Proxy } from '../tools/proxy.js';
 import { RemovalCluster, stop, waitForVoters } from './removal-cluster.js';
 
 jest.setTimeout(90_000);
@@ -50,6 +51,30 @@ test('a bucket is not started again while an in-memory peer serves it', async ()
     await expect(other.updateBucket('locks', { recover: true })).rejects.toThrow(
       'holder may have a complete',
     );
+  } finally {
+    await peers.close();
+  }
+});
+
+test('a leader bucket is not started again while its in-memory holder is partitioned away', async () => {
+  const peers = new TestCluster();
+  const config = { storage: 'memory', ...NO_DISCOVERY } as const;
+  try {
+    const holder = await peers.open('holder', [], config);
+    const other = await peers.open('other', [], config);
+    const proxy = await Proxy.to(holder.port);
+    await other.addPeer(`127.0.0.1:${proxy.port}`);
+    await holder.createBucket('locks', { policy: 'leader', on: ['name=absent'] });
+    await eventually('the other peer knows the bucket', () => other.showBucket('locks'));
+    await proxy.close();
+    const newcomer = await peers.open('newcomer', [other], NO_DISCOVERY);
+    await eventually('the newcomer knows the bucket', () => newcomer.showBucket('locks'));
+    for (const peer of [other, newcomer])
+      await expect(peer.updateBucket('locks', { recover: true })).rejects.toThrow('may still lead');
+
+    await holder.close();
+    await newcomer.updateBucket('locks', { recover: true, force: true });
+    await eventually('the bucket accepts a write', () => newcomer.bucket('locks').set('k', 1));
   } finally {
     await peers.close();
   }

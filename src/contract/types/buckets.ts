@@ -31,6 +31,11 @@ export interface UpdateBucketOptions extends Pick<CreateBucketOptions, 'on' | 'r
    * have evicted all holders. Then restore the data from a backup.
    */
   readonly recover?: boolean | undefined;
+  /**
+   * With `recover`, confirms that the unreachable in-memory peers have stopped. One that still runs can grant
+   * the locks of a leader bucket a second time.
+   */
+  readonly force?: boolean | undefined;
 }
 
 /** The options of `deleteBucket`. */

@@ -111,7 +111,7 @@ async function fetchWrites(
       (name) => isPlain(engine, name) && !isReplicated(engine, peer, name),
     ),
   );
-  // Report the writes that this peer made before it became a `member`, because the backup omits them.
+  // A write can race with the join that makes this peer a `member`. Report it, because the backup omits it.
   for (const { name, vector } of engine.buckets()) {
     if (isSelected(name) && isPrivate(engine, name) && vector.size > 0) unconfirmed.push(name);
   }

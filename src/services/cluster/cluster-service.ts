@@ -91,7 +91,9 @@ export class ClusterService {
    *   `CLUSTER_MISMATCH`
    */
   async join(invitation: string): Promise<JoinResult> {
-    const joined = await requireSecurity(this.#dependencies.admissions).join(invitation);
+    await this.#engine.whenApplied();
+    const hasWrites = this.#engine.buckets().some(({ vector }) => vector.size > 0);
+    const joined = await requireSecurity(this.#dependencies.admissions).join(invitation, hasWrites);
     await this.#engine.request({ kind: 'addPeer', url: joined.url });
     return joined;
   }

@@ -45,8 +45,8 @@ export class Admissions {
     return { invitation: formatInvitation({ url, key: this.#keyring.trustStore.self, secret }), expiresAt };
   }
 
-  join(invitation: string): Promise<JoinResult> {
-    return join(this.#keyring, invitation, this.#keyring.config.cluster.name);
+  join(invitation: string, hasWrites: boolean): Promise<JoinResult> {
+    return join(this.#keyring, invitation, this.#keyring.config.cluster.name, hasWrites);
   }
 
   /**

@@ -2,7 +2,9 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
+import type { BucketDefinition } from '../../model/placement/statements.js';
 import { toUserName } from '../../model/placement/stored-names.js';
+import type { Engine } from '../../runtime/replica-engine-interface.js';
 import { listStrandedHolders } from './last-copies.js';
 import { formatPeerNames, type Survey } from './survey.js';
 
@@ -42,6 +44,31 @@ export function checkCopiesAreLost(
       },
     );
   }
+}
+
+/**
+ * Checks the silent in-memory peers. They announce no copies but can be voters, so they could go on granting
+ * the locks of a leader bucket. Only the operator knows whether they have stopped.
+ * @throws RumeurError `INVALID_STATE`
+ */
+export function checkInMemoryVotersAreGone(
+  { inspector }: Engine,
+  survey: Survey,
+  { name, initialHolder, initialVoters }: BucketDefinition,
+): void {
+  const known = inspector.peers().flatMap(({ id, temporary }) => (id === null || temporary ? [] : id));
+  // The initial holder of a rebuilt bucket belongs to the lost cluster.
+  const isRebuilt = initialVoters !== undefined;
+  if (!isRebuilt) known.push(initialHolder);
+  const silent = [...new Set(known)]
+    .filter((id) => !survey.hasResponded(id) && !inspector.hasMemberRecord(id))
+    .map((id) => ({ id, name: inspector.identifyPeer(id).name ?? id }));
+  if (silent.length === 0) return;
+  throw new RumeurError(
+    'INVALID_STATE',
+    `in-memory peers that do not respond may still lead '${name}': ${formatPeerNames(silent)}`,
+    { hint: 'connect these peers. If you are sure that they have stopped, repeat the recovery with --force' },
+  );
 }
 
 /**

@@ -11,7 +11,7 @@ import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET, isBucketName, isSystemBucket } from '../../model/base/ids.js';
 import { CONFIG_ID, toQualifiedName, toStoredName } from '../../model/placement/stored-names.js';
 import { getPolicy } from '../../model/policies/registry.js';
-import { checkCopiesAreLost } from '../cluster/recovery-checks.js';
+import { checkCopiesAreLost, checkInMemoryVotersAreGone } from '../cluster/recovery-checks.js';
 import type { Caller } from '../define-operation.js';
 import { LIST_KEYS } from '../kv/operations.js';
 import type { Services } from '../services.js';
@@ -113,6 +113,8 @@ export async function updateBucket(
   if (recover) {
     const survey = await cluster.survey();
     checkCopiesAreLost(placement.engine.placement, survey, stored);
+    if (definition && policy.usesConsensus && !options.force)
+      checkInMemoryVotersAreGone(placement.engine, survey, definition);
   }
   const change = { do: 'update' as const, name, id, on: on && [...on], replicas, recover };
   await placement.engine.request({ kind: 'changeBucket', change });

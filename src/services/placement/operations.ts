@@ -73,6 +73,9 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
       recover: flagOption('starts an empty copy of the bucket, or of each shard, that no member holds', {
         destructive: true,
       }),
+      force: flagOption('with `recover`, confirms that the unreachable in-memory peers have stopped', {
+        destructive: true,
+      }),
     },
     output: ({ reply, bucketDetails }) => reply(bucketDetails),
     http: { method: 'PUT', path: '/buckets/{name}' },

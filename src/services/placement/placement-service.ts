@@ -36,8 +36,6 @@ export class PlacementService extends BucketNames {
    */
   checkPlainAccess(name: string, access: 'read' | 'write'): void {
     if (this.engine.placement.getRole(this.engine.peerId) !== 'member') return;
-    // What the peer wrote before it became a `member` exists nowhere else, and must stay available for an export.
-    if (access === 'read' && this.engine.bucket(name).vector.size > 0) return;
     throw new RumeurError(
       'FORBIDDEN',
       `a peer with the role \`member\` cannot ${access} bucket '${name}', because it does not replicate a bucket that only config files declare`,

@@ -15,8 +15,6 @@ afterEach(() => peers.close());
 
 async function inviteShop(office: Peer, name: string, shop: string): Promise<Peer> {
   const peer = await peers.open(name);
-  // A member does not share its plain config buckets, so no backup may wait for this write.
-  await peer.set(name, 1);
   await peer.join((await office.invite({ role: 'member', labels: { shop } })).invitation);
   return peer;
 }
@@ -44,7 +42,7 @@ test('an admin backs up every bucket, and a member only its own', async () => {
   expect(full.header).toMatchObject({ unreachable: [], unconfirmed: [] });
   const own = await verifyBackup(streamBytes(await takeBackup(lyon)));
   expect(Object.keys(own.buckets).sort()).toEqual(['lyon']);
-  expect(own.header.unconfirmed).toEqual(['default', 'nice']);
+  expect(own.header.unconfirmed).toEqual(['nice']);
   await expect(takeBackup(lyon, { withKeys: true })).rejects.toMatchObject({ code: 'FORBIDDEN' });
 }, 90_000);
 

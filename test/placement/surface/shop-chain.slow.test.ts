@@ -61,7 +61,6 @@ beforeAll(async () => {
     const label = `shop=${shop.name}`;
     await run(hq, 'bucket', 'create', `orders-${shop.name}`, '--on', label, '--on', 'role=hq');
     await writeOrder(hq, shop, 'before-join');
-    await run(shop, 'set', 'b', '2');
     await run(shop, 'join', (await run(hq, 'invite', '--role', 'member', '--label', label)).trim());
   }
 }, TIMEOUT_MS);
