@@ -1,17 +1,19 @@
 // Builds the library that users import: dist/lib (ES modules), dist/*.cjs (CommonJS) and dist/types.
 // The entry points come from "exports" in package.json: ./dist/types/x.d.ts is the export of src/x.ts.
+// To add one, copy an entry of "exports" and its line in "typesVersions". Use only named exports.
 import { copyFileSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { mergeChunks, PEER_RULE } from './merge-chunks.mjs';
+import { COMMONJS_FOOTER, optionalCommonJsImports, optionalModuleImports } from './optional-imports.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const LIB = join(ROOT, 'dist/lib');
 const ENTRIES = Object.values(JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')).exports)
   .filter(({ types }) => types !== undefined)
   .map(({ types, import: output }) => ({
-    source: types.replace(/^\.\/dist\/types\/|\.d\.ts$/g, ''),
+    source: types.require.replace(/^\.\/dist\/types\/|\.d\.ts$/g, ''),
     name: basename(output, '.js'),
   }));
 const ERRORS = { source: 'model/base/errors', name: 'errors' };
@@ -51,7 +53,7 @@ export async function bundleModules(external) {
     format: 'esm',
     platform: 'node',
     external,
-    plugins: [copyCommonJs, mergeChunks(ROOT, [PEER_RULE])],
+    plugins: [copyCommonJs, optionalModuleImports, mergeChunks(ROOT, [PEER_RULE])],
     // Enough for stack traces. Embedded sources would add 2 MB to the package.
     sourcemap: true,
     sourcesContent: false,
@@ -86,27 +88,6 @@ const shareErrors = {
 };
 
 /**
- * The CommonJS bundles replace `import()` with `require`. That cannot load a user's module by its URL, and a
- * user's bundler accepts a missing driver only if its `require` is inside a `try` block.
- */
-const IMPORT_URL = 'function importUrl(url) { return import(url); }';
-const DRIVER_IMPORT = /import\(('[^.'][^']*')\)(?=\s*\.catch)/g;
-const DRIVER_REQUIRE = `(async () => {
-  try { const driver = require($1); return { default: driver, ...driver }; } catch (error) { throw error; }
-})()`;
-const adaptConnectorImports = {
-  name: 'adapt-connector-imports',
-  setup(bundler) {
-    bundler.onLoad({ filter: /[\\/]src[\\/]connectors[\\/].*\.ts$/ }, ({ path }) => ({
-      contents: readFileSync(path, 'utf8')
-        .replaceAll('import(pathToFileURL(', 'importUrl(pathToFileURL(')
-        .replace(DRIVER_IMPORT, DRIVER_REQUIRE),
-      loader: 'ts',
-    }));
-  },
-};
-
-/**
  * Bundles each entry point into one CommonJS file, for hosts such as Jest that cannot require an ES module.
  * @param external the packages that stay outside the bundle
  * @returns the esbuild metafile
@@ -123,8 +104,8 @@ export async function bundleCommonJs(external) {
     format: 'cjs',
     platform: 'node',
     external,
-    plugins: [shareErrors, adaptConnectorImports],
-    footer: { js: IMPORT_URL },
+    plugins: [shareErrors, optionalCommonJsImports],
+    footer: { js: COMMONJS_FOOTER },
     ...COMPACT,
     metafile: true,
     logLevel: 'warning',
@@ -132,7 +113,10 @@ export async function bundleCommonJs(external) {
   return metafile;
 }
 
-/** Copies the declarations that the entry points import, directly or not. Call it after the compiler. */
+/**
+ * Copies the declarations that the entry points import, directly or not. Call it after the compiler.
+ * They are marked as CommonJS, which both module systems can import, so one set serves both.
+ */
 export function copyPublicTypes() {
   rmSync(join(ROOT, 'dist/types'), { recursive: true, force: true });
   const modules = new Set(ENTRIES.map(({ source }) => join(source)));
@@ -144,4 +128,7 @@ export function copyPublicTypes() {
     ))
       modules.add(join(dirname(module), path));
   }
+  writeFileSync(join(ROOT, 'dist/types/package.json'), '{ "type": "commonjs" }\n');
+  for (const { source, name } of ENTRIES)
+    writeFileSync(join(LIB, `${name}.d.ts`), `export * from '../types/${source}.js';\n`);
 }

@@ -6,7 +6,7 @@ import { whenAborted } from '../../contract/abort.js';
 import { isByteArray } from '../../contract/bytes-value.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { RejectedRecord, Sink, SinkRecord, SinkSession } from '../sink.js';
-import { rejectMissingDriver } from './missing-driver.js';
+import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
 import type { NatsSinkOptions } from './options.js';
 import { readTargetUrl } from './target-url.js';
 

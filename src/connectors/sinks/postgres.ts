@@ -7,7 +7,7 @@ import { addAbortListener } from 'node:events';
 import type { Client } from 'pg';
 import { assert, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { RecordKey, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
-import { rejectMissingDriver } from './missing-driver.js';
+import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
 import type { PostgresSinkOptions } from './options.js';
 import {
   buildStatements,

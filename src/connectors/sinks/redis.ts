@@ -8,7 +8,7 @@ import { isByteArray } from '../../contract/bytes-value.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { isBucketName } from '../../model/base/ids.js';
 import type { RecordKey, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
-import { rejectMissingDriver } from './missing-driver.js';
+import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
 import type { RedisSinkOptions } from './options.js';
 import { readTargetUrl } from './target-url.js';
 
