@@ -54,25 +54,13 @@ export async function bundleModules(external) {
     platform: 'node',
     external,
     plugins: [copyCommonJs, optionalModuleImports, mergeChunks(ROOT, [PEER_RULE])],
-    // Enough for stack traces. Embedded sources would add 2 MB to the package.
-    sourcemap: true,
-    sourcesContent: false,
     metafile: true,
     logLevel: 'warning',
   });
   const current = new Set(Object.keys(metafile.outputs).map((path) => basename(path)));
   for (const file of readdirSync(LIB))
     if (!current.has(file) && !file.endsWith('.cjs')) rmSync(join(LIB, file));
-  for (const file of current) if (file.endsWith('.map')) removeMapIfEmpty(join(LIB, file));
   return metafile;
-}
-
-/** A chunk that only re-exports has no source, so its map would only add a file to the package. */
-function removeMapIfEmpty(map) {
-  if (JSON.parse(readFileSync(map, 'utf8')).sources.length > 0) return;
-  const chunk = map.slice(0, -'.map'.length);
-  writeFileSync(chunk, readFileSync(chunk, 'utf8').replace(/^\/\/# sourceMappingURL=.*\n/m, ''));
-  rmSync(map);
 }
 
 /** esbuild cannot split CommonJS. All bundles require one errors.cjs, so that `instanceof` works. */

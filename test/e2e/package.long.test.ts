@@ -101,7 +101,7 @@ describe('the package', () => {
     for (const path of [folder, data]) rmSync(path, { recursive: true, force: true });
   });
 
-  test('contains only what users run, with types and source maps', () => {
+  test('contains only what users run, with types', () => {
     const top = (paths: readonly string[]): string[] =>
       [...new Set(paths.map((path) => path.split('/')[0] ?? ''))].sort();
     expect(top(packed)).toEqual(
