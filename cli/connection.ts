@@ -1,6 +1,7 @@
 /** Opens a library `Connection` with the CLI's error hints and TLS settings. */
 import { Connection } from '../src/client/connection.js';
 import type { Hints } from '../src/client/connection-errors.js';
+import { NODE_PLATFORM } from '../src/client/platform/node-platform.js';
 import { io } from '../src/net/socket-io-client.cjs';
 import { PROGRAM_NAME } from './program-name.js';
 import type { SecureAccess } from './security/secure-access.js';
@@ -28,7 +29,7 @@ export function createConnection({ url, access }: CliEndpoint, timeoutMs: number
   const socket = access ? { agent: access.agent as never, auth: { token: access.token } } : {};
   // The cast is needed because socket.io-client has two builds, whose classes TypeScript treats as different
   // types.
-  return new Connection(io as never, url, { timeoutMs, socket, hints: HINTS });
+  return new Connection(io as never, url, { timeoutMs, socket, hints: HINTS, platform: NODE_PLATFORM });
 }
 
 /** Connects to a peer that has security off. @throws the errors of `Connection.open` */

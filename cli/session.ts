@@ -151,6 +151,7 @@ export class CliSession {
       return await connect({
         endpoints: endpoints.map(({ url }) => url),
         discover: false,
+        waitForReady: false,
         timeoutMs: this.options.timeoutMs,
         ...(access && { token: access.token, tls: { agent: access.agent } }),
       });

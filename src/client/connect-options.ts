@@ -23,6 +23,11 @@ export interface ConnectOptions {
    */
   readonly timeoutMs?: number | undefined;
   /**
+   * Whether `connect` retries for `timeoutMs` while no peer is running. Default: true. If false, it makes one
+   * attempt. A refusal, such as a wrong token, always fails at once.
+   */
+  readonly waitForReady?: boolean | undefined;
+  /**
    * Receives the problems that fail no call. The code is `SESSION_BEHIND` if no peer has had the client's writes
    * for `timeoutMs`, so that the client continues without them. It is `PRECONDITION_FAILED` if the ephemeral key
    * in `details.key` was lost during a disconnection. Default: `console.warn`.
@@ -51,14 +56,19 @@ export interface TlsOptions {
  * @throws `ARGUMENT_INVALID`
  */
 export function checkOptions(
-  { token, tls, timeoutMs = DEFAULT_TIMEOUT_MS, onWarning, ...unknown }: ConnectOptions,
+  { token, tls, timeoutMs = DEFAULT_TIMEOUT_MS, waitForReady = true, onWarning, ...unknown }: ConnectOptions,
   others = '',
 ): number {
   const name = Object.keys(unknown)[0] ?? Object.keys(tls ?? {}).find((field) => !TLS_FIELDS.includes(field));
   if (name !== undefined)
-    throw invalid(`unknown option "${name}"`, `valid options: ${others}token, tls, timeoutMs, onWarning`);
+    throw invalid(
+      `unknown option "${name}"`,
+      `valid options: ${others}token, tls, timeoutMs, waitForReady, onWarning`,
+    );
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs >= 2 ** 31)
     throw invalid('option "timeoutMs" must be a positive integer', 'specify it in milliseconds');
+  if (typeof waitForReady !== 'boolean')
+    throw invalid('option "waitForReady" must be a boolean', 'the default is true');
   if (onWarning !== undefined && typeof onWarning !== 'function')
     throw invalid('option "onWarning" must be a function', 'it receives a RumeurError');
   if (token !== undefined) checkString(token, 'a token');

@@ -31,7 +31,7 @@ const LAZY_FEATURES: LazyFeatures = {
 
 /**
  * Connects to a peer, and returns a `Database` with the same methods, results and errors as an embedded
- * `Peer`.
+ * `Peer`. It waits up to `timeoutMs` for the peer to start.
  *
  * ```ts
  * const db = await connect('localhost:3001');
@@ -50,7 +50,7 @@ const LAZY_FEATURES: LazyFeatures = {
 export function connect(url: string, options?: ConnectOptions): Promise<Database>;
 /**
  * Connects to a cluster, and returns a `Database` that stays with one healthy peer and fails over to the
- * others. It resolves if at least one endpoint is reachable.
+ * others. It waits up to `timeoutMs` for one endpoint to become reachable.
  *
  * ```ts
  * const db = await connect({ endpoints: ['db1:3001', 'db2:3001'] });

@@ -3,6 +3,7 @@
  * peer.
  */
 import { ERROR_CODES, RumeurError } from '../model/base/errors.js';
+import type { ClientPlatform } from './platform/client-platform.js';
 
 /** Overrides for the library's hints. The CLI uses them, because its options have different names. */
 export interface Hints {
@@ -28,16 +29,6 @@ interface ConnectFailure extends Error {
   };
 }
 
-const REASONS: Readonly<Record<string, string>> = {
-  ECONNREFUSED: 'connection refused',
-  ECONNRESET: 'connection reset',
-  ENOTFOUND: 'no such host',
-  EAI_AGAIN: 'temporary failure in name resolution',
-  EHOSTUNREACH: 'no route to the host',
-  ENETUNREACH: 'no route to the network',
-  HPE_INVALID_CONSTANT: 'the server is not a Rumeur peer',
-};
-
 export const isRecord = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
@@ -56,53 +47,28 @@ export function parseErrorBody(body: unknown, hints: Hints): RumeurError {
   });
 }
 
-export function toConnectError(url: string, failure: ConnectFailure, hints: Hints): RumeurError {
+/** Whether an attempt to connect failed because the peer is down, starting or stopping. */
+export const isPeerNotReady = ({ code }: RumeurError): boolean =>
+  code === 'PEER_UNREACHABLE' || code === 'OVERLOADED';
+
+export async function toConnectError(
+  url: string,
+  failure: ConnectFailure,
+  hints: Hints,
+  platform: ClientPlatform | undefined,
+): Promise<RumeurError> {
   if (failure.data !== undefined) return parseErrorBody(failure.data, hints);
   const { description, context: { status = 0, responseText = '', statusText } = {} } = failure;
   const cause = (typeof description === 'object' ? description.error : undefined) ?? statusText;
   // If a custom HTTP agent fails to verify the peer's identity, its error is already a `RumeurError`.
   if (cause instanceof RumeurError) return cause;
-  const code = cause?.code;
-  if (code === 'ERR_SSL_WRONG_VERSION_NUMBER' || code === 'ERR_SSL_PACKET_LENGTH_TOO_LONG')
-    return createUnreachableError(url, 'the server does not support TLS', {
-      hint: 'check the port. A peer with security off accepts no tokens or invitations: change its security.mode',
-    });
-  if (code !== undefined && /CERT|_SIGNATURE/.test(code))
-    return new RumeurError('PEER_REFUSED', `the certificate of ${url} is not trusted (${code})`, {
-      hint: 'pass tls: trustFingerprint(...) from rumeur/tls, or pass a CA as tls.ca and use a host name that the certificate lists',
-    });
-  if (status > 0) return toHttpError(url, status, responseText, hints);
-  if (failure.message === 'timeout') return createNoResponseError(url, 'in time', hints);
-  return createUnreachableError(url, REASONS[code ?? failure.message] ?? code ?? failure.message, {
-    details: { absent: code === 'ECONNREFUSED' },
-  });
-}
-
-function toHttpError(url: string, status: number, body: string, hints: Hints): RumeurError {
-  if (status === 429)
-    return new RumeurError(
-      'RATE_LIMITED',
-      `${url} has received too many connection attempts from this address`,
-      {
-        hint: 'wait a few seconds',
-      },
-    );
-  if (status !== 403) return createUnreachableError(url, `the server is not a Rumeur peer (HTTP ${status})`);
-  // This body means that Engine.IO itself refused the request. The peer's own host and TLS checks respond
-  // with different bodies.
-  if (body.startsWith('{"code":4'))
-    return new RumeurError('OVERLOADED', `${url} is stopping, or has too many clients`, {
-      hint: 'try again later, or use another peer',
-    });
-  if (body.includes('is not encrypted'))
-    return new RumeurError('FORBIDDEN', `${url} is a secure peer, and accepts remote clients only over TLS`, {
-      hint: url.startsWith('https:')
-        ? 'add the proxy to the peer\'s "trustedProxies", and make the proxy send X-Forwarded-Proto and X-Forwarded-For'
-        : (hints.tls ?? 'connect with https://, a token and tls.ca'),
-    });
-  return new RumeurError('FORBIDDEN', `${url} does not accept this host name`, {
-    hint: 'use an address of the peer, or add the host name to allowedHosts in its config',
-  });
+  const attempt = { url, code: cause?.code, status, body: responseText, tlsHint: hints.tls };
+  try {
+    if (platform) return parseErrorBody(await platform.explainFailure(attempt), hints);
+  } catch {
+    // A browser that is offline cannot load the code that explains the failure.
+  }
+  return createUnreachableError(url, 'the connection failed');
 }
 
 const createUnreachableError = (
@@ -115,8 +81,8 @@ const createUnreachableError = (
  * Creates the error for a connection attempt that timed out. The host neither accepted nor refused the
  * connection, so the peer may still be running.
  */
-export const createNoResponseError = (url: string, when: string, hints: Hints): RumeurError =>
-  createUnreachableError(url, `no response ${when}`, {
+export const createNoResponseError = (url: string, timeoutMs: number, hints: Hints): RumeurError =>
+  createUnreachableError(url, `no response within ${timeoutMs} ms`, {
     hint:
       hints.connectTimeout ??
       'the peer may be stopped, overloaded or behind a firewall. To wait longer, raise the "timeoutMs" option',

@@ -17,6 +17,7 @@ import {
   createNoResponseError,
 } from './connection-errors.js';
 import { readPages } from './pagination.js';
+import type { ClientPlatform } from './platform/client-platform.js';
 
 /** The maximum timer delay. If a delay is longer, Node.js fires the timer immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -29,6 +30,8 @@ export interface ConnectionOptions {
   /** `open` resolves when this event arrives from the peer. Default: `connect`. */
   readonly readyEvent?: string;
   readonly hints?: Hints;
+  /** Without it, a network failure has no explanation, and a silent peer can keep a closed socket open. */
+  readonly platform?: ClientPlatform | Promise<ClientPlatform>;
 }
 
 export class Connection {
@@ -56,9 +59,10 @@ export class Connection {
       forceNew: true,
       reconnection: false,
       autoConnect: false,
-      timeout: options.timeoutMs,
       ...options.socket,
     });
+    // `open` has its own timer, which also covers the Socket.IO handshake.
+    this.socket.io.timeout(false);
     // Discard buffered events on disconnect. Otherwise Socket.IO would send them after a reconnect, and their
     // callers would wait until then.
     this.socket.on('disconnect', () => (this.socket.sendBuffer = []));
@@ -78,16 +82,25 @@ export class Connection {
    * @throws `PEER_UNREACHABLE`; `UNAUTHENTICATED`, `FORBIDDEN` or `RATE_LIMITED` if the peer refuses the
    *   client
    */
-  open(): Promise<void> {
-    if (this.#isClosed) return Promise.reject(this.#buildDisconnectError('the handshake', false));
-    return this.isOpen ? Promise.resolve() : (this.#opening ??= this.#dial());
+  open(timeoutMs = this.#options.timeoutMs): Promise<void> {
+    return this.isOpen ? Promise.resolve() : (this.#opening ??= this.#dial(timeoutMs));
   }
 
-  #dial(): Promise<void> {
+  async #dial(timeoutMs: number): Promise<void> {
     const { socket, url } = this;
-    const { timeoutMs, hints = {}, readyEvent = 'connect' } = this.#options;
+    const { hints = {}, readyEvent = 'connect' } = this.#options;
+    const platform = await this.#options.platform;
+    if (this.#isClosed) throw this.#buildDisconnectError('the handshake', false);
+    const sockets = platform?.trackSockets?.(url, this.#options.socket?.agent);
+    if (sockets) {
+      // The typings describe only the browser form of `agent`.
+      socket.io.opts.agent = sockets.agent as never;
+      socket.io.once('close', sockets.release);
+    }
     return new Promise((resolve, reject) => {
       const settle = (error?: RumeurError): void => {
+        // The explanation of a failure can arrive after its attempt has timed out.
+        if (this.#cancelOpen !== onDisconnect) return;
         clearTimeout(timer);
         socket.off(readyEvent, onReady).off('connect_error', onError).off('disconnect', onDisconnect);
         this.#opening = this.#cancelOpen = undefined;
@@ -96,12 +109,10 @@ export class Connection {
         reject(error);
       };
       const onReady = (): void => settle();
-      const onError = (failure: Error): void => settle(toConnectError(url, failure, hints));
+      const onError = (failure: Error): void =>
+        void toConnectError(url, failure, hints, platform).then(settle);
       const onDisconnect = (): void => settle(this.#buildDisconnectError('the handshake', false));
-      const timer = setTimeout(
-        () => settle(createNoResponseError(url, `within ${timeoutMs} ms`, hints)),
-        timeoutMs,
-      );
+      const timer = setTimeout(() => settle(createNoResponseError(url, timeoutMs, hints)), timeoutMs);
       this.#cancelOpen = onDisconnect;
       socket.on(readyEvent, onReady).on('connect_error', onError).on('disconnect', onDisconnect).connect();
     });

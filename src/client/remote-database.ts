@@ -11,6 +11,7 @@ import { checkOptions, type ConnectOptions, resolveUrl } from './connect-options
 import { Connection } from './connection.js';
 import { createDatabase, type LazyFeatures } from './create-database.js';
 import { EphemeralKeys } from './ephemeral-keys.js';
+import type { ClientPlatform } from './platform/client-platform.js';
 import { RemoteInvoker } from './remote-invoker.js';
 import { PlainSession } from './sessions/plain-session.js';
 
@@ -19,6 +20,17 @@ export const toDatabase = (invoker: Invoker, session: PlainSession, features: La
     new CallGuard(new EphemeralKeys(invoker, session.onWarning), new Lifetime(undefined, session)),
     features,
   );
+
+const BROWSER_PLATFORM: ClientPlatform = {
+  explainFailure: async (attempt) => (await import('./platform/on-demand.js')).explainBrowserFailure(attempt),
+};
+
+async function loadPlatform(): Promise<ClientPlatform> {
+  const { process: runtime } = globalThis as { process?: Partial<NodeJS.Process> };
+  // Bundlers and edge runtimes define parts of `process`.
+  if (!runtime?.versions?.node || !runtime.getBuiltinModule) return BROWSER_PLATFORM;
+  return (await import('./platform/on-demand.js')).NODE_PLATFORM;
+}
 
 /** Creates every connection of the library, to a single peer and to each endpoint of a cluster. */
 export function createConnection(
@@ -30,6 +42,7 @@ export function createConnection(
   const connection = new Connection(io, url, {
     timeoutMs,
     readyEvent: LIMITS_EVENT,
+    platform: loadPlatform(),
     socket: { auth: { ...handshake, token, timeoutMs }, ...(tls as object | undefined) },
   });
   session.attach(connection);
@@ -47,6 +60,6 @@ export async function connectPeer(
   const session = new PlainSession(timeoutMs, options.onWarning);
   const connection = createConnection(url, { ...options, timeoutMs }, LIBRARY_HANDSHAKE, session);
   const invoker = new RemoteInvoker(connection, timeoutMs, session);
-  await invoker.open();
+  await (options.waitForReady === false ? invoker.open() : invoker.openWhenReady());
   return toDatabase(invoker, session, features);
 }

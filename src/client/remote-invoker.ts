@@ -8,10 +8,10 @@ import { type LibraryLimits, LIMITS_EVENT } from '../contract/client-handshake.j
 import type { CallKind, Invoker, StreamSource } from '../contract/invoker.js';
 import type { Reply } from '../contract/operation.js';
 import type { ClusterIdentity } from '../contract/types/peer-report.js';
-import { RumeurError } from '../model/base/errors.js';
+import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { READ } from './close-and-abort-guard.js';
 import { type Connection, isUnanswered } from './connection.js';
-import { isRecord } from './connection-errors.js';
+import { isPeerNotReady, isRecord } from './connection-errors.js';
 import { RemoteStreams } from './remote-streams.js';
 import { checkRequestSize } from './request-size.js';
 import type { PlainSession } from './sessions/plain-session.js';
@@ -52,15 +52,29 @@ export class RemoteInvoker implements Invoker {
   }
 
   /** Connects. Concurrent callers share one attempt, and continue in the order of their calls. */
-  open(): Promise<void> {
-    return (this.#opening ??= this.#dial().finally(() => (this.#opening = undefined)));
+  open(timeoutMs?: number): Promise<void> {
+    return (this.#opening ??= this.#dial(timeoutMs).finally(() => (this.#opening = undefined)));
   }
 
-  async #dial(): Promise<void> {
+  /** Connects, and retries within the client's time limit while the peer is not ready. */
+  async openWhenReady(): Promise<void> {
+    let remainingMs = this.#timeoutMs;
+    const deadline = performance.now() + remainingMs;
+    for (;;) {
+      try {
+        return await this.open(remainingMs);
+      } catch (error) {
+        remainingMs = Math.ceil(deadline - performance.now());
+        if (remainingMs < REDIAL_INTERVAL_MS || !isPeerNotReady(toRumeurError(error))) throw error;
+      }
+    }
+  }
+
+  async #dial(timeoutMs?: number): Promise<void> {
     const pauseMs = this.#dialledAt + REDIAL_INTERVAL_MS - performance.now();
     if (pauseMs > 0) await new Promise((resolve) => setTimeout(resolve, pauseMs));
     this.#dialledAt = performance.now();
-    await this.#connection.open();
+    await this.#connection.open(timeoutMs);
     try {
       this.#session.cluster.admit(this.#connection.url, this.#identity, true);
     } catch (error) {

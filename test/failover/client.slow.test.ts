@@ -72,7 +72,9 @@ test('bad input gets a named error', async () => {
   for (const other of [stranger, renamed])
     expect(await getOutcomeCode(connect({ endpoints: [url, other.url] }))).toBe('CLUSTER_MISMATCH');
   await stranger.close();
-  expect(await getOutcomeCode(connect({ endpoints: [stranger.url] }))).toBe('PEER_UNREACHABLE');
+  expect(await getOutcomeCode(connect({ endpoints: [stranger.url], waitForReady: false }))).toBe(
+    'PEER_UNREACHABLE',
+  );
   await waitForStates(await open({ endpoints: [stranger.url, url] }), 'down', 'healthy');
 });
 

@@ -122,7 +122,7 @@ test('connect rejects bad options, an absent peer, and a token without TLS', asy
   );
   expect(await getCode(connect('http://db.invalid:3001', { token: 't' }))).toBe('ARGUMENT_INVALID');
   await peer.close();
-  expect(await getCode(connect(url))).toBe('PEER_UNREACHABLE');
+  expect(await getCode(connect(url, { waitForReady: false }))).toBe('PEER_UNREACHABLE');
 });
 
 test('connecting to a secure peer requires a trusted certificate and a token, whose grants are enforced', async () => {
@@ -162,15 +162,18 @@ test('the browser bundle contains no engine code, loads the cluster client on de
   expect(Object.keys(metafile.inputs).filter((path) => !allowed.test(path))).toEqual([]);
   const chunks = Object.entries(metafile.outputs).map(([path, { entryPoint, inputs }]) => ({
     isLazy: entryPoint === 'src/client/on-demand.ts',
+    isPlatform: entryPoint === 'src/client/platform/on-demand.ts',
     inputs: Object.keys(inputs),
     bytes: gzipSync(outputFiles.find((file) => file.path.endsWith(basename(path)))?.contents ?? '').length,
   }));
-  const eager = chunks.filter(({ isLazy }) => !isLazy);
+  const eager = chunks.filter(({ isLazy, isPlatform }) => !isLazy && !isPlatform);
   expect(
     eager.flatMap(({ inputs }) => inputs).filter((path) => /cockatiel|client\/cluster/.test(path)),
   ).toEqual([]);
   expect(eager.reduce((total, { bytes }) => total + bytes, 0)).toBeLessThanOrEqual(30_000);
   expect(chunks.find(({ isLazy }) => isLazy)?.bytes).toBeLessThanOrEqual(14_000);
+  // A browser loads this chunk only after a failed attempt to connect.
+  expect(chunks.find(({ isPlatform }) => isPlatform)?.bytes).toBeLessThanOrEqual(2_000);
 });
 
 test('the code of docs/guides/client.md runs, prints what its comments say, and lets the process exit', async () => {

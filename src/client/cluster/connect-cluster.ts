@@ -22,7 +22,7 @@ export async function connectCluster(given: EndpointOptions & ConnectOptions): P
     needsTls: options.token !== undefined || options.tls !== undefined,
     createConnection: (url) => createConnection(url, { ...options, timeoutMs }, CLUSTER_HANDSHAKE, session),
   });
-  await pool.open();
+  await pool.open(options.waitForReady);
   const database = toDatabase(new ClusterInvoker(pool, timeoutMs), session, { runTransaction, requestLock });
   return { ...database, endpoints: () => Promise.resolve(pool.describe()) };
 }

@@ -14,6 +14,7 @@ import type {
 import { isSameAddress } from '../../model/base/address-checks.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import type { Connection } from '../connection.js';
+import { isPeerNotReady } from '../connection-errors.js';
 import { Balancer } from './balancer.js';
 import { createLatch } from './call-order.js';
 import type { CallRoute } from './call-route.js';
@@ -38,6 +39,8 @@ const MAX_STEP_DOWN_MS = 5_000;
 const REBALANCE_MS = 60_000;
 /** The errors of a peer that does not accept this client, or that this client does not accept. */
 const REFUSALS: readonly ErrorCode[] = ['UNAUTHENTICATED', 'FORBIDDEN', 'PEER_REFUSED', 'CLUSTER_MISMATCH'];
+const OUTAGE_HINT =
+  'nothing was executed. Check that the peers are running; endpoints() returns the state of each';
 
 export interface PoolOptions
   extends ClusterSettings, Pick<EndpointHost, 'timeoutMs' | 'session' | 'createConnection'> {
@@ -86,21 +89,30 @@ export class EndpointPool {
   /**
    * Dials all endpoints. Resolves when each has connected or failed, or one second after the first has
    * connected.
+   * @param waitForReady whether to keep dialling for `timeoutMs` while no endpoint is ready
    * @throws `CLUSTER_MISMATCH`; the error from `explainOutage` if no endpoint connects
    */
-  async open(): Promise<void> {
+  async open(waitForReady = true): Promise<void> {
+    const deadline = performance.now() + (waitForReady ? this.#options.timeoutMs : 0);
     this.#timer = setInterval(() => this.#tick(), TICK_MS);
     for (const endpoint of this.#endpoints) endpoint.probe();
     let lastTick = Infinity;
-    while (this.#ticks < lastTick && this.#endpoints.some(({ report, error }) => !report && !error)) {
+    while (this.#ticks < lastTick && this.#isOpening(deadline)) {
       await this.whenChanged();
       if (this.#available.length > 0) lastTick = Math.min(lastTick, this.#ticks + SUSPECT_AFTER_MS / TICK_MS);
     }
     const mismatch = this.#listed.find(({ error }) => error?.code === 'CLUSTER_MISMATCH')?.error;
     if (!mismatch && this.#endpoints.some(({ report }) => report)) return;
-    const error = mismatch ?? this.explainOutage();
+    const error = mismatch ?? this.explainOutage(this.#listed[0]?.error?.hint);
     this.close();
     throw error;
+  }
+
+  #isOpening(deadline: number): boolean {
+    // The first attempt at each endpoint has its own time limit.
+    if (this.#endpoints.some(({ report, error }) => !report && !error)) return true;
+    if (performance.now() >= deadline) return false;
+    return this.#endpoints.every(({ error }) => error && isPeerNotReady(error));
   }
 
   get #listed(): ClusterEndpoint[] {
@@ -284,7 +296,7 @@ export class EndpointPool {
   }
 
   /** Returns the error for a call that found no endpoint. */
-  explainOutage(): RumeurError {
+  explainOutage(hint = OUTAGE_HINT): RumeurError {
     const errors = this.#listed.flatMap(({ error, isUp }) => (error && !isUp ? error : []));
     const refusal = this.#available.length === 0 && errors.find(({ code }) => REFUSALS.includes(code));
     if (refusal) return refusal;
@@ -292,9 +304,7 @@ export class EndpointPool {
     return new RumeurError(
       'PEER_UNREACHABLE',
       ['no endpoint is available for this call', ...reasons].join('; '),
-      {
-        hint: 'nothing was executed. Check that the peers are running; endpoints() returns the state of each',
-      },
+      { hint },
     );
   }
 

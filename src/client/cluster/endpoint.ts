@@ -272,12 +272,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
 
   /** Closes the connection, which fails its calls and streams. The next tick dials again. */
   disconnect(): void {
-    const { connection } = this;
-    // A closing handshake with a silent peer would keep a Node.js process alive for 30 seconds.
-    const transport = connection?.socket.io.engine.transport as { ws?: { terminate?(): void } } | undefined;
-    const websocket = this.silentMs > 0 ? transport?.ws : undefined;
-    (connection ?? this.#dialling)?.close();
-    websocket?.terminate?.();
+    (this.connection ?? this.#dialling)?.close();
   }
 
   #onDisconnect(connection: Connection): void {

@@ -190,7 +190,8 @@ async function connectTarget(
   const token = tokenFile === undefined ? undefined : await readSecret(tokenFile);
   const ca = caFile === undefined ? undefined : { ca: await readSecret(caFile) };
   const tls = fingerprint === undefined ? ca : (await import('../../tls.js')).trustFingerprint(fingerprint);
-  return connect({ endpoints, token, tls });
+  // The runner retries by itself, and must be able to stop between two attempts.
+  return connect({ endpoints, token, tls, waitForReady: false });
 }
 
 /** Gives an error of the target its own code, so that it cannot pass for an error of the source. */

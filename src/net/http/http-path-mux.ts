@@ -89,11 +89,15 @@ export abstract class HttpMux {
 
   protected request(request: IncomingMessage, response: ServerResponse): void {
     const { connectionFilter } = this.options;
+    const isFromClient = request.url?.startsWith(CLIENTS_PATH) === true;
     stripClientPrefix(request);
     lingerAfterResponse(request, response, connectionFilter);
     if (connectionFilter && isPeerRequest(request))
       return this.#reject(response.setHeader('upgrade', TLS_UPGRADE), 426, TLS_UPGRADE_REQUIRED);
     const rejection = this.#findRejection(request);
+    // Without this header, a browser hides the rejection, and the client cannot tell it from a peer that is
+    // down. The body contains only fixed text and parts of the request.
+    if (rejection && isFromClient) response.setHeader('access-control-allow-origin', '*');
     if (rejection) return this.#reject(response, 403, rejection);
     try {
       const mount = this.#findMount(request);

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { Agent, type RequestOptions } from 'node:https';
 import { isIP, isIPv6 } from 'node:net';
-import type { Duplex } from 'node:stream';
+import { addAbortSignal, type Duplex } from 'node:stream';
 import { connect, type TLSSocket } from 'node:tls';
 import { RumeurError } from '../../model/base/errors.js';
 
@@ -26,11 +26,13 @@ export const verificationError = (url: string, problem: string, hint: string): R
 /**
  * Opens a TLS connection and verifies the server. The socket does not keep the process alive until the caller
  * calls `ref`.
+ * @param signal destroys the socket
  */
 export async function connectVerified(
   url: string,
   verifier: ServerVerifier,
   timeoutMs = VERIFY_TIMEOUT_MS,
+  signal?: AbortSignal,
 ): Promise<TLSSocket> {
   const { hostname, port } = new URL(url);
   const host = hostname.replace(/^\[|\]$/g, '');
@@ -48,6 +50,7 @@ export async function connectVerified(
   // time limit.
   const deadline = setTimeout(() => socket.destroy(new Error('timeout')), timeoutMs).unref();
   socket.on('error', () => undefined);
+  if (signal) addAbortSignal(signal, socket);
   try {
     await once(socket.setNoDelay().unref(), 'secureConnect');
     await verifier.verify(socket, url);
@@ -75,11 +78,11 @@ export class PinningAgent extends Agent {
   }
 
   override createConnection(
-    { host, port }: RequestOptions,
+    { host, port, signal }: RequestOptions,
     done: (error: Error | null, socket: Duplex) => void,
   ): undefined {
     const url = `https://${isIPv6(host ?? '') ? `[${host}]` : host}:${port}`;
-    connectVerified(url, this.#verifier, this.#timeoutMs).then(
+    connectVerified(url, this.#verifier, this.#timeoutMs, signal).then(
       (socket) => done(null, socket.ref()),
       // The typings require a socket, but Node.js ignores it after an error.
       (error: unknown) => done(error as Error, undefined as never),

@@ -1,0 +1,86 @@
+/** The `ClientPlatform` of Node.js. */
+import type { ClientRequest, RequestOptions } from 'node:http';
+import type { ErrorBody } from '../../model/base/errors.js';
+import type { ClientPlatform, FailedAttempt } from './client-platform.js';
+import { explainHttpFailure } from './http-failure.js';
+
+/** How long the peer has to complete a graceful close, in milliseconds. */
+const LINGER_MS = 500;
+
+const REASONS: Readonly<Record<string, string>> = {
+  ECONNREFUSED: 'connection refused',
+  ECONNRESET: 'connection reset',
+  ENOTFOUND: 'no such host',
+  EAI_AGAIN: 'temporary failure in name resolution',
+  EHOSTUNREACH: 'no route to the host',
+  ENETUNREACH: 'no route to the network',
+  HPE_INVALID_CONSTANT: 'the server is not a Rumeur peer',
+};
+const NO_TLS_CODES = ['EPROTO', 'ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG'];
+
+/** What `http.request` requires of its option `agent`. */
+interface AgentLike {
+  readonly protocol: string;
+  addRequest(request: ClientRequest, options: RequestOptions): void;
+}
+
+/**
+ * Engine.IO closes gracefully, and cancels neither a handshake nor a poll. A silent peer could therefore keep
+ * the process alive for ever. Both transports get their sockets from the agent, so the agent can destroy them.
+ */
+function trackSockets(url: string, given: unknown): { agent: AgentLike; release: () => void } {
+  const { protocol } = new URL(url);
+  const { Agent } = globalThis.process.getBuiltinModule(protocol === 'https:' ? 'https' : 'http');
+  const inner = (given ?? new Agent()) as AgentLike;
+  // Each socket has its own signal, because Node.js 20 never removes a socket's listener from a signal.
+  const open = new Set<AbortController>();
+  let isReleased = false;
+
+  const addRequest: AgentLike['addRequest'] = (request, options) => {
+    if (isReleased) {
+      request.destroy();
+      return;
+    }
+    const aborter = new AbortController();
+    const { signal } = aborter;
+    open.add(aborter);
+    // The option covers a socket that the inner agent is still preparing, but a custom agent may ignore it.
+    request.once('socket', (socket) => {
+      signal.addEventListener('abort', () => socket.destroy());
+      socket.once('close', () => open.delete(aborter));
+    });
+    inner.addRequest(request, { ...options, signal });
+  };
+  const destroyAll = (): void => {
+    isReleased = true;
+    for (const aborter of open) aborter.abort();
+  };
+  // The global `setTimeout` has no `unref` under jsdom or Deno.
+  const timers = globalThis.process.getBuiltinModule('timers');
+  // This agent has no `keepAlive`, so a socket never passes to another user of the inner agent.
+  return { agent: { protocol, addRequest }, release: () => timers.setTimeout(destroyAll, LINGER_MS).unref() };
+}
+
+function explainFailure(attempt: FailedAttempt): ErrorBody {
+  const { url, status, code = 'the connection failed' } = attempt;
+  if (status > 0) return explainHttpFailure(attempt);
+  if (NO_TLS_CODES.includes(code))
+    return {
+      code: 'PEER_UNREACHABLE',
+      message: `cannot reach ${url}: the server does not support TLS`,
+      hint: 'check the port. A peer with security off accepts no tokens or invitations: change its security.mode',
+    };
+  if (/CERT|_SIGNATURE/.test(code))
+    return {
+      code: 'PEER_REFUSED',
+      message: `the certificate of ${url} is not trusted (${code})`,
+      hint: 'pass tls: trustFingerprint(...) from rumeur/tls, or pass a CA as tls.ca and use a host name that the certificate lists',
+    };
+  return {
+    code: 'PEER_UNREACHABLE',
+    message: `cannot reach ${url}: ${REASONS[code] ?? code}`,
+    details: { absent: code === 'ECONNREFUSED' },
+  };
+}
+
+export const NODE_PLATFORM: ClientPlatform = { trackSockets, explainFailure };
