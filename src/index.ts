@@ -4,6 +4,8 @@
  * @packageDocumentation
  */
 export { Peer, type Snapshot } from './node/peer.js';
+export { openShared } from './node/shared/open-shared.js';
+export type { OpenSharedOptions } from './contract/types/open-shared-options.js';
 export type * from './contract/database.js';
 export {
   type CookieRequest,

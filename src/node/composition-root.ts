@@ -18,7 +18,7 @@ import { AttachedHttpServer, type AttachedHttpServerOptions } from '../net/http/
 import type { TransportWrapper } from '../net/transport.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { attachHttp } from '../server/http/attach.js';
-import { attachSocketIo, type SocketIoServer } from '../server/socketio/attach.js';
+import { attachSocketIo, type SocketIoOptions, type SocketIoServer } from '../server/socketio/attach.js';
 import { BucketRouter } from '../services/placement/bucket-router.js';
 import { Dispatcher } from '../services/dispatcher.js';
 import type { BackupScheduler } from '../services/backup/schedule/backup-scheduler.js';
@@ -49,6 +49,8 @@ const SPARE_CONNECTIONS = 200;
 export interface NodeEnvironment {
   /** An existing server to share instead of opening a port. */
   readonly server?: Server | undefined;
+  /** A further source of Socket.IO clients. The caller has authenticated them, and they have all rights. */
+  readonly trustedServer?: Server;
   /** The location of a backup from which to rebuild the cluster. */
   readonly restoreFrom?: string | undefined;
   /** The operator's name for that rebuild. */
@@ -82,6 +84,7 @@ export class PeerNode {
   readonly #router: BucketRouter;
   readonly #security: SecurityModule | undefined;
   readonly #socketIo: SocketIoServer;
+  #trustedSocketIo: SocketIoServer | undefined;
   readonly #prepareHttp: () => Promise<void>;
   #backupScheduler: BackupScheduler | undefined;
   #connectorHost: ConnectorHost | undefined;
@@ -133,8 +136,7 @@ export class PeerNode {
     dns?.start(engine);
     security?.keyring.onChange(() => engine.enqueue({ kind: 'wake' }));
     if (security) serveNodeSummary(security, this.services);
-    const report = (error: RumeurError, event: string): void =>
-      logger.error({ event, err: error }, `'${event}' failed: ${error.message}`);
+    const { limits, report } = this.#getClientOptions();
     this.#router = new BucketRouter(engine, () => this.dispatcher.defaultCaller);
     this.dispatcher = new Dispatcher(this.services, config.limits, this.#router);
     connectRemoteKeys(this.dispatcher.defaultCaller);
@@ -153,11 +155,19 @@ export class PeerNode {
     });
     this.#socketIo = attachSocketIo(http.mount('/socket.io/'), this.dispatcher, {
       socketAuth: security?.socketAuth,
-      limits: { ...config.limits, pendingWriteBytes: MAX_WRITE_BYTES },
+      limits,
       allowedOrigins: config.allowedOrigins,
       report,
       tables,
     });
+  }
+
+  #getClientOptions(): SocketIoOptions {
+    return {
+      limits: { ...this.config.limits, pendingWriteBytes: MAX_WRITE_BYTES },
+      report: (error, event) =>
+        this.logger.error({ event, err: error }, `'${event}' failed: ${error.message}`),
+    };
   }
 
   /** @throws RumeurError `IN_USE` for a taken port or data directory, `CONFIG_INVALID`, `DISK_FAILED` */
@@ -166,6 +176,9 @@ export class PeerNode {
     try {
       const node = await PeerNode.#open(config, clock, environment);
       node.#unregister = unregister;
+      const { trustedServer } = environment;
+      if (trustedServer)
+        node.#trustedSocketIo = attachSocketIo(trustedServer, node.dispatcher, node.#getClientOptions());
       return node;
     } catch (error) {
       unregister();
@@ -274,6 +287,8 @@ export class PeerNode {
     this.services.status.markStopping();
     if (this.#connectorHost) await this.#connectorHost.close();
     if (this.#backupScheduler) await this.#backupScheduler.close();
+    // These clients have no other peer to move to, so their last calls may still need the router.
+    if (this.#trustedSocketIo) await this.#trustedSocketIo.close();
     await Promise.all([this.#socketIo.close(500), this.#router.drain()]);
     await this.services.pendingFinishes.drain();
     await this.services.ephemeral.close();

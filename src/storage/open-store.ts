@@ -210,14 +210,15 @@ class ReadableLog implements ReadableStore {
 }
 
 /** Creates the directory and flushes its parents, so that it survives a power loss. */
-async function makeDirectory(directory: string): Promise<void> {
-  const topmost = await mkdir(directory, { recursive: true });
+export async function makeDirectory(directory: string, mode?: number): Promise<void> {
+  const topmost = await mkdir(directory, { recursive: true, mode });
   if (topmost === undefined) return;
   for (let made = directory; made.length >= topmost.length; made = dirname(made))
     await flushDirectory(dirname(made));
 }
 
-function directoryError(thrown: unknown, directory: string): RumeurError {
+/** Converts an error from creating or opening a data directory. */
+export function directoryError(thrown: unknown, directory: string): RumeurError {
   const code = getErrorCode(thrown);
   if (code === 'EEXIST' || code === 'ENOTDIR') {
     const found = getErrorField(thrown, 'path');

@@ -1,6 +1,6 @@
 /**
- * Tests of the `Database` interface. Every test runs against the embedded peer, the client of one peer
- * and the cluster client.
+ * Tests of the `Database` interface. Every test runs against the embedded peer, the client of one peer,
+ * the cluster client and a shared peer.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -8,7 +8,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as z from 'zod';
 import { connect } from '../../src/client/connect.js';
-import { type AsyncStream, type Database, Peer, RumeurError } from '../../src/index.js';
+import {
+  type AsyncStream,
+  type ConfigInput,
+  type Database,
+  openShared,
+  Peer,
+  RumeurError,
+} from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 import { findFreePorts } from '../tools/ports.js';
 import { BAD_INPUT, LIMITS } from './database.bad-input.js';
@@ -17,9 +24,9 @@ import { describeGetOrSet } from './get-or-set.suite.js';
 const FOLDER = mkdtempSync(join(tmpdir(), 'rumeur-database-'));
 afterAll(() => rmSync(FOLDER, { recursive: true, force: true }));
 
-async function openPeer(): Promise<Peer> {
+async function createConfig(): Promise<ConfigInput> {
   const [port = 0] = await findFreePorts(1);
-  return Peer.open({
+  return {
     port,
     name: 'one',
     // Use a data directory, because the `acks` option counts only peers that store data on disk.
@@ -33,13 +40,33 @@ async function openPeer(): Promise<Peer> {
       users: { policy: 'lww' },
       locks: { policy: 'leader', voters: [port] },
     },
-  });
+  };
 }
 
-const IMPLEMENTATIONS: [string, (peer: Peer) => Promise<Database>][] = [
-  ['embedded', (peer) => Promise.resolve(peer)],
-  ['remote', (peer) => connect(peer.url)],
-  ['cluster', (peer) => connect({ endpoints: [peer.url] })],
+/** The database under test, and another way to its peer. */
+interface Subject {
+  readonly db: Database;
+  readonly peer: Database & Pick<Peer, 'id' | 'url'>;
+}
+
+async function openWithPeer(config: ConfigInput, open: (peer: Peer) => Promise<Database>): Promise<Subject> {
+  const peer = await Peer.open(config);
+  return { db: await open(peer), peer };
+}
+
+async function openSharedPeer(config: ConfigInput): Promise<Subject> {
+  const db = await openShared(config);
+  const url = `http://127.0.0.1:${config.port}`;
+  const client = await connect(url);
+  const { id } = await client.status();
+  return { db, peer: { ...client, id, url } };
+}
+
+const IMPLEMENTATIONS: [string, (config: ConfigInput) => Promise<Subject>][] = [
+  ['embedded', (config) => openWithPeer(config, (peer) => Promise.resolve(peer))],
+  ['remote', (config) => openWithPeer(config, (peer) => connect(peer.url))],
+  ['cluster', (config) => openWithPeer(config, (peer) => connect({ endpoints: [peer.url] }))],
+  ['shared', openSharedPeer],
 ];
 
 const WRITTEN = { version: expect.any(String), timestamp: expect.stringMatching(/^[0-9a-f]{16}$/) };
@@ -53,12 +80,11 @@ async function take<T>(stream: AsyncStream<T>, isLast: (item: T, count: number) 
 }
 
 describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
-  let peer: Peer;
+  let peer: Subject['peer'];
   let db: Database;
   beforeAll(async () => {
-    peer = await openPeer();
-    db = await open(peer);
-    await peer.whenSynced();
+    ({ db, peer } = await open(await createConfig()));
+    await eventually('the peer is ready', async () => (await fetch(`${peer.url}/readyz`)).ok);
   });
   afterAll(async () => {
     await db.close();
@@ -142,8 +168,7 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
   });
 
   test('rejects a getMany whose values have more than 8 MiB', async () => {
-    const other = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
-    const large = await open(other);
+    const { db: large, peer: other } = await open({ ...(await createConfig()), limits: {}, buckets: {} });
     // Each character has two bytes in UTF-8, and the limit counts bytes.
     await large.set('k', 'é'.repeat(500_000));
     expect(await large.getMany(Array<string>(8).fill('k'))).toHaveLength(8);
@@ -297,8 +322,7 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
   });
 
   test('when closed, completes in-flight writes, ends streams and rejects further calls', async () => {
-    const other = await openPeer();
-    const closing = await open(other);
+    const { db: closing, peer: other } = await open(await createConfig());
     const [changes, messages] = [closing.watch({ prefix: 'x' }).toArray(), closing.subscribe('*').toArray()];
     const written = closing.set('last', 1);
     await Promise.all([closing.close(), closing.close()]);

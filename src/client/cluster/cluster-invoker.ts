@@ -232,10 +232,9 @@ export class ClusterInvoker implements Invoker {
     // The peer's role or health has probably changed, so do not wait for the next regular probe.
     if (error.code === 'NOT_LEADER' || error.code.startsWith('DISK_')) endpoint.probe();
     if (verdict === 'unknown') call.mayBeApplied = true;
-    if (
-      verdict === 'fail' ||
-      (verdict === 'unknown' && !canReplay(route, isLeaderBucket, performance.now() - call.startedAt))
-    )
+    if (verdict === 'fail') throw error;
+    const seesFirstAttempt = isLeaderBucket || this.#pool.reachesOneStore(route);
+    if (verdict === 'unknown' && !canReplay(route, seesFirstAttempt, performance.now() - call.startedAt))
       throw error;
     if (isNotStarted(error)) call.expirations++;
     call.failure = { error, verdict };

@@ -44,6 +44,12 @@ const PROBES_PER_LISTING = 10;
 /** A write expires this long after the last sign of life, and so before a frozen peer is disconnected. */
 const WRITE_EXPIRY_MS = FROZEN_AFTER_MS - TICK_MS;
 
+const createBreaker = () =>
+  circuitBreaker(handleAll, {
+    breaker: new ConsecutiveBreaker(MAX_FAILURES),
+    halfOpenAfter: HALF_OPEN_BACKOFF,
+  });
+
 /** What an endpoint needs from its pool. */
 export interface EndpointHost {
   readonly timeoutMs: number;
@@ -81,10 +87,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   credit = 0;
   openStreams = 0;
   readonly #host: EndpointHost;
-  readonly #breaker = circuitBreaker(handleAll, {
-    breaker: new ConsecutiveBreaker(MAX_FAILURES),
-    halfOpenAfter: HALF_OPEN_BACKOFF,
-  });
+  #breaker = createBreaker();
   #dialling: Connection | undefined;
   #streams: RemoteStreams | undefined;
   /** The peer's monotonic clock minus the client's. It errs on the low side, so writes expire early. */
@@ -139,6 +142,13 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
       if (hasRun) this.error = toRumeurError(thrown);
       finish();
     });
+  }
+
+  /** Replaces the connection at once, even if the circuit is open. */
+  redial(): void {
+    this.disconnect();
+    this.#breaker = createBreaker();
+    this.probe();
   }
 
   async #connect(): Promise<PeerReport> {

@@ -71,9 +71,20 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
   return hasSteps ? 'fail' : (NOT_EXECUTED[code] ?? 'fail');
 }
 
-/** Whether a write with an unknown outcome may be sent again. Only a leader deduplicates it at every peer. */
-export const canReplay = (route: CallRoute, isLeaderBucket: boolean, elapsedMs: number): boolean =>
-  isLeaderBucket && route.options['idempotencyKey'] !== undefined && elapsedMs < MAX_REPLAY_MS;
+/**
+ * Whether a write with an unknown outcome may be sent again.
+ * @param seesFirstAttempt whether the peer that executes the replay has the effects of the first attempt
+ */
+export function canReplay(
+  { name, options }: CallRoute,
+  seesFirstAttempt: boolean,
+  elapsedMs: number,
+): boolean {
+  if (!seesFirstAttempt) return false;
+  // The two writes of `getOrSet`: a lease changes no value, and a leased write applies only to a missing key.
+  if (name === 'lease' || options['lease'] !== undefined) return true;
+  return options['idempotencyKey'] !== undefined && elapsedMs < MAX_REPLAY_MS;
+}
 
 /**
  * Whether an error counts for the circuit breaker. Limits and invalid requests do not count, because a caller

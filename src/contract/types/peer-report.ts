@@ -49,6 +49,8 @@ export interface PeerReport {
    * per shard, which is `1` if the peer serves that shard. An unsharded bucket counts as one shard.
    */
   readonly copies?: Readonly<Record<string, string>>;
+  /** The placed buckets that the client's token may use, and of which the peer does not serve every shard. */
+  readonly forwarded?: readonly string[];
   /** The bucket of a lock request that names no bucket. */
   readonly lockBucket?: string;
   /** Up to 64 other peers. Present only if the probe asks for them. */

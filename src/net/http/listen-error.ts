@@ -6,7 +6,7 @@ export function listenError(error: Error, host: string, port: number): RumeurErr
   switch (code) {
     case 'EADDRINUSE':
       return new RumeurError('IN_USE', `port ${port} on ${host} is already in use`, {
-        hint: 'stop the process that listens there, or choose another port in the config',
+        hint: 'stop the process that listens there, or choose another port in the config. To share one peer, call openShared() with the same dataDir in every process',
         cause: error,
       });
     case 'EACCES':

@@ -42,11 +42,13 @@ export class PeerReporter {
     const clockMs = performance.now();
     if (!this.#cached || listsPeers || clockMs > this.#cached.until)
       this.#cached = { summary: this.#summarize(), until: clockMs + SUMMARY_TTL_MS };
-    const { peers, copies: served, ...summary } = this.#cached.summary;
+    const { peers, copies: placed, ...summary } = this.#cached.summary;
     const mayUse = (bucket: string): boolean =>
       auth.isAllowed('write', toUserName(bucket), SOME_KEY) ||
       auth.isAllowed('read', toUserName(bucket), SOME_KEY);
-    const copies = served.filter(([bucket]) => mayUse(bucket));
+    const usable = placed.filter(([bucket]) => mayUse(bucket));
+    const copies = usable.filter(([, shards]) => shards.includes('1'));
+    const forwarded = usable.filter(([, shards]) => shards.includes('0')).map(([bucket]) => bucket);
     const leaders = new Map<string, ReportedLeader>();
     for (const [stored, { state }] of this.#consensus.buckets) {
       if (!mayUse(stored)) continue;
@@ -64,6 +66,7 @@ export class PeerReporter {
       leaders: Object.fromEntries(leaders),
       ...(lockBucket !== undefined && leaders.has(lockBucket) && { lockBucket }),
       ...(copies.length > 0 && { copies: Object.fromEntries(copies) }),
+      ...(forwarded.length > 0 && { forwarded }),
       ...(listsPeers && { peers, identity: this.identity }),
     };
   }
@@ -96,7 +99,7 @@ export class PeerReporter {
     return placement.catalog.list().flatMap((definition) => {
       const stored = listStoredNames(definition);
       const serving = stored.map((shard) => placement.getCopyState(shard) === 'serving');
-      const shard = stored[serving.indexOf(true)];
+      const shard = stored[serving.indexOf(true)] ?? stored[0];
       if (shard === undefined || !placement.isPlaced(shard)) return [];
       return [[toDisplayName(placement, shard), serving.map(Number).join('')] as const];
     });

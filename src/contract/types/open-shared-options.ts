@@ -1,0 +1,12 @@
+import type { RumeurError } from '../../model/base/errors.js';
+
+/** The options of `openShared`. They may differ between calls and between processes. */
+export interface OpenSharedOptions {
+  /** The time limit of each call in milliseconds, including any wait for a takeover. Default 10,000. */
+  readonly timeoutMs?: number | undefined;
+  /**
+   * Receives the problems that fail no call: a failed takeover, which is retried; a new owner with another
+   * config; and the warnings of `connect`. Default: `console.warn`.
+   */
+  readonly onWarning?: ((error: RumeurError) => void) | undefined;
+}

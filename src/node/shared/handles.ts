@@ -1,0 +1,140 @@
+/**
+ * Lets all `openShared` calls of a process use one client. Each call returns a handle: a `Database` with its own
+ * streams and locks. The last handle that closes also closes the client.
+ *
+ * A hot reload, a second bundle, or `require` beside `import` loads another copy of this module. The table of
+ * clients therefore lives on `globalThis`, and a client may come from another copy.
+ */
+import process from 'node:process';
+import { CallGuard, Lifetime } from '../../client/close-and-abort-guard.js';
+import { checkOptions } from '../../client/connect-options.js';
+import type { Config, ConfigInput } from '../../config/config.js';
+import type { Database } from '../../contract/database.js';
+import type { Invoker } from '../../contract/invoker.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import { RumeurError } from '../../model/base/errors.js';
+import { VERSION } from '../../model/base/package-version.js';
+import { createEmbeddedDatabase } from '../embedded-database.js';
+import type { OpenSharedOptions } from '../../contract/types/open-shared-options.js';
+import { openSharedClient, type SharedClient } from './shared-client.js';
+import { type ConfigDigest, digestConfig, findMismatch, loadSharedConfig } from './shared-config.js';
+import { SharedDirectory } from './shared-directory.js';
+
+/** Two versions of the package share a peer as two processes do. */
+const CLIENTS = Symbol.for(`rumeur.sharedClients@${VERSION}`);
+
+type WarningListener = (error: RumeurError) => void;
+
+interface ClientEntry {
+  readonly config: ConfigDigest;
+  readonly client: Promise<SharedClient>;
+  /** The parent of the handles' lifetimes, through which they share the loads of `getOrSet`. */
+  readonly lifetime: Lifetime;
+  /** The number of open handles that use each listener. The client closes when the map is empty. */
+  readonly handles: Map<WarningListener, number>;
+}
+
+/** Implements `openShared`. @param clients the open clients of this process */
+export async function openHandle(
+  given: string | ConfigInput,
+  options: OpenSharedOptions,
+  clients = getProcessClients(),
+): Promise<Database> {
+  const { timeoutMs, onWarning } = parseOptions(options);
+  const config = await loadSharedConfig(given);
+  const directoryId = await new SharedDirectory(config.dataDir).ensure();
+  // The time limit is a property of the connection.
+  const key = `${directoryId} ${timeoutMs}`;
+  const entry = getOrCreate(clients, key, () => createEntry(config, timeoutMs));
+  const mismatch = findMismatch(digestConfig(config), entry.config, process.pid);
+  if (mismatch) throw mismatch;
+
+  countHandle(entry, onWarning, 1);
+  const release = async (): Promise<void> => {
+    countHandle(entry, onWarning, -1);
+    if (entry.handles.size > 0) return;
+    clients.delete(key);
+    const client = await entry.client.catch(() => undefined);
+    await client?.close();
+  };
+  try {
+    const { invoker, session } = await entry.client;
+    const lifetime = new Lifetime(entry.lifetime, session);
+    return createEmbeddedDatabase(new CallGuard(createHandleInvoker(invoker, release), lifetime));
+  } catch (error) {
+    await release();
+    return rethrowAsOwn(error);
+  }
+}
+
+function getProcessClients(): Map<string, ClientEntry> {
+  const globals = globalThis as { [CLIENTS]?: Map<string, ClientEntry> };
+  globals[CLIENTS] ??= new Map();
+  return globals[CLIENTS];
+}
+
+function parseOptions({ timeoutMs, onWarning = console.warn, ...unknown }: OpenSharedOptions) {
+  const [name] = Object.keys(unknown);
+  if (name !== undefined) {
+    const hint = 'valid options: timeoutMs, onWarning';
+    throw new RumeurError('ARGUMENT_INVALID', `unknown option "${name}"`, { hint });
+  }
+  return { timeoutMs: checkOptions({ timeoutMs, onWarning }), onWarning };
+}
+
+function createEntry(config: Config, timeoutMs: number): ClientEntry {
+  const handles = new Map<WarningListener, number>();
+  const warn: WarningListener = (error) => {
+    // A listener that throws must not end the election.
+    for (const listener of handles.keys()) queueMicrotask(() => listener(error));
+  };
+  return {
+    config: digestConfig(config),
+    client: openSharedClient(config, timeoutMs, warn),
+    lifetime: new Lifetime(),
+    handles,
+  };
+}
+
+function countHandle({ handles }: ClientEntry, listener: WarningListener, change: number): void {
+  const count = (handles.get(listener) ?? 0) + change;
+  if (count > 0) handles.set(listener, count);
+  else handles.delete(listener);
+}
+
+function createHandleInvoker(shared: Invoker, release: () => Promise<void>): Invoker {
+  let closed: Promise<void> | undefined;
+  return {
+    get limits() {
+      return shared.limits;
+    },
+    async call(...args) {
+      try {
+        return await shared.call(...args);
+      } catch (error) {
+        return rethrowAsOwn(error);
+      }
+    },
+    stream(...args) {
+      try {
+        const source = shared.stream(...args);
+        return {
+          next: () => source.next().catch(rethrowAsOwn),
+          return: async () => (await source.return?.()) ?? { done: true, value: undefined },
+          end: () => source.end(),
+        };
+      } catch (error) {
+        return rethrowAsOwn(error);
+      }
+    },
+    close: () => (closed ??= release().catch(rethrowAsOwn)),
+  };
+}
+
+/** Converts the `RumeurError` of another copy of the package, so that `instanceof` works for the caller. */
+function rethrowAsOwn(thrown: unknown): never {
+  if (thrown instanceof RumeurError) throw thrown;
+  const { name, code, message, hint, details } = Object(thrown) as RumeurError;
+  if (name !== 'RumeurError') throw thrown;
+  throw new RumeurError(code, message, { ...(hint !== undefined && { hint }), details, cause: thrown });
+}

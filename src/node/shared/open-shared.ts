@@ -1,0 +1,30 @@
+import type { ConfigInput } from '../../config/config.js';
+import type { Database } from '../../contract/database.js';
+import type { OpenSharedOptions } from '../../contract/types/open-shared-options.js';
+
+/**
+ * Opens one peer for all processes of a host that use the same data directory, such as the workers of PM2 or
+ * `node:cluster`.
+ *
+ * ```ts
+ * const db = await openShared({ port: 3001, peers: ['other-host:3001'], dataDir: './data' });
+ * ```
+ *
+ * One process, the owner, runs the peer. When it closes, exits or is killed, another takes over. Calls wait
+ * for that, and streams resume. If the owner ends without `close`, a write in flight rejects with
+ * `OUTCOME_UNKNOWN`, unless it has an `idempotencyKey`.
+ *
+ * Further calls in one process share the connection of the first, until each result has been closed. See
+ * docs/guides/processes.md.
+ *
+ * @param config as for `Peer.open`, but without `server` and with storage on disk
+ * @throws the errors of `Peer.open`; `CONFIG_INVALID` naming the fields that differ from the owner's config;
+ *   `PEER_UNREACHABLE` if the owner does not respond for `timeoutMs`; `ARGUMENT_INVALID`
+ */
+export async function openShared(
+  config: string | ConfigInput,
+  options: OpenSharedOptions = {},
+): Promise<Database> {
+  const { openHandle } = await import('./handles.js');
+  return openHandle(config, options);
+}

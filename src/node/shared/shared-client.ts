@@ -1,0 +1,76 @@
+/**
+ * The cluster client of a shared peer. Its only endpoint leads to the current owner. The owner's own calls take
+ * the same path, so a process behaves the same before and after it takes over.
+ */
+import { ClusterInvoker } from '../../client/cluster/cluster-invoker.js';
+import { EndpointPool } from '../../client/cluster/endpoint-pool.js';
+import type { Connection } from '../../client/connection.js';
+import { EphemeralKeys } from '../../client/ephemeral-keys.js';
+import { createConnection } from '../../client/remote-database.js';
+import { PlainSession } from '../../client/sessions/plain-session.js';
+import type { Config } from '../../config/config.js';
+import { CLUSTER_HANDSHAKE } from '../../contract/client-handshake.js';
+import type { Invoker } from '../../contract/invoker.js';
+import type { RumeurError } from '../../model/base/errors.js';
+import { OwnerElection } from './election.js';
+import { OWNER_HOST, SECRET_HEADER } from './owner.js';
+import type { OwnerRecord } from './shared-directory.js';
+
+export interface SharedClient {
+  readonly invoker: Invoker;
+  readonly session: PlainSession;
+  /** Finishes the pending calls, and stops the peer if this process owns it. */
+  close(): Promise<void>;
+}
+
+/** @throws the errors of `openShared` */
+export async function openSharedClient(
+  config: Config,
+  timeoutMs: number,
+  onWarning: (error: RumeurError) => void,
+): Promise<SharedClient> {
+  const session = new PlainSession(timeoutMs, onWarning);
+  const election = new OwnerElection(config, { timeoutMs, onWarning, onChange: () => pool.redial() });
+  const pool: EndpointPool = new EndpointPool({
+    endpoints: [{ url: `the shared peer in ${config.dataDir}`, weight: 1 }],
+    balance: 'latency',
+    discover: false,
+    zone: undefined,
+    needsTls: false,
+    hasOneStore: true,
+    timeoutMs,
+    session,
+    createConnection: () => createOwnerConnection(election.getOwner(), timeoutMs, session),
+  });
+  try {
+    await election.join();
+    await pool.open();
+  } catch (error) {
+    await election.leave();
+    throw error;
+  }
+  const invoker = new EphemeralKeys(new ClusterInvoker(pool, timeoutMs), onWarning);
+  const close = async (): Promise<void> => {
+    await invoker.close();
+    await election.leave();
+  };
+  return { invoker, session, close };
+}
+
+function createOwnerConnection(
+  { port, secret }: OwnerRecord,
+  timeoutMs: number,
+  session: PlainSession,
+): Connection {
+  const connection = createConnection(
+    `http://${OWNER_HOST}:${port}`,
+    { timeoutMs },
+    CLUSTER_HANDSHAKE,
+    session,
+  );
+  const { opts } = connection.socket.io;
+  opts.path = '/socket.io/';
+  opts.transports = ['websocket'];
+  opts.extraHeaders = { [SECRET_HEADER]: secret };
+  return connection;
+}

@@ -1,0 +1,59 @@
+/** Decides which configs several processes can share, and whether two processes have the same one. */
+import { configError } from '../../config/config-errors.js';
+import { type Config, type ConfigInput, parseConfig } from '../../config/config.js';
+import { loadConfig } from '../../config/load-config.js';
+import { isSink } from '../../connectors/definition.js';
+import { RumeurError } from '../../model/base/errors.js';
+import { hashText } from '../../model/idempotency-record-keys.js';
+
+/** A hash of each field of a config, by its dotted path. The values themselves may be secret. */
+export type ConfigDigest = Readonly<Record<string, string>>;
+
+/** @throws RumeurError `CONFIG_INVALID` */
+export async function loadSharedConfig(given: string | ConfigInput): Promise<Config> {
+  const source = typeof given === 'string' ? given : 'the config';
+  if ('server' in (Object(given) as object)) {
+    const text = 'not allowed with openShared, because only one of the processes runs the peer';
+    throw configError(source, [{ path: ['server'], text, hint: 'give the peer a "port" of its own' }]);
+  }
+  const config = await loadConfig(given);
+  if (config.storage === 'memory') {
+    const text = 'openShared needs "disk", because each takeover would lose the data in memory';
+    const hint = 'set "dataDir", and omit "storage". For faster writes, set "durability" to "buffered"';
+    throw configError(source, [{ path: ['storage'], text, hint }]);
+  }
+  return config;
+}
+
+/** Omits the default values, so that a release with new defaults can replace the processes one by one. */
+export function digestConfig(config: Config): ConfigDigest {
+  const defaults = new Map(listFields(parseConfig({ port: 0 })));
+  // Two paths can lead to one data directory.
+  const comparable = { ...config, $schema: undefined, dataDir: undefined, peers: config.peers.toSorted() };
+  const changed = listFields(comparable).filter(([path, hash]) => defaults.get(path) !== hash);
+  return Object.fromEntries(changed);
+}
+
+function listFields(value: unknown, path: readonly string[] = []): [path: string, hash: string][] {
+  if (value === undefined) return [];
+  // A connector's transform or sink may be code, whose text and state differ between processes.
+  if (typeof value === 'function' || isSink(value)) return [[path.join('.'), 'code']];
+  if (typeof value !== 'object' || value === null || Array.isArray(value))
+    return [[path.join('.'), hashText(JSON.stringify(value))]];
+  return Object.entries(value).flatMap(([name, field]) => listFields(field, [...path, name]));
+}
+
+/** Returns `CONFIG_INVALID` if the configs differ. @param pid the process that has the config `running` */
+export function findMismatch(own: ConfigDigest, running: ConfigDigest, pid: number): RumeurError | undefined {
+  const paths = Object.keys({ ...own, ...running });
+  const fields = paths.filter((path) => own[path] !== running[path]).sort();
+  if (fields.length === 0) return undefined;
+  return new RumeurError(
+    'CONFIG_INVALID',
+    `process ${pid} shares this data directory with a config that differs in ${fields.join(', ')}`,
+    {
+      hint: 'give all processes the same config. To change it, stop them all, and then start them: pm2 stop <app> && pm2 start <app>',
+      details: { fields, pid },
+    },
+  );
+}
