@@ -1,11 +1,14 @@
 #!/usr/bin/env node
-// Launcher. The commands are in cli/, and `npm ci` bundles them into dist/bin/.
+// Launcher. The commands are in cli/, and the build bundles them into dist/bin/.
 import { existsSync } from 'node:fs';
 
-const main = new URL('./dist/bin/main.js', import.meta.url);
-if (!existsSync(main)) {
-  console.error('rumeur: not built yet; run `npm ci` (or `npm run build`) first');
-  process.exit(2);
+const exists = (path) => existsSync(new URL(path, import.meta.url));
+
+// Only a clone has the setup script. Comparing the build with the sources would slow down every command.
+const isClone = exists('scripts/setup.mjs');
+if (isClone && !['node_modules', 'dist/bin/main.js', 'dist/console'].every(exists)) {
+  const { installAndBuild } = await import('./scripts/setup.mjs');
+  installAndBuild();
 }
-const { main: run } = await import(main.href);
-await run(process.argv.slice(2));
+const { main } = await import('./dist/bin/main.js');
+await main(process.argv.slice(2));

@@ -1,13 +1,24 @@
-// Prepares a checkout for `npm start` and `npm test`: installs missing dependencies and rebuilds a stale
-// dist/. This module runs before the dependencies exist, so it imports only Node.js modules.
+// Prepares a checkout for `npm start`, `npm test` and cli.js: installs missing dependencies and rebuilds a
+// stale dist/. This module runs before the dependencies exist, so it imports only Node.js modules.
 import { spawnSync } from 'node:child_process';
-import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const SOURCE_FOLDERS = ['src', 'cli', 'simulator', 'console', 'bench', 'test', 'scripts'];
 const SOURCE_FILES = ['package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'];
+const LOCK = join(ROOT, 'dist/.setup-lock');
+const LOCK_RETRY_MS = 200;
 
 const readPackages = (path) => JSON.parse(readFileSync(join(ROOT, path), 'utf8')).packages;
 const modifiedAt = (path) => statSync(join(ROOT, path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
@@ -66,9 +77,46 @@ export function installDependencies(folder = '.') {
   else runOrExit('npm ci', 'npm', args, { cwd, shell: process.platform === 'win32' });
 }
 
+const unlock = () => rmSync(LOCK, { force: true });
+
+function isLockAbandoned() {
+  try {
+    process.kill(Number(readFileSync(LOCK, 'utf8')), 0);
+    return false;
+  } catch (error) {
+    return error.code === 'ESRCH';
+  }
+}
+
+function tryLock() {
+  if (isLockAbandoned()) unlock();
+  try {
+    writeFileSync(LOCK, String(process.pid), { flag: 'wx' });
+    return true;
+  } catch (error) {
+    if (error.code === 'EEXIST') return false;
+    throw error;
+  }
+}
+
+/** Users start several peers at once, and concurrent installs would delete each other's files. */
+function lock() {
+  mkdirSync(join(ROOT, 'dist'), { recursive: true });
+  if (tryLock()) return;
+  console.error(`Waiting for another process to install and build. If none is running, delete ${LOCK}.`);
+  const neverNotified = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  while (!tryLock()) Atomics.wait(neverNotified, 0, 0, LOCK_RETRY_MS);
+}
+
 /** Installs and builds as needed. Exits the process if a step fails. */
 export function installAndBuild() {
+  if (isInstalled() && isBuilt()) return;
+  lock();
+  process.once('exit', unlock);
+  // Check again, because the previous holder of the lock may have done the work.
   const needsInstall = !isInstalled();
   if (needsInstall) installDependencies();
   if (needsInstall || !isBuilt()) runOrExit('The build', process.execPath, ['scripts/build.mjs']);
+  process.off('exit', unlock);
+  unlock();
 }
