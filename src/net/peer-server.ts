@@ -1,5 +1,6 @@
 import type { IncomingMessage, Server as HttpServer } from 'node:http';
 import { Server } from 'socket.io';
+import { assert } from '../model/base/errors.js';
 import {
   formatRemoteAddress,
   reportEnd,
@@ -11,6 +12,7 @@ import {
 import { peerParser, MESSAGE } from './socket-io-parser.js';
 import { CLOSE_REASONS, DIAL_FAILURES, describeDisconnect } from './disconnect-reasons.js';
 import { PEERS_PATH } from './url-paths.js';
+import { createWebSocketEngine } from './websocket-engine.js';
 import type { Duplex } from 'node:stream';
 
 /** How long a new connection may take to complete the Socket.IO handshake. */
@@ -40,10 +42,12 @@ export interface PeerServerOptions {
  * Creates the server side of the transport. Requests must pass the origin check before they reach `inner`.
  */
 export function createPeerServer(inner: HttpServer, options: PeerServerOptions): Server {
+  const websockets = new WeakMap<IncomingMessage, RawSocket>();
   const io = new Server({
     path: PEERS_PATH,
     parser: peerParser,
     transports: ['websocket'],
+    wsEngine: createWebSocketEngine((websocket, request) => websockets.set(request, websocket)),
     allowUpgrades: false,
     serveClient: false,
     perMessageDeflate: false,
@@ -61,8 +65,8 @@ export function createPeerServer(inner: HttpServer, options: PeerServerOptions):
     next(options.hasCapacity() ? undefined : new Error(DIAL_FAILURES.tooManyLinks));
   });
   io.on('connection', (socket) => {
-    // Engine.IO stores the WebSocket on the request.
-    const { websocket: raw } = socket.conn.request as IncomingMessage & { websocket: RawSocket };
+    const raw = websockets.get(socket.request);
+    assert(raw !== undefined, 'an accepted link must have a WebSocket');
     const remote = formatRemoteAddress(socket.request.socket);
     const send = (bytes: Uint8Array): unknown => socket.emit(MESSAGE, bytes);
     const sink = options.open(wrapConnection(socket.conn, raw, { remote, send }), socket.request.socket);

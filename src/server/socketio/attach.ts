@@ -2,6 +2,7 @@ import type { Server as HttpServer } from 'node:http';
 import type { Writable } from 'node:stream';
 import { Server, type Socket } from 'socket.io';
 import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { createWebSocketEngine } from '../../net/websocket-engine.js';
 import type { Dispatcher, AuthContext } from '../../services/dispatcher.js';
 import { ALLOW_ALL } from '../../services/auth/allow-all.js';
 import { ClusterClients } from './cluster-clients.js';
@@ -16,6 +17,8 @@ import type { SocketAuthMiddleware } from './auth-middleware.js';
 import { waitAtMost } from '../../contract/abort.js';
 
 const PATH = '/socket.io';
+/** The TCP socket of each WebSocket, for which `ws` has no public accessor. */
+const TCP_SOCKETS = new WeakMap<object, Writable>();
 
 export interface SocketIoOptions {
   readonly limits: Omit<EventLimits, keyof typeof DEFAULT_EVENT_LIMITS> & Partial<EventLimits>;
@@ -89,7 +92,10 @@ export function attachSocketIo(
         null,
         !shared.clusterClients.isDraining && (socketAuth !== undefined || connectionLimiter.canAccept(io)),
       ),
-    ...(socketAuth && { wsEngine: socketAuth.createWebSocketEngine() }),
+    wsEngine: createWebSocketEngine((websocket, request) => {
+      TCP_SOCKETS.set(websocket, request.socket);
+      socketAuth?.onWebSocket(websocket, request);
+    }),
     ...(allowedOrigins.length === 0 ? {} : { cors: { origin: [...allowedOrigins] } }),
   });
   acceptClients(io, shared, socketAuth);
@@ -148,9 +154,11 @@ function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMi
  */
 function coalesceWrites(connection: Socket['conn']): void {
   connection.on('flush', (packets: readonly unknown[]) => {
-    // `ws` has no public accessor for its TCP socket. Long polling and Bun have no such socket.
-    const tcp = (connection.transport as { socket?: { _socket?: Writable } }).socket?._socket;
-    if (packets.length === 1 || !tcp) return;
+    if (packets.length === 1) return;
+    const { socket: websocket } = connection.transport as { socket?: object };
+    const tcp = websocket && TCP_SOCKETS.get(websocket);
+    // Long polling has no WebSocket.
+    if (!tcp) return;
     tcp.cork();
     connection.once('drain', () => tcp.uncork());
   });

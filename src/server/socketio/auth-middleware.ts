@@ -1,8 +1,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket as TcpSocket } from 'node:net';
-import type { Duplex } from 'node:stream';
 import type { Socket } from 'socket.io';
-import { type WebSocket, WebSocketServer } from 'ws';
+import type { WebSocket } from 'ws';
 import { RumeurError } from '../../model/base/errors.js';
 import { overloaded } from './limits.js';
 import { type Authorizer, unauthenticatedError } from '../../services/auth/authorizer.js';
@@ -63,25 +62,9 @@ export class SocketAuthMiddleware {
     return inner;
   }
 
-  /**
-   * Returns the class for the `wsEngine` option of Engine.IO. It adds each WebSocket to its session, however
-   * long Engine.IO takes to accept the upgrade.
-   */
-  createWebSocketEngine(): new () => WebSocketServer {
-    const pendingUpgrades = this.#pendingUpgrades;
-    return class extends WebSocketServer {
-      override handleUpgrade(
-        request: IncomingMessage,
-        socket: Duplex,
-        head: Buffer,
-        accept: (websocket: WebSocket, request: IncomingMessage) => void,
-      ): void {
-        super.handleUpgrade(request, socket, head, (websocket) => {
-          pendingUpgrades.get(request)?.(websocket);
-          accept(websocket, request);
-        });
-      }
-    };
+  /** Called for each new WebSocket. Adds it to the session of its upgrade request. */
+  onWebSocket(websocket: WebSocket, request: IncomingMessage): void {
+    this.#pendingUpgrades.get(request)?.(websocket);
   }
 
   #expectWebSocket(request: IncomingMessage, tcpSocket: TcpSocket, session: ThrottledSession): void {
