@@ -10,9 +10,10 @@ import { gunzipSync } from 'node:zlib';
 import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { matchesEtag } from './etag.js';
 
+const SCRIPT = '/console/main.js';
 /** The build output of `console/`. Each file is stored gzipped. */
 const FILES: ReadonlyMap<string, string> = new Map([
-  ['/console/main.js', 'text/javascript'],
+  [SCRIPT, 'text/javascript'],
   ['/console/worker.js', 'text/javascript'],
   ['/console/style.css', 'text/css'],
 ]);
@@ -58,15 +59,24 @@ export class ConsoleFiles {
       (url === '/' || url.startsWith('/?')) &&
       request.headers.accept?.includes('text/html') === true
     ) {
-      response.writeHead(200, { ...this.#headers, 'content-type': 'text/html; charset=utf-8' }).end(PAGE);
+      void this.#sendPage(response);
     } else return false;
     return true;
   }
 
+  async #sendPage(response: ServerResponse): Promise<void> {
+    try {
+      // Without its script, the page would stay blank.
+      await this.#load(SCRIPT);
+      response.writeHead(200, { ...this.#headers, 'content-type': 'text/html; charset=utf-8' }).end(PAGE);
+    } catch (thrown) {
+      this.#sendMissing(thrown, response);
+    }
+  }
+
   async #send(path: string, { headers }: IncomingMessage, response: ServerResponse): Promise<void> {
     try {
-      const file = this.#files.get(path) ?? (await read(path));
-      this.#files.set(path, file);
+      const file = await this.#load(path);
       const useGzip = /\bgzip\b(?!;\s*q=0(\.0*)?(,|$))/.test(headers['accept-encoding'] ?? '');
       response.writeHead(matchesEtag(headers['if-none-match'], file.etag) ? 304 : 200, {
         ...this.#headers,
@@ -76,11 +86,19 @@ export class ConsoleFiles {
       });
       response.end(useGzip ? file.gzipped : file.plain);
     } catch (thrown) {
-      this.#report(toRumeurError(thrown), 'console');
-      response
-        .writeHead(500, { 'content-type': 'text/plain' })
-        .end('The console is not in this build of Rumeur: dist/console is missing.\n');
+      this.#sendMissing(thrown, response);
     }
+  }
+
+  #sendMissing(cause: unknown, response: ServerResponse): void {
+    this.#report(toRumeurError(cause), 'console');
+    response.writeHead(500, { 'content-type': 'text/plain' }).end(MISSING);
+  }
+
+  async #load(path: string): Promise<CachedFile> {
+    const file = this.#files.get(path) ?? (await read(path));
+    this.#files.set(path, file);
+    return file;
   }
 }
 
@@ -91,6 +109,10 @@ async function read(path: string): Promise<CachedFile> {
   const gzipped = await readFile(join(root, 'dist', `${path}.gz`));
   return { gzipped, plain: gunzipSync(gzipped), etag: `W/"${hash('sha256', gzipped, 'base64url')}"` };
 }
+
+const MISSING = `The console is not in this build of Rumeur: dist/console is missing.
+A bundler does not copy that folder. Mark the package "rumeur" as external, or open the console of another peer.
+`;
 
 const PAGE = `<!doctype html>
 <html lang="en">
