@@ -19,7 +19,7 @@ import { PinningAgent } from './security/server-verification/pinning-agent.js';
  * @param fingerprint the output of `rumeur <config> fingerprint --cluster`, which identifies all current and
  *   future members of the cluster; or of `rumeur <config> fingerprint`, which identifies one peer. See
  *   docs/guides/security.md for the limits after an eviction.
- * @throws `ARGUMENT_INVALID`
+ * @throws `ARGUMENT_INVALID`; `CONFIG_INVALID` if the runtime cannot verify a cluster fingerprint
  */
 export function trustFingerprint(fingerprint: string): { readonly agent: object } {
   checkString(fingerprint, 'a fingerprint');

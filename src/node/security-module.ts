@@ -4,6 +4,7 @@ import type { AdvertisedAddress } from '../net/advertised-address.js';
 import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
 import type { SecurityHooks } from '../security/credential-reloader.js';
 import { Keyring } from '../security/credentials-and-trust.js';
+import { checkChannelBinding } from '../security/inbound-tls.js';
 import { PeerAuthenticator } from '../security/peer-authenticator.js';
 import { Admissions } from '../services/cluster/invite-and-evict.js';
 import { SecureListener } from '../security/secure-listener.js';
@@ -35,6 +36,10 @@ export async function openSecurityModule(
   ownAddress: AdvertisedAddress,
   hooks: SecurityHooks,
 ): Promise<SecurityModule> {
+  checkChannelBinding(
+    'a secure peer',
+    'run the peer on Node.js or Bun, and connect to it with rumeur/client',
+  );
   const audit = new AuditLog(config, hooks);
   const keyring = await Keyring.open(config, {
     ...hooks,

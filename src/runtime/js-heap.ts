@@ -1,6 +1,7 @@
+import { totalmem } from 'node:os';
 import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
-import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
-import { measureMemory } from 'node:vm';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { measureMemory, runInNewContext } from 'node:vm';
 import { resourceLimits } from 'node:worker_threads';
 
 /** The old generation of the JavaScript heap. V8 aborts the process when the old generation overflows. */
@@ -17,12 +18,14 @@ export interface JsHeap {
 const MIB = 2 ** 20;
 /** With V8's default sizes, the old generation is at least this fraction of the whole heap. */
 const DEFAULT_OLD_SHARE = 0.95;
+/** The fraction of the memory that the heap may use on Bun. V8 chooses the same by default. */
+const BUN_HEAP_SHARE = 0.25;
 
 /** The heap of this thread. */
 export const processHeap: JsHeap = {
   maxBytes: findOldGenerationLimit(
     [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' '),
-    getHeapStatistics().heap_size_limit,
+    readHeapLimit(),
     resourceLimits.maxOldGenerationSizeMb,
   ),
 
@@ -40,15 +43,25 @@ export const processHeap: JsHeap = {
     return () => observer.disconnect();
   },
 
-  // `measureMemory` is the only API that starts an incremental collection. A synchronous `gc()` would block a
-  // leader for seconds. Errors are ignored, because the heap is measured again after V8's next automatic
-  // collection.
-  collect: () =>
-    measureMemory({ execution: 'eager' }).then(
-      () => undefined,
-      () => undefined,
-    ),
+  async collect() {
+    try {
+      // `measureMemory` is the only API that starts an incremental collection. A synchronous `gc()` would
+      // block a leader for seconds. A rejection is ignored, because the heap is measured again after V8's next
+      // automatic collection.
+      await measureMemory({ execution: 'eager' }).catch(() => undefined);
+    } catch {
+      // Deno throws, because it does not implement `measureMemory`. It reports no automatic collections either.
+      setFlagsFromString('--expose-gc');
+      runInNewContext('gc()');
+    }
+  },
 };
+
+function readHeapLimit(): number {
+  if (!('bun' in process.versions)) return getHeapStatistics().heap_size_limit;
+  // Bun has no heap limit, and reports a number that grows with its memory use.
+  return BUN_HEAP_SHARE * Math.min(totalmem(), process.constrainedMemory() || Infinity);
+}
 
 /**
  * Returns the size limit of the old generation, in bytes. It has to be derived, because V8 reports only the

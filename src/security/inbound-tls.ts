@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
+import { RumeurError } from '../model/base/errors.js';
 
 /**
  * Starts server-side TLS on an open connection. Any error closes it. The caller must verify any client
@@ -22,6 +23,16 @@ export function acceptTls(plain: Socket, secureContext: SecureContext, requestCe
 /** Returns the `tls-exporter` channel binding (RFC 9266), which is unique to one TLS 1.3 connection. */
 export const getChannelBinding = (socket: TLSSocket): string =>
   socket.exportKeyingMaterial(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0)).toString('base64url');
+
+/**
+ * Call this when a feature that needs `getChannelBinding` starts. Deno lacks the method.
+ * @throws RumeurError `CONFIG_INVALID`
+ */
+export function checkChannelBinding(feature: string, hint: string): void {
+  if ('exportKeyingMaterial' in TLSSocket.prototype) return;
+  const message = `${feature} needs TLSSocket.exportKeyingMaterial, which this runtime does not have`;
+  throw new RumeurError('CONFIG_INVALID', message, { hint });
+}
 
 /** The first byte of a TLS handshake record. No HTTP request starts with it. */
 const TLS_HANDSHAKE = 0x16;

@@ -2,6 +2,7 @@ import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { RumeurError } from '../../model/base/errors.js';
 import { computeDigest, DIGEST } from '../../model/security/key-fingerprint.js';
+import { checkChannelBinding } from '../inbound-tls.js';
 import { type ServerVerifier, verificationError } from './pinning-agent.js';
 
 /** Returns the fingerprint of the certificate's public key. */
@@ -15,7 +16,7 @@ export function hasFingerprint(socket: TLSSocket, fingerprint: string): boolean 
 
 /**
  * Creates a verifier from the fingerprint of one peer, or from a cluster fingerprint.
- * @throws RumeurError `ARGUMENT_INVALID`
+ * @throws RumeurError `ARGUMENT_INVALID`; `CONFIG_INVALID` if the runtime cannot verify a cluster fingerprint
  */
 export function createFingerprintVerifier(fingerprint: string): ServerVerifier {
   if (DIGEST.test(fingerprint)) return createPeerVerifier(fingerprint);
@@ -28,6 +29,10 @@ export function createFingerprintVerifier(fingerprint: string): ServerVerifier {
         hint: 'pass the whole output of the "fingerprint --cluster" command, run on the machine of any peer',
       },
     );
+  checkChannelBinding(
+    'a cluster fingerprint',
+    'use the fingerprint of one peer or a CA, or run on Node.js or Bun',
+  );
   // Import lazily, because the schemas of the proof slow down the start of the CLI.
   let verifier: Promise<ServerVerifier> | undefined;
   const load = async (): Promise<ServerVerifier> =>
