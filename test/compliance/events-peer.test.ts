@@ -1,8 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Peer } from '../../src/node/peer.js';
-import type { ConfigInput } from '../../src/index.js';
+import { type ConfigInput, Peer } from '../../src/index.js';
 import { isLong } from '../tools/long.js';
 import { describePolicies } from './events-policies.suite.js';
 import { describeBadInput } from './events-bad-input.suite.js';
