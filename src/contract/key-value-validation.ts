@@ -225,7 +225,7 @@ const isJsonSpace = (code: number): boolean =>
   code === 0x20 || code === 0x0a || code === 0x0d || code === 0x09;
 
 /** Returns the deepest nesting of brackets outside strings. The text need not be valid JSON. */
-function measureDepth(text: string): number {
+export function measureDepth(text: string): number {
   let depth = 0;
   let deepest = 0;
   let inString = false;

@@ -286,16 +286,13 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
         expect(await failure).toMatchObject({ event: 'set', error: { code: 'VALUE_INVALID' } });
       });
 
-      test('emits `failed` for a bad event that has no ack callback, no name, or a numeric name', async () => {
+      test('emits `failed` for a bad event that has no ack callback, or a numeric name', async () => {
         const failure = nextEvent(socket, 'failed');
         socket.emit('set', 'a');
         expect(await failure).toEqual({
           event: 'set',
           error: { code: 'ARGUMENT_INVALID', message: expect.stringContaining('set(key, value, options?)') },
         });
-        const nameless = nextEvent(socket, 'failed');
-        sendRaw(socket, '2');
-        expect(await nameless).toMatchObject({ error: { code: 'EVENT_UNKNOWN' } });
         const numbered = nextEvent(socket, 'failed');
         sendRaw(socket, '2[5]');
         expect(await numbered).toMatchObject({ event: '5', error: { code: 'EVENT_UNKNOWN' } });
@@ -303,6 +300,7 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
 
       test.each([
         ['a huge ack id', `2${'9'.repeat(400)}["get","a"]`],
+        ['an event without a payload', '2'],
         ['a payload that is not an array', '2{"a":1}'],
         ['invalid JSON', '2["set",'],
         ['a nested array as the event name', `2[${nested(5000)}]`],

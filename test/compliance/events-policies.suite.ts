@@ -111,6 +111,16 @@ export function describePolicies(title: string, open: Open): void {
         expect(await read('c1', { raw: true })).toMatchObject({ value: ['["bread","eggs"]'] });
       });
 
+      test('refuses a reply with bytes and deep nesting, which a Socket.IO client cannot decode', async () => {
+        await value('set', 'deep', 0, { bucket });
+        const context = await readContext('deep');
+        await value('set', 'deep', JSON.parse(`${'['.repeat(98)}1${']'.repeat(98)}`), { bucket, context });
+        expect(await read('deep')).toMatchObject({ ok: true });
+        await value('set', 'deep', Buffer.from('bytes'), { bucket, context });
+        expect(await read('deep')).toMatchObject({ error: { code: 'VALUE_TOO_LARGE' } });
+        await value('delete', 'deep', { bucket });
+      });
+
       test('a write without a context replaces all values that the peer has for the key', async () => {
         await value('set', 'c2', 1, { bucket });
         const context = await readContext('c2');

@@ -15,12 +15,13 @@ import {
   VALUE,
   withIdempotencyKey,
 } from '../../contract/shared-arguments.js';
+import { JsonText } from '../../contract/value-codec.js';
 import { DEFAULT_PAGE_ROWS, MAX_LIST, MAX_PAGE_BYTES } from '../../contract/limits.js';
 import { andThen } from '../../contract/maybe-promise.js';
 import type { Reply } from '../../contract/operation.js';
 import { getBucket, type Options, pickOptions } from '../../contract/shared-options.js';
 import type { Argument } from '../../contract/parameter-builders.js';
-import { parseList } from '../../contract/key-value-validation.js';
+import { measureDepth, parseList } from '../../contract/key-value-validation.js';
 import { listVisibleBuckets } from '../auth/allow-all.js';
 import { readManyWithConsistency, readWithConsistency } from '../consensus/linearizable-read.js';
 import { type Caller, defineOperation, type Operation } from '../define-operation.js';
@@ -363,6 +364,25 @@ export const LIST_KEYS = KV_OPERATIONS.find(({ name }) => name === 'keys') as Op
 
 /** Socket.IO clients accept at most this many binary attachments in one message. */
 const MAX_ATTACHMENTS = 10;
+/** They accept 100 levels of nesting in a message with attachments. The reply itself uses three. */
+const MAX_DEPTH_WITH_ATTACHMENTS = 97;
+
+/** Refuses a reply that would make a Socket.IO client close its connection. */
+function checkAttachments(siblings: readonly unknown[]): void {
+  const attachments = siblings.filter((sibling) => sibling instanceof Uint8Array).length;
+  if (attachments === 0) return;
+  const hint = 'read them with the library, or replace them all by writing without a context';
+  if (attachments > MAX_ATTACHMENTS)
+    throw new RumeurError('VALUE_TOO_LARGE', `the key has more than ${MAX_ATTACHMENTS} binary siblings`, {
+      hint,
+    });
+  if (
+    siblings.some((one) => one instanceof JsonText && measureDepth(one.text) > MAX_DEPTH_WITH_ATTACHMENTS)
+  ) {
+    const message = `the key has a binary sibling, and one nested deeper than ${MAX_DEPTH_WITH_ATTACHMENTS} levels`;
+    throw new RumeurError('VALUE_TOO_LARGE', message, { hint });
+  }
+}
 
 function readValue({ service, codec }: Caller, key: string, options: Options): MaybePromise<Reply> {
   if (options.siblings !== true) {
@@ -372,11 +392,7 @@ function readValue({ service, codec }: Caller, key: string, options: Options): M
   }
   return andThen(service.kv.siblings(getBucket(options), key), ({ values, context }) => {
     const value = values.map((sibling) => codec.decode(sibling.value, options));
-    if (value.filter((sibling) => sibling instanceof Uint8Array).length > MAX_ATTACHMENTS) {
-      throw new RumeurError('VALUE_TOO_LARGE', `the key has more than ${MAX_ATTACHMENTS} binary siblings`, {
-        hint: 'read them with the library, or replace them all by writing without a context',
-      });
-    }
+    checkAttachments(value);
     return { value, context: context ?? null, found: value.length > 0 };
   });
 }

@@ -102,6 +102,8 @@ describe('ClientDecoder', () => {
     ['a missing attachment count', ['5-["set"]']],
     ['a huge attachment count', [`5${'9'.repeat(400)}-["set"]`]],
     ['invalid JSON', ['2["set"']],
+    ['an event without a payload', ['2']],
+    ['too many arguments', [`2["get"${',0'.repeat(100)}]`]],
     ['an unknown type', ['8']],
   ])('throws on %s', (_what, frames) => {
     expect(() => decode(...frames)).toThrow();
