@@ -62,6 +62,12 @@ export class CliSession {
     return this.#config === undefined ? PROGRAM_NAME : `${PROGRAM_NAME} ${this.#config}`;
   }
 
+  /** The start of a command line that targets the same peer, also if `--url` names it. */
+  get command(): string {
+    const { url } = this.options;
+    return url === undefined ? this.self : `${this.self} --url ${url}`;
+  }
+
   /**
    * Loads the peer's config from its file and the environment.
    * @throws RumeurError `CONFIG_INVALID`; `ARGUMENT_INVALID` if neither provides a config

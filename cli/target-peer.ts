@@ -144,6 +144,3 @@ export function buildLocalUrl(host: string, port: number): string {
   if (host === '::') return `http://[::1]:${port}`;
   return `http://${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
-
-export const isOnLoopback = (url: string): boolean =>
-  isLoopbackHost(new URL(url).hostname.replace(/^\[|\]$/g, ''));

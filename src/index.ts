@@ -23,6 +23,7 @@ export type {
   DiskStatus,
   DnsStatus,
   GcBlocker,
+  LinkOutcome,
   PeerInfo,
   PeerState,
   PeerSync,

@@ -3,6 +3,7 @@ import type { PeerInfo } from '../../src/contract/schemas/status.js';
 import type { CommandModule } from '../command.js';
 import { formatName, print } from '../output.js';
 import { formatPeerState, formatTable } from '../format/table.js';
+import { formatLinkFailure } from '../format/link-failure.js';
 import { isUnencrypted } from '../format/security.js';
 
 export const command: CommandModule = {
@@ -12,7 +13,7 @@ export const command: CommandModule = {
       connected, connecting, suspect (not responding, or link lost), down (suspect for a long time, and no other peer has
       heard from it) or alive (not linked in a partial view, and not reported down). In a secure cluster, the
       table also shows each member's fingerprint, or that the link is not encrypted. It shows the roles if
-      any peer is not an admin.`,
+      any peer is not an admin. The cause and the fix of each failed link follow the table.`,
     examples: ['config1 getPeers', 'config1 members --json'],
   },
 
@@ -43,8 +44,9 @@ export const command: CommandModule = {
       ...(hasLabels ? ['labels'] : []),
     ];
     await print(formatTable(['url', 'id', 'name', 'state', 'round trip', ...optional], rows));
-    for (const { url, name, lastError } of peers)
-      if (lastError !== undefined) await print(`${formatName(`${url ?? name}: ${lastError}`)}\n`);
+    for (const { url, name, failure } of peers)
+      if (failure)
+        await print(`${formatName(url ?? name ?? '-')}: ${formatLinkFailure(failure, session.command)}\n`);
     return undefined;
   },
 };

@@ -3,7 +3,7 @@ import { type Labels, parseLabels } from '../../src/model/placement/selectors.js
 import { type CommandModule, getTextOption, parseTtlOption, usageError } from '../command.js';
 import { formatDuration } from '../format/units.js';
 import { printDiagnostic, print } from '../output.js';
-import { isOnLoopback } from '../target-peer.js';
+import { isLoopbackUrl } from '../../src/model/base/address-checks.js';
 
 export const command: CommandModule = {
   usage: {
@@ -41,7 +41,7 @@ export const command: CommandModule = {
     const { invitation } = value as InviteResult;
     await print(`${session.json ? JSON.stringify(value) : invitation}\n`);
     printDiagnostic(`(single use, valid for ${ttlMs === undefined ? '10 minutes' : formatDuration(ttlMs)})`);
-    if (isOnLoopback(invitation))
+    if (isLoopbackUrl(invitation))
       printDiagnostic(
         'that address is reachable only from this machine: for other machines, set "host": "0.0.0.0" or pass --address',
       );

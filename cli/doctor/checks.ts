@@ -7,15 +7,22 @@ import { listNames, listRespondingPeers } from '../../console/network/peer-condi
 import { allowsUnauthenticated } from '../../src/config/security-mode.js';
 import type { BucketWarning } from '../../src/contract/schemas/buckets.js';
 import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
-import type { Status } from '../../src/contract/schemas/status.js';
+import type { PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import { isBackupOverdue } from '../../src/contract/types/health.js';
-import { isLoopbackHost } from '../../src/model/base/address-checks.js';
+import { isLoopbackHost, isLoopbackUrl } from '../../src/model/base/address-checks.js';
 import { MEMORY_HINT } from '../../src/model/heap-pressure-levels.js';
-import { DIAL_FAILURES } from '../../src/net/disconnect-reasons.js';
+import { DIAL_FAILURES } from '../../src/model/links/dial-failures.js';
+import {
+  DNS_FIX,
+  explainLinkFailure,
+  isRefusal,
+  type LinkFailure,
+} from '../../src/model/links/link-failure.js';
 import type { DiskCheckup } from '../../src/services/diagnostics/measure-disk.js';
+import { formatFix } from '../format/link-failure.js';
 import { EXPIRY_WARNING_MS } from '../format/security.js';
 import { formatDuration, formatSize } from '../format/units.js';
-import { isOnLoopback } from '../target-peer.js';
+import { buildLocalUrl } from '../target-peer.js';
 import { CHECKS, type CheckName, type Finding, type ProblemCode, report, skip } from './findings.js';
 import type { DnsEntry, Facts, RunningFacts } from './gather-facts.js';
 
@@ -23,8 +30,6 @@ import type { DnsEntry, Facts, RunningFacts } from './gather-facts.js';
 const MIN_FREE_BYTES = 128 * 2 ** 20;
 /** A hard disk flushes in about 10 ms. Ten times that allows only ten durable commits per second. */
 const MAX_FLUSH_MS = 100;
-
-const DNS_FIX = 'correct the name in the config, add its DNS record, or check /etc/resolv.conf';
 
 /** The fix for each check of `status --cluster`, unless that check gives its own. */
 const CLUSTER_FIXES = {
@@ -54,7 +59,7 @@ export function diagnose(facts: Facts): Finding[] {
   const findings = [...checkConfig(facts), ...(running ? checkRunning(running, now) : checkStopped(facts))];
   if (running) findings.push(...checkConnectors(running.cluster, facts));
   return CHECKS.flatMap((name) => findings.filter(({ check }) => check === name)).map((finding) =>
-    finding.fix ? { ...finding, fix: finding.fix.replaceAll('rumeur <config>', () => command) } : finding,
+    finding.fix ? { ...finding, fix: formatFix(finding.fix, command) } : finding,
   );
 }
 
@@ -77,7 +82,7 @@ function* checkConfig({ local, configError, running, now }: Facts): Iterable<Fin
   }
   const isOpen = local
     ? allowsUnauthenticated(local.config) && !isLoopbackHost(local.config.host)
-    : running?.status.insecure && !isOnLoopback(running.status.url);
+    : running?.status.insecure && !isLoopbackUrl(running.status.url);
   if (isOpen)
     yield report(
       'SECURITY_OFF',
@@ -109,15 +114,11 @@ function* checkStopped({ local, stopped, statusError }: Facts): Iterable<Finding
   if (storeError) yield report('DATA_DIR_UNUSABLE', storeError.message, storeError.hint ?? 'check "dataDir"');
   if (local && stopped) yield* checkDisk(local.config.name, stopped);
   yield* checkDns(dns);
+  const config = local?.config;
+  const ownUrl = config && isLoopbackHost(config.host) ? buildLocalUrl(config.host, config.port) : null;
   for (const { url, error } of seeds)
     if (error !== undefined)
-      yield reportDial(
-        'PEER_UNREACHABLE',
-        `cannot reach ${url}`,
-        url,
-        error,
-        'start that peer, or correct "peers"',
-      );
+      yield reportLink({ name: null, url }, explainLinkFailure({ reason: error }, { url, ownUrl }));
   const covered: CheckName[] = stopped
     ? ['config', 'peer', 'dns', 'disk']
     : statusError
@@ -127,20 +128,16 @@ function* checkStopped({ local, stopped, statusError }: Facts): Iterable<Finding
     if (!covered.includes(check)) yield skip(check, 'the rest of this check needs a running peer');
 }
 
-function* checkRunning({ cluster, status: own }: RunningFacts, now: number): Iterable<Finding> {
+function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
+  const { cluster, status: own } = running;
   for (const code of Object.keys(CLUSTER_FIXES) as (keyof typeof CLUSTER_FIXES)[]) {
     const found = runHealthCheck(code, cluster);
     if (found) yield report(code, `${found.sentence}. ${found.detail}`, found.hint ?? CLUSTER_FIXES[code]);
   }
   for (const { code, message, hint } of listBucketWarnings(cluster))
     yield report(WARNING_CODES[code] ?? 'BUCKET_PLACEMENT', message, hint);
-  for (const { code, reason } of own.refusedPeers ?? [])
-    yield report(
-      code,
-      reason,
-      'save any newer writes of that peer, then start it with an empty data directory',
-    );
-  yield* checkNetwork(cluster);
+  yield* checkLinks(running);
+  yield* checkAddresses(cluster);
   yield* checkDns(own.dns ?? []);
   yield* checkVersions(cluster);
   for (const { name, status } of listRespondingPeers(cluster)) {
@@ -210,19 +207,33 @@ function* checkConnectors(cluster: ClusterStatus, { local }: Facts): Iterable<Fi
       );
 }
 
-function* checkNetwork({ peers, self }: ClusterStatus): Iterable<Finding> {
-  for (const { id, name, url, status, lastError = 'no response' } of peers) {
-    if (status) continue;
-    const retire = `rumeur <config> ${id === url ? 'removePeer' : 'decommission --'} ${id}`;
-    const fix = `start that peer and open its port. If it is gone for good, run \`${retire}\``;
-    yield reportDial(
-      'PEER_UNREACHABLE',
-      `cannot reach ${name}${url && url !== name ? ` at ${url}` : ''}`,
-      url,
-      lastError,
-      fix,
-    );
+function* checkLinks({ cluster, peers }: RunningFacts): Iterable<Finding> {
+  const silent = cluster.peers.filter(({ status }) => !status);
+  const reported = new Set<string | null>();
+  for (const { failure, ...peer } of peers) {
+    const id = peer.id ?? peer.url;
+    // A peer that responds again has recovered since the last dial, unless it refuses the link.
+    if (!failure || !(isRefusal(failure) || silent.some((one) => one.id === id))) continue;
+    reported.add(id);
+    yield reportLink(peer, failure);
   }
+  // No dial to these peers has failed: they are frozen, or only other peers dial them.
+  for (const { id, name, url, lastError: reason = 'no response' } of silent) {
+    if (reported.has(id)) continue;
+    const peer = id === url ? undefined : id;
+    yield reportLink({ name, url }, explainLinkFailure({ reason }, { url, peer, ownUrl: null }));
+  }
+}
+
+function reportLink(
+  { name, url }: Pick<PeerInfo, 'name' | 'url'>,
+  { cause, message, fix }: LinkFailure,
+): Finding {
+  const subject = name && url && name !== url ? `${name} at ${url}` : (name ?? url);
+  return report(cause, `no link with ${subject}: ${message}`, fix);
+}
+
+function* checkAddresses({ peers, self }: ClusterStatus): Iterable<Finding> {
   const names = new Map(peers.map(({ id, name }) => [id, name]));
   const dials = peers.flatMap(({ name, status }) =>
     (status?.checkup?.dials ?? []).map((dial) => ({ ...dial, from: name })),
@@ -231,9 +242,10 @@ function* checkNetwork({ peers, self }: ClusterStatus): Iterable<Finding> {
     const failed = dials.filter(({ peer, error }) => peer === id && error !== undefined);
     const [{ url, error = '' } = { url: undefined }] = failed;
     if (!status || url === undefined) continue;
-    const message = `${formatList(failed.map(({ from }) => from))} cannot dial ${name} at ${url}`;
+    const message = `${formatList(failed.map(({ from }) => from))} cannot dial ${name} at ${url}: ${error}`;
     const fix = `set "host" and "advertise" of ${name} to a reachable address, and open its port`;
-    yield reportDial('ADDRESS_UNREACHABLE', message, url, error, fix);
+    if (error === DIAL_FAILURES.nameUnknown) yield report('DNS_FAILED', message, DNS_FIX);
+    else yield report('ADDRESS_UNREACHABLE', message, fix);
   }
   const untried = peers.filter(
     ({ id, status }) => status && !status.checkup?.temporary && !dials.some(({ peer }) => peer === id),
@@ -247,18 +259,6 @@ function* checkDns(entries: readonly DnsEntry[]): Iterable<Finding> {
   for (const { name, addresses, error } of entries)
     if (error !== undefined) yield report('DNS_FAILED', `${name}: ${error}`, DNS_FIX);
     else if (addresses.length === 0) yield skip('dns', `DNS has not answered for ${name} yet`);
-}
-
-/** Reports a failed dial, as a DNS problem if the host name was the cause. */
-function reportDial(
-  code: ProblemCode,
-  message: string,
-  url: string | null,
-  error: string,
-  fix: string,
-): Finding {
-  if (url === null || error !== DIAL_FAILURES.nameUnknown) return report(code, `${message}: ${error}`, fix);
-  return report('DNS_FAILED', `${message}: ${error}`, DNS_FIX);
 }
 
 function* checkDisk(name: string, { disk, diskError }: DiskCheckup): Iterable<Finding> {

@@ -9,10 +9,11 @@ import type { Config } from '../../src/config/config.js';
 import { type DnsPeers, isDnsEntry, parseDnsEntry } from '../../src/config/dns-peers.js';
 import { EnvironmentOverrides } from '../../src/config/environment.js';
 import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
-import type { DnsStatus, Status } from '../../src/contract/schemas/status.js';
+import type { DnsStatus, PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import { isSameAddress, isWildcardHost } from '../../src/model/base/address-checks.js';
 import { type RumeurError, toRumeurError } from '../../src/model/base/errors.js';
-import { DIAL_FAILURES, describeDialFailure } from '../../src/net/disconnect-reasons.js';
+import { DIAL_FAILURES } from '../../src/model/links/dial-failures.js';
+import { describeDialFailure } from '../../src/net/disconnect-reasons.js';
 import { listenError } from '../../src/net/http/listen-error.js';
 import { resolvePeers } from '../../src/net/resolve-dns-peers.js';
 import { listOwnAddresses } from '../../src/security/ensure-own-certificate.js';
@@ -48,6 +49,7 @@ interface LocalFacts {
 export interface RunningFacts {
   readonly status: Status;
   readonly cluster: ClusterStatus;
+  readonly peers: readonly PeerInfo[];
 }
 
 export type DnsEntry = Omit<DnsStatus, 'resolvedAt'>;
@@ -62,8 +64,7 @@ interface StoppedFacts extends DiskCheckup {
 
 /** @throws RumeurError `ARGUMENT_INVALID` if the command line names no peer, or an invalid URL */
 export async function gatherFacts(session: CliSession): Promise<Facts> {
-  const { url } = session.options;
-  const base = { now: Date.now(), command: session.self + (url === undefined ? '' : ` --url ${url}`) };
+  const base = { now: Date.now(), command: session.command };
   let local: LocalFacts | undefined;
   try {
     if ((await session.target()).isFromConfig) local = await readLocalFacts(await session.config());
@@ -76,7 +77,8 @@ export async function gatherFacts(session: CliSession): Promise<Facts> {
     const client = await session.connect();
     const cluster = await fetchClusterStatus(client, { checkup: true });
     const status = (await client.call('status', {})).value as Status;
-    return { ...base, ...(local && { local }), running: { status, cluster } };
+    const peers = (await client.call('getPeers', {})).value as PeerInfo[];
+    return { ...base, ...(local && { local }), running: { status, cluster, peers } };
   } catch (thrown) {
     const statusError = toRumeurError(thrown);
     return { ...base, statusError, ...(local && { local, stopped: await readStoppedFacts(local.config) }) };

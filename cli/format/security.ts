@@ -1,4 +1,5 @@
 import type { PeerInfo, Status } from '../../src/contract/schemas/status.js';
+import { isRefusal } from '../../src/model/links/link-failure.js';
 import { pc } from './colors.js';
 import { formatDuration } from './units.js';
 import { formatName } from '../output.js';
@@ -21,9 +22,9 @@ export function formatSecurityStatus(status: Status, members: readonly PeerInfo[
     lines.push(pc.red('insecure: anyone who can reach the port can read and write all data, unencrypted'));
   const plain = members.filter(isUnencrypted).map(({ name, id }) => formatName(name ?? id ?? '-'));
   if (plain.length > 0) lines.push(pc.yellow(`links not encrypted: ${plain.join(', ')}`));
-  for (const { name, url, lastError } of members)
-    if (lastError !== undefined)
-      lines.push(pc.red(`no link with ${formatName(name ?? url ?? '-')}: ${lastError}`));
+  for (const { name, url, failure } of members)
+    if (failure && isRefusal(failure))
+      lines.push(pc.red(`no link with ${formatName(name ?? url ?? '-')}: ${formatName(failure.message)}`));
   const leftMs = certificateExpiresAt - now;
   if (leftMs < EXPIRY_WARNING_MS) {
     const when =

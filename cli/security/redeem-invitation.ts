@@ -17,7 +17,7 @@ import { printDiagnostic, escapeControlCharacters, formatName } from '../output.
 import { findNextFreePort } from '../free-ports.js';
 import { PROGRAM_NAME } from '../program-name.js';
 import type { CliSession } from '../session.js';
-import { isOnLoopback } from '../target-peer.js';
+import { isLoopbackUrl } from '../../src/model/base/address-checks.js';
 import { DEFAULT_CONFIG_FILE } from '../find-default-config.js';
 import { withKeyring } from './offline-keyring-access.js';
 import { isSecure } from '../../src/config/security-mode.js';
@@ -141,7 +141,7 @@ function toBucketConfig({ buckets }: JoinResult): Config['buckets'] {
         // only one voter could do the same.
         ([name, { voters, ...rest }]) => [
           name,
-          !voters || (typeof voters === 'object' ? voters.some(isOnLoopback) : voters === 1)
+          !voters || (typeof voters === 'object' ? voters.some(isLoopbackUrl) : voters === 1)
             ? rest
             : { ...rest, voters },
         ],

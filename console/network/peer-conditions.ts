@@ -1,4 +1,4 @@
-import { DIAL_FAILURES } from '../../src/net/disconnect-reasons.js';
+import { DIAL_FAILURES } from '../../src/model/links/dial-failures.js';
 import type { PeerSummary, ClusterStatus, ClusterPeer } from '../../src/contract/schemas/diagnostics.js';
 import { LAG_THRESHOLD_MS } from '../../src/contract/limits.js';
 import { getOrCreate } from '../../src/model/base/collections.js';

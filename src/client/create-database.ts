@@ -2,6 +2,7 @@
 /** The one implementation of `Database`. `Peer` and `connect` differ only in their `Invoker`. */
 import type { Admin, Bucket, Database } from '../contract/database.js';
 import type { CallKind } from '../contract/invoker.js';
+import type { LinkOutcome } from '../contract/schemas/status.js';
 import type { StandardSchema } from '../contract/types/standard-schema.js';
 import { checkString, decodeValue, encodeValue, parseList } from '../contract/key-value-validation.js';
 import { toToken } from '../model/base/session-token.js';
@@ -78,7 +79,8 @@ const createAdmin = (guard: CallGuard): Admin => ({
   deleteBucket: (name, options) => guard.call(WRITE, 'deleteBucket', [name], options),
   retainChanges: (consumer, options) => guard.call(WRITE, 'retainChanges', [consumer], options),
   getPeers: (options) => guard.call(READ, 'getPeers', [], options),
-  addPeer: (url, options) => guard.call(WRITE, 'addPeer', [url], options, toNothing),
+  addPeer: (url, options) =>
+    guard.call(WRITE, 'addPeer', [url], options, ({ value }) => (value as LinkOutcome | null) ?? undefined),
   removePeer: (peer, options) => guard.call(WRITE, 'removePeer', [peer], options),
   invite: (options) => guard.call(WRITE, 'invite', [], options),
   join: (invitation, options) => guard.call(LONG_WRITE, 'join', [invitation], options),

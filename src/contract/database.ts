@@ -5,7 +5,14 @@ import type { LockInfo } from '../model/consensus/leader-command-types.js';
 import type { InvalidateFilter } from './wildcard-pattern.js';
 import type { InviteOptions, JoinResult } from './types/invitations.js';
 import type { InviteResult, LastCopyWarning, NewToken, TokenInfo } from './schemas/lock-and-admin-replies.js';
-import type { BucketComparison, BucketInfo, PeerInfo, Status, SyncCheck } from './schemas/status.js';
+import type {
+  BucketComparison,
+  BucketInfo,
+  LinkOutcome,
+  PeerInfo,
+  Status,
+  SyncCheck,
+} from './schemas/status.js';
 import type { BucketDetails, BucketIdentity } from './schemas/buckets.js';
 import type { CreateBucketOptions, DeleteBucketOptions, UpdateBucketOptions } from './types/buckets.js';
 import type { VerifyOptions } from './types/verify-options.js';
@@ -396,8 +403,12 @@ export interface Admin {
   retainChanges(consumer: string, options?: RetainOptions): Promise<RetainResult>;
   /** Lists the other known peers, whether or not they are currently connected, sorted by URL. */
   getPeers(options?: AbortOption): Promise<PeerInfo[]>;
-  /** Connects to another peer, and reconnects to it after a restart. @param url a URL or `host:port` */
-  addPeer(url: string, options?: AbortOption): Promise<void>;
+  /**
+   * Connects to another peer, and reconnects to it after a restart. With `wait`, it waits at most 6 s for the
+   * first attempt and returns its outcome. The peer keeps trying after a failure.
+   * @param url a URL or `host:port`
+   */
+  addPeer(url: string, options?: AbortOption & { readonly wait?: boolean }): Promise<LinkOutcome | undefined>;
   /**
    * Disconnects a remote peer and refuses its connections until you call `addPeer`. With `evict`, the peer is
    * also evicted from the cluster: all peers refuse it permanently, and tombstone garbage collection no

@@ -23,3 +23,6 @@ export const MAX_DELAY_MS = 2000;
 
 /** The maximum number of cluster members listed in `gcBlockedBy`. */
 export const MAX_GC_BLOCKERS = 8;
+
+/** How long `addPeer` waits for its first attempt, in milliseconds. It outlasts the default dial timeout. */
+export const MAX_LINK_WAIT_MS = 6_000;

@@ -1,3 +1,5 @@
+import { DIAL_FAILURES } from '../model/links/dial-failures.js';
+
 /** Why the transport closed a link. Keep the texts stable, because operators search logs for them. */
 export const CLOSE_REASONS = {
   byPeer: 'closed by the other side',
@@ -6,24 +8,6 @@ export const CLOSE_REASONS = {
   badMessage: 'bad message',
   tooLarge: 'message too large',
   tooSlow: 'the other side is not reading',
-  stopped: 'stopped',
-} as const;
-
-/** Why a dial failed. */
-export const DIAL_FAILURES = {
-  refused: 'connection refused',
-  nameUnknown: 'host name not found',
-  unreachable: 'host unreachable',
-  timeout: 'timed out',
-  hungUp: 'connection closed before a response',
-  forbidden:
-    "rejected by the peer's origin check (403); in that peer's config, add the dialled host name to allowedHosts, or set advertise to this address",
-  securityRequired:
-    'the peer\'s cluster requires security (426); set security.mode to "required" here, and join with an invitation',
-  notReady: 'not ready: the peer is starting, stopping or waiting for its disk (503)',
-  notAPeer: 'not a Rumeur peer',
-  tooManyLinks: 'too many links',
-  certificate: 'certificate not accepted',
   stopped: 'stopped',
 } as const;
 

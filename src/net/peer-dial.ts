@@ -10,7 +10,8 @@ import {
 } from './peer-link.js';
 import { peerParser, MESSAGE } from './socket-io-parser.js';
 import { PEERS_PATH } from './url-paths.js';
-import { DIAL_FAILURES, describeDisconnect, describeDialFailure } from './disconnect-reasons.js';
+import { DIAL_FAILURES } from '../model/links/dial-failures.js';
+import { describeDisconnect, describeDialFailure } from './disconnect-reasons.js';
 import { Manager, NodeWebSocket } from './socket-io-client.cjs';
 import type { SecureChannelProvider } from './secure-channel-provider.js';
 

@@ -10,7 +10,8 @@ import {
   wrapConnection,
 } from './peer-link.js';
 import { peerParser, MESSAGE } from './socket-io-parser.js';
-import { CLOSE_REASONS, DIAL_FAILURES, describeDisconnect } from './disconnect-reasons.js';
+import { DIAL_FAILURES } from '../model/links/dial-failures.js';
+import { CLOSE_REASONS, describeDisconnect } from './disconnect-reasons.js';
 import { PEERS_PATH } from './url-paths.js';
 import { createWebSocketEngine } from './websocket-engine.js';
 import type { Duplex } from 'node:stream';

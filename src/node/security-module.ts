@@ -57,7 +57,7 @@ export async function openSecurityModule(
     keyring,
     secureListener,
     secureChannels: peerAuthenticator,
-    admissions: new Admissions(keyring, ownAddress, peerAuthenticator),
+    admissions: new Admissions(keyring, ownAddress),
     tokens: new Tokens(keyring),
     httpAuth: new HttpAuthPlugin(authenticator),
     socketAuth: new SocketAuthMiddleware(authenticator, config.limits.clients),

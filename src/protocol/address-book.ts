@@ -2,6 +2,7 @@ import type { AddressSource } from '../model/base/addresses.js';
 import type { PeerId, SessionId } from '../model/base/ids.js';
 import type { Random } from '../model/base/random.js';
 import { isCanonicalUrl } from '../model/base/address-checks.js';
+import type { FailedLink } from '../model/links/link-failure.js';
 import type { Link } from './link-state.js';
 import type { Voter } from './raft-bootstrap-config.js';
 
@@ -34,6 +35,8 @@ export interface KnownAddress {
   dialing: boolean;
   /** The number of failed attempts since the last successful connection. */
   failures: number;
+  /** Why the last attempt failed, unless the peer has been linked since. */
+  lastFailure?: FailedLink | undefined;
   /** When to dial next, in milliseconds. */
   dueAt: number;
   /** Whether the address leads back to this peer. If so, it is not dialled again until a restart. */
@@ -229,7 +232,9 @@ export class AddressBook {
 
   dialAnswered(url: string): void {
     const known = this.#known.get(url);
-    if (known) known.hasAnswered = true;
+    if (!known) return;
+    known.hasAnswered = true;
+    known.lastFailure = undefined;
   }
 
   /** Records a failed attempt, or a link that was rejected. */
@@ -277,6 +282,7 @@ export class AddressBook {
    */
   onLinkLost(id: PeerId, now: number, refused: boolean): void {
     for (const known of this.active()) {
+      if (!refused && (known.record.id ?? known.claimedBy?.peer) === id) known.lastFailure = undefined;
       if (known.record.id === id) known.dueAt = now + this.#computeBackoff(refused ? Infinity : 1);
     }
   }

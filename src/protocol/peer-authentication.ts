@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { type ErrorCode, RumeurError } from '../model/base/errors.js';
+import { DIAL_FAILURES, HANDSHAKE_REFUSAL } from '../model/links/dial-failures.js';
 import { computeFingerprint } from '../model/security/key-fingerprint.js';
 import type { TrustStore } from '../model/security/trust-store.js';
 import { applyAppeal, buildAppeal, MAX_APPEAL_RECORDS } from '../model/security/record-intake.js';
@@ -76,7 +77,7 @@ const REJECTIONS = {
   ],
   stranger: [
     'PEER_REFUSED',
-    'the two peers are not members of the same cluster',
+    DIAL_FAILURES.notMembers,
     'run invite on a member and join on the new peer, or give both the same cluster.secretFile',
   ],
   evicted: [
@@ -115,11 +116,7 @@ const REJECTIONS = {
     'a peer with the role "member" issued the invitation',
     'run invite on an admin',
   ],
-  cluster: [
-    'CLUSTER_MISMATCH',
-    'the two peers are configured with different cluster names',
-    'set the same cluster name on both peers',
-  ],
+  cluster: ['CLUSTER_MISMATCH', DIAL_FAILURES.otherClusterName, 'set the same cluster name on both peers'],
 } as const satisfies Record<string, readonly [ErrorCode, message: string, hint: string]>;
 
 export type HandshakeRejection = keyof typeof REJECTIONS;
@@ -374,7 +371,10 @@ function createRejectionError(
   rejectedBy: 'this peer' | 'the remote peer',
 ): RumeurError {
   const [code, message, hint] = REJECTIONS[refused];
-  return new RumeurError(code, `refused by ${rejectedBy}: ${message}`, { hint, details: { refused } });
+  return new RumeurError(code, `${HANDSHAKE_REFUSAL} ${rejectedBy}: ${message}`, {
+    hint,
+    details: { refused },
+  });
 }
 
 /**

@@ -8,7 +8,7 @@ import {
   type HandshakeContext,
   type HandshakeSteps,
 } from '../protocol/peer-authentication.js';
-import { DIAL_FAILURES } from '../net/disconnect-reasons.js';
+import { DIAL_FAILURES } from '../model/links/dial-failures.js';
 import type { Keyring } from './credentials-and-trust.js';
 import { getChannelBinding } from './inbound-tls.js';
 

@@ -18,7 +18,6 @@ import { dialMember } from './secure-dial.js';
 import { runAuthHandshake, waitForEvent } from './auth-handshake.js';
 import type { Keyring } from './credentials-and-trust.js';
 import type { SecureListener } from './secure-listener.js';
-import { LruMap } from '../model/base/lru-map.js';
 import { allowsUnauthenticated } from '../config/security-mode.js';
 
 /** The time allowed between the TLS upgrade and the request that opens the link. */
@@ -31,8 +30,6 @@ const HANDSHAKE_TIMEOUT_MS = 10_000;
 export class PeerAuthenticator implements SecureChannelProvider {
   readonly isOptional: boolean;
   readonly innerServer: Server = createServer();
-  /** For each URL whose last dial was refused, the reason for the refusal. */
-  readonly refusals = new LruMap<string, string | undefined>(512);
   readonly #keyring: Keyring;
   readonly #secureListener: SecureListener;
   readonly #port: () => number | undefined;
@@ -74,11 +71,9 @@ export class PeerAuthenticator implements SecureChannelProvider {
         profile: this.#profile,
       });
       this.#identities.set(socket, { key, url, isGuest });
-      this.refusals.set(url, undefined);
       return socket;
     } catch (error) {
-      const { message, details: { refused } = {} } = toRumeurError(error);
-      this.refusals.set(url, refused === undefined ? undefined : message);
+      const refused = toRumeurError(error).details?.['refused'];
       if (this.isOptional && (refused === 'upgrade' || refused === 'stranger')) return undefined;
       throw error;
     }

@@ -10,7 +10,8 @@ import {
   type HandshakeResult,
 } from '../protocol/peer-authentication.js';
 import { PEERS_PATH, TLS_UPGRADE } from '../net/url-paths.js';
-import { DIAL_FAILURES, describeDialFailure } from '../net/disconnect-reasons.js';
+import { DIAL_FAILURES } from '../model/links/dial-failures.js';
+import { describeDialFailure } from '../net/disconnect-reasons.js';
 import { runAuthHandshake, waitForEvent } from './auth-handshake.js';
 import type { Keyring } from './credentials-and-trust.js';
 
@@ -96,7 +97,7 @@ const UPGRADE_ERRORS: Readonly<Record<number, readonly [message: string, hint: s
 
 function upgradeError(status: number): RumeurError {
   const [message, hint] = UPGRADE_ERRORS[status] ?? [
-    `the server is not a peer of a secure cluster (HTTP ${status})`,
+    `${DIAL_FAILURES.notSecure} (HTTP ${status})`,
     `check the port, and check that any proxy forwards ${PEERS_PATH}. If security is off at that peer, turn it on first (docs/guides/security.md)`,
   ];
   const isTransient = status === 429 || status >= 500;

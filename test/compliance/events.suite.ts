@@ -258,7 +258,8 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
     test('adds, lists and removes peers, and returns the status', async () => {
       expect(await value('addPeer', 'http://127.0.0.1:9')).toBeNull();
       const known = (await value('getPeers')) as object[];
-      expect(known).toContainEqual({
+      // The first dial may or may not have failed yet.
+      expect(known.map((row) => ({ ...row, failure: undefined }))).toContainEqual({
         url: 'http://127.0.0.1:9',
         id: null,
         name: null,

@@ -3,7 +3,8 @@ import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 
 import type { LinkId } from '../../src/model/base/ids.js';
-import { CLOSE_REASONS, DIAL_FAILURES } from '../../src/net/disconnect-reasons.js';
+import { DIAL_FAILURES } from '../../src/model/links/dial-failures.js';
+import { CLOSE_REASONS } from '../../src/net/disconnect-reasons.js';
 import type { Transport, TransportEvents } from '../../src/net/transport.js';
 import { TransportRecorder } from './transport.recorder.js';
 

@@ -113,12 +113,12 @@ test('temporary peers add no security records, accept tokens, and can be evicted
   await eventually('the peer is linked', () => isLinked(main, stolen));
   await main.removePeer('stolen', { evict: true });
   await eventually('its key is refused', async () =>
-    (await stolen.getPeers())[0]?.lastError?.includes('evicted'),
+    (await stolen.getPeers())[0]?.failure?.message.includes('evicted'),
   );
   const stranger = await peers.open('stranger', { peers: [main.url], temporary: true });
   await eventually(
     'a peer without the secret is refused',
-    async () => (await stranger.getPeers())[0]?.lastError,
+    async () => (await stranger.getPeers())[0]?.failure?.cause === 'INVITATION_NEEDED',
   );
 });
 

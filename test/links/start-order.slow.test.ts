@@ -6,6 +6,7 @@ import { connect, type ConnectOptions, type Database } from '../../src/client/co
 import { Peer } from '../../src/index.js';
 import { TEST_CLUSTER } from '../tools/cluster-name.js';
 import { eventually } from '../tools/eventually.js';
+import { cli } from '../tools/peer-process.js';
 import { SecurePeers } from '../tools/secure-peers.js';
 
 /** Longer than the time limit of a test. */
@@ -32,6 +33,13 @@ async function startPlaceholder() {
   const { port } = server.address() as AddressInfo;
   return { server, state, port, url: `127.0.0.1:${port}` };
 }
+
+test.each(['get city', 'connector list'])('the command `%s` does not wait for a peer', async (command) => {
+  const { url, state } = await startPlaceholder();
+  const { stderr } = await cli(['--url', url, ...command.split(' ')]);
+  expect(stderr).toContain('PEER_UNREACHABLE');
+  expect(state.polls).toBe(1);
+});
 
 describe.each(Object.entries(CLIENTS))('%s', (_name, open) => {
   test('waits for a peer that starts later', async () => {

@@ -169,10 +169,13 @@ test('both sides report a survivor, and the status says what to do', async () =>
     [rebuilt, old],
   ] as const) {
     await eventually('the refusal is reported', async () => (await peer.status()).refusedPeers);
-    const lastError = expect.stringMatching(/^GENERATION_MISMATCH: .* empty its data directory$/);
+    const failure = {
+      cause: 'GENERATION_MISMATCH',
+      message: expect.stringMatching(/ empty its data directory$/),
+    };
     // The state changes during each redial.
     await eventually('the peer is shown as refused', async () => {
-      expect(await peer.getPeers()).toMatchObject([{ id: other.id, state: 'down', lastError }]);
+      expect(await peer.getPeers()).toMatchObject([{ id: other.id, state: 'down', failure }]);
       return true;
     });
     expect(formatStatus(await peer.status())).toMatch(/GENERATION_MISMATCH: .*new was rebuilt from backup/);

@@ -149,7 +149,8 @@ describe('commands on a running peer', () => {
   test('getPeers and status print text or JSON', async () => {
     const other = `127.0.0.1:${(await findFreePorts(1)).join()}`;
     expect(await run('addPeer', other)).toEqual({
-      ...ok,
+      code: 0,
+      stdout: '',
       stderr: expect.stringContaining('is not connected yet'),
     });
     expect((await run('getPeers')).stdout).toMatch(
@@ -179,6 +180,8 @@ describe('commands on a running peer', () => {
     expect(JSON.parse((await run('delete', 'j', '--json')).stdout)).toMatchObject({ found: true });
     expect(JSON.parse((await run('addPeer', '127.0.0.1:1', '--json')).stdout)).toEqual({
       url: 'http://127.0.0.1:1',
+      connected: false,
+      failure: expect.objectContaining({ cause: 'PEER_UNREACHABLE' }),
     });
     expect((await run('removePeer', '127.0.0.1:1', '--json')).code).toBe(0);
   });

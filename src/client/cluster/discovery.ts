@@ -1,6 +1,6 @@
 /** Decides which reported addresses to dial. This module has no I/O, timers or clock. */
 import type { PeerReport, ReportedPeer } from '../../contract/types/peer-report.js';
-import { isCanonicalUrl, isLoopbackHost } from '../../model/base/address-checks.js';
+import { isCanonicalUrl, isLoopbackUrl } from '../../model/base/address-checks.js';
 
 export const MAX_DISCOVERED_ENDPOINTS = 16;
 /** A discovered endpoint is dropped once it is down and no peer has listed it for this long. */
@@ -11,8 +11,6 @@ export interface PeerListing {
   readonly url: string;
   readonly report: Pick<PeerReport, 'peers'>;
 }
-
-const isLoopback = (url: string): boolean => isLoopbackHost(new URL(url).hostname.replace(/^\[|\]$/g, ''));
 
 /**
  * Returns the listed peers that the client may dial. It skips a loopback address that a peer on another
@@ -25,7 +23,7 @@ export function listDialablePeers(
 ): (ReportedPeer & { url: string })[] {
   const usesTls = needsTls || source.startsWith('https:');
   return (report.peers ?? []).flatMap(({ url, ...peer }) => {
-    if (url === null || !isCanonicalUrl(url) || (isLoopback(url) && !isLoopback(source))) return [];
+    if (url === null || !isCanonicalUrl(url) || (isLoopbackUrl(url) && !isLoopbackUrl(source))) return [];
     return { ...peer, url: usesTls ? url.replace('http:', 'https:') : url };
   });
 }

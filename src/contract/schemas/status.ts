@@ -1,6 +1,7 @@
 /* The results of `status`, `getPeers`, `buckets`, `checkSync` and `verify`. Times are ms since 1970. */
 import * as z from 'zod';
 import { MEMORY_STATES, type MemoryStatus } from '../../model/heap-pressure-levels.js';
+import { LINK_FAILURE_CAUSES } from '../../model/links/link-failure.js';
 import { namedBucketWarning, placementSummary } from './buckets.js';
 import {
   backupStatus,
@@ -28,6 +29,22 @@ const peerState = z.enum(['connected', 'connecting', 'suspect', 'down', 'alive']
  */
 export type PeerState = Infer<typeof peerState>;
 
+const linkFailure = z.strictObject({
+  /** A stable code. docs/guides/troubleshooting.md explains each one. */
+  cause: z.enum(LINK_FAILURE_CAUSES),
+  message: text,
+  /** What the operator must do next. */
+  fix: text,
+});
+
+export const linkOutcome = z.strictObject({
+  connected: z.boolean(),
+  /** Why the attempt failed. Absent if it succeeded, or has not ended yet. */
+  failure: linkFailure.exactOptional(),
+});
+/** The result of `addPeer` with the option `wait`. @interface */
+export type LinkOutcome = Infer<typeof linkOutcome>;
+
 export const peerInfo = z.strictObject({
   /**
    * The remote peer's URL. `null` if the remote peer dialled the local peer and does not advertise an
@@ -46,12 +63,8 @@ export const peerInfo = z.strictObject({
    * Present if the remote peer is temporary. Such a peer has no `url`, and is listed only while it is linked.
    */
   temporary: z.literal(true).exactOptional(),
-  /**
-   * Why the last connection attempt was rejected, for example because a peer's key was evicted from the
-   * cluster, or because the peer belongs to another generation. Present only while the peer is
-   * disconnected.
-   */
-  lastError: text.exactOptional(),
+  /** Why the last connection attempt failed, and how to fix it. Present only while the peer is disconnected. */
+  failure: linkFailure.exactOptional(),
   /**
    * The fingerprint of the remote peer's public key, in a secure cluster. If it is absent, the link is not
    * encrypted.

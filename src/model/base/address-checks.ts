@@ -33,6 +33,10 @@ const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|::1)$/i;
 /** Whether a server that listens on `host` is reachable only from this machine. */
 export const isLoopbackHost = (host: string): boolean => LOOPBACK.test(host);
 
+/** Whether a valid URL leads to the machine that dials it. */
+export const isLoopbackUrl = (url: string): boolean =>
+  isLoopbackHost(new URL(url).hostname.replace(/^\[|\]$/g, ''));
+
 /** Whether a server that listens on `host` listens on every address of this machine. */
 export const isWildcardHost = (host: string): boolean => host === '0.0.0.0' || host === '::';
 

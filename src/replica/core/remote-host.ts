@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { isLoopbackHost } from '../../model/base/address-checks.js';
+import { isLoopbackHost, isLoopbackUrl } from '../../model/base/address-checks.js';
 import type { Link } from '../../protocol/link-state.js';
 
 /** Returns the host at the remote end of a link. */
@@ -11,7 +11,6 @@ export const getRemoteHost = ({ remote }: Link): string =>
  * address.
  */
 export function isReachableFrom(link: Link, url: string): boolean {
-  const host = new URL(url).hostname.replace(/^\[|\]$/g, '');
   const from = getRemoteHost(link);
-  return !isLoopbackHost(host) || isLoopbackHost(from) || !isIP(from);
+  return !isLoopbackUrl(url) || isLoopbackHost(from) || !isIP(from);
 }

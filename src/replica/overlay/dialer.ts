@@ -1,3 +1,4 @@
+import { explainLinkFailure, type LinkFailure } from '../../model/links/link-failure.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
 import { activeLinks, type ReplicaCore, linkedPeers } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
@@ -18,6 +19,20 @@ const RENEW_MS = 60_000;
  * removed after a single failure.
  */
 const MAX_VERIFIED_FAILURES = 3;
+
+/** Explains why the last attempt to link to an address failed, if it did. */
+export function explainLastFailure(
+  { options }: ReplicaCore,
+  { record, claimedBy, lastFailure }: KnownAddress,
+): LinkFailure | undefined {
+  if (!lastFailure) return undefined;
+  return explainLinkFailure(lastFailure, {
+    url: record.url,
+    peer: record.id ?? claimedBy?.peer,
+    ownUrl: options.temporary ? null : options.url,
+    hasMembers: (options.trustStore?.state.members.size ?? 0) > 0,
+  });
+}
 
 /**
  * Decides which addresses to dial. In a full mesh, it dials every address. In a partial view, it dials random

@@ -2,6 +2,7 @@ import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import { type LinkId, type PeerId, isId, type BucketName } from '../../model/base/ids.js';
 import { isCanonicalUrl } from '../../model/base/address-checks.js';
 import { LruMap } from '../../model/base/lru-map.js';
+import type { FailedLink, LinkFailure } from '../../model/links/link-failure.js';
 import { type Link, openLink, findDuplicateLinks } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { Goodbye, Hello } from '../../protocol/messages.js';
@@ -15,7 +16,7 @@ import {
 } from '../core/component.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import { activeLinks, type ReplicaCore, findLink, resolvePeerId } from '../core/shared-state.js';
-import { Dialer } from './dialer.js';
+import { Dialer, explainLastFailure } from './dialer.js';
 import { Discovery, toAddresses } from './discovery.js';
 import { expireRefusedPeers, hasData } from './generation-check.js';
 import { HelloValidator, createDuplicateIdError } from './handshake-validator.js';
@@ -43,7 +44,7 @@ const PARTIAL_VIEW_GOODBYES: ReadonlySet<string> = new Set(['OVERLOADED', 'SURPL
  * disconnecting and reconnecting all at once.
  */
 const CONNECT_LOG_RATE: Rate = { burst: 128, perMs: 1 / 2_000 };
-/** Limits the rate of `info` logs that report a failed dial to an unverified address. */
+/** Limits the rate of `info` logs that report a failed dial to an unverified address, or a new cause. */
 const DIAL_FAILURE_LOG_RATE: Rate = { burst: 32, perMs: 1 / 10_000 };
 
 type Table = Readonly<Record<string, unknown>>;
@@ -271,12 +272,13 @@ export class Overlay implements Component {
     turn.send(link, { type: 'goodbye', code, reason });
     turn.close(link, reason);
     link.goodbye ??= code;
+    const advice = this.#recordGoodbye(link, code, reason);
     const remote = link.url ?? link.remote;
     turn.log(
       level ?? this.#logThrottle.level(describeRemote(link), code, turn.now),
       'link-refused',
       `link with ${remote} refused: ${reason}`,
-      { code, direction: link.direction },
+      { code, direction: link.direction, ...advice },
     );
   }
 
@@ -288,10 +290,33 @@ export class Overlay implements Component {
     // processes have the same id.
     if (code === 'REPLACED' && link.hello && !isRestricted(this.#core, link)) throw createDuplicateIdError();
     link.goodbye = code;
-    const isUsual = USUAL_GOODBYES.has(code) || (this.#core.isPartialView && PARTIAL_VIEW_GOODBYES.has(code));
-    const level = isUsual ? 'debug' : this.#logThrottle.level(describeRemote(link), code, turn.now);
-    turn.log(level, 'remote-close', `${link.hello?.name ?? link.url ?? link.remote}: ${reason}`, { code });
+    const advice = this.#recordGoodbye(link, code, reason);
+    const level = this.#isUsualGoodbye(code)
+      ? 'debug'
+      : this.#logThrottle.level(describeRemote(link), code, turn.now);
+    turn.log(level, 'remote-close', `${link.hello?.name ?? link.url ?? link.remote}: ${reason}`, {
+      code,
+      ...advice,
+    });
     turn.close(link, message.reason);
+  }
+
+  #isUsualGoodbye(code: string): boolean {
+    return USUAL_GOODBYES.has(code) || (this.#core.isPartialView && PARTIAL_VIEW_GOODBYES.has(code));
+  }
+
+  /** Records the rejection of a link that this peer has dialled. Returns the fields for the log. */
+  #recordGoodbye({ url }: Link, code: string, reason: string): Omit<LinkFailure, 'message'> | undefined {
+    if (url === undefined || this.#isUsualGoodbye(code)) return undefined;
+    const failure = this.#recordFailure(url, { code, reason });
+    return failure && { cause: failure.cause, fix: failure.fix };
+  }
+
+  #recordFailure(url: string, failed: FailedLink): LinkFailure | undefined {
+    const known = this.#core.addresses.get(url);
+    if (!known) return undefined;
+    known.lastFailure = failed;
+    return explainLastFailure(this.#core, known);
   }
 
   #ban(turn: Turn, link: Link, reason: string): void {
@@ -333,14 +358,21 @@ export class Overlay implements Component {
   #onDialFailed(turn: Turn, url: string, reason: string): void {
     this.failureDetector.dialFailed(url);
     this.#dialer.failed(url, turn.now);
-    // Log only the first failed dial to an address at `info`. The exception is an unverified address in a
-    // partial view. That address has already been removed from the address book, so even its first failure is
-    // logged at `debug`.
-    const { record, isVerified, failures } = this.#core.addresses.get(url) ?? { failures: Infinity };
-    const isUnverified = record?.source === 'gossip' && !isVerified;
-    const level =
-      failures > 1 ? 'debug' : isUnverified ? this.#pickLogLevel(this.#failureLogBudget, turn) : 'info';
-    turn.log(level, 'dial-failed', `cannot reach ${url}: ${reason}; will try again`);
+    const known = this.#core.addresses.get(url);
+    const previous = known && explainLastFailure(this.#core, known);
+    const { message = reason, cause, fix } = this.#recordFailure(url, { reason }) ?? {};
+    // An unverified address in a partial view has already left the address book, and is never logged at `info`.
+    const isFirst = known?.failures === 1;
+    const isUnverified = known?.record.source === 'gossip' && !known.isVerified;
+    let level: 'info' | 'debug' = 'debug';
+    if (isFirst && !isUnverified) level = 'info';
+    else if (isFirst || cause !== previous?.cause) level = this.#pickLogLevel(this.#failureLogBudget, turn);
+    turn.log(
+      level,
+      'dial-failed',
+      `cannot reach ${url}: ${message}; will try again`,
+      cause && { cause, fix },
+    );
   }
 
   /**

@@ -1,11 +1,13 @@
 import type { PeerId } from '../../model/base/ids.js';
+import { explainGenerationMismatch } from '../../model/links/link-failure.js';
+import { explainLastFailure } from '../../replica/overlay/dialer.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { ReplicaCore } from '../../replica/core/shared-state.js';
 import type { Liveness } from '../../replica/overlay/failure-detector.js';
 import type { MemberTable } from '../../replica/membership/member-table.js';
 import { isReplaced } from '../../protocol/member-records.js';
-import type { PeerInfo, PeerState, Status } from '../../contract/schemas/status.js';
+import type { LinkOutcome, PeerInfo, PeerState, Status } from '../../contract/schemas/status.js';
 
 /** A peer is reported as down after this many failed connection attempts. */
 export const MAX_DIAL_FAILURES = 3;
@@ -44,7 +46,10 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
     const { id } = address.record;
     if (id !== undefined && (listed.has(id) || core.members.isBanned(id))) continue;
     if (id !== undefined) listed.add(id);
-    rows.push(describeAddress(address, id === undefined ? undefined : byId.get(id), membership));
+    const link = id === undefined ? undefined : byId.get(id);
+    const row = describeAddress(address, link, membership);
+    const failure = link ? undefined : explainLastFailure(core, address);
+    rows.push(failure ? { ...row, failure } : row);
   }
   for (const link of links) {
     if (!link.hello || listed.has(link.hello.peer)) continue;
@@ -56,6 +61,21 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
   if (membership.isPartialView || core.options.usesDns)
     rows.push(...listUnaddressedMembers(core, listed, membership));
   return rows.sort((a, b) => compareNaturally(a.url ?? '', b.url ?? ''));
+}
+
+/** Returns the result of the last attempt to link to an address, or `undefined` while there is none. */
+export function findLinkOutcome(
+  core: ReplicaCore,
+  links: readonly Link[],
+  url: string,
+): LinkOutcome | undefined {
+  const known = core.addresses.get(url);
+  // The other peer can still reject a link after its `hello`. Only its first pong shows that it has not.
+  const confirmed = links.filter(({ rttMs }) => rttMs !== null);
+  if (confirmed.some(({ hello }) => hello?.peer === known?.record.id || hello?.url === url))
+    return { connected: true };
+  const failure = known && explainLastFailure(core, known);
+  return failure && { connected: false, failure };
 }
 
 /** Cached, because `localeCompare` with options creates a collator for each comparison. */
@@ -196,8 +216,8 @@ export function addRefusedPeers({ refusedPeers }: ReplicaCore, rows: PeerInfo[])
     const isSame = (row: PeerInfo): boolean =>
       row.direction === null && (row.id === id || (url !== null && row.url === url));
     const known = all.find(isSame) ?? { url, rttMs: null, direction: null, discoveredVia: 'inbound' };
-    const lastError = `GENERATION_MISMATCH: ${reason}`;
-    return [...all.filter((row) => !isSame(row)), { ...known, id, name, state: 'down', lastError }];
+    const failure = explainGenerationMismatch(reason);
+    return [...all.filter((row) => !isSame(row)), { ...known, id, name, state: 'down', failure }];
   }, rows);
 }
 

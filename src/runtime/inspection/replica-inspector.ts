@@ -1,6 +1,6 @@
 import type { LinkSummary } from '../../contract/schemas/diagnostics.js';
 import type { PeerRef, WriteError } from '../../contract/schemas/shared-reply-fields.js';
-import type { BucketInfo, PeerInfo, Status } from '../../contract/schemas/status.js';
+import type { BucketInfo, LinkOutcome, PeerInfo, Status } from '../../contract/schemas/status.js';
 import type { ClusterIdentity } from '../../contract/types/peer-report.js';
 import {
   type BucketName,
@@ -45,6 +45,7 @@ import {
   addRefusedPeers,
   describeGeneration,
   describeLabels,
+  findLinkOutcome,
   listReplacedMembers,
   listPeers,
   describeOverlay,
@@ -279,6 +280,10 @@ export class ReplicaInspector {
     const { core } = this.#replica;
     const rows = addRefusedPeers(core, listPeers(core, this.#links, this.#replica));
     return rows.map((row) => ({ ...row, ...describeLabels(core, row.id) }));
+  }
+
+  linkOutcome(url: string): LinkOutcome | undefined {
+    return findLinkOutcome(this.#replica.core, this.#links, url);
   }
 
   /** Returns the labels and the role of this peer, as fields of its status. */

@@ -1,8 +1,10 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MAX_LINK_WAIT_MS } from '../../contract/limits.js';
 import { waitAtMost } from '../../contract/abort.js';
 import { quote } from '../../contract/did-you-mean.js';
 import type { InviteOptions } from '../../contract/types/invitations.js';
 import type { InviteResult, LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.js';
-import type { BucketComparison, PeerInfo, SyncCheck } from '../../contract/schemas/status.js';
+import type { BucketComparison, LinkOutcome, PeerInfo, SyncCheck } from '../../contract/schemas/status.js';
 import type { VerifyResult } from '../../replica/core/repair-result.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
@@ -25,6 +27,7 @@ import { toBucketComparison } from './comparison-report.js';
 const MAX_SYNC_CHECK_ROUNDS = 3;
 /** How long a stopping peer waits for a neighbour to receive its writes, in milliseconds. */
 const MAX_HANDOVER_MS = 500;
+const LINK_CHECK_INTERVAL_MS = 20;
 
 /** The dependencies of `ClusterService`. */
 export interface ClusterDependencies {
@@ -78,6 +81,19 @@ export class ClusterService {
     const canonical = parseAddedPeer(url);
     if (isSameAddress(canonical, this.#dependencies.address.url)) throw createSelfError(url);
     await this.#engine.request({ kind: 'addPeer', url: canonical });
+  }
+
+  /** Waits for the first attempt to link to an address that `addPeer` has just added. */
+  async waitForLink(url: string): Promise<LinkOutcome> {
+    const canonical = parseAddedPeer(url);
+    const deadline = performance.now() + MAX_LINK_WAIT_MS;
+    while (performance.now() < deadline) {
+      if (this.#engine.closedError) throw this.#engine.closedError;
+      const outcome = this.#engine.inspector.linkOutcome(canonical);
+      if (outcome) return outcome;
+      await sleep(LINK_CHECK_INTERVAL_MS);
+    }
+    return { connected: false };
   }
 
   /** @throws `SECURITY_DISABLED`, `ARGUMENT_INVALID` */
@@ -208,6 +224,8 @@ export function requireSecurity<T>(component: T | undefined): T {
   throw new RumeurError(
     'SECURITY_DISABLED',
     'security is off on this peer, so it has no key pair and uses no invitations or tokens',
-    { hint: 'set security.mode to "required" in its config, and restart it' },
+    {
+      hint: 'set security.mode to "required" in its config, and restart it. For other machines, also set host to "0.0.0.0"',
+    },
   );
 }

@@ -9,7 +9,6 @@ import type { InviteResult } from '../../contract/schemas/lock-and-admin-replies
 import type { InviteOptions, JoinResult } from '../../contract/types/invitations.js';
 import type { PeerInfo } from '../../contract/schemas/status.js';
 import { quote } from '../../contract/did-you-mean.js';
-import type { PeerAuthenticator } from '../../security/peer-authenticator.js';
 import { allowsUnauthenticated } from '../../config/security-mode.js';
 import type { PeerId } from '../../model/base/ids.js';
 
@@ -19,12 +18,10 @@ const [DEFAULT_INVITATION_TTL_MS, MAX_INVITATION_TTL_MS] = [600_000, 86_400_000]
 export class Admissions {
   readonly #keyring: Keyring;
   readonly #ownAddress: AdvertisedAddress;
-  readonly #peerAuthenticator: PeerAuthenticator;
 
-  constructor(keyring: Keyring, ownAddress: AdvertisedAddress, peerAuthenticator: PeerAuthenticator) {
+  constructor(keyring: Keyring, ownAddress: AdvertisedAddress) {
     this.#keyring = keyring;
     this.#ownAddress = ownAddress;
-    this.#peerAuthenticator = peerAuthenticator;
   }
 
   invite({
@@ -58,9 +55,7 @@ export class Admissions {
     linkFingerprints: ReadonlyMap<PeerId | undefined, string | undefined>,
   ): PeerInfo[] {
     const { state } = this.#keyring.trustStore;
-    const known = rows.flatMap((plain): PeerInfo[] => {
-      const lastError = plain.direction === null && this.#peerAuthenticator.refusals.get(plain.url ?? '');
-      const row = lastError ? { ...plain, lastError } : plain;
+    const known = rows.flatMap((row): PeerInfo[] => {
       const fingerprint =
         row.id && (linkFingerprints.has(row.id) ? linkFingerprints.get(row.id) : state.findKey(row.id));
       if (!fingerprint) return [row];

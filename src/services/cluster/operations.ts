@@ -28,13 +28,21 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     name: 'addPeer',
     summary: 'links to another peer, now and after a restart',
     args: [ADDRESS],
-    output: ({ reply }) => reply(z.null()),
+    options: {
+      wait: flagOption('wait at most 6 s for the first attempt to connect, and return its outcome'),
+    },
+    output: ({ reply, linkOutcome }) => reply(linkOutcome.nullable()),
     access: 'admin',
     resource: 'everything',
-    http: { method: 'POST', path: '/peers' },
-    handler: async ({ service }, [url]) => {
+    http: {
+      method: 'POST',
+      path: '/peers',
+      output: ({ linkOutcome }) =>
+        z.strictObject({ success: z.literal(true), ...linkOutcome.partial().shape }),
+    },
+    handler: async ({ service }, [url], { wait = false }) => {
       await service.cluster.addPeer(String(url));
-      return { value: null };
+      return { value: wait ? await service.cluster.waitForLink(String(url)) : null };
     },
   }),
   defineOperation({

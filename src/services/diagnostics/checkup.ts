@@ -4,7 +4,7 @@ import type { Checkup } from '../../contract/schemas/diagnostics.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { isJson } from '../../model/base/is-json.js';
 import { TokenBucket } from '../../model/base/token-bucket.js';
-import { DIAL_FAILURES } from '../../net/disconnect-reasons.js';
+import { DIAL_FAILURES } from '../../model/links/dial-failures.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 import { trySpend } from '../../replica/core/rate-limits.js';
 import { fetchSummary } from './fetch-summary.js';

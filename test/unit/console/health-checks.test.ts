@@ -7,7 +7,7 @@ import type {
   ClusterPeer,
 } from '../../../src/contract/schemas/diagnostics.js';
 import type { PeerId } from '../../../src/model/base/ids.js';
-import { DIAL_FAILURES } from '../../../src/net/disconnect-reasons.js';
+import { DIAL_FAILURES } from '../../../src/model/links/dial-failures.js';
 
 /** Applies a change to a cluster status. Peers are identified by number. */
 type Change = (clusterStatus: ClusterStatus) => ClusterStatus;

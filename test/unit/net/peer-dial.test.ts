@@ -6,7 +6,8 @@ import { Server as SocketIoServer } from 'socket.io';
 import { WebSocketServer, type WebSocket } from 'ws';
 
 import { StandaloneHttpServer } from '../../../src/net/http/standalone-server.js';
-import { CLOSE_REASONS, DIAL_FAILURES } from '../../../src/net/disconnect-reasons.js';
+import { DIAL_FAILURES } from '../../../src/model/links/dial-failures.js';
+import { CLOSE_REASONS } from '../../../src/net/disconnect-reasons.js';
 import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
 import { TransportRecorder } from '../../compliance/transport.recorder.js';
 

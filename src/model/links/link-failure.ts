@@ -1,0 +1,143 @@
+/**
+ * Classifies a failed link. `addPeer`, `getPeers`, `doctor` and the log all report this result.
+ *
+ * In the texts, "this peer" dials "that peer". `rumeur <config>` starts a command for this peer, and
+ * `rumeur <its config>` one for that peer. The CLI replaces both with what the user would type.
+ */
+import { isLoopbackUrl } from '../base/address-checks.js';
+import { DIAL_FAILURES, HANDSHAKE_REFUSAL } from './dial-failures.js';
+
+const REFUSALS = ['INVITATION_NEEDED', 'CLUSTER_MISMATCH', 'GENERATION_MISMATCH', 'PEER_REFUSED'] as const;
+export const LINK_FAILURE_CAUSES = ['PEER_UNREACHABLE', 'LOOPBACK_ONLY', 'DNS_FAILED', ...REFUSALS] as const;
+
+export const DNS_FIX = 'correct the name in the config, add its DNS record, or check /etc/resolv.conf';
+const SET_HOST = 'set host to "0.0.0.0"';
+const SET_SECURITY = 'set security.mode to "required"';
+/** A peer with security off responds to the TLS upgrade with 400, or with 403 under an unlisted host name. */
+const SECURITY_OFF_REASONS = [400, 403].map((status) => `${DIAL_FAILURES.notSecure} (HTTP ${status})`);
+
+/** What the dialling peer has observed. */
+export interface FailedLink {
+  /** The code of the `goodbye` message. Absent if the dial itself failed. */
+  readonly code?: string;
+  readonly reason: string;
+}
+
+interface LinkEnds {
+  /** The address of that peer, if it has one. */
+  readonly url: string | null;
+  /** The id of that peer, unless it was never seen. */
+  readonly peer?: string | undefined;
+  /** The address that this peer advertises, if any. */
+  readonly ownUrl: string | null;
+  /** Whether this peer already forms a secure cluster with others. */
+  readonly hasMembers?: boolean;
+}
+
+export interface LinkFailure {
+  readonly cause: (typeof LINK_FAILURE_CAUSES)[number];
+  readonly message: string;
+  readonly fix: string;
+}
+
+/** Whether that peer is running, and one of the two rejects the link. */
+export const isRefusal = ({ cause }: LinkFailure): boolean => REFUSALS.some((refusal) => refusal === cause);
+
+export function explainLinkFailure({ code, reason }: FailedLink, ends: LinkEnds): LinkFailure {
+  if (code === undefined) return explainFailedDial(reason, ends);
+  if (code === 'CLUSTER_MISMATCH') return explainOtherCluster(reason, ends);
+  if (code === 'GENERATION_MISMATCH') return explainGenerationMismatch(reason);
+  if (code === 'TIMEOUT') return explainUnreachable(reason, ends);
+  return explainRefusal(reason);
+}
+
+function explainFailedDial(reason: string, ends: LinkEnds): LinkFailure {
+  if (reason === DIAL_FAILURES.nameUnknown) return { cause: 'DNS_FAILED', message: reason, fix: DNS_FIX };
+  if (reason === DIAL_FAILURES.refused) return explainClosedPort(ends);
+  if (reason === DIAL_FAILURES.securityRequired) return explainSecurityOffHere(ends);
+  if (SECURITY_OFF_REASONS.some((text) => reason.startsWith(text))) return explainSecurityOffThere(ends);
+  if (reason.includes(DIAL_FAILURES.notMembers)) return explainStrangers(ends);
+  if (reason.includes(DIAL_FAILURES.otherClusterName))
+    return explainOtherCluster(DIAL_FAILURES.otherClusterName, ends);
+  if (reason.startsWith(HANDSHAKE_REFUSAL) || reason === DIAL_FAILURES.forbidden)
+    return explainRefusal(reason);
+  return explainUnreachable(reason, ends);
+}
+
+const isOtherMachine = ({ url }: LinkEnds): boolean => url !== null && !isLoopbackUrl(url);
+
+/** Whether that peer cannot dial this one, because this one listens on loopback. */
+const isHiddenHere = (ends: LinkEnds): boolean =>
+  isOtherMachine(ends) && ends.ownUrl !== null && isLoopbackUrl(ends.ownUrl);
+
+/** From another machine, a peer that listens on loopback looks exactly like a stopped one. */
+function explainClosedPort(ends: LinkEnds): LinkFailure {
+  // A peer that has been part of the cluster has most likely stopped.
+  if (ends.peer !== undefined || !isOtherMachine(ends))
+    return explainUnreachable(DIAL_FAILURES.refused, ends);
+  const message = `${DIAL_FAILURES.refused}: that peer listens on loopback only, or is not running`;
+  const fix = `at that peer, ${SET_HOST} and run \`rumeur <its config> start\``;
+  if (!isHiddenHere(ends)) return { cause: 'LOOPBACK_ONLY', message, fix };
+  return {
+    cause: 'LOOPBACK_ONLY',
+    message: `${message}. This peer listens on loopback only`,
+    fix: `${fix}; at this peer, ${SET_HOST} and restart it`,
+  };
+}
+
+function explainSecurityOffHere(ends: LinkEnds): LinkFailure {
+  const isHidden = isHiddenHere(ends);
+  const settings = isHidden ? `${SET_HOST}, ${SET_SECURITY}` : SET_SECURITY;
+  return {
+    cause: 'INVITATION_NEEDED',
+    message: DIAL_FAILURES.securityRequired + (isHidden ? '. This peer listens on loopback only' : ''),
+    fix: `at this peer, ${settings} and restart it; ${describeInvitation(ends)}`,
+  };
+}
+
+const explainSecurityOffThere = (ends: LinkEnds): LinkFailure => ({
+  cause: 'INVITATION_NEEDED',
+  message: 'this peer requires security, but that peer has security off, or is another kind of server',
+  fix: `at that peer, ${SET_SECURITY} and restart it; ${describeInvitation(ends)}`,
+});
+
+const explainStrangers = (ends: LinkEnds): LinkFailure => ({
+  cause: 'INVITATION_NEEDED',
+  message: DIAL_FAILURES.notMembers,
+  fix: `${describeInvitation(ends)}. This merges their data. Alternatively, give both the same cluster.secretFile`,
+});
+
+/** A cluster invites the newcomer, provided that the newcomer can dial it. */
+function describeInvitation(ends: LinkEnds): string {
+  if (ends.hasMembers && !isHiddenHere(ends))
+    return "run `rumeur <config> invite` here, then `rumeur <its config> join '<invitation>'` there";
+  return "run `rumeur <its config> invite` there, then `rumeur <config> join '<invitation>'` here";
+}
+
+const explainOtherCluster = (message: string, { url }: LinkEnds): LinkFailure => ({
+  cause: 'CLUSTER_MISMATCH',
+  message,
+  fix: `if the address is wrong, run \`rumeur <config> removePeer ${url}\`. Otherwise restart the new peer with the cluster.name of the other and an empty dataDir`,
+});
+
+export const explainGenerationMismatch = (message: string): LinkFailure => ({
+  cause: 'GENERATION_MISMATCH',
+  message,
+  fix: 'save any newer writes of the peer with the unwanted data, then start it with an empty data directory',
+});
+
+/** Each of the remaining refusals states its own reason. */
+const explainRefusal = (message: string): LinkFailure => ({
+  cause: 'PEER_REFUSED',
+  message,
+  fix: 'remove that cause, then check the link with `rumeur <config> getPeers`',
+});
+
+function explainUnreachable(message: string, { url, peer }: LinkEnds): LinkFailure {
+  const retire = peer === undefined ? `removePeer ${url}` : `decommission -- ${peer}`;
+  return {
+    cause: 'PEER_UNREACHABLE',
+    message,
+    fix: `check the address, start that peer and open its port. If it is gone for good, run \`rumeur <config> ${retire}\``,
+  };
+}
