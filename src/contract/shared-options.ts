@@ -60,6 +60,11 @@ export const OPTIONS = {
     1,
     Number.MAX_SAFE_INTEGER,
   ),
+  min: integerOption(
+    'the lowest result; a lower result is raised to this value. In a counter bucket, it applies only to the sum at this peer',
+    Number.MIN_SAFE_INTEGER,
+    Number.MAX_SAFE_INTEGER,
+  ),
   evict: flagOption(
     'remove the peer permanently: all peers refuse it, and tombstone collection stops waiting for it',
     {

@@ -96,6 +96,8 @@ export interface IncrementOp {
   readonly key: string;
   /** A safe integer, negative to decrement. */
   readonly increment: number;
+  /** The lowest result. The increment is raised as far as necessary to reach it. */
+  readonly min?: number;
   /**
    * Sets the counter to `increment`, for a restore. That value replaces the current totals, and also these
    * totals, which it includes although this peer may not have received them. Not for leader buckets.
@@ -107,6 +109,11 @@ export interface IncrementOp {
   readonly ifVersion?: string | null;
   /** See `PutOp.idempotencyKey`. */
   readonly idempotencyKey?: string;
+}
+
+/** Returns the amount that `op` adds to a counter that has the value `current`. */
+export function resolveIncrement({ increment, min }: IncrementOp, current: number): number {
+  return min === undefined ? increment : Math.max(increment, min - current);
 }
 
 /** Renews the TTL of the current value, and keeps its tags. A concurrent set or delete takes precedence. */

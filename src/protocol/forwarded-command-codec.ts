@@ -123,7 +123,7 @@ function createCommandSchema(): z.ZodType<LeaderCommand> {
       tags: boundedList(shortString, 17).exactOptional(),
       expiresAt,
     }),
-    z.object({ ...commonFields, increment: z.int(), expiresAt }),
+    z.object({ ...commonFields, increment: z.int(), min: z.int().exactOptional(), expiresAt }),
     z.object({ ...commonFields, touch: z.literal(true), expiresAt }),
     z.object({ ...commonFields, members: boundedList(shortString, MAX_LIST_LENGTH), areIn: z.boolean() }),
   ]);

@@ -127,6 +127,12 @@ export interface IncrementOptions extends CommitOptions {
   readonly ttlMs?: number | undefined;
   /** An alternative to `ttlMs`: when the counter expires, in milliseconds since 1970. */
   readonly expiresAt?: number | undefined;
+  /**
+   * The lowest result, an integer. A lower result is raised to this value in the same write. In a leader
+   * bucket, that holds across the cluster. In a `counter` bucket, it applies only to the sum at this peer.
+   * Default: no minimum.
+   */
+  readonly min?: number | undefined;
 }
 
 /** The options for retries and acknowledgements of a write. */

@@ -5,7 +5,7 @@ import { hasValue, findLastExpiry } from '../ttl.js';
 import { RumeurError } from '../base/errors.js';
 import { highest } from '../base/intervals.js';
 import { buildMeta } from '../entry-metadata.js';
-import type { IncrementOp, PutOp, WriterTotal } from '../write-op.js';
+import { type IncrementOp, type PutOp, resolveIncrement, type WriterTotal } from '../write-op.js';
 import {
   BASIC_CAPABILITIES,
   type WriteContent,
@@ -218,20 +218,18 @@ function comesAfter(later: Entry, earlier: Entry): boolean {
   return later.context !== undefined && highest(later.context.get(earlier.writerId)) >= earlier.seq;
 }
 
-function increment(
-  cell: Cell,
-  visible: Cell,
-  { key, increment: by, expiresAt }: IncrementOp,
-  writer: WriterState,
-): WriteContent {
+function increment(cell: Cell, visible: Cell, op: IncrementOp, writer: WriterState): WriteContent {
+  const { key, expiresAt } = op;
+  const state = readState(visible);
+  const sum = exactSum(state);
+  const by = resolveIncrement(op, Number(sum));
   const previous = findOwnTotal(visible, writer.writerId);
   const before = readTotal(previous);
   const isOfThisSession = previous !== undefined && previous.seq >= writer.firstSeq;
   const next = { ...before, total: before.total + by, base: isOfThisSession ? before.base : before.total };
-  const state = readState(visible);
   if (!previous && state.offsets?.has(writer.writerId)) next.offsets = [markRestart(cell, writer)];
   const isSafe = [by, next.total, next.total - next.base].every(Number.isSafeInteger);
-  if (!isSafe || !isSafeSum(exactSum(state) + BigInt(by))) {
+  if (!isSafe || !isSafeSum(sum + BigInt(by))) {
     throw new RumeurError(
       'VALUE_INVALID',
       `cannot change '${key}' by ${by}: the amount and the result must be safe integers`,

@@ -228,10 +228,12 @@ export class KvService implements Reads, EngineListener {
     return this.#getBucketEngine(bucket).increment(this.#buildIncrement(key, by, options), options);
   }
 
-  #buildIncrement(key: string, increment: number, { ttlMs, expiresAt }: IncrementOptions = {}): IncrementOp {
-    if ((ttlMs ?? expiresAt) === undefined) return { key, increment };
+  #buildIncrement(key: string, increment: number, options: IncrementOptions = {}): IncrementOp {
+    const { ttlMs, expiresAt, min } = options;
+    const op = min === undefined ? { key, increment } : { key, increment, min };
+    if ((ttlMs ?? expiresAt) === undefined) return op;
     const resolved = resolveExpiry({ ttlMs, expiresAt }, this.#engine.now()) as number;
-    return { key, increment, ...(ttlMs !== undefined && { ttlMs }), expiresAt: resolved };
+    return { ...op, ...(ttlMs !== undefined && { ttlMs }), expiresAt: resolved };
   }
 
   /** Adds members to a set in one commit, and returns how many of them were new. */

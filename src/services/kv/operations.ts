@@ -55,7 +55,7 @@ const defineCounterOperation = (name: string, summary: string, sign: 1 | -1): Op
     name,
     summary,
     args: [NEW_KEY, AMOUNT],
-    options: pickOptions('bucket', 'ttlMs', 'expiresAt', ...COMMIT),
+    options: pickOptions('bucket', 'ttlMs', 'expiresAt', 'min', ...COMMIT),
     output: ({ reply, written, ackedBy }) => reply(z.strictObject({ value: z.int(), ...written, ackedBy })),
     access: 'write',
     resource: 'content',

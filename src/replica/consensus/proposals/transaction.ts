@@ -1,7 +1,7 @@
 import { compareUtf8 } from '../../../model/base/bytes.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Cell } from '../../../model/cell.js';
-import { checkPrecondition, type IncrementOp } from '../../../model/write-op.js';
+import { checkPrecondition, type IncrementOp, resolveIncrement } from '../../../model/write-op.js';
 import type { OpResultRow, LeaderOp, SetMembersOp } from '../../../model/consensus/leader-command-types.js';
 import { dotToText } from '../../../model/vector/dot.js';
 import type { Entry } from '../../../model/entry.js';
@@ -131,14 +131,16 @@ function computeChange(op: LeaderOp, cell: Cell, current: Entry | undefined): Ke
 }
 
 /** Increments a counter, which is stored as a plain integer. The TTL applies only if the key is new. */
-function applyIncrement({ key, increment, expiresAt }: IncrementOp, current: Entry | undefined): KeyChange {
+function applyIncrement(op: IncrementOp, current: Entry | undefined): KeyChange {
+  const { key, expiresAt } = op;
   const before = Number(current?.value ?? 0);
+  const increment = resolveIncrement(op, before);
   const sum = before + increment;
-  if (Number.isSafeInteger(before) && Number.isSafeInteger(sum))
+  if ([before, increment, sum].every(Number.isSafeInteger))
     return { value: String(sum), meta: current ? current.meta : buildMeta(expiresAt), sum };
   throw new RumeurError(
     'VALUE_INVALID',
-    `cannot increment '${key}' by ${increment}: the current value and the result must be safe integers`,
+    `cannot increment '${key}' by ${op.increment}: the current value and the result must be safe integers`,
     {
       hint: 'set the key to an integer, or delete it',
     },
