@@ -1,39 +1,23 @@
 /**
  * `rumeur/express-session`: a session store in which a concurrent request cannot undo a logout.
- *
- * A session has two keys, and it is valid only while both exist. Every save overwrites the *data key*. The
- * *active key* is written once, by the first save. Afterwards the store only renews or deletes it. A renewal
- * never overrides a delete ("No resurrection" in docs/internals/invariants.md), so a late save can restore
- * the data key, but not the session.
+ * `stores/session-records.ts` explains the two keys of a session.
  *
  * @packageDocumentation
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+/* eslint @typescript-eslint/no-misused-promises: ["error", { "checksVoidReturn": { "inheritedMethods": false } }]
+   -- The methods return a promise only without a callback. */
 import { type SessionData, Store } from 'express-session';
 import type { Bucket } from '../contract/database.js';
-import { MAX_TTL_MS } from '../contract/limits.js';
 import type { ReadOptions } from '../contract/types/options.js';
 import { RumeurError } from '../model/base/errors.js';
-import { type BucketSource, checkInteger, rejectUnknownOptions, toBucket } from './arguments.js';
+import { type BucketSource, rejectUnknownOptions, toBucket } from './arguments.js';
+import { encodeId, settle, type StoreCallback, toTtl } from './stores/conversions.js';
+import { fromRecord, SessionRecords, type SessionStoreOptions, toRecord } from './stores/session-records.js';
 
-type Callback<T = unknown> = (error: unknown, result?: T) => void;
-
-const DAY_MS = 86_400_000;
-const MAX_WAIT_MS = 60_000;
-/** How many missing session ids a store remembers. */
-const MAX_MISSING_IDS = 10_000;
+type ListedSession = SessionData & { id: string };
 
 /** The options of `RumeurStore`. */
-export interface RumeurStoreOptions extends Pick<ReadOptions, 'consistency'> {
-  /** The prefix of all keys. Default `session:`. */
-  readonly prefix?: string | undefined;
-  /** The TTL of a session whose cookie has no expiry date, in milliseconds. Default: one day. */
-  readonly ttlMs?: number | undefined;
-  /**
-   * How long a read waits for an unknown session, in milliseconds, because the session may still be
-   * replicating. The store waits only once for each id. Default 500.
-   */
-  readonly waitMs?: number | undefined;
+export interface RumeurStoreOptions extends SessionStoreOptions, Pick<ReadOptions, 'consistency'> {
   /**
    * Puts the id in each key in braces, so that both keys of a session are in one shard. A sharded bucket
    * needs this. Changing it ends the existing sessions. Default false.
@@ -48,85 +32,94 @@ export interface RumeurStoreOptions extends Pick<ReadOptions, 'consistency'> {
  * app.use(session({ store: new RumeurStore(db), secret, resave: false, saveUninitialized: false }));
  * ```
  *
- * The methods pass the errors of the database to their callbacks. See docs/guides/express.md.
+ * The methods pass the errors of the database to their callbacks. Without a callback, they return a promise.
+ * See docs/guides/express.md.
  */
 export class RumeurStore extends Store {
   readonly #bucket: Bucket<unknown>;
+  readonly #records: SessionRecords;
   readonly #activePrefix: string;
   readonly #dataPrefix: string;
   readonly #hasHashTag: boolean;
-  readonly #ttlMs: number;
-  readonly #waitMs: number;
   readonly #readOptions: Pick<ReadOptions, 'consistency'> | undefined;
   /**
    * The session id under which an object was loaded or saved. `set` uses it to distinguish an update from a
    * new session. The keys are sessions and their cookies, so that a shallow copy is recognised too.
    */
   readonly #storedIds = new WeakMap<object, string>();
-  /** The ids that a read must not wait for, oldest first. */
-  readonly #missingIds = new Set<string>();
 
   /** @throws `ARGUMENT_INVALID` */
   constructor(source: BucketSource, options: RumeurStoreOptions = {}) {
     super();
-    const { prefix = 'session:', ttlMs = DAY_MS, waitMs = 500, consistency, hashTag, ...unknown } = options;
+    const { prefix = 'session:', ttlMs, waitMs, consistency, hashTag, ...unknown } = options;
     rejectUnknownOptions(unknown, 'prefix, ttlMs, waitMs, consistency, hashTag');
     this.#hasHashTag = hashTag === true;
     this.#bucket = toBucket(source);
+    this.#records = new SessionRecords(this.#bucket, { ttlMs, waitMs });
     this.#activePrefix = `${prefix}active:`;
     this.#dataPrefix = `${prefix}data:`;
-    this.#ttlMs = checkInteger('ttlMs', ttlMs, 1, MAX_TTL_MS);
-    this.#waitMs = checkInteger('waitMs', waitMs, 0, MAX_WAIT_MS);
     this.#readOptions = consistency && { consistency };
   }
 
   /** Reads a session. The result is `null` if the session does not exist. */
-  get(id: string, callback: Callback<SessionData | null>): void {
-    settle(callback, this.#load(id));
+  get(id: string): Promise<SessionData | null>;
+  get(id: string, callback: StoreCallback<SessionData | null>): void;
+  get(id: string, callback?: StoreCallback<SessionData | null>): unknown {
+    return respond(this.#load(id), callback);
   }
 
-  /** Saves a session. Does nothing if the session was loaded from this store and has ended since. */
-  set(id: string, session: SessionData, callback?: Callback): void {
-    settle(callback, this.#save(id, session));
+  /**
+   * Saves a session, or ends it if its cookie has expired. Does nothing if the session was loaded from this
+   * store and has ended since. Fails with `ARGUMENT_INVALID` for a session of Fastify.
+   */
+  set(id: string, session: SessionData): Promise<void>;
+  set(id: string, session: SessionData, callback?: StoreCallback): void;
+  set(id: string, session: SessionData, callback?: StoreCallback): unknown {
+    return respond(this.#save(id, session), callback);
   }
 
   /** Renews the TTL of a session without changing its data. */
-  override touch(id: string, session: SessionData, callback?: Callback): void {
-    const options = { ttlMs: this.#getTtl(session) };
-    settle(callback, Promise.all(this.#getKeys(id).map((key) => this.#bucket.touch(key, options))));
+  override touch(id: string, session: SessionData): Promise<void>;
+  override touch(id: string, session: SessionData, callback?: StoreCallback): void;
+  override touch(id: string, session: SessionData, callback?: StoreCallback): unknown {
+    return respond(this.#renew(id, session), callback);
   }
 
   /** Ends a session. */
-  destroy(id: string, callback?: Callback): void {
-    const [active, data] = this.#getKeys(id);
-    this.#rememberMissing(id);
-    const deleted = this.#bucket.batch([
-      { key: active, deleted: true },
-      { key: data, deleted: true },
-    ]);
-    settle(callback, deleted);
+  destroy(id: string): Promise<void>;
+  destroy(id: string, callback?: StoreCallback): void;
+  destroy(id: string, callback?: StoreCallback): unknown {
+    return respond(this.#end(id), callback);
   }
 
   /** Ends all sessions that have reached the peer. */
-  override clear(callback?: Callback): void {
-    const clear = (prefix: string): Promise<number> => this.#bucket.clear({ prefix });
-    settle(
-      callback,
-      clear(this.#activePrefix).then(() => clear(this.#dataPrefix)),
-    );
+  override clear(): Promise<void>;
+  override clear(callback?: StoreCallback): void;
+  override clear(callback?: StoreCallback): unknown {
+    return respond(this.#endAll(), callback);
   }
 
   /** Lists all sessions, each with its `id`. */
-  override all(callback: Callback<(SessionData & { id: string })[]>): void {
-    settle(callback, this.#list());
+  override all(): Promise<ListedSession[]>;
+  override all(callback: StoreCallback<ListedSession[]>): void;
+  override all(callback?: StoreCallback<ListedSession[]>): unknown {
+    return respond(this.#list(), callback);
+  }
+
+  /** Lists the ids of all sessions. The call reads all sessions. */
+  ids(): Promise<string[]>;
+  ids(callback: StoreCallback<string[]>): void;
+  ids(callback?: StoreCallback<string[]>): unknown {
+    const ids = this.#list().then((sessions) => sessions.map(({ id }) => id));
+    return respond(ids, callback);
   }
 
   /** Counts the sessions. The call reads all of them. */
-  override length(callback: Callback<number>): void {
-    settle(
-      callback,
-      this.#list().then(({ length }) => length),
-    );
+  override length(): Promise<number>;
+  override length(callback: StoreCallback<number>): void;
+  override length(callback?: StoreCallback<number>): unknown {
+    const count = this.#list().then(({ length }) => length);
+    return respond(count, callback);
   }
 
   /** express-session calls this method to convert the result of `get` into `request.session`. */
@@ -136,61 +129,81 @@ export class RumeurStore extends Store {
   }
 
   async #load(id: string): Promise<SessionData | null> {
-    const keys = this.#getKeys(id);
-    for (let waitedMs = 0; ;) {
-      const [active, data] = await this.#bucket.getMany(keys, this.#readOptions);
-      if (active && data) return this.#markStored(id, data as SessionData);
-      if (waitedMs >= this.#waitMs || this.#missingIds.has(id)) break;
-      const delayMs = Math.min(waitedMs + 2, this.#waitMs - waitedMs);
-      await sleep(delayMs);
-      waitedMs += delayMs;
-    }
-    this.#rememberMissing(id);
-    return null;
+    const { active, data } = this.#getKeys(id);
+    const session = await this.#records.load(id, async () => {
+      const [activeValues, entry] = await Promise.all([
+        this.#bucket.getMany([active], this.#readOptions),
+        this.#bucket.entry(data, this.#readOptions),
+      ]);
+      return activeValues.includes(undefined) ? undefined : entry;
+    });
+    return session && this.#markStored(id, session as SessionData);
   }
 
   async #save(id: string, session: SessionData): Promise<void> {
-    const [active, data] = this.#getKeys(id);
+    rejectFastifySession(session);
     const ttlMs = this.#getTtl(session);
-    if (this.#storedIds.get(session) !== id && this.#storedIds.get(session.cookie) !== id) {
-      await this.#bucket.batch([
-        { key: active, value: true, ttlMs },
-        { key: data, value: session, ttlMs },
+    if (ttlMs === 0) return this.#end(id);
+    const { active, data } = this.#getKeys(id);
+    const write = { key: data, value: toRecord(session), ttlMs };
+    if (this.#storedIds.get(session) === id || this.#storedIds.get(session.cookie) === id) {
+      await Promise.all([
+        this.#records.renew(active, ttlMs),
+        this.#records.update([{ ...write, ifVersion: '*' }]),
       ]);
-      this.#markStored(id, session);
       return;
     }
-    await Promise.all([
-      this.#bucket.touch(active, { ttlMs }),
-      this.#bucket.set(data, session, { ttlMs, ifVersion: '*' }).catch((error: unknown) => {
-        // The condition fails if the session has ended. Its data must then stay deleted.
-        if (!(error instanceof RumeurError && error.code === 'PRECONDITION_FAILED')) throw error;
-      }),
-    ]);
+    // If the key has only the hash of the id, a listing reads the id from the value.
+    const value = encodeId(id) === id ? true : id;
+    await this.#bucket.batch([{ key: active, value, ttlMs }, write]);
+    this.#markStored(id, session);
   }
 
-  async #list(): Promise<(SessionData & { id: string })[]> {
-    const range = (prefix: string) => ({ prefix, ...this.#readOptions });
-    const activeKeys = new Set(await this.#bucket.keys(range(this.#activePrefix)).toArray());
+  async #renew(id: string, session: SessionData): Promise<void> {
+    const ttlMs = this.#getTtl(session);
+    if (ttlMs === 0) return this.#end(id);
+    const { active, data } = this.#getKeys(id);
+    await Promise.all([this.#records.renew(active, ttlMs), this.#records.renew(data, ttlMs)]);
+  }
+
+  async #end(id: string): Promise<void> {
+    const { active, data } = this.#getKeys(id);
+    await this.#records.end(id, [active, data]);
+  }
+
+  async #endAll(): Promise<void> {
+    await this.#bucket.clear({ prefix: this.#activePrefix });
+    await this.#bucket.clear({ prefix: this.#dataPrefix });
+  }
+
+  async #list(): Promise<ListedSession[]> {
+    const scan = (prefix: string) => this.#bucket.entries({ prefix, ...this.#readOptions });
+    const idsByDataKey = new Map<string, string>();
+    for await (const { key, value } of scan(this.#activePrefix)) {
+      const suffix = key.slice(this.#activePrefix.length);
+      const plainId = this.#hasHashTag ? suffix.slice(1, -1) : suffix;
+      idsByDataKey.set(this.#dataPrefix + suffix, typeof value === 'string' ? value : plainId);
+    }
     const sessions = [];
-    for await (const { key, value } of this.#bucket.entries(range(this.#dataPrefix))) {
-      const suffix = key.slice(this.#dataPrefix.length);
-      const id = this.#hasHashTag ? suffix.slice(1, -1) : suffix;
-      if (activeKeys.has(this.#activePrefix + suffix))
-        sessions.push(this.#markStored(id, { ...(value as SessionData), id }));
+    for await (const entry of scan(this.#dataPrefix)) {
+      const id = idsByDataKey.get(entry.key);
+      if (id !== undefined)
+        sessions.push(this.#markStored(id, { ...(fromRecord(entry) as SessionData), id }));
     }
     return sessions;
   }
 
-  #getKeys(id: string): [active: string, data: string] {
-    const suffix = this.#hasHashTag ? `{${id}}` : id;
-    return [this.#activePrefix + suffix, this.#dataPrefix + suffix];
+  #getKeys(id: string): { active: string; data: string } {
+    const suffix = this.#hasHashTag ? `{${encodeId(id)}}` : encodeId(id);
+    return { active: this.#activePrefix + suffix, data: this.#dataPrefix + suffix };
   }
 
-  /** `expires` is a string in a session that `get` has returned. */
-  #getTtl({ cookie }: { cookie?: { expires?: Date | string | null | undefined } }): number {
-    const ttlMs = cookie?.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttlMs;
-    return Math.min(Math.max(1, ttlMs), MAX_TTL_MS);
+  #getTtl(session: SessionData): number {
+    // express-session moves the date of the cookie only when a request ends. Until then, the date can pass,
+    // although other requests keep renewing the session.
+    const isOfRequest = 'resetMaxAge' in session;
+    const maxAgeMs = isOfRequest ? (session.cookie.originalMaxAge ?? 0) : 0;
+    return maxAgeMs > 0 ? toTtl(maxAgeMs) : this.#records.getTtl(session);
   }
 
   #markStored<S extends Partial<SessionData>>(id: string, session: S): S {
@@ -198,17 +211,23 @@ export class RumeurStore extends Store {
     if (session.cookie) this.#storedIds.set(session.cookie, id);
     return session;
   }
-
-  #rememberMissing(id: string): void {
-    const ids = this.#missingIds.add(id);
-    if (ids.size > MAX_MISSING_IDS) ids.delete(ids.values().next().value as string);
-  }
 }
 
-/** Passes the outcome of `work` to a callback. Without a callback, a failure becomes a process warning. */
-function settle<T>(callback: Callback<T> | undefined, work: Promise<T>): void {
-  work.then(
-    (result) => callback?.(null, result),
-    (error: unknown) => (callback ? callback(error) : process.emitWarning(error as Error)),
-  );
+/** Fastify copies what it loads, so every save would look like a new session, and could undo a logout. */
+function rejectFastifySession(session: object): void {
+  if (!('encryptedSessionId' in session && 'isModified' in session)) return;
+  const message = 'rumeur/express-session cannot store the sessions of @fastify/session';
+  throw new RumeurError('ARGUMENT_INVALID', message, {
+    hint: 'use RumeurSessionStore of rumeur/fastify-session',
+  });
+}
+
+function respond<T>(work: Promise<T>, callback: StoreCallback<T> | undefined): Promise<T> | undefined {
+  if (callback) {
+    settle(work, callback);
+    return undefined;
+  }
+  // `request.session.destroy()` drops the promise. Its failure must be visible, but not end the process.
+  work.catch((error: unknown) => process.emitWarning(String(error)));
+  return work;
 }

@@ -1,5 +1,7 @@
 import type { Bucket } from '../contract/database.js';
 import { type BucketSource, toBucket } from './arguments.js';
+import { toTtl } from './stores/conversions.js';
+import { getAll } from './stores/get-all.js';
 
 /**
  * A store for Keyv 5 and 6. TTLs require a bucket with the policy `lww` or `leader`.
@@ -24,7 +26,7 @@ export class RumeurKeyvStore {
   }
 
   getMany(keys: string[]) {
-    return this.#bucket.getMany(keys);
+    return getAll(this.#bucket, keys);
   }
 
   has(key: string) {
@@ -32,7 +34,9 @@ export class RumeurKeyvStore {
   }
 
   async set(key: string, value: string, ttlMs?: number) {
-    await this.#bucket.set(key, value, { ttlMs });
+    // A value that has already expired still replaces the previous one.
+    if (ttlMs && ttlMs < 0) await this.#bucket.delete(key);
+    else await this.#bucket.set(key, value, { ttlMs: ttlMs ? toTtl(ttlMs) : undefined });
   }
 
   async delete(key: string) {

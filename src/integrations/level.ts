@@ -2,6 +2,7 @@ import { AbstractIterator, AbstractLevel } from 'abstract-level';
 import type { AbstractDatabaseOptions, AbstractIteratorOptions } from 'abstract-level';
 import type { Bucket } from '../contract/database.js';
 import { type BucketSource, toBucket } from './arguments.js';
+import { getAll } from './stores/get-all.js';
 
 type Bytes = Uint8Array;
 type Rows = AsyncGenerator<[key: Bytes, value: Bytes | undefined], undefined>;
@@ -30,7 +31,8 @@ export class RumeurLevel<K = string, V = string> extends AbstractLevel<Bytes, K,
   }
 
   _getMany(keys: Bytes[]) {
-    return this.#bucket.getMany(keys.map((key) => this.#encodeKey(key)));
+    const encoded = keys.map((key) => this.#encodeKey(key));
+    return getAll(this.#bucket, encoded);
   }
 
   _has(key: Bytes) {

@@ -8,27 +8,17 @@
  *
  * @packageDocumentation
  */
-import { createHash } from 'node:crypto';
-import type { Bucket } from '../contract/database.js';
 import { checkString } from '../contract/key-value-validation.js';
 import { MAX_TTL_MS } from '../contract/limits.js';
-import { type ErrorCode, RumeurError } from '../model/base/errors.js';
 import { type BucketSource, checkInteger, rejectUnknownOptions, toBucket } from './arguments.js';
+import {
+  DEFAULT_PREFIX,
+  type RateLimitStoreOptions,
+  type RateLimitUsage,
+  WindowCounters,
+} from './stores/window-counters.js';
 
-const DEFAULT_PREFIX = 'rate-limit:';
-/** The keys that are stored as they are, such as IP addresses. All other keys are hashed. */
-const PLAIN_KEY = /^[\w.:@/-]{1,64}$/;
-const HINTS: Partial<Record<ErrorCode, string>> = {
-  UNSUPPORTED_BY_POLICY:
-    'pass db.bucket(name) for a bucket with the policy "counter" (approximate) or "leader" (exact)',
-  NOT_LEADER: 'set "forward": true for the bucket at every peer, and keep a majority of its voters running',
-};
-
-/** The options of `RumeurRateLimitStore`. */
-export interface RateLimitStoreOptions {
-  /** The prefix of all keys. Give each limit its own prefix. Default `rate-limit:`. */
-  readonly prefix?: string | undefined;
-}
+export type { RateLimitStoreOptions, RateLimitUsage };
 
 /** The options of `RateLimiter`. */
 export interface RateLimiterOptions extends RateLimitStoreOptions {
@@ -36,14 +26,6 @@ export interface RateLimiterOptions extends RateLimitStoreOptions {
   readonly limit: number;
   /** The length of a window, in milliseconds. */
   readonly windowMs: number;
-}
-
-/** The current window of a key. */
-export interface RateLimitUsage {
-  /** The total cost of the requests in the window, including rejected requests. */
-  readonly totalHits: number;
-  /** When the window ends, by the clock of the cluster. */
-  readonly resetTime: Date;
 }
 
 /** The result of `RateLimiter.consume`. */
@@ -64,13 +46,13 @@ export interface RateLimitResult extends RateLimitUsage {
 export class RumeurRateLimitStore {
   /** The prefix of all keys. */
   readonly prefix: string;
-  readonly #bucket: Bucket<number>;
+  readonly #counters: WindowCounters;
   #windowMs = 60_000;
 
   /** @throws `ARGUMENT_INVALID` */
   constructor(source: BucketSource, { prefix = DEFAULT_PREFIX, ...unknown }: RateLimitStoreOptions = {}) {
     rejectUnknownOptions(unknown, 'prefix');
-    this.#bucket = toBucket(source);
+    this.#counters = new WindowCounters(toBucket(source), prefix);
     this.prefix = prefix;
   }
 
@@ -80,50 +62,28 @@ export class RumeurRateLimitStore {
   }
 
   /** Returns the current window of a key, or `undefined` if there is none. Reads the peer's local data. */
-  async get(key: string): Promise<RateLimitUsage | undefined> {
-    const counter = await this.#bucket.entry(this.#encodeKey(key));
-    return counter && { totalHits: Math.max(0, counter.value), resetTime: toResetTime(counter.expiresAt) };
+  get(key: string): Promise<RateLimitUsage | undefined> {
+    return this.#counters.read(key);
   }
 
   /** Counts a request. @throws `UNSUPPORTED_BY_POLICY` unless the policy is `counter` or `leader` */
   async increment(key: string, cost = 1): Promise<RateLimitUsage> {
-    const encoded = this.#encodeKey(key);
-    const { value } = await this.#bucket
-      .incr(encoded, checkInteger('cost', cost, 1), { ttlMs: this.#windowMs })
-      .catch(rethrowWithHint);
-    const counter = await this.#bucket.entry(encoded);
-    // Concurrent decrements can make the counter negative.
-    return { totalHits: Math.max(cost, value), resetTime: toResetTime(counter?.expiresAt) };
+    return this.#counters.add(key, checkInteger('cost', cost, 1), this.#windowMs);
   }
 
-  /** Subtracts a request from the current window. Does nothing if the key has no window. */
+  /** Subtracts a request from the current window, down to zero. Does nothing if the key has no window. */
   async decrement(key: string, cost = 1): Promise<void> {
-    checkInteger('cost', cost, 1);
-    const encoded = this.#encodeKey(key);
-    const counter = await this.#bucket.entry(encoded);
-    if (!counter || counter.value <= 0) return;
-    // If the window ends after the read, `expiresAt` keeps this call from starting a negative one.
-    await this.#bucket.incr(encoded, -Math.min(cost, counter.value), { expiresAt: counter.expiresAt });
+    await this.#counters.refund(key, checkInteger('cost', cost, 1));
   }
 
   /** Ends the window of a key. */
-  async resetKey(key: string): Promise<void> {
-    await this.#bucket.delete(this.#encodeKey(key));
+  resetKey(key: string): Promise<void> {
+    return this.#counters.reset(key);
   }
 
   /** Deletes all keys that start with `prefix`. */
-  async resetAll(): Promise<void> {
-    await this.#bucket.clear({ prefix: this.prefix });
-  }
-
-  /** Clients often choose the key, so no length or content may make a write fail. */
-  #encodeKey(given: unknown): string {
-    // A `keyGenerator` in plain JavaScript may return a numeric user id.
-    const key = typeof given === 'number' ? String(given) : given;
-    checkString(key, 'the key of a rate limit');
-    if (PLAIN_KEY.test(key)) return this.prefix + key;
-    // Unlike UTF-8, UTF-16 keeps unpaired surrogates distinct.
-    return `${this.prefix}#${createHash('sha256').update(key, 'utf16le').digest('base64url')}`;
+  resetAll(): Promise<void> {
+    return this.#counters.resetAll();
   }
 }
 
@@ -155,29 +115,25 @@ export class RateLimiter {
    * @throws `UNSUPPORTED_BY_POLICY` unless the policy is `counter` or `leader`
    */
   async consume(key: string, cost = 1): Promise<RateLimitResult> {
-    const usage = await this.#store.increment(key, cost);
+    const usage = await this.#store.increment(parseKey(key), cost);
     const left = this.#limit - usage.totalHits;
     return { allowed: left >= 0, remaining: Math.max(0, left), ...usage };
   }
 
-  /** Subtracts `cost` (default 1) from the current window. Does nothing if the key has no window. */
-  refund(key: string, cost = 1): Promise<void> {
-    return this.#store.decrement(key, cost);
+  /** Subtracts `cost` (default 1) from the current window, if there is one. The count stops at zero. */
+  async refund(key: string, cost = 1): Promise<void> {
+    await this.#store.decrement(parseKey(key), cost);
   }
 
   /** Ends the window of a key. */
-  reset(key: string): Promise<void> {
-    return this.#store.resetKey(key);
+  async reset(key: string): Promise<void> {
+    await this.#store.resetKey(parseKey(key));
   }
 }
 
-/** A window without a counter has just ended. */
-const toResetTime = (expiresAt = Date.now()): Date => new Date(expiresAt);
-
-/** Replaces the hint of an error that results from the bucket's config. */
-function rethrowWithHint(cause: unknown): never {
-  const hint = cause instanceof RumeurError && HINTS[cause.code];
-  if (!hint) throw cause;
-  const { code, message, details } = cause;
-  throw new RumeurError(code, `cannot count the request: ${message}`, { hint, details, cause });
+/** Accepts a numeric user id too. @throws `ARGUMENT_INVALID` */
+function parseKey(key: unknown): string {
+  if (typeof key === 'number') return String(key);
+  checkString(key, 'the key of a rate limit');
+  return key;
 }

@@ -1,9 +1,11 @@
 import type { Driver } from 'unstorage';
 import { type BucketSource, toBucket } from './arguments.js';
+import { toTtl } from './stores/conversions.js';
+import { followKeys } from './stores/follow-keys.js';
 
 /**
  * Creates a driver for unstorage 1. The `ttl` option is in seconds. `watch` reports the writes of every peer.
- * unstorage has no way to report that a watch has failed, so the driver logs the error to the console.
+ * If a watch fails, the driver logs the error to the console, watches again, and reports every key.
  *
  * ```ts
  * const storage = createStorage({ driver: rumeurDriver(db) });
@@ -14,7 +16,7 @@ export function rumeurDriver(source: BucketSource): Driver {
   const bucket = toBucket<string | Uint8Array>(source);
   const getItem = async (key: string) => (await bucket.get(key)) ?? null;
   const setItem = async (key: string, value: string | Uint8Array, { ttl }: { ttl?: number } = {}) => {
-    await bucket.set(key, value, { ttlMs: ttl ? ttl * 1000 : undefined });
+    await bucket.set(key, value, { ttlMs: ttl ? toTtl(ttl * 1000) : undefined });
   };
   return {
     name: 'rumeur',
@@ -30,18 +32,6 @@ export function rumeurDriver(source: BucketSource): Driver {
     async clear(prefix = '') {
       await bucket.clear({ prefix, all: prefix === '' });
     },
-    async watch(notify) {
-      const changes = bucket.changes();
-      // The first item confirms that the peer has started the feed.
-      await changes.next();
-      const follow = async () => {
-        for await (const { key, deleted } of changes)
-          if (key !== undefined) notify(deleted ? 'remove' : 'update', key);
-      };
-      follow().catch(console.error);
-      return async () => {
-        await changes.return();
-      };
-    },
+    watch: (notify) => followKeys(bucket, notify),
   };
 }

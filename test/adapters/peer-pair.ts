@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type ConfigInput, Peer } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
@@ -12,12 +13,18 @@ export interface ProxiedPair {
   close(): Promise<void>;
 }
 
-export async function openPair(buckets: ConfigInput['buckets'] = {}): Promise<ProxiedPair> {
+/** @param directory where the peers store their data. Default: in memory */
+export async function openPair(
+  buckets: ConfigInput['buckets'] = {},
+  directory?: string,
+): Promise<ProxiedPair> {
   const gossip = { discovery: false, dialBackoffMs: [10, 100] } satisfies ConfigInput['gossip'];
-  const config = { port: 0, storage: 'memory', log: { level: 'silent' }, gossip, buckets } as const;
-  const first = await Peer.open(config);
+  const config = { port: 0, log: { level: 'silent' }, gossip, buckets } as const;
+  const storeAs = (name: string) =>
+    directory === undefined ? ({ storage: 'memory' } as const) : { dataDir: join(directory, name) };
+  const first = await Peer.open({ ...config, ...storeAs('first') });
   const proxy = await Proxy.to(first.port);
-  const peers = [first, await Peer.open({ ...config, peers: [proxy.port] })] as const;
+  const peers = [first, await Peer.open({ ...config, ...storeAs('second'), peers: [proxy.port] })] as const;
   const readState = async (peer: Peer) => (await peer.status()).buckets['default']?.vector;
   return {
     peers,

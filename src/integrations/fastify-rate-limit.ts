@@ -1,0 +1,138 @@
+/**
+ * `rumeur/fastify-rate-limit`: the counters of `rumeur/rate-limit` as a store for `@fastify/rate-limit`. See
+ * docs/guides/fastify.md.
+ *
+ * @packageDocumentation
+ */
+import type { Bucket } from '../contract/database.js';
+import { RumeurError } from '../model/base/errors.js';
+import { type BucketSource, rejectUnknownOptions, toBucket } from './arguments.js';
+import { hashId, settle, type StoreCallback, toTtl } from './stores/conversions.js';
+import { hasCode } from './stores/has-code.js';
+import {
+  DEFAULT_PREFIX,
+  type RateLimitStoreOptions,
+  type RateLimitUsage,
+  WindowCounters,
+} from './stores/window-counters.js';
+
+export type { RateLimitStoreOptions };
+
+/** The current window of a key. Both fields are 0 if there is none. */
+export interface FastifyWindow {
+  /** The number of requests in the window, including rejected requests. */
+  current: number;
+  /** The time until the window ends, in milliseconds. */
+  ttl: number;
+}
+
+/** The methods that `@fastify/rate-limit` calls. */
+export interface FastifyWindowStore {
+  /** Counts a request. `timeWindow` is in milliseconds. */
+  incr(key: string, callback: StoreCallback<FastifyWindow>, timeWindow: number, max: number): void;
+  /** Reads the window from the peer's local data. */
+  read(key: string, callback: StoreCallback<FastifyWindow>): void;
+  /** Refunds a request. The count does not go below zero. */
+  decr(key: string, callback: StoreCallback<FastifyWindow>): void;
+  /** Returns the store of a route or limiter that has its own settings. */
+  child(settings: object): FastifyWindowStore;
+}
+
+/** What the plugin passes to the constructor and to `child`. Its types do not declare these fields. */
+interface Settings {
+  readonly max?: unknown;
+  readonly timeWindow?: unknown;
+  readonly continueExceeding?: boolean;
+  readonly exponentialBackoff?: boolean;
+  readonly routeInfo?: { readonly method?: unknown; readonly url?: string };
+}
+
+/**
+ * Returns a class for the `store` option of `@fastify/rate-limit` 11.
+ *
+ * ```ts
+ * await app.register(rateLimit, { max: 100, store: createRateLimitStore(db.bucket('limits')) });
+ * ```
+ *
+ * Requests fail with `UNSUPPORTED_BY_POLICY` unless the policy is `counter` or `leader`. The settings
+ * `continueExceeding` and `exponentialBackoff` require `leader`.
+ * @throws `ARGUMENT_INVALID`
+ */
+export function createRateLimitStore(
+  source: BucketSource,
+  options: RateLimitStoreOptions = {},
+): new (settings: object) => FastifyWindowStore {
+  const { prefix = DEFAULT_PREFIX, ...unknown } = options;
+  rejectUnknownOptions(unknown, 'prefix');
+  const bucket = toBucket<number>(source);
+  return class extends WindowStore {
+    constructor(settings: object) {
+      super(bucket, prefix, settings);
+    }
+  };
+}
+
+class WindowStore implements FastifyWindowStore {
+  readonly #bucket: Bucket<number>;
+  readonly #prefix: string;
+  readonly #settings: Settings;
+  readonly #counters: WindowCounters;
+  #isLeaderBucket = false;
+
+  constructor(bucket: Bucket<number>, prefix: string, settings: Settings) {
+    this.#bucket = bucket;
+    this.#prefix = prefix;
+    this.#settings = settings;
+    this.#counters = new WindowCounters(bucket, prefix);
+  }
+
+  incr(key: string, callback: StoreCallback<FastifyWindow>, timeWindow: number, max: number): void {
+    settle(this.#count(key, Math.max(1, toTtl(timeWindow)), max), callback);
+  }
+
+  read(key: string, callback: StoreCallback<FastifyWindow>): void {
+    settle(this.#counters.read(key).then(toWindow), callback);
+  }
+
+  decr(key: string, callback: StoreCallback<FastifyWindow>): void {
+    settle(this.#counters.refund(key, 1).then(toWindow), callback);
+  }
+
+  child(settings: Settings): FastifyWindowStore {
+    const { routeInfo, max, timeWindow } = settings;
+    // All processes must derive the same name. A limiter without a route has only its settings for that.
+    const name = routeInfo?.url === undefined ? { max, timeWindow } : [routeInfo.method, routeInfo.url];
+    return new WindowStore(this.#bucket, `${this.#prefix}${hashId(JSON.stringify(name))}:`, settings);
+  }
+
+  async #count(key: string, windowMs: number, max: number): Promise<FastifyWindow> {
+    const { continueExceeding = false, exponentialBackoff = false } = this.#settings;
+    const extendsWindows = continueExceeding || exponentialBackoff;
+    if (extendsWindows) await this.#requireLeaderBucket();
+    const usage = await this.#counters.add(key, 1, windowMs);
+    const excess = usage.totalHits - max;
+    if (!extendsWindows || excess <= 0) return toWindow(usage);
+    const ttl = continueExceeding ? windowMs : toTtl(windowMs * 2 ** (excess - 1));
+    await this.#counters.extend(key, ttl);
+    return { current: usage.totalHits, ttl };
+  }
+
+  /** Reports a wrong policy on the first request, and not only once a client exceeds the limit. */
+  async #requireLeaderBucket(): Promise<void> {
+    if (this.#isLeaderBucket) return;
+    try {
+      await this.#bucket.has(`${this.#prefix}policy`, { consistency: 'linearizable' });
+      this.#isLeaderBucket = true;
+    } catch (cause) {
+      if (!hasCode(cause, 'UNSUPPORTED_BY_POLICY')) throw cause;
+      const message = '"continueExceeding" and "exponentialBackoff" require a leader bucket';
+      const hint = 'pass a bucket with the policy "leader", or remove these settings';
+      throw new RumeurError('UNSUPPORTED_BY_POLICY', message, { hint, cause });
+    }
+  }
+}
+
+function toWindow(usage: RateLimitUsage | undefined): FastifyWindow {
+  if (!usage) return { current: 0, ttl: 0 };
+  return { current: usage.totalHits, ttl: Math.max(0, usage.resetTime.getTime() - Date.now()) };
+}

@@ -1,0 +1,31 @@
+/** Converts the ids, lifetimes and callbacks of other libraries to what a database accepts. */
+import { createHash } from 'node:crypto';
+import { MAX_TTL_MS } from '../../contract/limits.js';
+
+/** A callback in the style of Node.js. */
+export type StoreCallback<T = unknown> = (error: Error | null, result?: T) => void;
+
+/** Up to 128 printable ASCII characters, except `#`, which marks a hash, and the braces of a hash tag. */
+const PLAIN_ID = /^[ -"$-z|~]{1,128}$/;
+
+/**
+ * Returns the part of a key that represents an id. Clients often choose the id, so no length or content may
+ * make a write fail. Ordinary ids, such as IP addresses, stay readable.
+ */
+export const encodeId = (id: string): string => (PLAIN_ID.test(id) ? id : hashId(id));
+
+export function hashId(id: string): string {
+  // Unlike UTF-8, UTF-16 keeps unpaired surrogates distinct.
+  return `#${createHash('sha256').update(id, 'utf16le').digest('base64url')}`;
+}
+
+/** Rounds a lifetime up to whole milliseconds, and limits it to the maximum TTL. */
+export const toTtl = (lifetimeMs: number): number => Math.min(Math.ceil(lifetimeMs), MAX_TTL_MS);
+
+/** Passes the outcome of `work` to a callback. */
+export function settle<T>(work: Promise<T>, callback: StoreCallback<T>): void {
+  work.then(
+    (result) => callback(null, result),
+    (error: unknown) => callback(error as Error),
+  );
+}

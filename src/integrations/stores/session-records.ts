@@ -1,0 +1,153 @@
+/**
+ * The mechanism of the session stores for Express and Fastify.
+ *
+ * A session is valid only while both its *data key* and its *active key* exist. A save overwrites the data
+ * key. The active key is written once. Afterwards a store only renews or deletes it. A renewal never overrides
+ * a delete ("No resurrection" in docs/internals/invariants.md), so a late save can restore the data key, but
+ * not the session.
+ *
+ * The TTL of the data key is the deadline of the session. A renewal does not change the date in the stored
+ * cookie, so `fromRecord` replaces that date.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Bucket } from '../../contract/database.js';
+import { MAX_TTL_MS } from '../../contract/limits.js';
+import type { CommitOptions, KeyChange, KeyValue } from '../../contract/types/options.js';
+import { RumeurError } from '../../model/base/errors.js';
+import { checkInteger } from '../arguments.js';
+import { toTtl } from './conversions.js';
+import { hasCode } from './has-code.js';
+
+const DEFAULT_TTL_MS = 86_400_000;
+const DEFAULT_WAIT_MS = 500;
+const MAX_WAIT_MS = 60_000;
+/** The first delay between two reads of an unknown session. Each further delay is twice as long. */
+const FIRST_DELAY_MS = 2;
+/** How many missing session ids a store remembers. */
+const MAX_MISSING_IDS = 10_000;
+
+/** The options that all session stores have. */
+export interface SessionStoreOptions {
+  /** The prefix of all keys. Default `session:`. */
+  readonly prefix?: string | undefined;
+  /** The TTL of a session whose cookie has no expiry date, in milliseconds. Default: one day. */
+  readonly ttlMs?: number | undefined;
+  /**
+   * How long the store waits for a login that is still replicating, in milliseconds. A read waits only once
+   * for each unknown id. Default 500.
+   */
+  readonly waitMs?: number | undefined;
+}
+
+/** The fields of a session that determine its lifetime. */
+export interface WebSession {
+  cookie?: {
+    expires?: Date | string | null | undefined;
+    originalMaxAge?: number | null | undefined;
+  };
+}
+
+export class SessionRecords {
+  readonly waitMs: number;
+  readonly #bucket: Bucket<unknown>;
+  readonly #defaultTtlMs: number;
+  /** The ids that a read must not wait for, oldest first. */
+  readonly #missingIds = new Set<string>();
+
+  /** @throws `ARGUMENT_INVALID` */
+  constructor(
+    bucket: Bucket<unknown>,
+    { ttlMs = DEFAULT_TTL_MS, waitMs = DEFAULT_WAIT_MS }: SessionStoreOptions,
+  ) {
+    this.#bucket = bucket;
+    this.#defaultTtlMs = checkInteger('ttlMs', ttlMs, 1, MAX_TTL_MS);
+    this.waitMs = checkInteger('waitMs', waitMs, 0, MAX_WAIT_MS);
+  }
+
+  /** Returns the TTL that the cookie asks for, or 0 if its date is past or invalid. */
+  getTtl({ cookie }: WebSession): number {
+    if (!cookie?.expires) return this.#defaultTtlMs;
+    const leftMs = new Date(cookie.expires).getTime() - Date.now();
+    return leftMs > 0 ? toTtl(leftMs) : 0;
+  }
+
+  /** Repeats `read` for up to `waitMs`, until it returns the data entry of a valid session. */
+  async load(id: string, read: () => Promise<KeyValue<unknown> | undefined>): Promise<WebSession | null> {
+    let waitedMs = 0;
+    while (true) {
+      const entry = await read();
+      if (entry) {
+        this.#missingIds.delete(id);
+        return fromRecord(entry);
+      }
+      if (waitedMs >= this.waitMs || this.isMissing(id)) break;
+      const delayMs = Math.min(waitedMs + FIRST_DELAY_MS, this.waitMs - waitedMs);
+      await sleep(delayMs);
+      waitedMs += delayMs;
+    }
+    this.#rememberMissing(id);
+    return null;
+  }
+
+  /**
+   * Applies changes of which one requires that its key exists.
+   * @returns false if the session has ended, and nothing was written
+   */
+  async update(changes: KeyChange[], options?: CommitOptions): Promise<boolean> {
+    try {
+      await this.#bucket.batch(changes, options);
+      return true;
+    } catch (error) {
+      if (hasCode(error, 'PRECONDITION_FAILED')) return false;
+      // The write is stored. A peer that is down must not prevent logins.
+      if (hasCode(error, 'QUORUM_NOT_REACHED')) return true;
+      throw error;
+    }
+  }
+
+  /** @returns false if the session has ended */
+  async renew(key: string, ttlMs: number): Promise<boolean> {
+    const { found } = await this.#bucket.touch(key, { ttlMs });
+    return found;
+  }
+
+  async end(id: string, keys: readonly string[]): Promise<void> {
+    this.#rememberMissing(id);
+    await this.#bucket.batch(keys.map(toDelete));
+  }
+
+  /** Returns whether this store has recently ended the session, or failed to find it. */
+  isMissing(id: string): boolean {
+    return this.#missingIds.has(id);
+  }
+
+  #rememberMissing(id: string): void {
+    const ids = this.#missingIds.add(id);
+    if (ids.size > MAX_MISSING_IDS) ids.delete(ids.values().next().value as string);
+  }
+}
+
+export const toDelete = (key: string): KeyChange => ({ key, deleted: true });
+
+/** Returns whether each request moves the date of the cookie. */
+export const hasMaxAge = ({ cookie }: WebSession): boolean =>
+  Boolean(cookie?.expires) && typeof cookie?.originalMaxAge === 'number';
+
+/**
+ * Converts a session as other stores do. The database would reject what JSON alters, such as a `Buffer`.
+ * @throws `VALUE_INVALID`
+ */
+export function toRecord(session: WebSession): WebSession {
+  try {
+    return JSON.parse(JSON.stringify(session)) as WebSession;
+  } catch (cause) {
+    const hint = 'remove bigints and circular references from the session';
+    throw new RumeurError('VALUE_INVALID', `the session is not JSON: ${String(cause)}`, { hint, cause });
+  }
+}
+
+export function fromRecord({ value, expiresAt }: KeyValue<unknown>): WebSession {
+  const session = value as WebSession;
+  if (expiresAt === undefined || !hasMaxAge(session)) return session;
+  return { ...session, cookie: { ...session.cookie, expires: new Date(expiresAt).toISOString() } };
+}

@@ -1,0 +1,91 @@
+/** The fixed-window counters behind all rate limits. The first request of a key starts its window. */
+import type { Bucket } from '../../contract/database.js';
+import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
+import { encodeId } from './conversions.js';
+
+export const DEFAULT_PREFIX = 'rate-limit:';
+const HINTS: Partial<Record<ErrorCode, string>> = {
+  UNSUPPORTED_BY_POLICY:
+    'pass db.bucket(name) for a bucket with the policy "counter" (approximate) or "leader" (exact)',
+  NOT_LEADER: 'set "forward": true for the bucket at every peer, and keep a majority of its voters running',
+};
+
+/** The options of a rate limit store. */
+export interface RateLimitStoreOptions {
+  /** The prefix of all keys. Give each limit its own prefix. Default `rate-limit:`. */
+  readonly prefix?: string | undefined;
+}
+
+/** The current window of a key. */
+export interface RateLimitUsage {
+  /** The total cost of the requests in the window, including rejected requests. */
+  readonly totalHits: number;
+  /** When the window ends, by the clock of the cluster. */
+  readonly resetTime: Date;
+}
+
+export class WindowCounters {
+  readonly #bucket: Bucket<number>;
+  readonly #prefix: string;
+
+  constructor(bucket: Bucket<number>, prefix: string) {
+    this.#bucket = bucket;
+    this.#prefix = prefix;
+  }
+
+  async read(key: string): Promise<RateLimitUsage | undefined> {
+    const counter = await this.#bucket.entry(this.#encodeKey(key));
+    return counter && toUsage(counter.value, counter.expiresAt);
+  }
+
+  async add(key: string, cost: number, windowMs: number): Promise<RateLimitUsage> {
+    const encoded = this.#encodeKey(key);
+    // In a `counter` bucket, refunds at several peers can add up to a negative count. `min` cancels it.
+    const options = { ttlMs: windowMs, min: cost };
+    const { value } = await this.#bucket.incr(encoded, cost, options).catch(rethrowWithHint);
+    const counter = await this.#bucket.entry(encoded);
+    return toUsage(value, counter?.expiresAt);
+  }
+
+  /** Does nothing if the key has no window. */
+  async refund(key: string, cost: number): Promise<RateLimitUsage | undefined> {
+    const encoded = this.#encodeKey(key);
+    const counter = await this.#bucket.entry(encoded);
+    if (!counter) return undefined;
+    // If the window ends after the read, `expiresAt` keeps this call from starting another one.
+    const { expiresAt } = counter;
+    const { value } = await this.#bucket.incr(encoded, -cost, { expiresAt, min: 0 });
+    return toUsage(value, expiresAt);
+  }
+
+  /** Moves the end of a window. Requires a leader bucket. */
+  async extend(key: string, ttlMs: number): Promise<void> {
+    await this.#bucket.touch(this.#encodeKey(key), { ttlMs });
+  }
+
+  async reset(key: string): Promise<void> {
+    await this.#bucket.delete(this.#encodeKey(key));
+  }
+
+  async resetAll(): Promise<void> {
+    await this.#bucket.clear({ prefix: this.#prefix });
+  }
+
+  /** A `keyGenerator` in plain JavaScript may return a numeric user id, or `undefined` for a missing header. */
+  #encodeKey(key: unknown): string {
+    return this.#prefix + encodeId(String(key));
+  }
+}
+
+/** A window without a counter has just ended. */
+function toUsage(count: number, expiresAt = Date.now()): RateLimitUsage {
+  return { totalHits: Math.max(0, count), resetTime: new Date(expiresAt) };
+}
+
+/** Replaces the hint of an error that results from the bucket's config. */
+function rethrowWithHint(cause: unknown): never {
+  const hint = cause instanceof RumeurError && HINTS[cause.code];
+  if (!hint) throw cause;
+  const { code, message, details } = cause;
+  throw new RumeurError(code, `cannot count the request: ${message}`, { hint, details, cause });
+}

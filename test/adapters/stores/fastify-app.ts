@@ -1,0 +1,86 @@
+import fastifyCookie from '@fastify/cookie';
+import fastifySession, { type FastifySessionOptions } from '@fastify/session';
+import Fastify, { type FastifyRequest } from 'fastify';
+import { createRequire } from 'node:module';
+
+declare module 'fastify' {
+  interface Session {
+    user?: string;
+    cart?: string;
+  }
+}
+
+const require = createRequire(import.meta.url);
+/** 11.1.1 keeps the previous session when it regenerates, 11.1.3 destroys it, and 11.2 has generations. */
+export const VERSIONS = ['11.1.1', '11.1.3', '11.2'] as const;
+export const HOUR_MS = 3_600_000;
+
+export type RequestAction = (request: FastifyRequest) => unknown;
+
+interface Visit {
+  readonly status: number;
+  /** The user after the action, `anonymous`, or an error as JSON. */
+  readonly body: string;
+  /** The cookie that the browser has afterwards. */
+  readonly cookie: string;
+}
+
+/** Sends a request, whose handler runs `action`. */
+export type SessionApp = (cookie: string, action?: RequestAction) => Promise<Visit>;
+
+export async function createApp(
+  version: (typeof VERSIONS)[number],
+  options: Omit<FastifySessionOptions, 'secret'>,
+): Promise<SessionApp> {
+  const plugin =
+    version === '11.2' ? fastifySession : (require(`fastify-session-${version}`) as typeof fastifySession);
+  const actions: (RequestAction | undefined)[] = [];
+  const app = Fastify();
+  await app.register(fastifyCookie);
+  await app.register(plugin, {
+    secret: 'a secret of at least 32 characters',
+    saveUninitialized: false,
+    cookie: { secure: false, maxAge: HOUR_MS },
+    ...options,
+  });
+  app.get<{ Params: { index: string } }>('/:index', async (request) => {
+    await actions[Number(request.params.index)]?.(request);
+    const session = request.session as FastifyRequest['session'] | null;
+    return session?.user ?? 'anonymous';
+  });
+  return async (cookie, action) => {
+    const url = `/${actions.length}`;
+    actions.push(action);
+    const response = await app.inject({ url, cookies: { sessionId: cookie } });
+    return {
+      status: response.statusCode,
+      body: response.body,
+      cookie: response.cookies.at(-1)?.value ?? cookie,
+    };
+  };
+}
+
+export async function logIn(request: FastifyRequest): Promise<void> {
+  await request.session.regenerate();
+  request.session.user = 'ada';
+}
+
+export const LOGOUTS: Readonly<Record<string, RequestAction>> = {
+  destroy: (request) => request.session.destroy(),
+  regenerate: (request) => request.session.regenerate(),
+};
+
+export const LATE_ACTIONS: Readonly<Record<string, RequestAction>> = {
+  'no change': () => undefined,
+  'a change': (request) => request.session.set('cart', 'a book'),
+  save: (request) => request.session.save(),
+  'new cookie options': (request) => request.session.options({ maxAge: 2 * HOUR_MS }),
+  'regenerate with the user': (request) => request.session.regenerate(['user']),
+  async 'reload, and a save of the earlier object'(request) {
+    const earlier = request.session;
+    await earlier.reload();
+    await request.session.save();
+    earlier.cart = 'a book';
+    await earlier.save();
+  },
+};
