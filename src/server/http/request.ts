@@ -191,7 +191,7 @@ function parseQueryValue(option: Option, text: string | readonly string[]): unkn
     return Object.fromEntries(
       [text].flat().map((pair) => [pair.split('=', 1)[0] ?? '', pair.replace(/^[^=]*=?/, '')]),
     );
-  const isInteger = /^\d{1,16}$/.test(String(text)) && Number.isSafeInteger(Number(text));
+  const isInteger = /^-?\d{1,16}$/.test(String(text)) && Number.isSafeInteger(Number(text));
   return allowsType(schema, 'integer') && isInteger ? Number(text) : text;
 }
 
