@@ -1,4 +1,5 @@
-import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
+import type { ErrorCode } from '../../model/base/errors.js';
 
+/** Avoids `instanceof`, because after a hot reload the database can come from another copy of this package. */
 export const hasCode = (error: unknown, code: ErrorCode): boolean =>
-  error instanceof RumeurError && error.code === code;
+  (error as { code?: unknown } | null | undefined)?.code === code;

@@ -6,6 +6,7 @@ import { RumeurSessionStore } from '../../../src/integrations/fastify-session.js
 import { openVoters } from '../../tools/voters.js';
 import { openPair } from '../peer-pair.js';
 import { createApp, LATE_ACTIONS, logIn, LOGOUTS, type SessionApp, VERSIONS } from './fastify-app.js';
+import { openSharedTwice } from './shared-peer.js';
 
 /** The databases of two servers. */
 interface Deployment {
@@ -31,6 +32,7 @@ const DEPLOYMENTS: Record<string, () => Promise<Deployment>> = {
     const close = () => client.close().then(() => peer.close());
     return { first: peer.bucket('sessions'), second: client.bucket('sessions'), close };
   },
+  openShared: openSharedTwice,
   async 'two partitioned peers'() {
     const pair = await openPair();
     const [first, second] = pair.peers;

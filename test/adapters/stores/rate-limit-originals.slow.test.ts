@@ -10,6 +10,7 @@ import { type RateLimitUsage, RumeurRateLimitStore } from '../../../src/integrat
 import fc, { scaleRuns } from '../../tools/properties.js';
 import { ODD_IDS, SEED, testDifferences } from './comparison.js';
 import { useMovableClock } from './movable-clock.js';
+import { openSharedTwice } from './shared-peer.js';
 
 const HOUR_MS = 3_600_000;
 const WINDOW_MS = 5 * HOUR_MS;
@@ -153,6 +154,18 @@ describe('@fastify/rate-limit', () => {
       }
     },
   );
+
+  test('two servers share a limit over openShared', async () => {
+    const { first, second, close } = await openSharedTwice();
+    try {
+      const a = await serve({ store: createRateLimitStore(first.bucket('limits')) });
+      const b = await serve({ store: createRateLimitStore(second.bucket('limits')) });
+      expect(await a('/own')).toMatchObject({ statusCode: 200 });
+      expect(await b('/own')).toMatchObject({ statusCode: 429 });
+    } finally {
+      await close();
+    }
+  });
 
   test('exponentialBackoff doubles the window for each further rejection', async () => {
     const send = await serve({ exponentialBackoff: true, store: createStore('leader') });
