@@ -29,6 +29,7 @@ export const PACKAGES = {
   initdb: 'postgresql',
   postgres: 'postgresql',
   psql: 'postgresql',
+  pgbouncer: 'pgbouncer',
 } as const;
 
 /** The same for programs that come from conda-forge, because Debian has no recent package of them. */
