@@ -8,8 +8,8 @@ import type { StreamItem } from '../contract/invoker.js';
 import { type MaybePromise, andThen } from '../contract/maybe-promise.js';
 import type { Reply } from '../contract/operation.js';
 import type { MutationResult, SetResult } from '../contract/types/options.js';
-import type { StandardSchema } from '../contract/types/standard-schema.js';
 import { decodeValue, encodeValue, checkItem, parseList } from '../contract/key-value-validation.js';
+import type { BucketSchema } from '../contract/value-codec.js';
 import { createStream } from './async-stream.js';
 import { applySchema } from './bucket-schema.js';
 import { type CallGuard, LONG_WRITE, READ, WRITE } from './close-and-abort-guard.js';
@@ -36,20 +36,17 @@ const READ_HINT = 'to see the value, read it without the schema';
 const waitForAll = <T>(items: MaybePromise<T>[]): MaybePromise<T[]> =>
   items.some((item) => item instanceof Promise) ? Promise.all(items) : (items as T[]);
 
-function decode(schema: StandardSchema | undefined, key: unknown, text: string): unknown {
+function decode(schema: BucketSchema | undefined, key: unknown, text: string): unknown {
+  if (schema?.['~stored']) return text;
   return schema ? applySchema(schema, key, decodeValue(text), READ_HINT) : decodeValue(text);
 }
 
-function decodeRow(
-  schema: StandardSchema | undefined,
-  row: Row,
-  key: unknown = row.key,
-): MaybePromise<object> {
+function decodeRow(schema: BucketSchema | undefined, row: Row, key: unknown = row.key): MaybePromise<object> {
   if (row.value === undefined) return row;
   return andThen(decode(schema, key, row.value), (value) => ({ ...row, value }));
 }
 
-export function createKeyReader(guard: CallGuard, schema?: StandardSchema): KeyReader {
+export function createKeyReader(guard: CallGuard, schema?: BucketSchema): KeyReader {
   const list = <T>(
     name: string,
     args: unknown[],
@@ -87,7 +84,7 @@ export function createKeyReader(guard: CallGuard, schema?: StandardSchema): KeyR
 export function createKeyValueStore(
   guard: CallGuard,
   requestLock: LockRequester,
-  schema?: StandardSchema,
+  schema?: BucketSchema,
 ): KeyValueStore {
   const toChange = (item: StreamItem): MaybePromise<object> => decodeRow(schema, item);
   const toSiblings = (key: unknown, { value, context }: Reply): MaybePromise<object> => {
@@ -120,11 +117,12 @@ type Writer = Omit<KeyValueStore, keyof KeyReader | 'siblings' | 'explain' | 'wa
 function createWriter(
   guard: CallGuard,
   requestLock: LockRequester,
-  schema: StandardSchema | undefined,
+  schema: BucketSchema | undefined,
 ): Untyped<Writer> {
   const validate = (key: unknown, value: unknown): unknown =>
     schema ? applySchema(schema, key, value) : value;
-  const encode = (value: unknown): string => encodeValue(value, guard.invoker.limits);
+  const encode = (value: unknown): string =>
+    (schema?.['~stored'] ?? encodeValue)(value, guard.invoker.limits);
   const encodeSet = (key: unknown, value: unknown): MaybePromise<unknown[]> =>
     schema ? andThen(validate(key, value), (valid) => [key, encode(valid)]) : [key, encode(value)];
   // These two encoders pass malformed items through unchanged, and the operation rejects them.

@@ -5,6 +5,7 @@ import { type DeadLetter, deadLetter } from '../contract/schemas/connectors.js';
 import type { KeyChange } from '../contract/types/options.js';
 import { RumeurError } from '../model/base/errors.js';
 import type { ParsedConnector } from './definition.js';
+import { isAmbiguous, RetrySchedule } from './record-retries.js';
 import { toKeyText } from './records.js';
 import type { RecordKey } from './sink.js';
 import { toCheckpointKey, toDeadLetterPrefix } from './state-bucket.js';
@@ -21,6 +22,7 @@ const claimRecord = z.object({ scope: z.string(), checkpoint: z.string().optiona
 export class ClaimedState {
   /** The keys of the dead letters, by `toKeyText`. */
   readonly deadLetters = new Map<string, RecordKey>();
+  readonly retries = new RetrySchedule();
   record: z.output<typeof claimRecord> = { scope: randomUUID() };
   readonly #bucket: Bucket<unknown>;
   readonly #connector: ParsedConnector;
@@ -47,7 +49,7 @@ export class ClaimedState {
     await this.#commit([]);
     for await (const { value } of this.#bucket.entries({ prefix: toDeadLetterPrefix(name), ...options })) {
       const letter = deadLetter.safeParse(value).data;
-      if (letter) this.deadLetters.set(toKeyText(letter), { bucket: letter.bucket, key: letter.key });
+      if (letter) this.#remember(letter);
     }
   }
 
@@ -65,7 +67,7 @@ export class ClaimedState {
       const text = toKeyText(letter);
       if (this.deadLetters.size >= maxDeadLetters && !this.deadLetters.has(text)) overflow ??= letter;
       else {
-        this.deadLetters.set(text, { bucket: letter.bucket, key: letter.key });
+        this.#remember(letter);
         changes.push({ key: this.#toKey(text), value: letter });
       }
     }
@@ -83,9 +85,17 @@ export class ClaimedState {
 
   async removeDeadLetters(keys: readonly RecordKey[]): Promise<void> {
     if (this.deadLetters.size === 0) return;
+    for (const key of keys) this.retries.remove(key);
     const removed = keys.map(toKeyText).filter((text) => this.deadLetters.delete(text));
     if (removed.length > 0)
       await this.#commit(removed.map((text) => ({ key: this.#toKey(text), deleted: true })));
+  }
+
+  #remember(letter: DeadLetter): void {
+    const key = { bucket: letter.bucket, key: letter.key };
+    this.deadLetters.set(toKeyText(key), key);
+    if (isAmbiguous(letter.error)) this.retries.add(key);
+    else this.retries.remove(key);
   }
 
   /** A source key may be too long to be part of another key. */

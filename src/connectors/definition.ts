@@ -1,10 +1,9 @@
 /** The definition of a connector. The config loads this file, so it must not load the runner or a sink. */
 import * as z from 'zod';
 import { MAX_TTL_MS } from '../contract/limits.js';
-import type { Json } from '../contract/types/options.js';
 import { RumeurError } from '../model/base/errors.js';
 import { CONNECTORS_BUCKET } from '../model/base/ids.js';
-import type { RecordKey, Sink } from './sink.js';
+import type { ExactJson, RecordKey, Sink } from './sink.js';
 import { sinkOptions } from './sinks/options.js';
 
 const CONNECTOR_NAME = /^[a-z0-9][a-z0-9_-]{0,63}$/;
@@ -52,7 +51,7 @@ export const connectorDefinition = z.strictObject({
 /** The argument of a transform: the latest state of a key that has a value. */
 export interface SourceRecord extends RecordKey {
   /** The value of a set is the array of its members. */
-  readonly value: Json | Uint8Array;
+  readonly value: ExactJson | Uint8Array;
   readonly version: string;
   readonly timestamp: string;
   /** When the value expires, in milliseconds since 1970. */

@@ -3,7 +3,14 @@ import { formatWriteError } from '../contract/types/health.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { type ConnectorCheckpoint, formatCheckpoint } from './checkpoint.js';
 import type { ClaimedState } from './claimed-state.js';
-import { createBucketFilter, type PreparedRecord, readStates, toKeyText } from './records.js';
+import { HeldRecords } from './record-retries.js';
+import {
+  createBucketFilter,
+  type DeliveredCursors,
+  type PreparedRecord,
+  readStates,
+  toKeyText,
+} from './records.js';
 import type { RecordKey, RejectedRecord } from './sink.js';
 import { retainCursor, type SourceContext, SourceFeeds, type SourcePage } from './source-feeds.js';
 import type { TargetSession } from './target.js';
@@ -11,8 +18,15 @@ import type { TargetSession } from './target.js';
 /** The longest interval at which the runner renews the retention of a bucket's deletes, in milliseconds. */
 const MAX_RETAIN_INTERVAL_MS = 10_000;
 const MAX_REFRESHED_KEYS = 100;
-/** How often an idle runner checks whether the sink has caught up, in milliseconds. */
+/** How often an idle runner checks whether the sink has caught up or a retry is due, in milliseconds. */
 const SINK_POLL_MS = 1_000;
+/** How long held records wait for a later record, which would show whether the target works. */
+const MAX_HOLD_MS = 500;
+/** With more held records at a marker, the target is failing, and its consumers must not sweep those keys. */
+const MAX_HELD_AT_MARKER = 8;
+/** A round of retries sends small groups until its time is over, because each record may time out. */
+const RETRY_GROUP_KEYS = 8;
+const RETRY_ROUND_MS = 1_000;
 
 export interface DeliveryContext extends SourceContext {
   readonly target: TargetSession;
@@ -31,6 +45,7 @@ export class SinkDelivery {
   readonly #context: DeliveryContext;
   readonly #checkpoint: ConnectorCheckpoint;
   readonly #retainedAt = new Map<string, number>();
+  readonly #held = new HeldRecords();
   #committed: string;
 
   constructor(context: DeliveryContext, checkpoint: ConnectorCheckpoint, committed: string | undefined) {
@@ -39,25 +54,39 @@ export class SinkDelivery {
     this.#committed = committed ?? '';
   }
 
+  /** Delivers until it fails or is aborted. */
+  async run(): Promise<never> {
+    for (;;) {
+      const { readable } = await this.#stream(false);
+      await this.#retryDue(readable);
+      if (!this.#isCopying(readable, this.#checkpoint)) await this.#sweep(readable);
+    }
+  }
+
+  #isCopying(buckets: ReadonlySet<string>, { positions }: Pick<SourceFeeds, 'positions'>): boolean {
+    const phases = [...buckets].map((bucket) => positions.get(bucket)?.phase);
+    return phases.includes('copy') || phases.includes('recopy');
+  }
+
   /**
-   * Delivers the feeds until a sweep is due. With `isProbe`, it only finds out which buckets are readable.
-   * @returns the readable buckets, whose keys the caller may now read outside the feeds
+   * Delivers the feeds until a sweep or a retry is due. With `isProbe`, it only finds the readable buckets.
+   * @returns the stopped feeds. The caller may now read the keys of their readable buckets.
    */
-  async stream(isProbe: boolean): Promise<ReadonlySet<string>> {
-    const { monitor, connector } = this.#context;
+  async #stream(isProbe: boolean): Promise<SourceFeeds> {
+    const { monitor, connector, state } = this.#context;
     const feeds = new SourceFeeds(this.#context, this.#checkpoint);
     let takenAt = 0;
     try {
       for (;;) {
         feeds.signal.throwIfAborted();
-        const phases = [this.#checkpoint, feeds].flatMap(({ positions }) =>
-          [...feeds.readable].map((bucket) => positions.get(bucket)?.phase),
-        );
-        const isCopying = phases.some((phase) => phase === 'copy' || phase === 'recopy');
+        const isCopying =
+          this.#isCopying(feeds.readable, this.#checkpoint) || this.#isCopying(feeds.readable, feeds);
         const isSweepDue = this.#listDueSweeps(feeds.readable).size > 0;
-        if (feeds.hasStarted) {
+        if (feeds.hasStarted && this.#held.size === 0) {
           monitor.state = isCopying || isSweepDue ? 'copying' : 'streaming';
-          if (isProbe || (isSweepDue && !isCopying)) return feeds.readable;
+          if (isProbe || (isSweepDue && !isCopying)) return feeds;
+          // Stopping discards the queued pages, so retries wait until these feeds have made progress.
+          if ((takenAt > 0 || feeds.isEmpty) && state.retries.isDue) return feeds;
           if (feeds.isEmpty && !isCopying) {
             monitor.behindSince = undefined;
             monitor.recordRecovery();
@@ -82,20 +111,37 @@ export class SinkDelivery {
   }
 
   #waitForWork(feeds: SourceFeeds): Promise<void> {
-    if (!this.#checkpoint.deferredSweeps?.length) return feeds.whenChanged();
+    if (this.#held.size > 0 && feeds.hasStarted) {
+      const remainingMs = this.#held.failedAt + MAX_HOLD_MS - performance.now();
+      if (remainingMs <= 0) throw this.#held.toTargetError();
+      return waitAtMost(feeds.whenChanged(), remainingMs);
+    }
+    if (!this.#checkpoint.deferredSweeps?.length && this.#context.state.retries.isEmpty)
+      return feeds.whenChanged();
     return waitAtMost(feeds.whenChanged(), SINK_POLL_MS);
   }
 
+  /** Sweeps a full target. In the feeds, the deletes that would make room can be behind writes that need it. */
+  async makeRoom(): Promise<void> {
+    const { readable, positions } = await this.#stream(true);
+    await this.#deleteExtraKeys(readable, { prefix: this.#checkpoint.prefix, positions });
+  }
+
+  async #deleteExtraKeys(buckets: ReadonlySet<string>, cursors: DeliveredCursors): Promise<void> {
+    const { source, records, target } = this.#context;
+    for await (const deletes of target.findExtraKeys(source, records, (name) => buckets.has(name), cursors))
+      if (deletes.length > 0) await this.commit(deletes, true);
+  }
+
   /** Deletes the target's keys that the source lacks, in each readable bucket whose sweep is due. */
-  async sweep(readable: ReadonlySet<string>): Promise<void> {
-    const { source, records, target, sink } = this.#context;
+  async #sweep(readable: ReadonlySet<string>): Promise<void> {
+    const { sink } = this.#context;
     const { positions, deferredSweeps } = this.#checkpoint;
     const due = this.#listDueSweeps(readable);
     if (due.size === 0) return;
     const isDue = (bucket: string): boolean => due.has(bucket);
     const mayMissKeys = sink.isBehind === true;
-    for await (const deletes of target.findExtraKeys(source, records, isDue, this.#checkpoint))
-      if (deletes.length > 0) await this.commit(deletes, true);
+    await this.#deleteExtraKeys(due, this.#checkpoint);
     if (mayMissKeys) this.#deferSweeps(due);
     else this.#checkpoint.deferredSweeps = deferredSweeps?.filter((bucket) => !isDue(bucket));
     for (const [bucket, { copy, bucketId, cursor, phase }] of positions) {
@@ -127,8 +173,20 @@ export class SinkDelivery {
   }
 
   /** Delivers the current state of keys. The feeds stop meanwhile, because they may hold older states. */
-  async refresh(given: readonly RecordKey[]): Promise<void> {
-    const readable = await this.stream(true);
+  async refresh(keys: readonly RecordKey[]): Promise<void> {
+    const { readable } = await this.#stream(true);
+    await this.#deliverCurrent(keys, readable);
+  }
+
+  async #retryDue(readable: ReadonlySet<string>): Promise<void> {
+    const { retries } = this.#context.state;
+    const startedAt = performance.now();
+    while (retries.isDue && performance.now() - startedAt < RETRY_ROUND_MS)
+      await this.#deliverCurrent(retries.takeDue(RETRY_GROUP_KEYS), readable);
+    retries.pauseAfter(performance.now() - startedAt);
+  }
+
+  async #deliverCurrent(given: readonly RecordKey[], readable: ReadonlySet<string>): Promise<void> {
     const { waiting } = this.#context.monitor;
     const { source, records, state, connector } = this.#context;
     const isSourceBucket = createBucketFilter(connector.from.bucket);
@@ -150,6 +208,9 @@ export class SinkDelivery {
   async #deliver(pages: readonly SourcePage[]): Promise<void> {
     const { target, sink, connector, monitor, checkLock } = this.#context;
     const marker = pages[0]?.marker;
+    // A marker must not overtake a record or a checkpoint.
+    if (marker && this.#held.size > MAX_HELD_AT_MARKER) throw this.#held.toTargetError();
+    if (marker && this.#held.size > 0) await this.commit(this.#held.takeAll());
     checkLock();
     if (marker) await target.call(() => sink.mark?.(marker));
     const isPattern = connector.from.bucket.includes('*');
@@ -159,10 +220,14 @@ export class SinkDelivery {
       if (position) this.#checkpoint.positions.set(bucket, position);
       else this.#checkpoint.positions.delete(bucket);
     }
-    await this.commit(
-      [...latest.values()],
-      pages.some(({ hasReads }) => hasReads),
-    );
+    const hasReads = pages.some((page) => page.hasReads);
+    await this.commit([...latest.values()], hasReads, this.#held);
+    // The target works, so a held record that fails again becomes a dead letter.
+    if (this.#held.isTargetWorking) await this.commit(this.#held.takeAll());
+    if (this.#held.size > 0) {
+      if (latest.size > 0) monitor.recordFailure(this.#held.toTargetError());
+      return;
+    }
     if (latest.size > 0) monitor.recordRecovery();
     for (const { bucket } of pages) this.#renewRetention(bucket);
   }
@@ -170,8 +235,9 @@ export class SinkDelivery {
   /**
    * Writes records with distinct keys, and the current checkpoint.
    * @param hasReads whether any record was read outside the feed. The checkpoint must then cover that read.
+   * @param held receives the ambiguous failures, which otherwise become dead letters at once
    */
-  async commit(records: readonly PreparedRecord[], hasReads = false): Promise<void> {
+  async commit(records: readonly PreparedRecord[], hasReads = false, held?: HeldRecords): Promise<void> {
     const { sink, source, state, connector, monitor } = this.#context;
     if (hasReads || this.#checkpoint.session !== undefined) this.#checkpoint.session = source.sessionToken();
     if (sink.isBehind === true) {
@@ -179,27 +245,33 @@ export class SinkDelivery {
       this.#deferSweeps(deletes.map(({ bucket }) => bucket));
     }
     const checkpoint = formatCheckpoint(this.#checkpoint);
+    held?.supersede(records);
     const failed = records.filter(({ error }) => error);
     await this.#reject(failed.map((record) => ({ record, error: toRumeurError(record.error) })));
     const valid = failed.length > 0 ? records.filter(({ error }) => !error) : records;
     if (sink.storesCheckpoint === true) await this.#write(valid, checkpoint);
     else {
       const size = Math.max(1, Math.min(connector.batch.maxRecords, sink.maxBatchRecords ?? Infinity));
-      for (let i = 0; i < valid.length; i += size)
-        await this.#write(valid.slice(i, i + size), i + size < valid.length ? this.#committed : checkpoint);
+      for (let i = 0; i < valid.length; i += size) {
+        const isComplete = i + size >= valid.length && this.#held.size === 0;
+        await this.#write(valid.slice(i, i + size), isComplete ? checkpoint : this.#committed, held);
+        if (held && !held.isTargetWorking && held.size > connector.maxDeadLetters) throw held.toTargetError();
+      }
+      if (this.#held.size > 0) return;
       if (checkpoint !== this.#committed) await state.saveCheckpoint(checkpoint);
     }
     this.#committed = checkpoint;
     monitor.counts.deadLetters = state.deadLetters.size;
   }
 
-  async #write(records: readonly PreparedRecord[], checkpoint: string): Promise<void> {
+  async #write(records: readonly PreparedRecord[], checkpoint: string, held?: HeldRecords): Promise<void> {
     const { sink, target, state, monitor, checkLock } = this.#context;
     if (records.length === 0 && (sink.storesCheckpoint !== true || checkpoint === this.#committed)) return;
     checkLock();
     const result: unknown = await target.call(() => sink.write({ records, checkpoint }));
     const rejected = Array.isArray(result) ? (result as RejectedRecord[]) : [];
     if (rejected.length === 0) {
+      held?.observe(records, []);
       if (records.length > 0) monitor.counts.successes++;
       monitor.counts.delivered += records.length;
       return state.removeDeadLetters(records);
@@ -210,8 +282,11 @@ export class SinkDelivery {
       throw new RumeurError('TARGET_FAILED', 'the sink returned a list that is not a rejection of records', {
         hint: 'from "write", return nothing, or one { record, error } for each rejected record of the batch',
       });
-    await this.#reject(rejected);
-    return this.#write(rest, checkpoint);
+    // A dead letter that fails again says nothing about the target.
+    const unsuspected = records.filter((record) => !state.deadLetters.has(toKeyText(record)));
+    held?.observe(unsuspected, rejected);
+    await this.#reject(rejected.filter(({ record }) => !this.#held.has(record)));
+    return this.#write(rest, this.#held.size > 0 ? this.#committed : checkpoint);
   }
 
   async #reject(rejected: readonly RejectedRecord[]): Promise<void> {

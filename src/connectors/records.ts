@@ -2,23 +2,22 @@
 import { hash, randomUUID } from 'node:crypto';
 import { waitAtMost, whenAborted } from '../contract/abort.js';
 import type { Database } from '../contract/database.js';
-import { decodeValue, encodeValue } from '../contract/key-value-validation.js';
 import { createMatcher } from '../contract/wildcard-pattern.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { CONNECTORS_BUCKET } from '../model/base/ids.js';
 import { toUserName } from '../model/placement/stored-names.js';
 import type { ConnectorTransform, ParsedConnector, SourceRecord, TransformedRecord } from './definition.js';
+import { decodeExact, encodeExact, openStoredText, toRecordContent } from './exact-values.js';
 import type { RecordKey, SinkRecord } from './sink.js';
 
 const MAX_CONCURRENT_READS = 64;
-/** The limits on the result of a transform, which do not depend on the config of the peer. */
-const RESULT_LIMITS = { keyBytes: 1024, valueBytes: 2 ** 23, valueDepth: 1024 };
 const RESULT_HINT = 'make it return { value } or nothing';
 const TIMEOUT_HINT = 'correct the transform or raise "transformTimeoutMs"';
 
 /** The state of a key at the source. It has no `value` if the key does not exist. */
 export interface SourceState extends Omit<SourceRecord, 'value'> {
-  readonly value?: SinkRecord['value'];
+  /** The stored text. */
+  readonly value?: string | undefined;
   readonly tags?: readonly string[] | undefined;
   readonly ephemeral?: true | undefined;
   /** Why the key cannot be delivered. */
@@ -66,7 +65,10 @@ export async function readStates(
     const absent = { bucket, key, version: '', timestamp: '' };
     const since = delivered?.positions.get(bucket)?.cursor;
     try {
-      return { ...absent, ...(await db.entry(key, { bucket, since, prefix: delivered?.prefix })) };
+      return {
+        ...absent,
+        ...(await openStoredText(db, bucket).entry(key, { since, prefix: delivered?.prefix })),
+      };
     } catch (thrown) {
       const error = toRumeurError(thrown);
       if (error.code === 'VALUE_TOO_LARGE') return { ...absent, error };
@@ -110,8 +112,8 @@ export class RecordBuilder {
       const parts = this.#hasIds && [findCopy?.(bucket), bucket, key, version, timestamp, expiresAt];
       // An ephemeral key can disappear and return with one version. A receiver must not drop that as a repeat.
       if (parts && given[i]?.ephemeral) parts.push(randomUUID());
-      const id = parts ? hashState(parts, value) : '';
-      const record = { id, bucket, key, value, version, expiresAt, tags };
+      const id = parts ? hash('sha256', JSON.stringify(parts) + (value ?? ''), 'base64url') : '';
+      const record = { id, bucket, key, version, expiresAt, tags, ...readContent(value) };
       return error ? { ...record, error } : record;
     });
   }
@@ -134,19 +136,21 @@ export class RecordBuilder {
   }
 }
 
-function hashState(parts: readonly unknown[], value: SinkRecord['value']): string {
-  const content = ArrayBuffer.isView(value)
-    ? hash('sha256', value)
-    : value === undefined
-      ? ''
-      : JSON.stringify(value);
-  return hash('sha256', JSON.stringify(parts) + content, 'base64url');
+function readContent(stored: string | undefined): Pick<PreparedRecord, 'value' | 'json' | 'error'> {
+  try {
+    return toRecordContent(stored);
+  } catch (cause) {
+    const hint = 'set or delete the key';
+    const error = new RumeurError('VALUE_INVALID', 'the stored value cannot be parsed', { hint, cause });
+    return { value: undefined, error };
+  }
 }
 
 async function applyTransform(transform: ConnectorTransform, state: SourceState): Promise<SourceState> {
-  const { bucket, key, value, version, timestamp, expiresAt, tags } = state;
-  if (value === undefined) return state;
+  const { bucket, key, value: stored, version, timestamp, expiresAt, tags } = state;
+  if (stored === undefined) return state;
   try {
+    const value = decodeExact(stored);
     const result: unknown = await transform({ bucket, key, value, version, timestamp, expiresAt });
     if (result === undefined || result === null) return { bucket, key, version, timestamp, tags };
     const record = { bucket, key, expiresAt, ...(result as Partial<TransformedRecord>) };
@@ -156,8 +160,10 @@ async function applyTransform(transform: ConnectorTransform, state: SourceState)
     if (!Number.isSafeInteger(record.expiresAt ?? 0))
       return failTransform(state, 'returned an "expiresAt" that is not an integer');
     // A value that is not JSON would otherwise fail the whole batch in the sink.
-    const json = decodeValue(encodeValue(record.value, RESULT_LIMITS)) as SinkRecord['value'];
-    return { bucket, key, value: json, version, timestamp, expiresAt: record.expiresAt ?? undefined, tags };
+    let text = encodeExact(record.value);
+    // A filter returns the value unchanged, which then keeps its spelling, such as 1.10.
+    if (record.value === value && text !== stored && text === encodeExact(decodeExact(stored))) text = stored;
+    return { bucket, key, value: text, version, timestamp, expiresAt: record.expiresAt ?? undefined, tags };
   } catch (thrown) {
     return failTransform(state, `failed: ${toRumeurError(thrown).message}`);
   }

@@ -14,6 +14,7 @@ import { type ConnectorDefinition, parseConnector, type ParsedConnector } from '
 import { SinkDelivery } from './delivery.js';
 import { loadSink, loadTransform } from './load-sink.js';
 import { ConnectorMonitor } from './monitor.js';
+import { FEED_TIME_FACTOR } from './record-retries.js';
 import { RecordBuilder } from './records.js';
 import type { Sink } from './sink.js';
 import {
@@ -97,6 +98,8 @@ class Runner {
   readonly #ending: AbortController;
   #attempt: AbortController | undefined;
   #sink: Sink | undefined;
+  #isTargetFull = false;
+  #nextRoomSweepAt = 0;
 
   constructor(
     db: Database,
@@ -168,6 +171,7 @@ class Runner {
         const error = toRumeurError(thrown);
         backoff = this.#monitor.failure ? backoff.next(undefined) : BACKOFF.next();
         this.#monitor.recordFailure(error);
+        this.#isTargetFull = error.details?.['isFull'] === true;
         const retryAfterMs = Math.min(Number(error.details?.['retryAfterMs']) || 0, MAX_RETRY_AFTER_MS);
         await pause(Math.max(backoff.duration, retryAfterMs), attempt.signal);
       } finally {
@@ -224,6 +228,7 @@ class Runner {
         await state.removeDeadLetters([...state.deadLetters.values()]);
         await this.#finishRequest(resync, signal);
       }
+      await this.#makeRoomIfDue(delivery);
       const [retry, repair] = [requests.get('retry'), requests.get('repair')];
       if (retry ?? repair) {
         const keys = [
@@ -233,10 +238,19 @@ class Runner {
         await delivery.refresh(keys);
         for (const request of [retry, repair]) if (request) await this.#finishRequest(request, signal);
       }
-      for (;;) await delivery.sweep(await delivery.stream(false));
+      await delivery.run();
     } finally {
       await target.close();
     }
+  }
+
+  async #makeRoomIfDue(delivery: SinkDelivery): Promise<void> {
+    const startedAt = performance.now();
+    if (!this.#isTargetFull || startedAt < this.#nextRoomSweepAt) return;
+    this.#isTargetFull = false;
+    await delivery.makeRoom();
+    const endedAt = performance.now();
+    this.#nextRoomSweepAt = endedAt + FEED_TIME_FACTOR * (endedAt - startedAt);
   }
 
   /** Starts a new session if the token is damaged. Only the cursors then detect a lagging peer. */

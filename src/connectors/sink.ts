@@ -4,10 +4,29 @@
  * The runner calls `open`, then `write` for one batch at a time, then `close`. If a call throws, the runner
  * closes the sink, waits, opens it again and resumes from the last checkpoint. A sink must therefore accept a
  * record twice. Throw a `RumeurError` to give the operator a code and a hint. Its `details.retryAfterMs` sets
- * the minimum wait.
+ * the minimum wait. With `details.isFull`, the runner sweeps the target to make room.
  */
 import type { Database } from '../contract/database.js';
-import type { Json } from '../contract/types/options.js';
+
+/** A JSON number that a JavaScript number would round, such as 9007199254740993. */
+export interface ExactNumber {
+  /** Returns all digits. */
+  toString(): string;
+  /** Returns all digits, so `JSON.stringify` writes them as a string. */
+  toJSON(): string;
+  /** Returns a bigint for an integer, and otherwise the nearest number. @throws Error if that is out of range */
+  valueOf(): number | bigint;
+}
+
+/** A JSON value in which no number is rounded. */
+export type ExactJson =
+  | null
+  | boolean
+  | number
+  | string
+  | ExactNumber
+  | readonly ExactJson[]
+  | { readonly [name: string]: ExactJson | undefined };
 
 /** Identifies a record at the source and at the target. */
 export interface RecordKey {
@@ -24,7 +43,9 @@ export interface SinkRecord extends RecordKey {
    */
   readonly id: string;
   /** `undefined` if the target must delete the key: it was deleted, has expired or no longer matches. */
-  readonly value: Json | Uint8Array | undefined;
+  readonly value: ExactJson | Uint8Array | undefined;
+  /** The exact JSON text of `value`. It is absent for bytes and for a delete. */
+  readonly json?: string | undefined;
   /** The version of the write at the source. It is empty for a delete whose write is no longer known. */
   readonly version: string;
   /** When the value expires, in milliseconds since 1970. */
@@ -59,6 +80,11 @@ export interface SinkSession {
   readonly isTakeover: boolean;
   /** Whether the source is a pattern, so that two records can have the same key in different buckets. */
   readonly hasSeveralBuckets: boolean;
+  /**
+   * The time limit to set at the target, in milliseconds. It is a little below the connector's `timeoutMs`,
+   * so that the target ends its work before the runner gives up.
+   */
+  readonly timeoutMs: number;
   /** Aborted when the runner stops, loses its lock or gives up on a call. End pending requests then. */
   readonly signal: AbortSignal;
 }
@@ -71,7 +97,10 @@ export interface SinkBatch {
   readonly checkpoint: string;
 }
 
-/** A record that the target will never accept. The runner adds it to the dead letters. */
+/**
+ * A record that the target refuses. The runner adds it to the dead letters. If the target may be at fault, use
+ * a `RumeurError` with the code `TARGET_FAILED` or `TARGET_INVALID`: the runner then retries it by itself.
+ */
 export interface RejectedRecord {
   readonly record: SinkRecord;
   readonly error: Error;

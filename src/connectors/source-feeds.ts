@@ -6,6 +6,7 @@ import { type RumeurError, toRumeurError } from '../model/base/errors.js';
 import { toQualifiedName } from '../model/placement/stored-names.js';
 import { type ConnectorCheckpoint, createCopy, type SourcePosition } from './checkpoint.js';
 import type { ParsedConnector } from './definition.js';
+import { openStoredText } from './exact-values.js';
 import type { ConnectorMonitor } from './monitor.js';
 import {
   type DeliveredCursors,
@@ -273,9 +274,9 @@ export class SourceFeeds {
     const { copy, bucketId, cursor: since, ...start } = await this.#startCopy(bucket, given);
     let { phase } = start;
     // The option `signal` would add a promise and a listener to each item.
-    const feed = source.changes({ bucket, prefix: connector.from.prefix, since });
+    const feed = openStoredText(source, bucket).changes({ prefix: connector.from.prefix, since });
     const cancel = whenAborted(this.signal, () => void feed.return());
-    let changes: PeerChange[] = [];
+    let changes: PeerChange<string>[] = [];
     try {
       this.signal.throwIfAborted();
       for await (const item of feed) {
@@ -302,7 +303,7 @@ export class SourceFeeds {
 /** The feed reports single members, but a record is the whole set, with the version of its last change. */
 async function readSets(
   { source, connector }: SourceContext,
-  changes: readonly PeerChange[],
+  changes: readonly PeerChange<string>[],
   bucket: string,
   cursor: string,
 ): Promise<SourceState[]> {

@@ -12,6 +12,8 @@ import {
 import type { Sink, SinkSession } from './sink.js';
 
 const MAX_CLOSE_MS = 5000;
+/** The part of a call's time limit that the target may use. The rest is for its response. */
+const TARGET_TIME_SHARE = 0.9;
 
 /** Returns a controller that is also aborted with its parents. Abort it to release them. */
 export function createChildController(...parents: readonly AbortSignal[]): AbortController {
@@ -44,8 +46,16 @@ export class TargetSession {
   ): Promise<string | undefined> {
     const { name: connector, from } = this.#connector;
     const hasSeveralBuckets = from.bucket.includes('*');
+    const timeoutMs = Math.ceil(TARGET_TIME_SHARE * this.#connector.timeoutMs);
     return this.call(() =>
-      this.sink.open?.({ ...session, connector, from, hasSeveralBuckets, signal: this.#ending.signal }),
+      this.sink.open?.({
+        ...session,
+        connector,
+        from,
+        hasSeveralBuckets,
+        timeoutMs,
+        signal: this.#ending.signal,
+      }),
     );
   }
 

@@ -5,6 +5,7 @@ import type { AbortOption } from '../contract/types/options.js';
 import { RumeurError } from '../model/base/errors.js';
 import { getConnector, openState } from './control.js';
 import { type ConnectorDefinition, parseConnector, type ParsedConnector } from './definition.js';
+import { openStoredText } from './exact-values.js';
 import { loadSink, loadTransform } from './load-sink.js';
 import { listSourceBuckets, RecordBuilder, type SourceState, toKeyText } from './records.js';
 import { SecretFilter } from './secrets.js';
@@ -125,7 +126,7 @@ async function compareAll(
   };
   for (const bucket of await listSourceBuckets(db, connector.from.bucket, signal)) {
     const page: SourceState[] = [];
-    for await (const entry of db.entries({ bucket, prefix: connector.from.prefix, signal }))
+    for await (const entry of openStoredText(db, bucket).entries({ prefix: connector.from.prefix, signal }))
       if (page.push({ ...entry, bucket }) === PAGE_RECORDS) await compare(page.splice(0));
     await compare(page);
   }

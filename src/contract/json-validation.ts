@@ -100,8 +100,7 @@ function createUnsupportedError(levels: readonly Level[], value: unknown): Rumeu
 
 function describeUnsupported(value: unknown): [what: string, hint: string] {
   if (value === undefined) return ['undefined', 'use null, or omit it'];
-  if (typeof value === 'bigint')
-    return ['a bigint', 'write it as a string, or as JSON text with { raw: true }'];
+  if (typeof value === 'bigint') return ['a bigint', 'write it as a string'];
   if (typeof value === 'number') return [String(value), 'use null or a string'];
   if (typeof value !== 'object' || value === null) return [describeType(value), 'omit it'];
   if (isBinary(value))

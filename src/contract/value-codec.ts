@@ -1,5 +1,6 @@
 import { isStoredBytes, bytesFromJson, sizeOfBytes } from './bytes-value.js';
 import { checkStoredText, encodeRaw, encodeValue, type ValueLimits } from './key-value-validation.js';
+import type { StandardSchema } from './types/standard-schema.js';
 import type { RowChange } from './types/watch-and-topic-events.js';
 
 /** JSON text that is copied into a response unchanged, so that stored numbers keep their precision. */
@@ -39,6 +40,12 @@ export interface ValueCodec {
   decode(text: string, options: RawOption): unknown;
   /** Returns the fields that represent the value in a row of a listing, such as `{ value }`. */
   decodeListed(text: string, options: RawOption): object;
+}
+
+/** A schema as the library uses it internally. */
+export interface BucketSchema extends StandardSchema {
+  /** If present, the bucket's values are their stored text, and this function validates each write. */
+  readonly '~stored'?: typeof encodeValue;
 }
 
 /** The codec for HTTP clients and plain Socket.IO clients. */

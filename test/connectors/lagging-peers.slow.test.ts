@@ -83,7 +83,7 @@ test.each([{}, { shards: 2, replicas: 2 }])(
       const read = () => readStates(behind, [{ bucket: 't', key: 'p/k' }], delivered);
       await expect(read()).rejects.toMatchObject({ code: 'CATCHING_UP' });
       proxy.heal();
-      expect(await eventually('the holder catches up', read)).toMatchObject([{ value: 1 }]);
+      expect(await eventually('the holder catches up', read)).toMatchObject([{ value: '1' }]);
     })(),
 );
 

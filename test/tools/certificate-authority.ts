@@ -26,10 +26,10 @@ export class CertificateAuthority {
   }
 
   /** Issues a certificate that is valid for 30 days. */
-  issue(daysAgo = 0): { cert: string; key: string } {
+  issue(daysAgo = 0, names = 'IP:127.0.0.1'): { cert: string; key: string } {
     return createCertificate(`${this.#base}.leaf`, daysAgo, [
       ...['-subj', '/CN=peer', '-CA', `${this.#base}.crt`, '-CAkey', `${this.#base}.key`],
-      ...['-addext', 'basicConstraints=CA:false', '-addext', 'subjectAltName=IP:127.0.0.1'],
+      ...['-addext', 'basicConstraints=CA:false', '-addext', `subjectAltName=${names}`],
     ]);
   }
 }

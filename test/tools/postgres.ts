@@ -12,7 +12,7 @@ import { requireProgram } from './programs.js';
 const run = promisify(execFile);
 
 /** PostgreSQL refuses to run as root, so root runs it under an unprivileged user id. */
-const OWNER = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined;
+export const OWNER = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined;
 
 /** A PostgreSQL server on loopback that requires a password. It keeps its port and data until `stop`. */
 export class Postgres {

@@ -7,10 +7,13 @@ import { isByteArray } from '../../contract/bytes-value.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { RejectedRecord, Sink, SinkRecord, SinkSession } from '../sink.js';
 import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
+import { dialAbortably } from './abortable-dial.js';
 import type { NatsSinkOptions } from './options.js';
+import { explainTlsError, readTlsOptions } from './target-tls.js';
 import { readTargetUrl } from './target-url.js';
 
-const ACK_TIMEOUT_MS = 30_000;
+/** The JetStream error code for a message that exceeds a limit of its subject, or the free space. */
+const STORE_FAILED_CODE = 10_077;
 /** The JetStream error codes for a message and for headers that exceed the limit of the stream. */
 const TOO_LARGE_CODES: readonly unknown[] = [10_054, 10_097];
 
@@ -47,7 +50,7 @@ export function createNatsSink(options: NatsSinkOptions): Sink {
           return [];
         } catch (thrown) {
           const error = toRumeurError(thrown);
-          if (error.code !== 'RECORD_REJECTED') throw error;
+          if (!mayBeCausedByRecord(error)) throw error;
           return [{ record, error }];
         }
       });
@@ -69,20 +72,29 @@ async function connectPublisher(options: NatsSinkOptions, session: SinkSession):
   const { jetstream } = await import('@nats-io/jetstream').catch(rejectMissingDriver('@nats-io/jetstream'));
   const url = await readTargetUrl(options, session, ['nats:', 'tls:']);
   const [user, pass] = [decodeURIComponent(url.username), decodeURIComponent(url.password)];
-  const connection = await nats
-    .connect({
+  const tls = await readTlsOptions(url, options);
+  const handshakeFirst = options.tlsFirst === true;
+  if (handshakeFirst && !tls)
+    throw new RumeurError('CONFIG_INVALID', '"tlsFirst" needs a URL with TLS', {
+      hint: 'start it with tls://',
+    });
+  const { signal } = session;
+  const connect = (dialing: AbortSignal): ReturnType<typeof nats.connect> =>
+    nats.connect({
       servers: url.host,
       name: `rumeur-${session.connector}`,
       // The client would otherwise buffer messages during an outage. The runner reconnects instead.
       reconnect: false,
       ...(user !== '' && (pass === '' ? { token: user } : { user, pass })),
-      ...(url.protocol === 'tls:' && { tls: {} }),
-    })
-    .catch((cause: unknown) => throwNatsError(cause, options));
-  if (session.signal.aborted) await connection.close();
-  session.signal.throwIfAborted();
-  const cancel = whenAborted(session.signal, () => void connection.close());
-  const stream = jetstream(connection, { timeout: ACK_TIMEOUT_MS });
+      ...(tls && { tls: Object.assign(tls, { handshakeFirst, signal: dialing }) }),
+    });
+  const connection = await dialAbortably(signal, connect).catch((cause: unknown) =>
+    throwNatsError(cause, options),
+  );
+  if (signal.aborted) await connection.close();
+  signal.throwIfAborted();
+  const cancel = whenAborted(signal, () => void connection.close());
+  const stream = jetstream(connection, { timeout: session.timeoutMs });
   return {
     publish({ id, suffix, fields, body }) {
       const headers = nats.headers();
@@ -98,7 +110,7 @@ async function connectPublisher(options: NatsSinkOptions, session: SinkSession):
   };
 }
 
-function toNatsMessage({ id, bucket, key, value, version, expiresAt }: SinkRecord): NatsMessage {
+function toNatsMessage({ id, bucket, key, value, json, version, expiresAt }: SinkRecord): NatsMessage {
   const token = encodeURIComponent(key).replaceAll('.', '%2E').replaceAll('*', '%2A');
   const suffix = `${bucket}.${token}`;
   if (value === undefined) return { id, suffix, fields: { 'Rumeur-Event': 'delete' } };
@@ -108,12 +120,24 @@ function toNatsMessage({ id, bucket, key, value, version, expiresAt }: SinkRecor
     'Rumeur-Expires-At': expiresAt?.toString(),
     'Content-Type': isByteArray(value) ? 'application/octet-stream' : 'application/json',
   };
-  return { id, suffix, fields, body: isByteArray(value) ? Buffer.from(value) : JSON.stringify(value) };
+  return { id, suffix, fields, body: isByteArray(value) ? Buffer.from(value) : json };
+}
+
+function mayBeCausedByRecord({ code, message, cause }: RumeurError): boolean {
+  if (code === 'RECORD_REJECTED') return true;
+  if (/permissions violation for publish/i.test(message)) return true;
+  return (Object(cause) as { code?: unknown }).code === STORE_FAILED_CODE;
 }
 
 function throwNatsError(cause: unknown, { subject }: NatsSinkOptions): never {
   const { message } = toRumeurError(cause);
   const { name, code } = Object(cause) as { name?: unknown; code?: unknown };
+  const tlsError = explainTlsError(cause, 'NATS');
+  if (tlsError) throw tlsError;
+  if (message.includes("does not support 'tls'"))
+    throw new RumeurError('TARGET_INVALID', 'the NATS server does not offer TLS', {
+      hint: 'enable TLS there. Behind a TLS proxy, give the server "tls {}" and "allow_non_tls: true"',
+    });
   if (TOO_LARGE_CODES.includes(code) || message.includes('max_payload'))
     throw new RumeurError('RECORD_REJECTED', `the message is too large for NATS: ${message}`, {
       hint: 'raise max_payload and max_msg_size, or shorten the value in a transform; then retry the record',
@@ -131,7 +155,7 @@ function throwNatsError(cause: unknown, { subject }: NatsSinkOptions): never {
       cause,
     });
   throw new RumeurError('TARGET_FAILED', `the request to NATS failed: ${message}`, {
-    hint: 'check that the server is running and that the stream is not full; the connector retries',
+    hint: 'check that the server is running and that the stream is not full. Behind a TLS proxy, set "to.tlsFirst"; the connector retries',
     cause,
   });
 }

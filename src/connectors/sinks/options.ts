@@ -10,6 +10,17 @@ const oneUrl = z.refine<{ url?: string | undefined; urlFile?: string | undefined
   { error: 'either url or urlFile' },
 );
 
+const tlsFiles = z.object({
+  caFile: z.string().min(1).optional().describe("A PEM file with the CA of the server's certificate."),
+  certFile: z.string().min(1).optional().describe('A PEM file with a client certificate.'),
+  keyFile: z.string().min(1).optional().describe('A PEM file with the key of the client certificate.'),
+});
+export type SinkTlsFiles = z.output<typeof tlsFiles>;
+const certWithKey = z.refine<SinkTlsFiles>(
+  ({ certFile, keyFile }) => (certFile === undefined) === (keyFile === undefined),
+  { error: 'both certFile and keyFile, or neither' },
+);
+
 const moduleOptions = z.strictObject({
   type: z.literal('module'),
   module: z.string().min(1).describe('A module whose default export is a function that returns a sink.'),
@@ -20,6 +31,7 @@ const postgresOptions = z
   .strictObject({
     type: z.literal('postgres'),
     ...serverUrl,
+    ...tlsFiles.shape,
     table: z
       .string()
       .regex(/^(\w{1,63}\.)?\w{1,63}$/, { error: 'a table name, or schema.table' })
@@ -30,40 +42,44 @@ const postgresOptions = z
       .optional()
       .describe('Writes these fields of each value to the columns of an existing table.'),
   })
-  .check(oneUrl);
+  .check(oneUrl, certWithKey);
 export type PostgresSinkOptions = z.output<typeof postgresOptions>;
 
 const redisOptions = z
   .strictObject({
     type: z.literal('redis'),
     ...serverUrl,
+    ...tlsFiles.shape,
     keyPrefix: z.string().optional().describe('The text before <bucket>:<key>. Defaults to <connector>:.'),
   })
-  .check(oneUrl);
+  .check(oneUrl, certWithKey);
 export type RedisSinkOptions = z.output<typeof redisOptions>;
 
 const natsOptions = z
   .strictObject({
     type: z.literal('nats'),
     ...serverUrl,
+    ...tlsFiles.shape,
     subject: z
       .string()
       .max(256)
       .regex(/^[\w-]+(\.[\w-]+)*$/, { error: 'a subject without wildcards' })
       .describe('The text before .<bucket>.<key> in each subject.'),
+    tlsFirst: z.boolean().optional().describe('Starts TLS before the greeting, as a TLS proxy requires.'),
   })
-  .check(oneUrl);
+  .check(oneUrl, certWithKey);
 export type NatsSinkOptions = z.output<typeof natsOptions>;
 
 const webhookOptions = z
   .strictObject({
     type: z.literal('webhook'),
     ...serverUrl,
+    ...tlsFiles.shape,
     secretFile: z.string().min(1).describe('A file with the signing secrets ("whsec_..."), one per line.'),
     concurrency: z.int().min(1).max(256).default(8).describe('The maximum number of requests in flight.'),
     requestTimeoutMs: z.int().min(1).max(3_600_000).default(15_000).describe('The time limit of a request.'),
   })
-  .check(oneUrl);
+  .check(oneUrl, certWithKey);
 export type WebhookSinkOptions = z.output<typeof webhookOptions>;
 
 const rumeurOptions = z

@@ -1,14 +1,23 @@
 /** The tables of the PostgreSQL sink: their shape, the statements for them, and the row of a record. */
-import type { Client } from 'pg';
 import { isByteArray } from '../../contract/bytes-value.js';
+import { getMemberText } from '../../contract/raw-json-members.js';
 import { toHex } from '../../model/base/bytes.js';
 import { RumeurError } from '../../model/base/errors.js';
+import { stringifyWith } from '../exact-values.js';
 import type { SinkRecord } from '../sink.js';
 import type { PostgresSinkOptions } from './options.js';
+import {
+  buildEquality,
+  canChangeValue,
+  type PostgresColumn,
+  quote,
+  SELECT_COLUMNS,
+  selectShape,
+  toWideType,
+} from './postgres-columns.js';
+import type { PostgresQuery } from './postgres-query.js';
 
 const OPTIONAL_COLUMNS = ['version', 'expires_at'];
-
-const quote = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 
 /** Returns the quoted names of the target table, and of the checkpoint table in the same schema. */
 function quoteTables(table: string): { target: string; checkpoints: string } {
@@ -17,10 +26,13 @@ function quoteTables(table: string): { target: string; checkpoints: string } {
 }
 
 /** Creates the missing tables. It checks first, because `IF NOT EXISTS` needs the right to create. */
-export async function createTables(client: Client, { table, columns }: PostgresSinkOptions): Promise<void> {
+export async function createTables(
+  query: PostgresQuery,
+  { table, columns }: PostgresSinkOptions,
+): Promise<void> {
   const create = async (name: string, definition: string): Promise<void> => {
-    const { rowCount } = await client.query('SELECT WHERE to_regclass($1) IS NULL', [name]);
-    if (rowCount === 1) await client.query(`CREATE TABLE IF NOT EXISTS ${name} (${definition})`);
+    const missing = await query('SELECT WHERE to_regclass($1) IS NULL', [name]);
+    if (missing.length > 0) await query(`CREATE TABLE IF NOT EXISTS ${name} (${definition})`);
   };
   const { target, checkpoints } = quoteTables(table);
   // A regclass identifies the table itself, so a table that is dropped and created again has no checkpoint.
@@ -37,17 +49,12 @@ export async function createTables(client: Client, { table, columns }: PostgresS
   );
 }
 
-/** Returns the SQL type of each column that the sink writes. @throws `TARGET_INVALID` */
-export async function readColumnTypes(
-  client: Client,
+/** Returns the columns that the sink writes. @throws `TARGET_INVALID` */
+async function readColumns(
+  query: PostgresQuery,
   { table, columns = ['value', 'bytes'] }: PostgresSinkOptions,
-): Promise<Map<string, string>> {
-  const { rows } = await client.query<{ name: string; type: string; isRequired: boolean }>(
-    `SELECT attname AS name, format_type(atttypid, atttypmod) AS type,
-       attnotnull AND NOT atthasdef AND attidentity = '' AS "isRequired"
-     FROM pg_attribute WHERE attrelid = $1::regclass AND attnum > 0 AND NOT attisdropped`,
-    [quoteTables(table).target],
-  );
+): Promise<PostgresColumn[]> {
+  const rows = await query<PostgresColumn>(SELECT_COLUMNS, [quoteTables(table).target]);
   const needed = ['bucket', 'key', ...columns];
   const written = rows.filter(({ name }) => needed.includes(name) || OPTIONAL_COLUMNS.includes(name));
   const types = new Map(written.map(({ name, type }) => [name, type]));
@@ -61,69 +68,134 @@ export async function readColumnTypes(
       .filter(({ name, isRequired }) => isRequired && !types.has(name))
       .map(({ name }) => `the column "${name}" needs a default, because the connector does not write it`),
   ];
-  if (problems.length === 0) return types;
+  if (problems.length === 0) return written;
   const message = `the table "${table}" has the wrong shape: ${problems.join('; ')}`;
   throw new RumeurError('TARGET_INVALID', message, {
     hint: 'alter the table, or list its columns in "to.columns"; see docs/guides/connector-postgres.md',
   });
 }
 
-export type PostgresStatements = Record<'target' | 'fence' | 'write' | 'scan' | 'present' | 'equal', string>;
+export type PostgresStatements = Record<
+  'target' | 'shape' | 'fence' | 'write' | 'scan' | 'present' | 'equal',
+  string
+>;
 
-/** Rows are sent as JSON Lines, which PostgreSQL converts to the types of the columns. */
-export function buildStatements(table: string, types: ReadonlyMap<string, string>): PostgresStatements {
-  const { target, checkpoints } = quoteTables(table);
-  const list = (format: (column: string) => string, ...except: string[]): string =>
-    [...types.keys()].flatMap((name) => (except.includes(name) ? [] : format(quote(name)))).join();
-  const definitions = [...types].map(([name, type]) => `${quote(name)} ${type}`).join();
-  // PostgreSQL would parse one `json` array three times, and it limits one `jsonb` array to 256 MiB.
-  const rows = `unnest(string_to_array($1, chr(10))) AS lines (line)
-    CROSS JOIN jsonb_to_record(lines.line::jsonb) AS given (${definitions})`;
-  // Some types, such as json, have no equality operator.
-  const content = (alias: string): string =>
-    `to_jsonb(ROW(${list((name) => `${alias}.${name}`, 'version')}))`;
+/** Returns the statements for the current shape of the table. @throws `TARGET_INVALID` */
+export async function readStatements(
+  query: PostgresQuery,
+  options: PostgresSinkOptions,
+): Promise<PostgresStatements> {
+  const { target, checkpoints } = quoteTables(options.table);
+  const columns = await readColumns(query, options);
+  const fields = columns.filter(({ name }) => (options.columns ?? ['value']).includes(name));
   return {
     target,
+    shape: columns[0]?.shape ?? '',
     fence: `INSERT INTO ${checkpoints} AS stored (target, connector, scope, token, session)
       VALUES ($1::regclass, $2, $3, $4, $5) ON CONFLICT (target, connector) DO UPDATE
       SET scope = $3, token = $4, session = $5,
         checkpoint = CASE WHEN stored.scope = $3 THEN stored.checkpoint END
       WHERE CASE WHEN stored.scope = $3 THEN stored.token <= $4 ELSE $6 END RETURNING checkpoint`,
-    // The insert reads `deleted`, so that the deletes run first and release their unique values.
-    write: `WITH fence AS (
-        UPDATE ${checkpoints} SET checkpoint = $4 WHERE target = $5::regclass AND session = $6 RETURNING 1
-      ), deleted AS (
-        DELETE FROM ${target} WHERE (bucket, key) IN (SELECT * FROM unnest($2::text[], $3::text[]))
-        AND EXISTS (SELECT FROM fence) RETURNING 1
-      ), upserted AS (
-        INSERT INTO ${target} (${list(String)}) SELECT given.* FROM ${rows}
-        WHERE EXISTS (SELECT FROM fence) AND (SELECT count(*) FROM deleted) >= 0
-        ON CONFLICT (bucket, key)
-        DO UPDATE SET ${list((name) => `${name} = excluded.${name}`, 'bucket', 'key')}
-      ) SELECT FROM fence`,
+    write: buildWrite(options.table, columns, fields),
     scan: `SELECT bucket, key FROM ${target} WHERE (bucket, key) > ($1, $2) ORDER BY bucket, key LIMIT 1000`,
     present: `SELECT bucket, key FROM ${target}
       WHERE (bucket, key) IN (SELECT * FROM unnest($1::text[], $2::text[]))`,
-    equal: `SELECT bucket, key FROM ${rows} JOIN ${target} AS stored USING (bucket, key)
-      WHERE ${content('given')} = ${content('stored')}`,
+    equal: buildComparison(target, columns, fields),
   };
 }
+
+function joinWideRow(columns: readonly PostgresColumn[]): string {
+  const definitions = columns.map((column) => `${quote(column.name)} ${toWideType(column)}`);
+  return `CROSS JOIN jsonb_to_record(source.fields) AS wide (${definitions.join()})`;
+}
+
+/**
+ * The statement writes nothing if the runner is fenced, if the table has another shape than `$7`, or if a column
+ * would change a field. It holds a lock on the table, so the shape cannot change after the check.
+ */
+function buildWrite(
+  table: string,
+  columns: readonly PostgresColumn[],
+  fields: readonly PostgresColumn[],
+): string {
+  const { target, checkpoints } = quoteTables(table);
+  const names = columns.map(({ name }) => quote(name));
+  const updates = columns
+    .filter(({ name }) => name !== 'bucket' && name !== 'key')
+    .map(({ name }) => `${quote(name)} = excluded.${quote(name)}`);
+  // PostgreSQL would parse one `json` array three times, and it limits one `jsonb` array to 256 MiB.
+  const rows = `(SELECT line::jsonb FROM unnest(string_to_array($1, chr(10))) AS line) AS source (fields)
+    ${joinWideRow(columns)}`;
+  const checks = fields.filter(canChangeValue).map((column) => {
+    const converted = `wide.${quote(column.name)}::${column.type}`;
+    return `WHEN NOT (${buildEquality(column, converted)}) THEN '${column.name}'`;
+  });
+  const changed = checks.length > 0 ? `min(CASE ${checks.join(' ')} END) FROM ${rows}` : 'NULL::text';
+  // The insert reads `deleted`, so that the deletes run first and release their unique values.
+  return `WITH changed (field) AS (SELECT ${changed}), fence AS (
+      UPDATE ${checkpoints} SET checkpoint = $4 WHERE target = $5::regclass AND session = $6
+      AND ${selectShape('$5')} = $7 AND (SELECT field FROM changed) IS NULL RETURNING 1
+    ), deleted AS (
+      DELETE FROM ${target} WHERE (bucket, key) IN (SELECT * FROM unnest($2::text[], $3::text[]))
+      AND EXISTS (SELECT FROM fence) RETURNING 1
+    ), upserted AS (
+      INSERT INTO ${target} (${names.join()}) SELECT wide.* FROM ${rows}
+      WHERE EXISTS (SELECT FROM fence) AND (SELECT count(*) FROM deleted) >= 0
+      ON CONFLICT (bucket, key) DO UPDATE SET ${updates.join()}
+    ) SELECT EXISTS (SELECT FROM fence) AS "isWritten", field AS "changedField" FROM changed`;
+}
+
+/**
+ * Selects the keys whose rows equal the source. It converts the row and not the source, because a conversion
+ * to the column's type would hide what the column has lost. Its parameters come from `listSourceValues`.
+ */
+function buildComparison(
+  target: string,
+  columns: readonly PostgresColumn[],
+  fields: readonly PostgresColumn[],
+): string {
+  const conditions = fields.map((column) => buildEquality(column, `stored.${quote(column.name)}`));
+  for (const { name, baseType } of columns.filter((column) => !fields.includes(column))) {
+    if (name === 'bytes') conditions.push('stored.bytes::bytea IS NOT DISTINCT FROM source.bytes');
+    if (name !== 'expires_at') continue;
+    const time = baseType.startsWith('timestamp') ? 'stored.expires_at' : 'stored.expires_at::timestamptz';
+    conditions.push(`round(1000 * extract(epoch FROM ${time})) IS NOT DISTINCT FROM source.expiry`);
+  }
+  return `SELECT bucket, key
+    FROM unnest($1::text[], $2::text[], $3::jsonb[], $4::bytea[], $5::numeric[])
+      AS source (bucket, key, fields, bytes, expiry)
+    ${joinWideRow(fields)} JOIN ${target} AS stored USING (bucket, key) WHERE ${conditions.join(' AND ')}`;
+}
+
+/** Returns the parameters of the statement `equal`. @throws `RECORD_REJECTED` */
+export const listSourceValues = (records: readonly SinkRecord[], columns?: readonly string[]): unknown[] => [
+  records.map(({ bucket }) => bucket),
+  records.map(({ key }) => key),
+  records.map((record) => `{${cutFields(record, columns).join()}}`),
+  records.map(({ value }) => (isByteArray(value) ? Buffer.from(value) : null)),
+  records.map(({ expiresAt }) => expiresAt),
+];
 
 /** Returns the rows of the records that have a value, as JSON Lines. @throws `RECORD_REJECTED` */
 export const encodeRows = (records: readonly SinkRecord[], columns: readonly string[] | undefined): string =>
   records
     .filter(({ value }) => value !== undefined)
-    .map((record) => JSON.stringify(toRow(record, columns)))
+    .map((record) => encodeRow(record, columns))
     .join('\n');
 
-function toRow({ bucket, key, value, version, expiresAt }: SinkRecord, columns?: readonly string[]): object {
+function encodeRow(record: SinkRecord, columns?: readonly string[]): string {
+  const { bucket, key, value, version, expiresAt } = record;
   const expires_at = expiresAt === undefined ? undefined : new Date(expiresAt);
-  if (!columns)
-    return isByteArray(value)
-      ? { bucket, key, version, expires_at, bytes: `\\x${toHex(value)}` }
-      : { bucket, key, version, expires_at, value };
-  if (typeof value !== 'object' || value === null || Array.isArray(value) || isByteArray(value))
+  const bytes = isByteArray(value) ? `\\x${toHex(value)}` : undefined;
+  const row = stringifyWith({ bucket, key, version, expires_at, bytes }, cutFields(record, columns));
+  // JSON has literal line breaks only between tokens.
+  return row.replaceAll('\n', ' ');
+}
+
+/** Returns `"name":text` for each field, with the unparsed text of the source. */
+function cutFields({ json }: SinkRecord, columns?: readonly string[]): string[] {
+  if (!columns) return [`"value":${json ?? 'null'}`];
+  if (!json?.startsWith('{'))
     throw new RumeurError('RECORD_REJECTED', 'with "columns", the value must be a JSON object');
-  const fields = Object.entries(value).filter(([name]) => columns.includes(name));
-  return { version, expires_at, ...Object.fromEntries(fields), bucket, key };
+  return columns.map((name) => `"${name}":${getMemberText(json, name) ?? 'null'}`);
 }

@@ -1,6 +1,7 @@
 /**
  * The PostgreSQL sink. One statement checks the fence and writes the rows and the checkpoint. A batch
- * therefore takes one round trip, and a runner that freezes between batches holds no lock.
+ * therefore takes one round trip, and a runner that freezes between batches holds no lock. The sink keeps
+ * no state in the server's session, because a pooler may run each transaction in another one.
  */
 import { randomUUID } from 'node:crypto';
 import { addAbortListener } from 'node:events';
@@ -9,19 +10,28 @@ import { assert, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { RecordKey, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
 import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
 import type { PostgresSinkOptions } from './options.js';
+import { createTimedQuery, type PostgresQuery } from './postgres-query.js';
 import {
-  buildStatements,
   createTables,
   encodeRows,
+  listSourceValues,
   type PostgresStatements,
-  readColumnTypes,
+  readStatements,
 } from './postgres-table.js';
+import { explainTlsError, readPem } from './target-tls.js';
 
 /** Limits the round trips of one `write`. The runner repeats the batch, which finds the other rejections. */
 const MAX_REJECTED = 100;
+/** For the same reason, the search ends after this part of the time limit, if it has found a rejection. */
+const SEARCH_TIME_SHARE = 0.25;
 
 /** The SQLSTATE codes that a row causes: bad data, a constraint, a size limit or a trigger's exception. */
-const ROW_ERROR = /^(22|23|54|P0001)/;
+const ROW_ERROR = /^(21|22|23|54|P0)/;
+/** The server functions that report a row-level security policy, and a trigger's `RAISE` with any code. */
+const ROW_ROUTINES: readonly unknown[] = ['ExecWithCheckOptions', 'exec_stmt_raise'];
+/** The SQLSTATE classes of connections, conflicts, resources and the server's state. */
+const SERVER_ERROR = /^(08|25|40|53|55|57|58)/;
+const QUERY_CANCELED = '57014';
 
 export class PostgresSink implements Sink {
   readonly storesCheckpoint = true;
@@ -34,10 +44,18 @@ export class PostgresSink implements Sink {
     this.#options = options;
   }
 
-  async open({ connector, fence, isTakeover, readSecret, signal }: SinkSession): Promise<string | undefined> {
-    const { url, urlFile, table } = this.#options;
+  async open({
+    connector,
+    fence,
+    isTakeover,
+    readSecret,
+    timeoutMs,
+    signal,
+  }: SinkSession): Promise<string | undefined> {
+    const { url = '', urlFile, table } = this.#options;
     const { default: pg } = await import('pg').catch(rejectMissingDriver('pg'));
-    const connectionString = urlFile === undefined ? url : await readSecret(urlFile);
+    const givenUrl = urlFile === undefined ? url : await readSecret(urlFile);
+    const connectionString = await addTlsFiles(givenUrl, this.#options);
     signal.throwIfAborted();
     try {
       const client = new pg.Client({ connectionString, application_name: `rumeur ${connector}` });
@@ -45,14 +63,15 @@ export class PostgresSink implements Sink {
       this.#client = client.on('error', () => undefined);
       this.#abortListener = addAbortListener(signal, () => client.connection.stream.destroy());
       await client.connect();
-      if (fence) await createTables(client, this.#options);
-      const sql = buildStatements(table, await readColumnTypes(client, this.#options));
+      const query = createTimedQuery(client, pg.Query, timeoutMs);
+      if (fence) await createTables(query, this.#options);
+      const sql = await readStatements(query, this.#options);
       // The token alone would admit a delayed write from this runner's previous connection.
       const session = randomUUID();
-      this.#connection = { client, sql, session };
+      this.#connection = { client, query, sql, session, timeoutMs };
       if (!fence) return undefined;
       const values = [sql.target, connector, fence.scope, fence.token, session, isTakeover];
-      const [stored] = (await client.query<{ checkpoint: string | null }>(sql.fence, values)).rows;
+      const [stored] = await query<{ checkpoint: string | null }>(sql.fence, values);
       if (stored) return stored.checkpoint ?? undefined;
       throw new RumeurError('CONNECTOR_FENCED', `a newer runner or another cluster writes to ${table}`, {
         hint: `if no other cluster should write to this table, run "connector resync ${connector}"`,
@@ -68,33 +87,35 @@ export class PostgresSink implements Sink {
       await this.#apply(connection, records, checkpoint);
       return undefined;
     } catch (error) {
+      const mayBeOutdated = isRowError(error) || /^(42|CONNECTOR_FENCED)/.test(readCode(error));
+      if (mayBeOutdated && (await this.#refreshShape(connection))) return this.write({ records, checkpoint });
       const rejected = isRowError(error) ? await this.#dryRun(connection, records).catch(rethrow) : [];
       return rejected.length > 0 ? rejected : rethrow(error);
     }
   }
 
   async *scan(): AsyncGenerator<RecordKey[]> {
-    const { client, sql } = this.#requireConnection();
+    const { query, sql } = this.#requireConnection();
     for (let last: RecordKey | undefined = { bucket: '', key: '' }; last;) {
-      const page: { rows: RecordKey[] } = await client
-        .query(sql.scan, [last.bucket, last.key])
-        .catch(rethrow);
-      last = page.rows.at(-1);
-      if (last) yield page.rows;
+      const page: RecordKey[] = await query<RecordKey>(sql.scan, [last.bucket, last.key]).catch(rethrow);
+      last = page.at(-1);
+      if (last) yield page;
     }
   }
 
   async compare(records: readonly SinkRecord[]): Promise<{ record: SinkRecord; isMissing: boolean }[]> {
-    const { client, sql } = this.#requireConnection();
+    const connection = this.#requireConnection();
+    await this.#refreshShape(connection);
+    const { query, sql } = connection;
     const [present, equal] = [new Set<string>(), new Set<string>()];
     const collect = async (ids: Set<string>, text: string, values: unknown[]): Promise<void> => {
-      for (const row of (await client.query<RecordKey>(text, values)).rows) ids.add(identify(row));
+      for (const row of await query<RecordKey>(text, values)) ids.add(identify(row));
     };
     const isPresent = (record: SinkRecord): boolean => present.has(identify(record));
     await collect(present, sql.present, toKeyArrays(records)).catch(rethrow);
     // A record that PostgreSQL cannot store is not equal to any row.
-    await findRejected(records.filter(isPresent), Infinity, async (part) => {
-      await collect(equal, sql.equal, [encodeRows(part, this.#options.columns)]);
+    await findRejected(records.filter(isPresent), async (part) => {
+      await collect(equal, sql.equal, listSourceValues(part, this.#options.columns));
     }).catch(rethrow);
     return records
       .filter((record) => (record.value === undefined ? isPresent(record) : !equal.has(identify(record))))
@@ -114,34 +135,46 @@ export class PostgresSink implements Sink {
     return this.#connection;
   }
 
+  /** Returns whether the table has been altered. @throws `TARGET_INVALID` if it can no longer take any record */
+  async #refreshShape(connection: PostgresConnection): Promise<boolean> {
+    const { shape } = connection.sql;
+    connection.sql = await readStatements(connection.query, this.#options).catch(rethrow);
+    return connection.sql.shape !== shape;
+  }
+
   async #apply(
-    { client, sql, session }: PostgresConnection,
+    { query, sql, session }: PostgresConnection,
     records: readonly SinkRecord[],
     checkpoint: string,
   ): Promise<void> {
     const [buckets, keys] = toKeyArrays(records.filter(({ value }) => value === undefined));
-    const { rowCount } = await client.query({
-      // A plan that was cached while the table was small would scan the whole table for each delete.
-      ...(keys.length === 0 && { name: 'rumeur_write' }),
-      text: sql.write,
-      values: [encodeRows(records, this.#options.columns), buckets, keys, checkpoint, sql.target, session],
-    });
-    if (rowCount === 0)
+    const rows = encodeRows(records, this.#options.columns);
+    const values = [rows, buckets, keys, checkpoint, sql.target, session, sql.shape];
+    const [result] = await query<{ isWritten: boolean; changedField: string | null }>(sql.write, values);
+    if (result?.changedField) {
+      const message = `the field "${result.changedField}" is too long or too precise for its column`;
+      throw new RumeurError('RECORD_REJECTED', message);
+    }
+    if (!result?.isWritten)
       throw new RumeurError('CONNECTOR_FENCED', `another runner now writes to ${this.#options.table}`);
   }
 
   /** Finds the records that PostgreSQL rejects, in a transaction that it then rolls back. */
   async #dryRun(connection: PostgresConnection, records: readonly SinkRecord[]): Promise<RejectedRecord[]> {
-    const { client } = connection;
+    const { client, timeoutMs } = connection;
+    const deadline = performance.now() + SEARCH_TIME_SHARE * timeoutMs;
     // The timeout releases the fence's row if this process freezes.
     await client.query(`BEGIN; SET LOCAL idle_in_transaction_session_timeout = '10s';
       SET CONSTRAINTS ALL IMMEDIATE; SAVEPOINT part`);
     const deletesFirst = records.toSorted((a, b) => +(b.value === undefined) - +(a.value === undefined));
-    const rejected = await findRejected(deletesFirst, MAX_REJECTED, async (part) => {
+    const attempt = async (part: readonly SinkRecord[]): Promise<void> => {
       await client.query('ROLLBACK TO part');
       await this.#apply(connection, part, '');
       await client.query('RELEASE part; SAVEPOINT part');
-    });
+    };
+    // If even an empty batch fails, no record is at fault.
+    await attempt([]);
+    const rejected = await findRejected(deletesFirst, attempt, MAX_REJECTED, deadline);
     await client.query('ROLLBACK');
     return rejected;
   }
@@ -149,15 +182,32 @@ export class PostgresSink implements Sink {
 
 interface PostgresConnection {
   readonly client: Client;
-  readonly sql: PostgresStatements;
+  readonly query: PostgresQuery;
   readonly session: string;
+  readonly timeoutMs: number;
+  sql: PostgresStatements;
+}
+
+/** Adds the files as parameters, because `pg` ignores its option `ssl` if the URL has a TLS parameter. */
+async function addTlsFiles(url: string, { caFile, certFile, keyFile }: PostgresSinkOptions): Promise<string> {
+  const parameters = new URLSearchParams();
+  for (const [name, path] of Object.entries({ sslrootcert: caFile, sslcert: certFile, sslkey: keyFile })) {
+    if (path === undefined) continue;
+    // The driver reads the file again, but has no named error for it.
+    await readPem(path);
+    parameters.set(name, path);
+  }
+  if (parameters.size === 0) return url;
+  parameters.set('sslmode', 'verify-full');
+  return `${url}${url.includes('?') ? '&' : '?'}${parameters.toString()}`;
 }
 
 /** Bisects the records until `attempt` accepts a part or rejects a single record. */
 async function findRejected(
   records: readonly SinkRecord[],
-  limit: number,
   attempt: (part: readonly SinkRecord[]) => Promise<void>,
+  limit = Infinity,
+  deadline = Infinity,
 ): Promise<RejectedRecord[]> {
   const [record] = records;
   if (record === undefined || limit === 0) return [];
@@ -172,8 +222,12 @@ async function findRejected(
       return [{ record, error: new RumeurError('RECORD_REJECTED', message, { hint }) }];
     }
     const middle = records.length >> 1;
-    const first = await findRejected(records.slice(0, middle), limit, attempt);
-    return [...first, ...(await findRejected(records.slice(middle), limit - first.length, attempt))];
+    const first = await findRejected(records.slice(0, middle), attempt, limit, deadline);
+    if (first.length > 0 && performance.now() > deadline) return first;
+    return [
+      ...first,
+      ...(await findRejected(records.slice(middle), attempt, limit - first.length, deadline)),
+    ];
   }
 }
 
@@ -186,8 +240,12 @@ function toKeyArrays(records: readonly RecordKey[]): [buckets: string[], keys: s
 }
 
 const readCode = (error: unknown): string => (error as { code?: string }).code ?? '';
-const isRowError = (error: unknown): boolean =>
-  readCode(error) === 'RECORD_REJECTED' || ROW_ERROR.test(readCode(error));
+
+function isRowError(error: unknown): boolean {
+  const code = readCode(error);
+  if (code === 'RECORD_REJECTED' || ROW_ERROR.test(code)) return true;
+  return ROW_ROUTINES.includes((error as { routine?: string }).routine) && !SERVER_ERROR.test(code);
+}
 
 function describeError(error: unknown): string {
   const { detail } = error as { detail?: string };
@@ -200,6 +258,16 @@ function describeError(error: unknown): string {
 function explainError(error: unknown): RumeurError {
   if (error instanceof RumeurError) return error;
   const message = `PostgreSQL: ${describeError(error)}`;
+  const tlsError = explainTlsError(error, 'PostgreSQL');
+  if (tlsError) return tlsError;
+  if (/does not support SSL|SSL required|no encryption|client certificate/.test(message))
+    return new RumeurError('TARGET_INVALID', message, {
+      hint: 'make "sslmode" in the URL, "to.caFile" and "to.certFile" match what the server allows for this user',
+    });
+  if (readCode(error) === QUERY_CANCELED)
+    return new RumeurError('TARGET_FAILED', message, {
+      hint: 'look for a lock or a slow trigger on the table, or raise "timeoutMs"; the connector retries',
+    });
   if (/^(28|3D|ERR_INVALID_URL)/.test(readCode(error)) || message.includes('SASL'))
     return new RumeurError('TARGET_INVALID', message, {
       hint: 'check the user, the password and the database in the URL',

@@ -2,6 +2,7 @@
  * Writes each record to the string `<keyPrefix><bucket>:<key>` in Redis or Valkey. A hash stores the fence
  * and the checkpoint. One script checks the fence and applies a batch, so the effect is exactly-once.
  */
+import { isUtf8 } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
 import { whenAborted } from '../../contract/abort.js';
 import { isByteArray } from '../../contract/bytes-value.js';
@@ -10,10 +11,17 @@ import { isBucketName } from '../../model/base/ids.js';
 import type { RecordKey, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
 import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
 import type { RedisSinkOptions } from './options.js';
+import { explainTlsError, readTlsOptions } from './target-tls.js';
 import { readTargetUrl } from './target-url.js';
 
 /** The default of the server setting `proto-max-bulk-len`. */
 const DEFAULT_MAX_VALUE_BYTES = 512 * 2 ** 20;
+/** The lowest value of that setting. */
+const ALWAYS_ACCEPTED_BYTES = 2 ** 20;
+
+/** The first line of a script. A full Redis refuses the whole script, unless it has the flag. */
+const NEEDS_MEMORY = '#!lua\n';
+const RUNS_WHEN_FULL = '#!lua flags=allow-oom\n';
 
 /** Both scripts take the state hash as their first key, and scope, token and session as first arguments. */
 const CHECK_FENCE = `
@@ -24,7 +32,7 @@ if scope == ARGV[1] and tonumber(token) > tonumber(ARGV[2]) then
   return redis.error_reply('FENCED refused')
 end`;
 
-const OPEN = `local isTakeover = ARGV[4] == 'true' ${CHECK_FENCE}
+const OPEN = `${RUNS_WHEN_FULL}local isTakeover = ARGV[4] == 'true' ${CHECK_FENCE}
 redis.call('HSET', KEYS[1], 'scope', ARGV[1], 'token', ARGV[2], 'session', ARGV[3])
 if scope == ARGV[1] then return checkpoint end
 redis.call('HDEL', KEYS[1], 'checkpoint')`;
@@ -52,7 +60,6 @@ export class RedisSink implements Sink {
   #stateKey = '';
   #scanPattern = '';
   #fenceArguments: string[] = [];
-  #maxValueBytes = DEFAULT_MAX_VALUE_BYTES;
   #sendCommand: ((args: RedisArgument[]) => Promise<unknown>) | undefined;
   #disconnect: (() => void) | undefined;
 
@@ -68,30 +75,59 @@ export class RedisSink implements Sink {
     this.#scanPattern = `${escapeGlob(this.#prefix)}${from.bucket}:${escapeGlob(from.prefix)}*`;
     await this.#connect(session);
     if (!fence) return undefined;
-    // Hosted servers often disable CONFIG. The default limit applies then.
-    const setting = await this.#send<Buffer[]>(['CONFIG', 'GET', 'proto-max-bulk-len']).catch(() => []);
-    this.#maxValueBytes = Number(setting[1] ?? DEFAULT_MAX_VALUE_BYTES);
     this.#fenceArguments = [fence.scope, String(fence.token), randomUUID()];
     const command = ['EVAL', OPEN, '1', this.#stateKey, ...this.#fenceArguments, String(isTakeover)];
     return (await this.#send<Buffer | null>(command))?.toString();
   }
 
   async write({ records, checkpoint }: SinkBatch): Promise<RejectedRecord[]> {
+    const oversized = await this.#findOversized(records);
+    if (oversized.length > 0) return oversized;
     const keys = [this.#stateKey];
     const args: RedisArgument[] = [...this.#fenceArguments, checkpoint];
-    const rejected: RejectedRecord[] = [];
     for (const record of records) {
-      const value = encodeRedisValue(record);
-      if (Buffer.byteLength(value) > this.#maxValueBytes) {
-        const message = `the value exceeds the limit of Redis, which is ${this.#maxValueBytes} bytes`;
-        const hint = 'raise proto-max-bulk-len, or shorten the value in a transform; then retry the record';
-        rejected.push({ record, error: new RumeurError('RECORD_REJECTED', message, { hint }) });
-      }
       keys.push(this.#toRedisKey(record));
-      args.push(record.value === undefined ? 'delete' : String(toExpiry(record) ?? 'keep'), value);
+      args.push(record.value === undefined ? 'delete' : String(toExpiry(record) ?? 'keep'));
+      args.push(isByteArray(record.value) ? Buffer.from(record.value) : (record.json ?? ''));
     }
-    if (rejected.length === 0) await this.#send(['EVAL', WRITE, String(keys.length), ...keys, ...args]);
-    return rejected;
+    const header = records.some(({ value }) => value !== undefined) ? NEEDS_MEMORY : RUNS_WHEN_FULL;
+    try {
+      await this.#send(['EVAL', header + WRITE, String(keys.length), ...keys, ...args]);
+      return [];
+    } catch (thrown) {
+      const forbidden = isForbidden(thrown) ? await this.#findForbidden(records) : [];
+      if (forbidden.length === 0) throw thrown;
+      return forbidden;
+    }
+  }
+
+  async #findOversized(records: readonly SinkRecord[]): Promise<RejectedRecord[]> {
+    const large = records.filter((record) => measureValue(record) > ALWAYS_ACCEPTED_BYTES);
+    if (large.length === 0) return [];
+    // Hosted servers often disable CONFIG. The default limit applies then.
+    const setting = await this.#send<Buffer[]>(['CONFIG', 'GET', 'proto-max-bulk-len']).catch(() => []);
+    const maxBytes = Number(setting[1] ?? DEFAULT_MAX_VALUE_BYTES);
+    const message = `the value exceeds the limit of Redis, which is ${maxBytes} bytes`;
+    const hint = 'raise proto-max-bulk-len, or shorten the value in a transform; then retry the record';
+    const error = new RumeurError('RECORD_REJECTED', message, { hint });
+    return large.filter((record) => measureValue(record) > maxBytes).map((record) => ({ record, error }));
+  }
+
+  /** Finds the keys that the user's ACL excludes. Redis checks the keys of a script before it runs it. */
+  async #findForbidden(records: readonly SinkRecord[]): Promise<RejectedRecord[]> {
+    const checkAccess = (key: string): Promise<unknown> => this.#send(['EVAL', 'return 0', '1', key]);
+    // If this fails too, no record is at fault.
+    await checkAccess(this.#stateKey);
+    const results = records.map(async (record) => {
+      try {
+        await checkAccess(this.#toRedisKey(record));
+        return [];
+      } catch (thrown) {
+        if (!isForbidden(thrown)) throw thrown;
+        return [{ record, error: toRumeurError(thrown) }];
+      }
+    });
+    return (await Promise.all(results)).flat();
   }
 
   async *scan(): AsyncIterable<RecordKey[]> {
@@ -117,8 +153,10 @@ export class RedisSink implements Sink {
       ]);
       const isLive = record.value !== undefined && (record.expiresAt ?? Infinity) > Date.now();
       if (stored === null) return isLive ? [{ record, isMissing: true }] : [];
-      const hasValue = record.value !== undefined && stored.equals(Buffer.from(encodeRedisValue(record)));
-      return hasValue && expiry === (toExpiry(record) ?? -1) ? [] : [{ record, isMissing: false }];
+      const hasValue = isByteArray(record.value)
+        ? stored.equals(record.value)
+        : isUtf8(stored) && stored.toString() === record.json;
+      return hasValue && expiry === (record.expiresAt ?? -1) ? [] : [{ record, isMissing: false }];
     });
     return (await Promise.all(results)).flat();
   }
@@ -132,9 +170,12 @@ export class RedisSink implements Sink {
   async #connect(session: SinkSession): Promise<void> {
     const { createClient, RESP_TYPES } = await import('redis').catch(rejectMissingDriver('redis'));
     const url = await readTargetUrl(this.#options, session, ['redis:', 'rediss:']);
+    const tls = await readTlsOptions(url, this.#options);
     session.signal.throwIfAborted();
     // The runner reconnects through `open`, because a restarted server may have an older checkpoint.
-    const client = createClient({ url: url.href, RESP: 2, socket: { reconnectStrategy: false } });
+    const plain = { reconnectStrategy: false, signal: session.signal } as const;
+    const socket = tls ? { ...plain, ...tls, tls: true as const } : plain;
+    const client = createClient({ url: url.href, RESP: 2, socket });
     // The pending or next command reports the failure.
     client.on('error', () => undefined);
     const destroy = (): void => {
@@ -162,10 +203,10 @@ export class RedisSink implements Sink {
 
 const escapeGlob = (text: string): string => text.replace(/[\\*?[\]]/g, '\\$&');
 
-function encodeRedisValue({ value }: SinkRecord): RedisArgument {
-  if (value === undefined) return '';
-  return isByteArray(value) ? Buffer.from(value) : JSON.stringify(value);
-}
+const measureValue = ({ value, json = '' }: SinkRecord): number =>
+  isByteArray(value) ? value.length : Buffer.byteLength(json);
+
+const isForbidden = (thrown: unknown): boolean => toRumeurError(thrown).message.includes('NOPERM');
 
 /** Returns a time that Redis accepts. A script has no rollback, so none of its commands may fail. */
 const toExpiry = ({ expiresAt }: SinkRecord): number | undefined =>
@@ -173,19 +214,30 @@ const toExpiry = ({ expiresAt }: SinkRecord): number | undefined =>
 
 function throwRedisError(cause: unknown): never {
   const { message } = toRumeurError(cause);
+  const tlsError = explainTlsError(cause, 'Redis');
+  if (tlsError) throw tlsError;
+  if (message.startsWith('OOM'))
+    throw new RumeurError('TARGET_FAILED', `Redis is full: ${message}`, {
+      hint: 'raise maxmemory, or delete keys at the source; the connector still delivers deletes',
+      details: { isFull: true },
+    });
   if (message.startsWith('FENCED'))
     throw new RumeurError('CONNECTOR_FENCED', 'a newer runner of this connector writes to Redis');
   if (message.startsWith('OTHERSCOPE'))
     throw new RumeurError('CONNECTOR_FENCED', 'a connector of another cluster writes to these Redis keys', {
       hint: 'choose another "keyPrefix", or run "connector resync" to take the keys over',
     });
-  if (/^(WRONGPASS|NOAUTH|NOPERM|WRONGTYPE|CROSSSLOT|MOVED|ERR (AUTH|DB|unknown|The user))/.test(message))
+  if (
+    /^(WRONGPASS|NOAUTH|NOPERM|WRONGTYPE|CROSSSLOT|MOVED|ERR (AUTH|DB|unknown|The user|Error compiling))/.test(
+      message,
+    )
+  )
     throw new RumeurError('TARGET_INVALID', `Redis refused the connector: ${message}`, {
       hint: "check the URL and its user's permissions; the server must be Redis 7 or later, not a cluster",
       cause,
     });
   throw new RumeurError('TARGET_FAILED', `the request to Redis failed: ${message}`, {
-    hint: 'check that the server is running, is the primary and has free memory; the connector retries',
+    hint: 'check that the server is running and is the primary, and use rediss:// if it needs TLS; the connector retries',
     cause,
   });
 }

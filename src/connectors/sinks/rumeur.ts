@@ -6,20 +6,24 @@
  * reveals a loop before the sink writes. Its last hop shows which keys of the target the connector may delete.
  */
 import { waitAtMost } from '../../contract/abort.js';
-import { bytesToJson, isByteArray } from '../../contract/bytes-value.js';
+import { bytesFromJson, bytesToJson, isByteArray, isStoredBytes } from '../../contract/bytes-value.js';
 import type { Database } from '../../contract/database.js';
-import type { Json, KeyChange, KeyValue } from '../../contract/types/options.js';
+import type { KeyChange, KeyValue } from '../../contract/types/options.js';
 import { assert, type ErrorCode, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { getPolicy } from '../../model/policies/registry.js';
+import { openStoredText } from '../exact-values.js';
 import type { RecordKey, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
 import type { RumeurSinkOptions } from './options.js';
 import { TargetBarrier } from './rumeur-barrier.js';
+import { readPem } from './target-tls.js';
 
 /** A value has at most this many tags. */
 const MAX_HOPS = 16;
 /** How long `open` waits for the barrier. A healthy target passes it sooner, which saves a sweep. */
 const BARRIER_WAIT_MS = 1_000;
 const HOP_TAG = /^via:(\d+):([^:]+):([^:]+):([^:]+)$/;
+/** The errors that can affect some keys or all of them. */
+const KEY_ERRORS: readonly ErrorCode[] = ['FORBIDDEN', 'CONNECTOR_LOOP'];
 /** The errors that blame a record. */
 const REJECTIONS = /^(KEY_|VALUE_|ARGUMENT_INVALID)/;
 const INVALID_TARGET = /^(UNAUTHENTICATED|FORBIDDEN|PEER_REFUSED|BUCKET_UNKNOWN|UNSUPPORTED_BY_POLICY)$/;
@@ -76,20 +80,25 @@ export class RumeurSink implements Sink {
     const sourceHolders = new Map<string, string | undefined>();
     for (const name of new Set(records.filter(({ value }) => value !== undefined).map((one) => one.bucket)))
       sourceHolders.set(name, (await listHolders(session.source, name))[0]);
-    const toChange = async (record: SinkRecord): Promise<KeyChange<Json | Uint8Array>[]> => {
-      const [key, { value, expiresAt }] = [this.#toKey(record), record];
+    const toChange = async (record: SinkRecord): Promise<KeyChange<string>[]> => {
+      const key = this.#toKey(record);
+      const { expiresAt } = record;
+      const value = isByteArray(record.value) ? bytesToJson(record.value) : record.json;
       if (value === undefined) return (await this.#readOwn(record)) ? [{ key, deleted: true }] : [];
       return [{ key, value, expiresAt, tags: this.#extendPath(record, sourceHolders.get(record.bucket)) }];
     };
     const apply = async (some: readonly SinkRecord[]): Promise<RejectedRecord[]> => {
       try {
         const changes = (await Promise.all(some.map(toChange))).flat();
-        if (changes.length > 0) await db.batch(changes, { bucket, acks, signal: session.signal });
+        if (changes.length > 0)
+          await openStoredText(db, bucket).batch(changes, { acks, signal: session.signal });
         return [];
       } catch (thrown) {
         const { code, message, hint } = toRumeurError(thrown);
-        if (!REJECTIONS.test(code) && !BATCH_ERRORS.includes(code)) throwTargetError(thrown);
+        const isKeyError = KEY_ERRORS.includes(code);
+        if (!isKeyError && !REJECTIONS.test(code) && !BATCH_ERRORS.includes(code)) throwTargetError(thrown);
         if (some.length > 1) return (await Promise.all(some.map((record) => apply([record])))).flat();
+        if (isKeyError) return some.map((record) => ({ record, error: toTargetError(thrown) }));
         const error = new RumeurError('RECORD_REJECTED', `the target bucket rejects the record: ${message}`, {
           hint: hint ?? 'correct the value or the transform, then run `connector retry`',
         });
@@ -125,7 +134,7 @@ export class RumeurSink implements Sink {
     const entries = await Promise.all(records.map((record) => this.#readOwn(record))).catch(throwTargetError);
     return records.flatMap((record, i) => {
       const entry = entries[i];
-      return describeState(entry) === describeState(record) ? [] : [{ record, isMissing: !entry }];
+      return isSameState(entry, record) ? [] : [{ record, isMissing: !entry }];
     });
   }
 
@@ -154,11 +163,11 @@ export class RumeurSink implements Sink {
   }
 
   /** Returns the target's entry for a record, if this connector has written it. */
-  async #readOwn(record: RecordKey): Promise<KeyValue | undefined> {
+  async #readOwn(record: RecordKey): Promise<KeyValue<string> | undefined> {
     const { db, session, consistency } = this.#state;
-    const options = { bucket: this.#options.bucket, consistency, signal: session.signal };
+    const options = { consistency, signal: session.signal };
     try {
-      const entry = await db.entry(this.#toKey(record), options);
+      const entry = await openStoredText(db, this.#options.bucket).entry(this.#toKey(record), options);
       return entry && this.#findSourceBucket(entry) === record.bucket ? entry : undefined;
     } catch (thrown) {
       if (toRumeurError(thrown).code === 'KEY_TOO_LONG') return undefined;
@@ -188,25 +197,31 @@ async function connectTarget(
   if (endpoints === undefined) return undefined;
   const { connect } = await import('../../client/connect.js');
   const token = tokenFile === undefined ? undefined : await readSecret(tokenFile);
-  const ca = caFile === undefined ? undefined : { ca: await readSecret(caFile) };
+  const ca = caFile === undefined ? undefined : { ca: await readPem(caFile) };
   const tls = fingerprint === undefined ? ca : (await import('../../tls.js')).trustFingerprint(fingerprint);
   // The runner retries by itself, and must be able to stop between two attempts.
   return connect({ endpoints, token, tls, waitForReady: false });
 }
 
 /** Gives an error of the target its own code, so that it cannot pass for an error of the source. */
+function toTargetError(cause: unknown): RumeurError {
+  const error = toRumeurError(cause);
+  if (/^(CONNECTOR|TARGET|CONFIG)_/.test(error.code)) return error;
+  const code = INVALID_TARGET.test(error.code) ? 'TARGET_INVALID' : 'TARGET_FAILED';
+  const message = `the target failed with ${error.code}: ${error.message}`;
+  const details = { isFull: error.code === 'MEMORY_FULL' };
+  return new RumeurError(code, message, { hint: suggestFix(error), details, cause });
+}
+
+function suggestFix({ code, message, hint }: RumeurError): string {
+  if (code === 'UNSUPPORTED_BY_POLICY') return 'use a target bucket with the policy lww or leader';
+  if (code === 'PEER_REFUSED' && message.includes('certificate'))
+    return 'set "to.fingerprint" to the output of "fingerprint --cluster" at the target, or set "to.caFile"';
+  return hint ?? 'check that the target is reachable';
+}
+
 function throwTargetError(cause: unknown): never {
-  const { code, message, hint = 'check that the target is reachable' } = toRumeurError(cause);
-  if (/^(CONNECTOR|TARGET|CONFIG)_/.test(code)) throw cause;
-  const isInvalid = INVALID_TARGET.test(code);
-  throw new RumeurError(
-    isInvalid ? 'TARGET_INVALID' : 'TARGET_FAILED',
-    `the target failed with ${code}: ${message}`,
-    {
-      hint: code === 'UNSUPPORTED_BY_POLICY' ? 'use a target bucket with the policy lww or leader' : hint,
-      cause,
-    },
-  );
+  throw toTargetError(cause);
 }
 
 async function listHolders(db: Database, bucket: string): Promise<string[]> {
@@ -221,7 +236,9 @@ const parsePath = (tags: readonly string[] = []): { connector: string; bucket: s
     .sort((a, b) => Number(a[1]) - Number(b[1]))
     .map(([, , connector = '', bucket = '', holder = '']) => ({ connector, bucket, holder }));
 
-function describeState({ value, expiresAt }: Partial<SinkRecord> = {}): string {
-  if (value === undefined) return '';
-  return `${expiresAt ?? ''} ${isByteArray(value) ? bytesToJson(value) : JSON.stringify(value)}`;
+function isSameState(entry: KeyValue<string> | undefined, { value, json, expiresAt }: SinkRecord): boolean {
+  if (!entry) return value === undefined;
+  if (entry.expiresAt !== expiresAt) return false;
+  if (!isByteArray(value)) return entry.value === json;
+  return isStoredBytes(entry.value) && Buffer.compare(bytesFromJson(entry.value), value) === 0;
 }

@@ -4,7 +4,14 @@ import { spawn } from 'node:child_process';
 import { eventually } from '../../tools/eventually.js';
 import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.js';
 import { NatsServer } from '../../tools/nats-server.js';
-import { createRecord, describeSink, SinkFixture, type SinkHarness, WRONG_SECRET } from './sink.suite.js';
+import {
+  createRecord,
+  createTextRecord,
+  describeSink,
+  SinkFixture,
+  type SinkHarness,
+  WRONG_SECRET,
+} from './sink.suite.js';
 
 const nats = new NatsServer();
 beforeAll(() => nats.start());
@@ -89,6 +96,29 @@ describe('in JetStream', () => {
     );
     expect(await sink.write(batch)).toEqual([]);
     await fixture.expectState({ 'suite-a:large': value });
+  });
+
+  test('a number keeps all its digits', async () => {
+    const { sink } = await fixture.open();
+    await sink.write({ checkpoint: '1', records: [createTextRecord('a', '9007199254740993')] });
+    expect((await readMessages())[0]?.string()).toBe('9007199254740993');
+  });
+
+  test('a record that does not fit a full stream fails alone, and is stored once there is room', async () => {
+    const limit = (max_bytes: number): Promise<unknown> =>
+      nats.withConnection(async (connection) =>
+        (await jetstreamManager(connection)).streams.update('SHOP', { max_bytes, discard: 'new' }),
+      );
+    const { sink } = await fixture.open();
+    const value = 'x'.repeat(5000);
+    const batch = { checkpoint: '1', records: [createRecord('large', value), createRecord('small', 1)] };
+    await limit(1000);
+    expect(await sink.write(batch)).toMatchObject([
+      { record: { key: 'large' }, error: { code: 'TARGET_FAILED' } },
+    ]);
+    await limit(-1);
+    expect(await sink.write(batch)).toEqual([]);
+    await fixture.expectState({ 'suite-a:large': value, 'suite-a:small': 1 });
   });
 
   test('a subject without a stream is a named error', async () => {

@@ -2,7 +2,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import type { Sink, SinkRecord, SinkSession } from '../../../src/connectors/sink.js';
 import { PostgresSink } from '../../../src/connectors/sinks/postgres.js';
 import { Postgres } from '../../tools/postgres.js';
-import { describeSink, WRONG_SECRET } from './sink.suite.js';
+import { createRecord, describeSink, WRONG_SECRET } from './sink.suite.js';
 
 const server = new Postgres();
 beforeAll(() => server.start(), 90_000);
@@ -42,7 +42,13 @@ async function open(table: string, columns?: string[], url = server.url) {
   const sink = new PostgresSink({ type: 'postgres', url, table, columns });
   sinks.push(sink);
   const fence = { scope: 'cluster', token: 1 };
-  const session = { connector: 'c', fence, isTakeover: false, signal: new AbortController().signal };
+  const session = {
+    connector: 'c',
+    fence,
+    isTakeover: false,
+    timeoutMs: 30_000,
+    signal: new AbortController().signal,
+  };
   const checkpoint = await sink.open(session as SinkSession);
   const write = (...records: SinkRecord[]) => sink.write({ records, checkpoint: 'next' });
   return { sink, checkpoint, write };
@@ -56,14 +62,8 @@ async function createTable(columns: string): Promise<string> {
 
 const KEY = 'bucket text, key text, PRIMARY KEY (bucket, key)';
 
-const record = (key: string, value?: SinkRecord['value'], expiresAt?: number): SinkRecord => ({
-  bucket: 'b',
-  key,
-  id: '',
-  value,
-  version: 'v1',
-  expiresAt,
-});
+const record = (key: string, value?: SinkRecord['value'], expiresAt?: number): SinkRecord =>
+  createRecord(key, value, { bucket: 'b', expiresAt });
 
 describe('the default table', () => {
   test('stores JSON, bytes, the version and the expiry', async () => {

@@ -1,5 +1,5 @@
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { type ConnectorDefinition, runConnector } from '../../../src/connectors/index.js';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
+import { type ConnectorDefinition, getConnector, runConnector } from '../../../src/connectors/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { readPage } from '../../tools/markdown.js';
 import { RedisServer } from '../../tools/redis-server.js';
@@ -97,6 +97,13 @@ describe('in Redis', () => {
     expect((await fixture.open()).checkpoint).toBeUndefined();
   });
 
+  test('a key that the ACL excludes is rejected alone', async () => {
+    await redis.command('ACL', 'SETUSER', 'some', 'on', `>${redis.password}`, '~*#*', '~*:open', '+@all');
+    const { sink } = await fixture.open({}, { type: 'redis', url: redis.url.replace('//', '//some') });
+    const records = [createRecord('closed', 1), createRecord('open', 1)];
+    expect(await sink.write({ checkpoint: '1', records })).toMatchObject([{ record: { key: 'closed' } }]);
+  });
+
   test('a malformed URL is reported without its password', async () => {
     const opening = fixture.open({}, { type: 'redis', url: `redis://:${WRONG_SECRET}/@host:port` });
     await expect(opening).rejects.toMatchObject({
@@ -104,4 +111,35 @@ describe('in Redis', () => {
       message: expect.not.stringContaining(WRONG_SECRET),
     });
   });
+});
+
+describe('a full Redis', () => {
+  const fixture = new SinkFixture(harness);
+  afterEach(() => redis.command('CONFIG', 'SET', 'maxmemory', '0'));
+
+  test('accepts no write, even after a delete in the same batch', async () => {
+    const { sink } = await fixture.open();
+    await redis.command('CONFIG', 'SET', 'maxmemory', '1');
+    const records = [createRecord('a', undefined), createRecord('b', 1)];
+    await expect(sink.write({ checkpoint: '1', records })).rejects.toThrow('Redis is full');
+    await fixture.expectState({});
+  });
+
+  test('receives the deletes that are behind a write, and later that write', async () => {
+    const bucket = fixture.source.bucket('suite-a');
+    const has = async (key: string): Promise<boolean> => (await fixture.target.read()).has(`suite-a:${key}`);
+    await bucket.set('old', 1);
+    fixture.run({ maxDeadLetters: 0 });
+    await eventually('Redis has the old key', () => has('old'));
+    await redis.command('CONFIG', 'SET', 'maxmemory', '1');
+    await bucket.set('new', 2);
+    await eventually(
+      'the connector fails',
+      async () => (await getConnector(fixture.source, fixture.connector)).lastError,
+    );
+    await bucket.delete('old');
+    await eventually('the delete arrives', async () => !(await has('old')));
+    await redis.command('CONFIG', 'SET', 'maxmemory', '0');
+    await eventually('the write arrives', () => has('new'));
+  }, 60_000);
 });

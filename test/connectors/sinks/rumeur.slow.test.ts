@@ -140,6 +140,26 @@ describe('clusters that are linked by connectors', () => {
     expect(await peer.keys({ bucket: 'all' }).toArray()).toHaveLength(8);
   }, 60_000);
 
+  test('continue past a single key that loops', async () => {
+    const shop = await openCluster();
+    const head = await openCluster();
+    await shop.set('a', 1, { tags: [`via:0:up:default:${(await head.status()).id}`] });
+    link(shop, head);
+    await waitForError(shop, 'CONNECTOR_LOOP');
+    await shop.set('b', 2);
+    await waitForValue(head, 'b', 2);
+    expect(await head.has('a')).toBe(false);
+  }, 60_000);
+
+  test('name the option that makes them trust a certificate', async () => {
+    const shop = await openCluster();
+    link(shop, secure, {
+      to: { type: 'rumeur', endpoints: [`https://127.0.0.1:${port}`], bucket: 'default' },
+    });
+    await waitForError(shop, 'TARGET_INVALID');
+    expect((await getConnector(shop, 'up')).lastError?.hint).toContain('to.fingerprint');
+  }, 60_000);
+
   test('refuse a target bucket without tags', async () => {
     const peer = await openCluster();
     await peer.createBucket('first', { policy: 'fww' });

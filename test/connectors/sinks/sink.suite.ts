@@ -11,6 +11,7 @@ import {
   runConnector,
   verifyConnector,
 } from '../../../src/connectors/index.js';
+import { encodeExact, toRecordContent } from '../../../src/connectors/exact-values.js';
 import { loadSink } from '../../../src/connectors/load-sink.js';
 import type { RecordKey, Sink, SinkBatch, SinkRecord, SinkSession } from '../../../src/connectors/sink.js';
 import type { Json } from '../../../src/contract/types/options.js';
@@ -69,11 +70,15 @@ export const createRecord = (
 ): SinkRecord => ({
   bucket: 'suite-a',
   key,
-  value,
+  ...toRecordContent(value === undefined ? undefined : encodeExact(value)),
   id: randomUUID(),
   version: 'v1',
   ...more,
 });
+
+/** Creates a record from JSON text, whose numbers may have any precision. */
+export const createTextRecord = (key: string, json: string): SinkRecord =>
+  createRecord(key, null, toRecordContent(json));
 
 const toBatch = (checkpoint: string, ...records: SinkRecord[]): SinkBatch => ({ checkpoint, records });
 const toName = ({ bucket, key }: RecordKey): string => `${bucket}:${key}`;
@@ -85,9 +90,10 @@ export class SinkFixture {
   /** Differs in each test, because a target may store one checkpoint for each connector. */
   connector = '';
   readonly #sinks: Sink[] = [];
+  #stopRunner: (() => Promise<void>) | undefined;
 
   /** Registers the hooks of the enclosing `describe`. */
-  constructor(harness: SinkHarness) {
+  constructor(harness: Pick<SinkHarness, 'createTarget'>) {
     let dataDir = '';
     beforeAll(async () => {
       dataDir = mkdtempSync(join(tmpdir(), 'rumeur-sink-'));
@@ -99,6 +105,8 @@ export class SinkFixture {
       this.target = await harness.createTarget();
     });
     afterEach(async () => {
+      await this.#stopRunner?.();
+      this.#stopRunner = undefined;
       for (const sink of this.#sinks.splice(0)) await sink.close?.();
     });
     afterAll(async () => {
@@ -115,6 +123,7 @@ export class SinkFixture {
       readSecret: (path) => Promise.resolve(readFileSync(path, 'utf8').trim()),
       fence: { scope: 'one', token: 9 },
       isTakeover: false,
+      timeoutMs: 30_000,
       hasSeveralBuckets: true,
       signal: new AbortController().signal,
       ...more,
@@ -131,6 +140,18 @@ export class SinkFixture {
     );
     this.#sinks.push(sink);
     return { sink, checkpoint: await sink.open?.(session) };
+  }
+
+  /** Runs a connector from the bucket `suite-a` until the test ends. */
+  run(more: object = {}): void {
+    const definition = { from: { bucket: 'suite-a' }, to: this.target.to, ...more } as ConnectorDefinition;
+    const stop = new AbortController();
+    const running = runConnector(this.source, this.connector, definition, { signal: stop.signal });
+    this.#stopRunner = async (): Promise<void> => {
+      stop.abort();
+      await running;
+      await this.source.clear({ bucket: 'suite-a', all: true });
+    };
   }
 
   async expectState(expected: Record<string, unknown>): Promise<void> {
@@ -328,6 +349,7 @@ function testScans(fixture: SinkFixture): void {
     const expiresAt = Date.now() + 3_600_000;
     const equal = [
       ...VALUES.map((value, i) => createRecord(`value${i}`, value)),
+      createTextRecord('long', '[9007199254740993,\n 0.12345678901234567890123, 1e400]'),
       createRecord('binary', Uint8Array.of(0, 255, 34)),
       createRecord('expiring', 1, { expiresAt }),
     ];
@@ -335,6 +357,7 @@ function testScans(fixture: SinkFixture): void {
       createRecord('value', { a: 1 }),
       createRecord('bytes', Uint8Array.of(255)),
       createRecord('expiry', 1),
+      createTextRecord('rounded', '9007199254740992'),
     ];
     await sink.write(toBatch('1', ...equal, ...stored));
     const different = [
@@ -342,12 +365,14 @@ function testScans(fixture: SinkFixture): void {
       createRecord('bytes', Uint8Array.of(254)),
       createRecord('expiry', 1, { expiresAt }),
       createRecord('missing', 1),
+      createTextRecord('rounded', '9007199254740993'),
     ];
     const found = (await sink.compare?.([...equal, ...different])) ?? [];
     expect(Object.fromEntries(found.map(({ record, isMissing }) => [record.key, isMissing]))).toEqual({
       value: false,
       bytes: false,
       expiry: false,
+      rounded: false,
       missing: true,
     });
   });

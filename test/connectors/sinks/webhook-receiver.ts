@@ -18,6 +18,7 @@ export class WebhookReceiver {
   readonly events = new Map<string, WebhookEvent>();
   /** The number of accepted requests, including repeated ones. */
   accepted = 0;
+  lastBody = '';
   /** Chooses the status for a verified event. Without one, the request stays unanswered. */
   respond: (event: WebhookEvent, response: ServerResponse) => number | undefined = () => 204;
   readonly #server = createServer((request, response) => {
@@ -62,7 +63,8 @@ export class WebhookReceiver {
 
   async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const headers = request.headers as Record<string, string>;
-    const event = this.#verifier.verify(await text(request), headers) as WebhookEvent;
+    this.lastBody = await text(request);
+    const event = this.#verifier.verify(this.lastBody, headers) as WebhookEvent;
     const [status, id = ''] = [this.respond(event, response), headers['webhook-id']];
     if (status === undefined) return;
     if (status < 300) this.accepted++;

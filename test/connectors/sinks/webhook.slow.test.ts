@@ -3,10 +3,12 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseConnector } from '../../../src/connectors/definition.js';
+import { getConnector, listDeadLetters } from '../../../src/connectors/index.js';
 import { loadSink } from '../../../src/connectors/load-sink.js';
 import type { Sink, SinkBatch, SinkSession } from '../../../src/connectors/sink.js';
 import type { RumeurError } from '../../../src/index.js';
-import { describeSink, WRONG_SECRET } from './sink.suite.js';
+import { eventually } from '../../tools/eventually.js';
+import { createRecord, createTextRecord, describeSink, SinkFixture, WRONG_SECRET } from './sink.suite.js';
 import { toWebhookSecret, WebhookReceiver } from './webhook-receiver.js';
 
 const SECRET = toWebhookSecret('right');
@@ -55,6 +57,7 @@ describe('the requests of the webhook sink', () => {
   const createSession = (token = 1): SinkSession =>
     ({
       connector: 'hook',
+      timeoutMs: 30_000,
       fence: { scope: 'scope', token },
       signal: new AbortController().signal,
       readSecret: (path: string) => Promise.resolve(readFileSync(path, 'utf8').trim()),
@@ -68,7 +71,9 @@ describe('the requests of the webhook sink', () => {
   }
 
   const toBatch = (...values: (string | Uint8Array | undefined)[]): SinkBatch => ({
-    records: values.map((value, i) => ({ id: `id${i}`, bucket: 'b', key: `k${i}`, value, version: 'w.1' })),
+    records: values.map((value, i) =>
+      createRecord(`k${i}`, value, { id: `id${i}`, bucket: 'b', version: 'w.1' }),
+    ),
     checkpoint: '',
   });
   const getError = (call: Promise<unknown>): Promise<RumeurError> =>
@@ -128,6 +133,12 @@ describe('the requests of the webhook sink', () => {
     expect(waitMs).toBeLessThanOrEqual(maxMs);
   });
 
+  test('carry all digits of a number', async () => {
+    const { sink, receiver } = await openSink();
+    await sink.write({ checkpoint: '', records: [createTextRecord('a', '9007199254740993')] });
+    expect(receiver.lastBody).toContain('"value":9007199254740993}');
+  });
+
   test('follow no redirect', async () => {
     const [{ sink, receiver }, other] = [await openSink(), await startReceiver()];
     receiver.respond = (_, response) => (response.setHeader('location', other.receiver.url), 307);
@@ -138,8 +149,10 @@ describe('the requests of the webhook sink', () => {
   test('time out, and the error omits the path of the URL', async () => {
     const { sink, receiver } = await openSink({ requestTimeoutMs: 50 });
     receiver.respond = () => undefined;
-    const { message } = await getError(sink.write(toBatch('a')));
-    expect(message).toBe(`the request to ${new URL(receiver.url).origin} failed: no response in time`);
+    const rejected = await sink.write(toBatch('a'));
+    expect(rejected?.[0]?.error.message).toBe(
+      `the request to ${new URL(receiver.url).origin} failed: no response in time`,
+    );
   });
 
   test('need a long secret and a URL without a password', async () => {
@@ -151,4 +164,103 @@ describe('the requests of the webhook sink', () => {
       expect([code, message.includes('aGlkZGVu')]).toEqual(['CONFIG_INVALID', false]);
     }
   });
+});
+
+describe('a failure that either the record or the receiver may cause', () => {
+  let receiver: WebhookReceiver;
+  const fixture = new SinkFixture({
+    async createTarget() {
+      const started = await startReceiver();
+      receiver = started.receiver;
+      return { to: { ...started.to, requestTimeoutMs: 500 }, read: () => Promise.resolve(receiver.read()) };
+    },
+  });
+  const write = (value: string, count: number): Promise<unknown> =>
+    fixture.source
+      .bucket('suite-a')
+      .setMany(Array.from({ length: count }, (_, i) => [`${value}${i}`, value] as const));
+  const waitForKeys = (count: number): Promise<unknown> =>
+    eventually(`the receiver has ${count} keys`, () => receiver.read().size === count);
+  const waitForStatus = (state: string, deadLetters: number): Promise<unknown> =>
+    eventually(`the connector is ${state}`, async () => {
+      expect(await getConnector(fixture.source, fixture.connector)).toMatchObject({ state, deadLetters });
+      return true;
+    });
+
+  test.each([
+    { status: 400, count: 1 },
+    { status: 500, count: 140 },
+    { status: undefined, count: 1 },
+  ])(
+    'blocks no other key, and is retried: $count with status $status',
+    async ({ status, count }) => {
+      receiver.respond = ({ data }) => (data.value === 'bad' ? status : 204);
+      fixture.run();
+      await waitForStatus('streaming', 0);
+      await write('bad', count);
+      await waitForStatus('retrying', 0);
+      await write('good', 20);
+      await waitForKeys(20);
+      await waitForStatus('streaming', count);
+      receiver.respond = () => 204;
+      await waitForKeys(20 + count);
+      await waitForStatus('streaming', 0);
+    },
+    60_000,
+  );
+
+  test('does not block the end of a copy', async () => {
+    receiver.respond = ({ data }) => (data.value === 'bad' ? 400 : 204);
+    await write('bad', 1);
+    fixture.run();
+    await waitForStatus('streaming', 1);
+  });
+
+  test('does not block a key that is written after a failing copy has begun', async () => {
+    receiver.respond = ({ data }) => (data.value === 'bad' ? 400 : 204);
+    await write('bad', 20);
+    fixture.run();
+    await waitForStatus('retrying', 0);
+    await write('a', 1);
+    await waitForKeys(1);
+  });
+
+  test('never lets a held state replace a newer one', async () => {
+    const bucket = fixture.source.bucket('suite-a');
+    let hasFailed = false;
+    fixture.run();
+    await waitForStatus('streaming', 0);
+    receiver.respond = () => {
+      if (hasFailed) return 204;
+      hasFailed = true;
+      return 500;
+    };
+    await bucket.set('key', 'old');
+    await eventually('the first request has failed', () => hasFailed);
+    await bucket.set('key', 'new');
+    await write('next', 1);
+    await waitForKeys(2);
+    await write('last', 1);
+    await waitForKeys(3);
+    expect(receiver.read().get('suite-a:key')).toBe('new');
+  });
+
+  test.each(['a copy', 'the stream'])(
+    'makes no dead letters if it affects all of %s',
+    async (phase) => {
+      let requests = 0;
+      receiver.respond = ({ type }) => {
+        requests++;
+        return type === 'key.set' ? 400 : 204;
+      };
+      if (phase === 'a copy') await write('key', 20);
+      fixture.run();
+      if (phase === 'the stream') await waitForStatus('streaming', 0).then(() => write('key', 20));
+      await eventually('the third attempt has begun', () => requests > 50);
+      expect(await listDeadLetters(fixture.source, fixture.connector)).toEqual([]);
+      receiver.respond = () => 204;
+      await waitForKeys(20);
+    },
+    60_000,
+  );
 });

@@ -1,0 +1,68 @@
+/**
+ * Keeps values exact between a bucket and a target. A bucket stores JSON text, whose numbers can have more
+ * digits than a JavaScript number. The runner therefore reads that text, and the built-in sinks pass it on.
+ */
+import { randomUUID } from 'node:crypto';
+import { compareNumber, LosslessNumber, parse } from 'lossless-json';
+import { bytesFromJson, isStoredBytes } from '../contract/bytes-value.js';
+import type { Bucket, Database } from '../contract/database.js';
+import { encodeValue } from '../contract/key-value-validation.js';
+import { type BucketSchema, STORED_CODEC } from '../contract/value-codec.js';
+import type { ExactJson, ExactNumber, SinkRecord } from './sink.js';
+
+/** The limits on the result of a transform, which do not depend on the config of the peer. */
+const RESULT_LIMITS = { keyBytes: 1024, valueBytes: 2 ** 23, valueDepth: 1024 };
+/** A JavaScript number preserves any 15 digits with an exponent of up to two digits. */
+const LONG_NUMBER = /[\d.]{16}|\d[eE][+-]?\d{3}/;
+
+const STORED_TEXT: BucketSchema = {
+  '~stored': (text, limits) => STORED_CODEC.encode(text, limits, {}),
+  '~standard': { version: 1, vendor: 'rumeur', validate: (value) => ({ value }) },
+};
+
+class LongNumber extends LosslessNumber implements ExactNumber {
+  /** As an own property, it also makes `structuredClone` throw instead of returning a plain object. */
+  readonly toJSON = (): string => this.toString();
+}
+
+/** Returns a bucket whose values are the stored text. */
+export const openStoredText = (db: Database, bucket: string): Bucket<string> =>
+  db.bucket(bucket, { schema: STORED_TEXT }) as Bucket<string>;
+
+/** @throws SyntaxError if a faulty peer has stored text that is not JSON */
+export function decodeExact(stored: string): ExactJson | Uint8Array {
+  if (isStoredBytes(stored)) return bytesFromJson(stored);
+  if (!LONG_NUMBER.test(stored)) return JSON.parse(stored) as ExactJson;
+  return parse(stored, null, { parseNumber, onDuplicateKey: ({ newValue }) => newValue }) as ExactJson;
+}
+
+function parseNumber(text: string): number | ExactNumber {
+  const number = Number(text);
+  if (!LONG_NUMBER.test(text)) return number;
+  const isPreserved = Number.isFinite(number) && compareNumber(String(number), text) === 0;
+  return isPreserved ? number : new LongNumber(text);
+}
+
+/** Returns the stored text of a value. @throws `VALUE_INVALID`, `VALUE_TOO_LARGE` */
+export function encodeExact(value: unknown): string {
+  const stored = encodeValue(value, RESULT_LIMITS);
+  if (isStoredBytes(stored) || !LONG_NUMBER.test(stored)) return stored;
+  // Node.js 20 lacks `JSON.rawJSON`, so a random mark identifies the strings that must lose their quotes.
+  const mark = randomUUID();
+  const marked = JSON.stringify(value, function (this: Record<string, unknown>, name, member: unknown) {
+    const original = this[name];
+    return original instanceof LongNumber ? `${mark}${original.toString()}${mark}` : member;
+  });
+  return marked.replaceAll(`"${mark}`, '').replaceAll(`${mark}"`, '');
+}
+
+/** Returns the fields of a record for a stored text. @throws like `decodeExact` */
+export function toRecordContent(stored: string | undefined): Pick<SinkRecord, 'value' | 'json'> {
+  if (stored === undefined) return { value: undefined };
+  const value = decodeExact(stored);
+  return isStoredBytes(stored) ? { value } : { value, json: stored };
+}
+
+/** Adds members, each given as the text `"name":value`, to the JSON text of an object that is not empty. */
+export const stringifyWith = (object: object, members: readonly string[]): string =>
+  `${[JSON.stringify(object).slice(0, -1), ...members].join()}}`;

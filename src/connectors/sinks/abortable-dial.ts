@@ -1,0 +1,42 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import type { Socket } from 'node:net';
+import { whenAborted } from '../../contract/abort.js';
+
+const NEW_SOCKETS = 'net.client.socket';
+
+/**
+ * Runs `dial`, and destroys its sockets if it fails or `parent` is aborted first. The NATS client never closes a
+ * connection to a server that accepts it and then stays silent.
+ * @param dial must pass its signal to `tls.connect`, whose sockets Node.js 20 does not publish
+ */
+export async function dialAbortably<T>(
+  parent: AbortSignal,
+  dial: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  parent.throwIfAborted();
+  const dialing = new AbortController();
+  const { signal } = dialing;
+  const cancel = whenAborted(parent, () => dialing.abort());
+  const isDialing = new AsyncLocalStorage<boolean>();
+  const track = (message: unknown): void => {
+    if (isDialing.getStore() !== true) return;
+    const { socket } = message as { socket: Socket };
+    const destroy = (): void => void socket.destroy();
+    // The socket is about to connect, which would undo an immediate `destroy`.
+    if (signal.aborted) queueMicrotask(destroy);
+    else signal.addEventListener('abort', destroy, { once: true });
+  };
+  subscribe(NEW_SOCKETS, track);
+  try {
+    return await isDialing.run(true, dial, signal);
+  } catch (thrown) {
+    dialing.abort();
+    throw thrown;
+  } finally {
+    cancel();
+    unsubscribe(NEW_SOCKETS, track);
+    // In Node.js 20, an enabled storage slows down every promise.
+    isDialing.disable();
+  }
+}
