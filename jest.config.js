@@ -1,5 +1,7 @@
 // Loading extra CA certificates more than doubles the start-up time of Node.js. Only long tests use the network.
 if (process.env.RUMEUR_TEST !== 'long') delete process.env.NODE_EXTRA_CA_CERTS;
+// Without credentials or a region, the AWS SDK would query the metadata address of a cloud machine.
+process.env.AWS_EC2_METADATA_DISABLED = 'true';
 
 const ALL = ['**/*.test.ts'];
 const LONG = ['**/*.long.test.ts'];

@@ -4,6 +4,7 @@ import { type BackupSummary, passVerified } from '../../src/backup/format/read-b
 import { openDestination } from '../../src/backup/targets/locations.js';
 import type { Connection } from '../../src/client/connection.js';
 import type { BackupOptions } from '../../src/contract/types/options.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import { computeFingerprint } from '../../src/model/security/key-fingerprint.js';
 import { getKeyFilePaths, readIfExists } from '../../src/security/key-files.js';
 import { KeyPair } from '../../src/security/key-pair.js';
@@ -19,16 +20,23 @@ export async function createBackup(session: CliSession, to: string, options: Bac
   const client = await session.connect();
   const key = withKeys ? await readPrivateKey(session) : undefined;
   const { value } = await client.call('startBackup', options);
-  const { id, cluster } = value as { id: string; cluster: string };
-  const destination = await openDestination(to, cluster);
-  // Closing the connection fails the download, and the destination then removes its partial file.
-  handleInterrupts({ onStop: () => session.close(), onForce: () => process.exit(FORCED_EXIT_CODE) });
+  const { id, cluster, startedAt } = value as { id: string; cluster: string; startedAt: number };
+  const upload = new AbortController();
+  const destination = await openDestination(to, cluster, upload.signal);
+  // This fails the download and the upload, and the destination then removes its partial file.
+  const onStop = (): void => {
+    upload.abort(new RumeurError('CLOSED', 'the backup was interrupted'));
+    session.close();
+  };
+  handleInterrupts({ onStop, onForce: () => process.exit(FORCED_EXIT_CODE) });
   const bytes = showProgress('backup', download(client, id));
   let summary!: BackupSummary;
   async function* verify(): AsyncIterable<Uint8Array> {
     summary = yield* passVerified(key ? addPrivateKey(bytes, key) : bytes);
   }
-  await printSummary(session, await destination.write(verify()), summary);
+  // The name gets the peer's time, because the cluster checks that clock, and nothing checks the local one.
+  const location = await destination.write(verify(), startedAt);
+  await printSummary(session, location, summary);
   if (withKeys && !(PRIVATE_KEY_SECTION in summary.header.sections))
     printDiagnostic(
       "warning: the backup has no private key, so a rebuilt cluster gets a new fingerprint. To include the key, run this command on the peer's machine with its config",

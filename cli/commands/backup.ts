@@ -20,8 +20,8 @@ export const command: CommandModule = {
       contains every write that any peer had acknowledged, and names the peers that were unreachable. It needs
       the grant "admin *:*". A failed backup replaces no file. verify reads a whole backup and compares its
       checksums and hashes. It needs no peer. For a directory, it verifies the newest backup. list shows the
-      backups in a directory or under an S3 prefix, oldest first, and needs no peer. S3 uses
-      AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION and AWS_ENDPOINT_URL.`,
+      backups in a directory or under an S3 prefix, oldest first, and needs no peer. S3 needs the package
+      @aws-sdk/client-s3, and uses the standard AWS credentials, AWS_REGION and AWS_ENDPOINT_URL.`,
     examples: [
       'config1 backup create backups/',
       'config1 backup create before-upgrade.backup --with-keys',

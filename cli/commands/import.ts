@@ -5,6 +5,7 @@ import type { Connection } from '../../src/client/connection.js';
 import { getArgument, getTextOption, type CommandContext, type CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { printDiagnostic, print } from '../output.js';
+import { checkRange } from '../restore/check-cluster.js';
 import type { CliSession } from '../session.js';
 import { listBuckets, requireBucket } from '../import-export/list-buckets.js';
 import {
@@ -103,6 +104,8 @@ class Import {
   readonly #senders = new Map<string, BatchSender>();
   #invalidCount = 0;
   #expiredCount = 0;
+  /** How far the cluster's clock is ahead of the local one. It is measured when a key first seems expired. */
+  #clockOffsetMs: number | undefined;
 
   private constructor(input: Input, to: Destination) {
     this.#input = input;
@@ -183,6 +186,16 @@ class Import {
     return readInput(file, format, { ...this.#to.limits, valueBytes: Infinity }, chunks);
   }
 
+  /** A local clock that is ahead must not drop live keys. */
+  async #readClusterTime({ bucket, entry }: Routed): Promise<number> {
+    this.#clockOffsetMs ??= await checkRange(this.#to.client, { bucket, prefix: entry.key }).then(
+      ({ now }) => now - Date.now(),
+      // A token for single keys may not make this call, but may still import.
+      () => 0,
+    );
+    return Date.now() + this.#clockOffsetMs;
+  }
+
   async #sendAll(progress: TransferProgress, chunks: AsyncIterable<Uint8Array> | undefined): Promise<void> {
     const inventory = new CompletenessCheck();
     for await (const { entries, position } of this.#read(chunks)) {
@@ -190,7 +203,9 @@ class Import {
         inventory.add(line);
         const routed = isManifest(line) ? undefined : this.#route(line, progress);
         if (!routed) continue;
-        if ((routed.entry.expiresAt ?? Infinity) <= Date.now()) this.#expiredCount++;
+        const { expiresAt = Infinity } = routed.entry;
+        const isExpired = expiresAt <= Date.now() && expiresAt <= (await this.#readClusterTime(routed));
+        if (isExpired) this.#expiredCount++;
         else await this.#getSender(routed, progress).add(routed.entry);
       }
       progress.update(position, this.#written);

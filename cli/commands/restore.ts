@@ -12,7 +12,7 @@ import {
 } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { formatSeconds } from '../import-export/progress.js';
-import { print, printDiagnostic, warnIfPattern } from '../output.js';
+import { formatName, print, printDiagnostic, warnIfPattern } from '../output.js';
 import { checkBuckets, checkRange, findTarget, waitUntilCaughtUp } from '../restore/check-cluster.js';
 import { RestoreJob, type RestorePlan } from '../restore/restore-job.js';
 import { countOutcome, formatReports, summarize } from '../restore/summary.js';
@@ -91,6 +91,7 @@ async function prepare(context: CommandContext): Promise<RestorePlan> {
   const target = await findTarget(client, { bucket, prefix });
   const peer = await checkRange(client, { bucket: target, prefix });
   const source = await openSource(getArgument(context, 0), peer.cluster);
+  if (source.warning !== undefined) printDiagnostic(`warning: ${formatName(source.warning)}`);
   const header = await readHeader(source.read());
   if (header.cluster !== peer.cluster && options['allowOtherCluster'] !== true)
     throw new RumeurError(

@@ -62,7 +62,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     ...formatSecurityStatus(status, members, now),
     ...formatDisk(status, now),
     ...formatMemory(status),
-    ...formatBackup(status, now),
+    ...formatBackup(status),
     ...formatDns(status, now),
     ...formatProblems(status),
     formatSyncSummary(status),
@@ -162,18 +162,15 @@ function formatDisk({ readOnly, failure, disk }: Status, now: number): string[] 
 }
 
 /** Returns the age of the last scheduled backup, and the failure since then if there is one. */
-function formatBackup({ backup, uptimeMs }: Status, now: number): string[] {
+function formatBackup({ backup, uptimeMs }: Status): string[] {
   if (!backup) return [];
-  const { everyMs, lastSuccessAt, lastError } = backup;
-  const last =
-    lastSuccessAt === null
-      ? 'none has succeeded yet'
-      : `last good one ${formatDuration(now - lastSuccessAt)} ago`;
+  const { everyMs, ageMs, lastError } = backup;
+  const last = ageMs === null ? 'none has succeeded yet' : `last good one ${formatDuration(ageMs)} ago`;
   const line = `backup every ${formatDuration(everyMs)}, ${last}`;
-  const lines = [isBackupOverdue(backup, now, uptimeMs) ? pc.red(`${line}, overdue`) : line];
+  const lines = [isBackupOverdue(backup, uptimeMs) ? pc.red(`${line}, overdue`) : line];
   if (lastError)
     lines.push(
-      pc.red(formatName(`backup failed ${formatDuration(now - lastError.at)} ago, ${lastError.message}`)),
+      pc.red(formatName(`backup failed ${formatDuration(lastError.ageMs)} ago, ${lastError.message}`)),
     );
   return lines;
 }

@@ -170,24 +170,22 @@ function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
         `bucket ${bucket}: ${raft.warning}`,
         `change the voters with \`rumeur <config> voters ${bucket}\``,
       );
-  yield* checkBackups(own, now);
+  yield* checkBackups(own);
 }
 
-function* checkBackups({ backup, uptimeMs }: Status, now: number): Iterable<Finding> {
+function* checkBackups({ backup, uptimeMs }: Status): Iterable<Finding> {
   if (!backup) {
     yield skip('backups', 'this peer has no "backup" setting');
     return;
   }
-  const { lastError, lastSuccessAt } = backup;
+  const { lastError, ageMs } = backup;
   const fix =
-    'correct "backup.to" or its credentials, and test them with `rumeur <config> backup create <target>`';
+    'correct the cause that the `backup-failed` events in the log name, and test with `rumeur <config> backup create <target>`';
   if (lastError) yield report('BACKUP_FAILED', `the last backup failed: ${lastError.message}`, fix);
   const age =
-    lastSuccessAt === null
-      ? 'no backup has succeeded yet'
-      : `the last good backup is ${formatDuration(now - lastSuccessAt)} old`;
-  if (isBackupOverdue(backup, now, uptimeMs)) yield report('BACKUP_OVERDUE', age, fix);
-  else if (lastSuccessAt === null) yield skip('backups', age);
+    ageMs === null ? 'no backup has succeeded yet' : `the last good backup is ${formatDuration(ageMs)} old`;
+  if (isBackupOverdue(backup, uptimeMs)) yield report('BACKUP_OVERDUE', age, fix);
+  else if (ageMs === null) yield skip('backups', age);
 }
 
 function* checkConnectors(cluster: ClusterStatus, { local }: Facts): Iterable<Finding> {

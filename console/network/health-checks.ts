@@ -249,17 +249,16 @@ const checkReplacedMembers: Check = ({ up }) => {
 };
 
 const checkBackups: Check = ({ up }) => {
-  const now = Date.now();
   for (const { status } of up) {
     const { backup, uptimeMs } = status;
-    if (!backup || !(backup.lastError ?? isBackupOverdue(backup, now, uptimeMs))) continue;
+    if (!backup || !(backup.lastError ?? isBackupOverdue(backup, uptimeMs))) continue;
     return {
       state: 'fault',
       sentence: backup.lastError ? 'The last scheduled backup failed' : 'The scheduled backup is overdue',
       detail:
-        backup.lastSuccessAt === null
+        backup.ageMs === null
           ? 'No backup has succeeded yet.'
-          : `The last good backup is ${formatElapsed(now - backup.lastSuccessAt)} old.`,
+          : `The last good backup is ${formatElapsed(backup.ageMs)} old.`,
       hint: backup.lastError?.message,
     };
   }

@@ -194,6 +194,8 @@ export class PeerNode {
       config.connectors !== undefined ||
       Object.values(config.buckets).some(({ policy }) => getPolicy(policy).usesConsensus);
     if (mayLead) await import('../server/http/app.js');
+    // A missing S3 driver must fail the start, not the first backup.
+    if (config.backup) await (await import('../backup/targets/locations.js')).openTarget(config.backup.to);
     const logger = await createLogger(config.name, config.log);
     const onLog = (event: LogEvent): void => writeLogEvent(logger, event);
     const opener = new ConfiguredStoreOpener(config, onLog);

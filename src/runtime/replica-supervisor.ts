@@ -245,6 +245,8 @@ export async function measureDiskSpace({ storage, dataDir }: Config): Promise<Di
   if (storage === 'memory') return undefined;
   try {
     const { bavail, blocks, bsize } = await statfs(dataDir);
+    // Some FUSE file systems report no size.
+    if (blocks === 0) return undefined;
     const isWritable = await access(dataDir, constants.W_OK).then(
       () => true,
       () => false,

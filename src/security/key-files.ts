@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import { link, mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { link, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import process from 'node:process';
 import { getErrorCode } from '../storage/disk-errors.js';
+import { flushDirectory, isUnsupported } from '../storage/optional-file-features.js';
 
 /** The files that a secure peer keeps beside its store. Only the peer's user can read them. */
 export const getKeyFilePaths = (dataDir: string) => ({
@@ -31,7 +31,7 @@ export async function readOrCreate(path: string, create: () => string): Promise<
   const found = await readIfExists(path);
   if (found !== undefined) return found;
   try {
-    await writeAtomically(path, create(), link);
+    await writeAtomically(path, create(), publishOnce);
   } catch (error) {
     if (getErrorCode(error) !== 'EEXIST') throw error;
   }
@@ -39,7 +39,11 @@ export async function readOrCreate(path: string, create: () => string): Promise<
 }
 
 /** Writes a file atomically, even across a power failure. */
-export async function writeAtomically(path: string, text: string, publish = rename): Promise<void> {
+export async function writeAtomically(
+  path: string,
+  text: string,
+  publish: (from: string, to: string) => Promise<void> = rename,
+): Promise<void> {
   const tempPath = `${path}.${randomUUID()}`;
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   try {
@@ -48,7 +52,38 @@ export async function writeAtomically(path: string, text: string, publish = rena
   } finally {
     await rm(tempPath, { force: true });
   }
-  if (process.platform === 'win32') return;
-  const directory = await open(dirname(path), 'r');
-  await directory.sync().finally(() => directory.close());
+  await flushDirectory(dirname(path));
+}
+
+/** Gives a complete file its name, and never replaces a file that has that name. */
+async function publishOnce(tempPath: string, path: string): Promise<void> {
+  try {
+    await link(tempPath, path);
+  } catch (error) {
+    if (!isUnsupported(error)) throw error;
+    await publishWithoutLink(tempPath, path);
+  }
+}
+
+/**
+ * A rename replaces a file, but never a directory that has entries. So `claim` holds one candidate at a time,
+ * and becomes free only when that candidate is published. Any process may publish it, also after a crash.
+ */
+async function publishWithoutLink(tempPath: string, path: string): Promise<void> {
+  const offer = `${tempPath}.offer`;
+  const claim = `${path}.claim`;
+  await mkdir(offer);
+  await rename(tempPath, join(offer, randomUUID()));
+  await rename(offer, claim).catch(ignoreLostRace);
+  await rm(offer, { recursive: true, force: true });
+  const [candidate] = (await readdir(claim).catch(ignoreLostRace)) ?? [];
+  // The order matters: if the file is still absent after the listing, the candidate is the first one.
+  if (candidate !== undefined && (await readIfExists(path)) === undefined)
+    await rename(join(claim, candidate), path).catch(ignoreLostRace);
+  await rm(claim, { recursive: true, force: true }).catch(ignoreLostRace);
+}
+
+function ignoreLostRace(error: unknown): undefined {
+  if (['ENOENT', 'EEXIST', 'ENOTEMPTY'].includes(getErrorCode(error))) return undefined;
+  throw error;
 }

@@ -11,7 +11,8 @@ import {
 } from './disk-errors.js';
 import { lockDirectory } from './lock/directory-lock.js';
 import { CorruptionError } from './log/corruption-error.js';
-import { DiskFileSystem, flushDirectory } from './log/disk-file-system.js';
+import { DiskFileSystem } from './log/disk-file-system.js';
+import { flushDirectory } from './optional-file-features.js';
 import { Log } from './log/log.js';
 import { MemoryFileSystem } from './log/memory-file-system.js';
 import type { FileSystem } from './log/file-system.js';

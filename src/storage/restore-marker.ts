@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { RumeurError } from '../model/base/errors.js';
 import { toDiskError } from './disk-errors.js';
 import { lockDirectory } from './lock/directory-lock.js';
-import { flushDirectory } from './log/disk-file-system.js';
+import { flushDirectory } from './optional-file-features.js';
 import type { FileSystem } from './log/file-system.js';
 import { parseSegmentNumber } from './log/segment-frame-source.js';
 

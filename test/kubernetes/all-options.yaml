@@ -15,6 +15,7 @@ backup: { to: 's3://backups/shop', everyMs: 86400000, keep: 7 }
 restoreFrom: s3://backups/old
 generation: second
 s3Secret: s3
+serviceAccountName: backups
 persistence: { size: 100Gi, storageClass: fast }
 resources:
   limits: { memory: 1500Mi, cpu: 2 }

@@ -147,6 +147,7 @@ test(
         RUMEUR_GENERATION: 'second',
       },
     });
+    expect(await readTemplate('statefulsets/b-rumeur')).toHaveProperty('spec.serviceAccountName', 'backups');
     expect(await readBudget('b-rumeur')).toBe(2);
     await expect(readData('secrets/b-rumeur')).rejects.toThrow('does not exist');
   },

@@ -109,6 +109,7 @@ test('the image contains only the program and its production dependencies', () =
   expect(list('rumeur')).toEqual(['LICENSE', 'cli.js', 'dist', 'node_modules', 'package.json']);
   expect(list('rumeur/dist')).toEqual(['bin', 'console']);
   expect(list('rumeur/node_modules')).not.toContain('jest');
+  expect(list('rumeur/node_modules/@aws-sdk')).toContain('client-s3');
   expect(list('data')).toEqual([]);
 });
 

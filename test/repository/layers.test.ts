@@ -36,7 +36,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   integrations: ['model', 'contract'],
   // The `rumeur` sink uses the public client as its driver.
   connectors: ['model', 'contract', 'client/connect', 'tls'],
-  backup: ['model', 'protocol', 'contract'],
+  backup: ['model', 'protocol', 'contract', 'storage/disk-errors', 'storage/optional-file-features'],
   services: [
     ...['model', 'protocol', 'config', 'net', 'security', 'contract', 'backup'],
     'runtime/replica-engine-interface',
@@ -54,6 +54,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'runtime/js-heap',
     'storage/cooperative-run',
     'storage/log/file-system',
+    'storage/optional-file-features',
   ],
   server: ['model', 'net', 'contract', 'services/dispatcher', 'services/auth'],
   node: [...ENGINE_LAYERS, 'contract', 'backup', 'client', 'connectors', 'services', 'server'],

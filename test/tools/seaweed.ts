@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { S3Client } from '../../src/backup/targets/s3-client.js';
+import { S3 } from '@aws-sdk/client-s3';
 import { eventually } from './eventually.js';
 import { findFreePorts } from './ports.js';
 import { requireProgram } from './programs.js';
@@ -52,10 +52,14 @@ export class Seaweed {
     });
     this.#url = `http://127.0.0.1:${ports[0]}`;
     // SeaweedFS creates the bucket when an administrator writes to it.
-    const admin = new S3Client('backups', { variables: this.variables('admin') });
+    const admin = new S3({
+      endpoint: this.#url,
+      region: 'us-east-1',
+      credentials: { accessKeyId: 'admin-key', secretAccessKey: 'admin-s3cr3t' },
+    });
     await eventually(
       'SeaweedFS stores an object',
-      () => admin.send('PUT', 'probe', { body: 'x'.repeat(9999) }),
+      () => admin.putObject({ Bucket: 'backups', Key: 'probe', Body: 'x'.repeat(9999) }),
       {
         withinMs: 90_000,
       },

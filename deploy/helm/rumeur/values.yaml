@@ -37,6 +37,8 @@ generation: ''
 
 # The name of a Secret with the AWS_* variables for `backup.to` and `restoreFrom`.
 s3Secret: ''
+# An existing ServiceAccount for the pods. If it has a cloud role, S3 needs no Secret.
+serviceAccountName: ''
 
 # Kubernetes does not allow changes to these two after the installation. Resize the claims themselves instead.
 persistence:

@@ -1,8 +1,9 @@
 import { randomBytes } from 'node:crypto';
-import type { WriteStream } from 'node:fs';
-import { lstat, open, realpath, rename, rm, stat } from 'node:fs/promises';
+import { type FileHandle, lstat, open, realpath, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { RumeurError } from '../../model/base/errors.js';
+import { isDiskFullError } from '../../storage/disk-errors.js';
+import { flushDirectory, ignoreUnsupported } from '../../storage/optional-file-features.js';
 
 /** Returns the final name of the file that a temporary file was created for, or `undefined` for other files. */
 export const parseTemporaryName = (name: string): string | undefined =>
@@ -18,15 +19,13 @@ export class AtomicFile {
   /** The final path, or `undefined` when writing directly to a pipe or device. */
   readonly #path: string | undefined;
   readonly #temporary: string;
-  readonly #stream: WriteStream;
-  #failure: Error | undefined;
+  readonly #handle: FileHandle;
 
-  private constructor(name: string, path: string | undefined, temporary: string, stream: WriteStream) {
+  private constructor(name: string, path: string | undefined, temporary: string, handle: FileHandle) {
     this.#name = name;
     this.#path = path;
     this.#temporary = temporary;
-    this.#stream = stream;
-    stream.on('error', (error) => (this.#failure = error));
+    this.#handle = handle;
   }
 
   /**
@@ -39,22 +38,21 @@ export class AtomicFile {
       const { path, mode } = await resolveOutputPath(name);
       if (path === undefined) {
         const handle = await open(name, 'w');
-        return new AtomicFile(name, undefined, name, handle.createWriteStream());
+        return new AtomicFile(name, undefined, name, handle);
       }
       const temporary = join(dirname(path), `.${basename(path)}.${randomBytes(4).toString('hex')}.tmp`);
-      const handle = await open(temporary, 'wx', newMode);
-      if (mode !== undefined) await handle.chmod(mode & newMode);
-      return new AtomicFile(name, path, temporary, handle.createWriteStream({ flush: true }));
+      const handle = await open(temporary, 'wx', (mode ?? newMode) & newMode);
+      // This only undoes the umask, so a failure never exposes the file.
+      if (mode !== undefined) await handle.chmod(mode & newMode).catch(ignoreUnsupported);
+      return new AtomicFile(name, path, temporary, handle);
     } catch (cause) {
       throw fileError(`cannot write ${name}`, cause);
     }
   }
 
-  /** Resolves when the data is written. @throws RumeurError `DISK_FULL`, `DISK_FAILED` */
+  /** Appends data. Calls must not overlap. @throws RumeurError `DISK_FULL`, `DISK_FAILED` */
   async write(data: string | Uint8Array): Promise<void> {
-    await new Promise<void>((resolve, reject) => {
-      this.#stream.write(data, (error) => (error ? reject(error) : resolve()));
-    }).catch((cause: unknown) => {
+    await this.#handle.writeFile(data).catch((cause: unknown) => {
       throw fileError(`cannot write ${this.#name}`, cause);
     });
   }
@@ -62,10 +60,8 @@ export class AtomicFile {
   /** Flushes the file, moves it to its final path, and flushes the directory. @throws the errors of `write` */
   async finish(): Promise<void> {
     try {
-      await new Promise<void>((resolve, reject) => {
-        this.#stream.once('close', () => (this.#failure === undefined ? resolve() : reject(this.#failure)));
-        this.#stream.end();
-      });
+      if (this.#path !== undefined) await this.#handle.sync().catch(ignoreUnsupported);
+      await this.#handle.close();
       if (this.#path === undefined) return;
       await rename(this.#temporary, this.#path);
       await flushDirectory(dirname(this.#path));
@@ -76,7 +72,8 @@ export class AtomicFile {
 
   /** Removes the temporary file. Any existing file at the final path is left untouched. */
   async discard(): Promise<void> {
-    this.#stream.destroy();
+    // Do not wait for a write that a full pipe blocks. The caller reports the error that led here.
+    this.#handle.close().catch(() => undefined);
     if (this.#path !== undefined) await rm(this.#temporary, { force: true });
   }
 }
@@ -92,25 +89,26 @@ async function resolveOutputPath(name: string): Promise<{ path?: string; mode?: 
   return found?.isFile() === true ? { path: await realpath(name), mode: found.mode & 0o777 } : {};
 }
 
-/** Makes the entries of a directory durable. Windows cannot open a directory. */
-export async function flushDirectory(path: string): Promise<void> {
-  if (process.platform === 'win32') return;
-  const handle = await open(path, 'r');
-  await handle.sync().finally(() => handle.close());
-}
-
 const REASONS: Readonly<Record<string, string>> = {
   ENOENT: 'no such file or directory',
   EACCES: 'permission denied',
   EISDIR: 'is a directory',
   ENOTDIR: 'a part of the path is a file, not a directory',
   ENOSPC: 'the disk is full',
+  EDQUOT: 'the disk quota is used up',
+  EFBIG: 'the file is too large for this file system',
+  EROFS: 'the file system is read-only',
 };
+
+/** Failures of a disk or a network share. The path is not at fault. */
+const STORAGE_FAULTS = new Set(['EIO', 'ESTALE', 'ENOTCONN', 'ETIMEDOUT', 'EHOSTDOWN', 'EREMOTEIO']);
 
 /** Converts a file system error. The message starts with `what`. */
 export function fileError(what: string, cause: unknown): RumeurError {
   if (cause instanceof RumeurError) return cause;
   const { code = '', message } = cause as NodeJS.ErrnoException;
-  const kind = code === 'ENOSPC' ? 'DISK_FULL' : code === 'EIO' ? 'DISK_FAILED' : 'ARGUMENT_INVALID';
-  return new RumeurError(kind, `${what}: ${REASONS[code] ?? message}`, { cause });
+  const text = `${what}: ${REASONS[code] ?? message}`;
+  if (isDiskFullError(cause)) return new RumeurError('DISK_FULL', text, { cause });
+  if (STORAGE_FAULTS.has(code)) return new RumeurError('DISK_FAILED', text, { cause });
+  return new RumeurError('ARGUMENT_INVALID', text, { cause });
 }

@@ -6,7 +6,7 @@ export const BACKUP_EXTENSION = '.backup';
 /** The fields of a backup's file name. Listing and retention use only these, and open no file. */
 export interface BackupName {
   readonly cluster: string;
-  /** When the backup began, in milliseconds since 1970. */
+  /** When the backup began, in milliseconds since 1970 on the peer's clock. */
   readonly createdAt: number;
   /** The series of scheduled backups that it belongs to, as 8 hex digits. A manual backup has none. */
   readonly series?: string;
@@ -29,3 +29,10 @@ export function parseBackupName(name: string): BackupName | undefined {
   if (cluster === undefined || Number.isNaN(createdAt)) return undefined;
   return { cluster: unescape(cluster), createdAt, ...(series === undefined ? {} : { series }) };
 }
+
+/** A smaller difference between the clocks of two machines is not treated as a wrong clock. */
+export const CLOCK_TOLERANCE_MS = 60_000;
+
+/** If so, the writer's or the reader's clock is wrong, and the date says nothing about the backup's age. */
+export const isFromFuture = ({ createdAt }: BackupName, now: number): boolean =>
+  createdAt > now + CLOCK_TOLERANCE_MS;

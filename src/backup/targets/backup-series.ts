@@ -1,7 +1,7 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { BackupHeader } from '../format/header.js';
 import { verifyBackup } from '../format/read-backup.js';
-import { createBackupName, parseBackupName } from './backup-name.js';
+import { createBackupName, isFromFuture, parseBackupName } from './backup-name.js';
 import { listTarget } from './locations.js';
 import type { Target } from './target.js';
 
@@ -37,7 +37,9 @@ export class BackupSeries {
     for (const { name, remove } of await this.#target.listPartial()) {
       const { cluster, series, createdAt = now } = parseBackupName(name) ?? {};
       const maxAgeMs = series === this.#series ? everyMs : ABANDONED_AFTER_MS;
-      if (cluster === this.#cluster && now - createdAt > maxAgeMs) await remove();
+      // A file from a clock that was far ahead would otherwise stay until its date.
+      const isAbandoned = now - createdAt > maxAgeMs || createdAt - now > ABANDONED_AFTER_MS;
+      if (cluster === this.#cluster && isAbandoned) await remove();
     }
   }
 
@@ -62,11 +64,15 @@ export class BackupSeries {
     }
   }
 
-  /** Deletes the oldest backups until `keep` remain. It keeps `added`, even if the clock has gone back. */
-  async deleteOldest(added: string, keep: number): Promise<void> {
+  /**
+   * Deletes the oldest backups until `keep` remain. It keeps `added`, even if the clock has gone back. A
+   * backup from the future has an unknown age, so it is not deleted and displaces no other.
+   */
+  async deleteOldest(added: string, keep: number, now = Date.now()): Promise<void> {
     const others = (await listTarget(this.#target)).filter(
       ({ name, cluster, series }) => cluster === this.#cluster && series === this.#series && name !== added,
     );
-    for (const { name } of others.reverse().slice(keep - 1)) await this.#target.remove(name);
+    const dated = others.filter((backup) => !isFromFuture(backup, now));
+    for (const { name } of dated.reverse().slice(keep - 1)) await this.#target.remove(name);
   }
 }

@@ -1,7 +1,10 @@
 import { createReadStream } from 'node:fs';
 import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { AtomicFile, fileError, parseTemporaryName, flushDirectory } from './atomic-file.js';
+import { getErrorCode } from '../../storage/disk-errors.js';
+import { flushDirectory } from '../../storage/optional-file-features.js';
+import { AtomicFile, fileError, parseTemporaryName } from './atomic-file.js';
+import { BACKUP_EXTENSION } from './backup-name.js';
 import type { Target } from './target.js';
 
 /** A backup contains all data, so only its owner may read it. */
@@ -22,9 +25,14 @@ export class DirectoryTarget implements Target {
   async list(): ReturnType<Target['list']> {
     const files = [];
     for (const name of await this.#listNames()) {
-      // Another process may have removed the file since the directory was read.
-      const info = await stat(this.locate(name)).catch(() => undefined);
-      if (info?.isFile() === true) files.push({ name, size: info.size });
+      const info = await stat(this.locate(name)).catch((cause: unknown) => {
+        // Another process may have removed the file since the directory was read.
+        if (getErrorCode(cause) === 'ENOENT') return undefined;
+        if (!name.endsWith(BACKUP_EXTENSION)) return undefined;
+        // If the list omitted this backup, a restore would silently take an older one.
+        throw fileError(`cannot read ${this.locate(name)}`, cause);
+      });
+      if (info?.isFile() === true) files.push({ name, size: info.size, storedAt: info.mtime.getTime() });
     }
     return files;
   }
@@ -69,7 +77,7 @@ export class DirectoryTarget implements Target {
 
   async #listNames(): Promise<string[]> {
     return readdir(this.#path).catch((cause: unknown) => {
-      if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return [];
+      if (getErrorCode(cause) === 'ENOENT') return [];
       throw fileError(`cannot list ${this.#path}`, cause);
     });
   }

@@ -8,16 +8,24 @@
 import { stat } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { RumeurError } from '../../model/base/errors.js';
-import { BACKUP_EXTENSION, type BackupName, createBackupName, parseBackupName } from './backup-name.js';
+import {
+  BACKUP_EXTENSION,
+  type BackupName,
+  CLOCK_TOLERANCE_MS,
+  createBackupName,
+  isFromFuture,
+  parseBackupName,
+} from './backup-name.js';
 import { DirectoryTarget } from './directory-target.js';
-import type { Target } from './target.js';
+import type { StoredFile, Target } from './target.js';
 
 export interface Destination {
   /**
    * Stores a backup atomically, and returns its path or URL. If `bytes` throws, nothing is stored and the
-   * error is rethrown. To cancel a backup, make `bytes` throw.
+   * error is rethrown.
+   * @param createdAt the time for the file name, in milliseconds since 1970. Default: now.
    */
-  write(bytes: AsyncIterable<Uint8Array>): Promise<string>;
+  write(bytes: AsyncIterable<Uint8Array>, createdAt?: number): Promise<string>;
 }
 
 export interface Source {
@@ -25,20 +33,27 @@ export interface Source {
   readonly location: string;
   /** The size in bytes, if known. */
   readonly size: number | undefined;
+  /** Set if another backup in the directory may be newer. The caller must show it. */
+  readonly warning?: string | undefined;
   /** Reads the backup from its first byte. It can be called repeatedly. */
   read(): AsyncIterable<Uint8Array>;
 }
 
-interface ListedBackup extends BackupName {
-  readonly name: string;
+interface ListedBackup extends BackupName, StoredFile {
   readonly location: string;
-  /** The size in bytes. */
-  readonly size: number;
 }
 
-/** Opens a location as a directory or an S3 prefix. */
-export async function openTarget(location: string): Promise<Target> {
-  if (isS3(location)) return new (await import('./s3-target.js')).S3Target(location);
+/**
+ * Opens a location as a directory or an S3 prefix, without accessing it.
+ *
+ * @param signal cancels the requests to S3. A call to a file system cannot be cancelled.
+ * @throws RumeurError `ARGUMENT_INVALID`, `CONFIG_INVALID`, `DRIVER_MISSING`
+ */
+export async function openTarget(location: string, signal?: AbortSignal): Promise<Target> {
+  if (isS3(location)) {
+    const { S3Target } = await import('./s3-target.js');
+    return S3Target.open(location, { signal });
+  }
   if (!/^\w{2,}:\/\//.test(location)) return new DirectoryTarget(location);
   throw new RumeurError('ARGUMENT_INVALID', 'a backup location must be a path or s3://bucket/prefix', {
     hint: 'for other storage with an S3 interface, pass its URL in AWS_ENDPOINT_URL',
@@ -46,11 +61,15 @@ export async function openTarget(location: string): Promise<Target> {
 }
 
 /** @param cluster the cluster name. It is the prefix of the file name if `location` is a directory. */
-export async function openDestination(location: string, cluster = 'rumeur'): Promise<Destination> {
-  const { target, file } = await resolveLocation(location);
+export async function openDestination(
+  location: string,
+  cluster = 'rumeur',
+  signal?: AbortSignal,
+): Promise<Destination> {
+  const { target, file } = await resolveLocation(location, signal);
   return {
-    async write(bytes) {
-      const name = file ?? createBackupName({ cluster, createdAt: Date.now() });
+    async write(bytes, createdAt = Date.now()) {
+      const name = file ?? createBackupName({ cluster, createdAt });
       await target.write(name, bytes);
       return target.locate(name);
     },
@@ -61,15 +80,21 @@ export async function openDestination(location: string, cluster = 'rumeur'): Pro
  * Opens a backup, or the newest backup in a directory.
  *
  * @param cluster selects the backups of this cluster, if the directory has backups of several clusters
- * @throws RumeurError `NOT_FOUND` if there is no backup; `ARGUMENT_INVALID` if the cluster is ambiguous
+ * @throws RumeurError `NOT_FOUND` if there is no backup; `ARGUMENT_INVALID` if the cluster is ambiguous;
+ *   `CLOCK_DRIFT` if a date in the future hides which backup is the newest
  */
 export async function openSource(location: string, cluster?: string): Promise<Source> {
   const { target, file } = await resolveLocation(location);
-  const { name, size } =
-    file === undefined
-      ? selectNewest(await listTarget(target), location, cluster)
-      : { name: file, size: (await stat(location).catch(() => undefined))?.size };
-  return { location: target.locate(name), size, read: () => target.read(name) };
+  if (file !== undefined) {
+    const info = await stat(location).catch(() => undefined);
+    return { location: target.locate(file), size: info?.size, read: () => target.read(file) };
+  }
+  const backups = await listTarget(target);
+  const newest = selectNewest(backups, location, cluster);
+  const rivals = backups.filter((backup) => backup.cluster === newest.cluster);
+  requireKnownOrder(newest, rivals);
+  const warning = describeLaterArrival(newest, rivals);
+  return { location: newest.location, size: newest.size, warning, read: () => target.read(newest.name) };
 }
 
 /** Lists the backups in a directory or under an S3 prefix, oldest first. It skips files with other names. */
@@ -88,12 +113,15 @@ export async function listTarget(target: Target): Promise<ListedBackup[]> {
 
 const isS3 = (location: string): boolean => location.startsWith('s3://');
 
-async function resolveLocation(location: string): Promise<{ target: Target; file?: string }> {
+async function resolveLocation(
+  location: string,
+  signal?: AbortSignal,
+): Promise<{ target: Target; file?: string }> {
   const isDirectory = isS3(location)
     ? !location.endsWith(BACKUP_EXTENSION) || dirname(location) === 's3:'
     : location.endsWith('/') || (await stat(location).catch(() => undefined))?.isDirectory() === true;
-  if (isDirectory) return { target: await openTarget(location) };
-  return { target: await openTarget(dirname(location)), file: basename(location) };
+  if (isDirectory) return { target: await openTarget(location, signal) };
+  return { target: await openTarget(dirname(location), signal), file: basename(location) };
 }
 
 function selectNewest(backups: ListedBackup[], location: string, cluster?: string): ListedBackup {
@@ -107,4 +135,25 @@ function selectNewest(backups: ListedBackup[], location: string, cluster?: strin
   const message = `${location} has backups of the clusters ${clusters.join(', ')}`;
   const hint = 'pass the full path of one backup; "backup list" shows them';
   throw new RumeurError('ARGUMENT_INVALID', message, { hint });
+}
+
+/** Skipping a backup from the future is no safer than taking it, because the local clock may be behind. */
+function requireKnownOrder(newest: ListedBackup, backups: readonly ListedBackup[]): void {
+  const now = Date.now();
+  const plausible = backups.findLast((backup) => !isFromFuture(backup, now));
+  if (plausible === undefined || plausible === newest) return;
+  const message = `${newest.location} is dated in the future, so it may not be the newest backup`;
+  throw new RumeurError('CLOCK_DRIFT', message, {
+    hint: `if the clock of this machine is right, move that backup away, or pass a full path such as ${plausible.location}`,
+  });
+}
+
+/** A wrong date in the past shows only in the order in which the storage received the files. */
+function describeLaterArrival(newest: ListedBackup, backups: readonly ListedBackup[]): string | undefined {
+  const later = backups.findLast(
+    ({ createdAt, storedAt }) =>
+      storedAt > newest.storedAt && createdAt < newest.createdAt - CLOCK_TOLERANCE_MS,
+  );
+  if (!later) return undefined;
+  return `${newest.location} has the latest date, but ${later.location} was stored after it. Unless that file was copied or slow to write, a clock was wrong: pass its full path to use it`;
 }

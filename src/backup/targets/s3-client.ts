@@ -1,144 +1,115 @@
-import { createHash } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { AwsClient } from 'aws4fetch';
-import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
+/** Loads and configures the AWS SDK, which finds the credentials, signs the requests and retries them. */
+import { Readable } from 'node:stream';
+import type { S3, S3ClientConfig } from '@aws-sdk/client-s3';
+import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
+import { RumeurError } from '../../model/base/errors.js';
 
-const MAX_ATTEMPTS = 4;
+const DEFAULT_TIMEOUT_MS = 60_000;
+/** AWS redirects a request for this region to the bucket's region, and most other services accept it. */
+const DEFAULT_REGION = 'us-east-1';
 /** Exceeds every valid response: a range of an object, or a page of 1,000 keys. */
 const MAX_RESPONSE_BYTES = 16 * 2 ** 20;
 
-export interface S3Options {
-  /** The source of the `AWS_*` variables. Default: `process.env`. */
-  readonly variables?: Readonly<Record<string, string | undefined>>;
-  /** The time limit of one attempt, including its response body, in milliseconds. Default: 60,000. */
-  readonly timeoutMs?: number;
+/**
+ * Sends no request. The client keeps no idle connection, so the caller need not close it.
+ *
+ * @param timeoutMs how long one attempt waits for the headers of its response, and then for the body
+ * @throws RumeurError `DRIVER_MISSING`; `CONFIG_INVALID` for an invalid endpoint
+ */
+export async function createS3Client(timeoutMs = DEFAULT_TIMEOUT_MS): Promise<S3> {
+  const sdk = await import('@aws-sdk/client-s3').catch(rejectMissingDriver('@aws-sdk/client-s3'));
+  // On Node.js 20, a notice about future SDK releases would put plain text into the JSON log.
+  process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
+  const defaults = new sdk.S3({}).config;
+  const endpoint = readEndpoint();
+  const client = new sdk.S3({
+    ...readStaticCredentials(),
+    ...(endpoint !== undefined && { endpoint }),
+    region: () => findRegion(endpoint, defaults.region),
+    followRegionRedirects: true,
+    // Services other than AWS rarely have a DNS name for each bucket.
+    endpointProvider: (parameters, context) =>
+      defaults.endpointProvider(
+        { ...parameters, ForcePathStyle: parameters.Endpoint !== undefined },
+        context,
+      ),
+    // Uploads carry Content-MD5 instead, because several services reject the newer checksum headers.
+    requestChecksumCalculation: 'WHEN_REQUIRED',
+    responseChecksumValidation: 'WHEN_REQUIRED',
+    // Behind a proxy that ignores this header, each part would wait until its timeout.
+    expectContinueHeader: false,
+    requestHandler: {
+      requestTimeout: timeoutMs,
+      throwOnRequestTimeout: true,
+      socketTimeout: timeoutMs,
+      httpAgent: { keepAlive: false },
+      httpsAgent: { keepAlive: false },
+    },
+  });
+  // The SDK's retries and time limit end at the headers. Reading the body within the attempt extends both.
+  client.middlewareStack.add(
+    (next, { commandName }) =>
+      async (request) => {
+        const result = await next(request);
+        const response = result.response as { statusCode: number; body: Readable };
+        const body = await readBody(response.body, timeoutMs);
+        // The SDK would take a web page for a bucket without backups.
+        const isListing = commandName === 'ListObjectsV2Command' && response.statusCode === 200;
+        if (isListing && !body.includes('<ListBucket')) throw createCodedError('InvalidListing');
+        response.body = Readable.from([body]);
+        return result;
+      },
+    { step: 'deserialize', priority: 'low' },
+  );
+  return client;
 }
 
-interface S3Request {
-  readonly query?: Readonly<Record<string, string>>;
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: Buffer<ArrayBuffer> | string;
+/** Returns the first variable that is set. It trims the newline that ends many secret files. */
+const readVariable = (...names: string[]): string | undefined =>
+  names.map((name) => process.env[name]?.trim()).find(Boolean);
+
+/** The SDK reads these variables too, but does not trim them. */
+function readStaticCredentials(): Pick<S3ClientConfig, 'credentials'> {
+  // In the SDK's chain, a named profile takes precedence.
+  if (readVariable('AWS_PROFILE') !== undefined) return {};
+  const accessKeyId = readVariable('AWS_ACCESS_KEY_ID');
+  const secretAccessKey = readVariable('AWS_SECRET_ACCESS_KEY');
+  if (accessKeyId === undefined || secretAccessKey === undefined) return {};
+  const sessionToken = readVariable('AWS_SESSION_TOKEN') ?? '';
+  return { credentials: { accessKeyId, secretAccessKey, sessionToken } };
 }
 
-interface S3Response {
-  readonly status: number;
-  readonly headers: Headers;
-  readonly body: Buffer;
-}
-
-const CREDENTIALS_HINT = 'check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN';
-const ENDPOINT_HINT = 'check AWS_ENDPOINT_URL, AWS_REGION, the network and the S3 server';
-
-/** The first pattern that matches the error code of S3 selects the error. */
-const ERRORS: readonly (readonly [RegExp, ErrorCode, hint: string])[] = [
-  [/AccessKey|Signature|Token/, 'UNAUTHENTICATED', CREDENTIALS_HINT],
-  [/AccessDenied/, 'FORBIDDEN', 'allow these credentials to list, read, write and delete under the prefix'],
-  [/NoSuchBucket|InvalidBucketName/, 'BUCKET_UNKNOWN', 'create the S3 bucket, or correct its name'],
-  [/NoSuchKey/, 'NOT_FOUND', '"backup list" shows the backups under a prefix'],
-  [/PreconditionFailed/, 'BACKUP_TARGET_FAILED', 'the object was replaced while it was read; try again'],
-];
-
-/** Sends signed requests to one S3 bucket, with a time limit and retries. Errors contain no credentials. */
-export class S3Client {
-  readonly #bucket: string;
-  readonly #baseUrl: string;
-  readonly #signer: AwsClient;
-  readonly #timeoutMs: number;
-
-  /** @throws RumeurError `UNAUTHENTICATED` without credentials, `CONFIG_INVALID` for an invalid endpoint */
-  constructor(bucket: string, { variables = process.env, timeoutMs = 60_000 }: S3Options) {
-    // A value from a secret file often ends with a newline.
-    const read = (...names: string[]): string | undefined =>
-      names.map((name) => variables[`AWS_${name}`]?.trim()).find(Boolean);
-    const [accessKeyId, secretAccessKey] = [read('ACCESS_KEY_ID'), read('SECRET_ACCESS_KEY')];
-    if (accessKeyId === undefined || secretAccessKey === undefined)
-      throw new RumeurError('UNAUTHENTICATED', `no credentials for s3://${bucket}`, {
-        hint: 'set the environment variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
-      });
-    const region = read('REGION', 'DEFAULT_REGION') ?? 'us-east-1';
-    const sessionToken = read('SESSION_TOKEN') ?? '';
-    this.#signer = new AwsClient({ accessKeyId, secretAccessKey, sessionToken, region, service: 's3' });
-    this.#bucket = bucket;
-    this.#baseUrl = getBucketUrl(bucket, region, read('ENDPOINT_URL_S3', 'ENDPOINT_URL'));
-    this.#timeoutMs = timeoutMs;
-  }
-
-  /** Retries after network errors, timeouts, throttling and server errors. @throws RumeurError */
-  async send(method: string, key: string, request: S3Request = {}): Promise<S3Response> {
-    const what = `${method} s3://${this.#bucket}/${key} failed`;
-    for (let attempt = 1; ; attempt++) {
-      let failure: RumeurError;
-      try {
-        const response = await this.#attempt(method, key, request);
-        // S3 can report a failure to complete an upload in the body of a 200 response.
-        const isLateError = method === 'POST' && response.body.includes('<Error>');
-        if (response.status < 300 && !isLateError) return response;
-        // Only the code is reported, because the other fields can repeat the credentials.
-        const reason = readElements(response.body.toString(), 'Code')[0] ?? `HTTP ${response.status}`;
-        const [, code = 'BACKUP_TARGET_FAILED', hint = ENDPOINT_HINT] =
-          ERRORS.find(([pattern]) => pattern.test(reason)) ?? [];
-        failure = new RumeurError(code, `${what}: ${reason.slice(0, 64)}`, { hint });
-        if (response.status < 500 && response.status !== 429 && !isLateError) attempt = MAX_ATTEMPTS;
-      } catch (thrown) {
-        // The message of a thrown error is not reported, because it can quote a request header.
-        const { name, cause } = thrown as Error & { cause?: { code?: string } };
-        const reason =
-          name === 'TimeoutError' ? `no response in ${this.#timeoutMs} ms` : (cause?.code ?? name);
-        const message = `${what} at ${new URL(this.#baseUrl).origin}: ${reason}`;
-        failure = new RumeurError('BACKUP_TARGET_FAILED', message, { hint: ENDPOINT_HINT });
-      }
-      if (attempt === MAX_ATTEMPTS) throw failure;
-      await sleep(Math.random() * 100 * 3 ** attempt);
-    }
-  }
-
-  async #attempt(method: string, key: string, { query = {}, headers, body }: S3Request): Promise<S3Response> {
-    const path = key.split('/').map(encodeURIComponent).join('/');
-    const search = new URLSearchParams(query).toString().replaceAll('+', '%20');
-    const hash = createHash('sha256').update(body ?? '');
-    const signed = await this.#signer.sign(`${this.#baseUrl}/${path}${search && '?'}${search}`, {
-      method,
-      headers: { ...headers, 'x-amz-content-sha256': hash.digest('hex') },
-    });
-    const response = await fetch(signed.url, {
-      method,
-      headers: signed.headers,
-      body: body ?? null,
-      redirect: 'manual',
-      signal: AbortSignal.timeout(this.#timeoutMs),
-    });
-    const chunks: Uint8Array[] = [];
-    let size = 0;
-    for await (const chunk of (response.body ?? []) as AsyncIterable<Uint8Array>) {
-      if ((size += chunk.length) > MAX_RESPONSE_BYTES)
-        throw new RangeError('response too large', { cause: { code: 'the response is too large' } });
-      chunks.push(chunk);
-    }
-    return { status: response.status, headers: response.headers, body: Buffer.concat(chunks) };
-  }
-}
-
-/** Uses the path style for a custom endpoint, and for a bucket name that no AWS certificate would match. */
-function getBucketUrl(bucket: string, region: string, endpoint: string | undefined): string {
-  if (endpoint === undefined && !bucket.includes('.')) return `https://${bucket}.s3.${region}.amazonaws.com`;
-  const url = endpoint ?? `https://s3.${region}.amazonaws.com`;
-  if (/^https?:\/\/[^@?#]+$/.test(url) && URL.canParse(url)) return `${url.replace(/\/$/, '')}/${bucket}`;
+function readEndpoint(): string | undefined {
+  const url = readVariable('AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL');
+  if (url === undefined) return undefined;
+  if (/^https?:\/\/[^@?#]+$/.test(url) && URL.canParse(url)) return url;
   const message = 'AWS_ENDPOINT_URL must be an HTTP or HTTPS URL without a password';
   throw new RumeurError('CONFIG_INVALID', message, { hint: 'use a URL such as https://s3.example.com:9000' });
 }
 
-/** Returns the raw content of each XML element with this name. The responses of S3 need no full parser. */
-export const readElements = (xml: string, name: string): string[] =>
-  xml
-    .split(`<${name}>`)
-    .slice(1)
-    .map((rest) => rest.slice(0, rest.indexOf(`</${name}>`)));
+/** @param lookUp reads the profile, and then queries the metadata service of EC2 */
+async function findRegion(endpoint: string | undefined, lookUp: () => Promise<string>): Promise<string> {
+  const region = readVariable('AWS_REGION', 'AWS_DEFAULT_REGION');
+  if (region !== undefined) return region;
+  // The AWS region of this machine does not apply to another service.
+  if (endpoint !== undefined && readVariable('AWS_PROFILE') === undefined) return DEFAULT_REGION;
+  return lookUp().catch(() => DEFAULT_REGION);
+}
 
-const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
+async function readBody(body: Readable, timeoutMs: number): Promise<Buffer> {
+  const timer = setTimeout(() => body.destroy(createCodedError('ETIMEDOUT')), timeoutMs);
+  const chunks: Buffer[] = [];
+  let size = 0;
+  try {
+    for await (const chunk of body as AsyncIterable<Buffer>) {
+      size += chunk.length;
+      if (size > MAX_RESPONSE_BYTES) throw createCodedError('ResponseTooLarge');
+      chunks.push(chunk);
+    }
+    return Buffer.concat(chunks);
+  } finally {
+    clearTimeout(timer);
+  }
+}
 
-/** Returns the text of the first XML element with this name, or `''`. */
-export const readText = (xml: string, name: string): string =>
-  (readElements(xml, name)[0] ?? '').replace(
-    /&(?:#(\d{1,5})|(amp|lt|gt|quot|apos));/g,
-    (_, code: string, entity: string) => ENTITIES[entity] ?? String.fromCodePoint(Number(code)),
-  );
+const createCodedError = (code: string): Error => Object.assign(new Error(code), { code });

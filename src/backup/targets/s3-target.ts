@@ -1,130 +1,224 @@
+import { createHash } from 'node:crypto';
+import type { CompletedPart, S3 } from '@aws-sdk/client-s3';
 import { RumeurError } from '../../model/base/errors.js';
-import { readElements, readText, S3Client, type S3Options } from './s3-client.js';
-import type { Target } from './target.js';
+import { createS3Client } from './s3-client.js';
+import { NOT_S3_HINT, toCredentialsError, toS3Error } from './s3-errors.js';
+import type { StoredFile, Target } from './target.js';
 
 /** The smallest part that S3 accepts. An upload has at most 10,000 parts, which is 48 GiB. */
 export const PART_BYTES = 5 * 2 ** 20;
 /** Limits a listing to a million keys. */
 const MAX_PAGES = 1000;
+/** How long the cleanup after a cancellation may delay the exit of the process. */
+const MAX_CLEANUP_MS = 2000;
 
-/** Stores files under an S3 prefix. It transfers one part at a time, and retries each part separately. */
+interface S3Options {
+  /** Cancels the current request and later ones. The target still aborts its upload, and removes files. */
+  readonly signal?: AbortSignal | undefined;
+  /** The time limit of one attempt, in milliseconds. Default: 60,000. */
+  readonly timeoutMs?: number;
+}
+
+interface Upload {
+  readonly name: string;
+  readonly id: string | undefined;
+}
+
+type SendRequest<Reply> = (options: { abortSignal?: AbortSignal }) => Promise<Reply>;
+
+/** Stores files under an S3 prefix. It transfers one part at a time, and the SDK retries each separately. */
 export class S3Target implements Target {
-  readonly #client: S3Client;
+  readonly #client: S3;
   readonly #bucket: string;
   /** Empty, or ends with a slash. */
   readonly #prefix: string;
+  readonly #signal: AbortSignal | undefined;
 
-  /** @throws RumeurError `ARGUMENT_INVALID` for an invalid URL; the errors of the `S3Client` constructor */
-  constructor(url: string, options: S3Options = {}) {
+  private constructor(client: S3, bucket: string, prefix: string, signal: AbortSignal | undefined) {
+    this.#client = client;
+    this.#bucket = bucket;
+    this.#prefix = prefix;
+    this.#signal = signal;
+  }
+
+  /** @throws RumeurError `ARGUMENT_INVALID` for an invalid URL; the errors of `createS3Client` */
+  static async open(url: string, { signal, timeoutMs }: S3Options = {}): Promise<S3Target> {
     const [bucket = '', ...folders] = url.slice('s3://'.length).split('/');
     if (!/^\w[\w.-]+$/.test(bucket) || folders.some((folder) => folder === '.' || folder === '..'))
       throw new RumeurError('ARGUMENT_INVALID', 'an S3 location must have the form s3://bucket/prefix', {
         hint: 'pass the endpoint in AWS_ENDPOINT_URL, and the credentials in the other AWS_* variables',
       });
-    this.#client = new S3Client(bucket, options);
-    this.#bucket = bucket;
-    this.#prefix = [...folders.filter(Boolean), ''].join('/');
+    const prefix = [...folders.filter(Boolean), ''].join('/');
+    return new S3Target(await createS3Client(timeoutMs), bucket, prefix, signal);
   }
 
   locate(name: string): string {
     return `s3://${this.#bucket}/${this.#prefix}${name}`;
   }
 
-  async list(): ReturnType<Target['list']> {
-    const markers = { 'continuation-token': 'NextContinuationToken' };
-    const objects = await this.#listAll('Contents', { 'list-type': '2', delimiter: '/' }, markers);
-    return objects.map(({ name, xml }) => ({ name, size: Number(readText(xml, 'Size')) }));
+  async list(): Promise<StoredFile[]> {
+    const files: StoredFile[] = [];
+    let position = {};
+    for (let pages = 0; pages < MAX_PAGES; pages++) {
+      const input = { Bucket: this.#bucket, Prefix: this.#prefix, Delimiter: '/', ...position };
+      const page = await this.#send('list', '', (options) => this.#client.listObjectsV2(input, options));
+      for (const { Key = '', Size = 0, LastModified } of page.Contents ?? []) {
+        const name = Key.slice(this.#prefix.length);
+        if (!name.includes('/')) files.push({ name, size: Size, storedAt: LastModified?.getTime() ?? 0 });
+      }
+      if (page.IsTruncated !== true) return files;
+      position = { ContinuationToken: page.NextContinuationToken };
+    }
+    throw this.#createLongListingError();
   }
 
   /** Reads by ranges, so that a slow reader holds no connection open. */
   async *read(name: string): AsyncGenerator<Uint8Array> {
-    let condition = {};
-    for (let offset = 0, size = 1; offset < size;) {
-      const { headers, body } = await this.#client.send('GET', this.#prefix + name, {
-        headers: { ...condition, range: `bytes=${offset}-${offset + PART_BYTES - 1}` },
-      });
-      if (body.length === 0) return;
-      const etag = headers.get('etag');
-      if (etag !== null) condition = { 'if-match': etag };
-      size = Number(headers.get('content-range')?.split('/')[1] ?? 0);
-      offset += body.length;
-      yield body;
+    let etag: string | undefined;
+    for (let offset = 0; ;) {
+      const range = await this.#readRange(name, offset, etag);
+      if (range.bytes.length === 0) return;
+      etag = range.etag;
+      offset += range.bytes.length;
+      yield range.bytes;
+      if (offset >= range.objectSize) return;
     }
   }
 
   async write(name: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
-    const key = this.#prefix + name;
-    let uploadId: string | undefined;
-    const parts: string[] = [];
+    const parts: CompletedPart[] = [];
+    let upload: Upload | undefined;
+    let firstChecksum: string | undefined;
     try {
       for await (const body of splitIntoParts(bytes)) {
-        if (uploadId === undefined && body.length < PART_BYTES) {
-          await this.#client.send('PUT', key, { body });
+        // A bucket with Object Lock refuses an upload without a checksum.
+        const content = { ...this.#address(name), Body: body, ContentMD5: computeChecksum(body) };
+        if (!upload && body.length < PART_BYTES) {
+          const { ETag } = await this.#send('write', name, (options) =>
+            this.#client.putObject(content, options),
+          );
+          if (ETag === undefined) throw this.#createUnconfirmedError(name);
           return;
         }
         if (body.length === 0) break;
-        uploadId ??= await this.#startUpload(key);
-        const partNumber = String(parts.length + 1);
-        const { headers } = await this.#client.send('PUT', key, { query: { partNumber, uploadId }, body });
-        parts.push(`<Part><PartNumber>${partNumber}</PartNumber><ETag>${headers.get('etag')}</ETag></Part>`);
+        upload ??= await this.#startUpload(name);
+        firstChecksum ??= content.ContentMD5;
+        const part = { ...content, UploadId: upload.id, PartNumber: parts.length + 1 };
+        const { ETag } = await this.#send('write', name, (options) => this.#client.uploadPart(part, options));
+        parts.push({ ETag, PartNumber: part.PartNumber });
       }
-      const body = `<CompleteMultipartUpload>${parts.join('')}</CompleteMultipartUpload>`;
-      await this.#client.send('POST', key, { query: { uploadId: uploadId ?? '' }, body });
+      if (upload) await this.#completeUpload(upload, parts, firstChecksum);
     } catch (error) {
       // The caller needs the first error. If the abort fails too, `listPartial` still finds the upload.
-      if (uploadId !== undefined) await this.#abortUpload(key, uploadId).catch(() => undefined);
+      if (upload) await this.#abortUpload(upload).catch(() => undefined);
       throw error;
     }
   }
 
   async remove(name: string): Promise<void> {
-    await this.#client.send('DELETE', this.#prefix + name);
+    await this.#cleanUp('remove', name, (options) => this.#client.deleteObject(this.#address(name), options));
   }
 
   async listPartial(): ReturnType<Target['listPartial']> {
-    const markers = { 'key-marker': 'NextKeyMarker', 'upload-id-marker': 'NextUploadIdMarker' };
-    return (await this.#listAll('Upload', { uploads: '' }, markers)).map(({ name, xml }) => ({
-      name,
-      remove: () => this.#abortUpload(this.#prefix + name, readText(xml, 'UploadId')),
-    }));
-  }
-
-  async #startUpload(key: string): Promise<string> {
-    const { body } = await this.#client.send('POST', key, { query: { uploads: '' } });
-    return readText(body.toString(), 'UploadId');
-  }
-
-  async #abortUpload(key: string, uploadId: string): Promise<void> {
-    await this.#client.send('DELETE', key, { query: { uploadId } });
-  }
-
-  /**
-   * Returns the elements of all pages of a listing whose keys are directly under the prefix.
-   * @param markers maps each parameter that selects the next page to the element that has its value
-   */
-  async #listAll(
-    element: string,
-    parameters: Readonly<Record<string, string>>,
-    markers: Readonly<Record<string, string>>,
-  ): Promise<{ name: string; xml: string }[]> {
-    const query: Record<string, string> = { ...parameters, prefix: this.#prefix };
-    const found = [];
+    const uploads = [];
+    let position = {};
     for (let pages = 0; pages < MAX_PAGES; pages++) {
-      const page = (await this.#client.send('GET', '', { query })).body.toString();
-      // Another kind of server must not look like a bucket without backups.
-      if (!/<List\w+Result/.test(page)) break;
-      for (const xml of readElements(page, element)) {
-        const name = readText(xml, 'Key').slice(this.#prefix.length);
-        if (!name.includes('/')) found.push({ name, xml });
+      const input = { Bucket: this.#bucket, Prefix: this.#prefix, ...position };
+      const page = await this.#send('list the uploads in', '', (options) =>
+        this.#client.listMultipartUploads(input, options),
+      );
+      for (const { Key = '', UploadId: id } of page.Uploads ?? []) {
+        const name = Key.slice(this.#prefix.length);
+        if (!name.includes('/')) uploads.push({ name, remove: () => this.#abortUpload({ name, id }) });
       }
-      if (readText(page, 'IsTruncated') !== 'true') return found;
-      for (const [parameter, next] of Object.entries(markers)) query[parameter] = readText(page, next);
+      if (page.IsTruncated !== true) return uploads;
+      position = { KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker };
     }
-    const message = `the listing of ${this.locate('')} is invalid or too long`;
-    const hint = 'check that AWS_ENDPOINT_URL names an S3 server, and use a prefix that holds only backups';
-    throw new RumeurError('BACKUP_TARGET_FAILED', message, { hint });
+    throw this.#createLongListingError();
+  }
+
+  async #readRange(name: string, offset: number, etag?: string) {
+    const input = {
+      ...this.#address(name),
+      Range: `bytes=${offset}-${offset + PART_BYTES - 1}`,
+      IfMatch: etag,
+    };
+    const reply = await this.#send('read', name, (options) => this.#client.getObject(input, options));
+    const bytes = (await reply.Body?.transformToByteArray()) ?? new Uint8Array();
+    const objectSize = Number(reply.ContentRange?.split('/')[1] ?? bytes.length);
+    return { bytes, objectSize, etag: reply.ETag };
+  }
+
+  async #startUpload(name: string): Promise<Upload> {
+    const { UploadId } = await this.#send('write', name, (options) =>
+      this.#client.createMultipartUpload(this.#address(name), options),
+    );
+    // Without an id, each part would replace the whole object.
+    if (UploadId === undefined) throw this.#createUnconfirmedError(name);
+    return { name, id: UploadId };
+  }
+
+  async #completeUpload({ name, id }: Upload, parts: CompletedPart[], firstChecksum?: string): Promise<void> {
+    const input = { ...this.#address(name), UploadId: id, MultipartUpload: { Parts: parts } };
+    try {
+      await this.#send('write', name, (options) => this.#client.completeMultipartUpload(input, options));
+    } catch (error) {
+      // If only the reply was lost, the retry fails although the object exists. The first part identifies
+      // the object, because it contains the random id of the backup.
+      const stored = await this.#readRange(name, 0).catch(() => undefined);
+      if (!stored || computeChecksum(stored.bytes) !== firstChecksum) throw error;
+    }
+  }
+
+  async #abortUpload({ name, id }: Upload): Promise<void> {
+    const input = { ...this.#address(name), UploadId: id };
+    await this.#cleanUp('abort the upload of', name, (options) =>
+      this.#client.abortMultipartUpload(input, options),
+    );
+  }
+
+  /** Like `#send`, but also works for a short time after a cancellation. */
+  async #cleanUp(action: string, name: string, request: SendRequest<unknown>): Promise<void> {
+    const signal = this.#signal?.aborted === true ? AbortSignal.timeout(MAX_CLEANUP_MS) : this.#signal;
+    await this.#send(action, name, request, signal);
+  }
+
+  async #send<Reply>(
+    action: string,
+    name: string,
+    request: SendRequest<Reply>,
+    signal = this.#signal,
+  ): Promise<Reply> {
+    // The SDK caches the result. A separate step keeps a refused role apart from a refused request.
+    await this.#client.config.credentials().catch((thrown: unknown) => {
+      throw toCredentialsError(this.locate(''), thrown);
+    });
+    try {
+      return await request(signal ? { abortSignal: signal } : {});
+    } catch (thrown) {
+      signal?.throwIfAborted();
+      throw toS3Error(`cannot ${action} ${this.locate(name)}`, thrown);
+    }
+  }
+
+  #address(name: string): { Bucket: string; Key: string } {
+    return { Bucket: this.#bucket, Key: this.#prefix + name };
+  }
+
+  /** Another kind of server may answer every request with status 200. */
+  #createUnconfirmedError(name: string): RumeurError {
+    const message = `the server did not confirm the upload of ${this.locate(name)}`;
+    return new RumeurError('BACKUP_TARGET_FAILED', message, { hint: NOT_S3_HINT });
+  }
+
+  #createLongListingError(): RumeurError {
+    return new RumeurError('BACKUP_TARGET_FAILED', `the listing of ${this.locate('')} is too long`, {
+      hint: 'use a prefix that holds only backups',
+    });
   }
 }
+
+const computeChecksum = (bytes: Uint8Array): string => createHash('md5').update(bytes).digest('base64');
 
 /** Yields full parts, and then the remainder, which may be empty. Each part overwrites the previous one. */
 async function* splitIntoParts(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer<ArrayBuffer>> {

@@ -85,7 +85,7 @@ const diskMeasurement = z.object({
 export type DiskMeasurement = Infer<typeof diskMeasurement>;
 
 const checkup = z.object({
-  /** Absent for a store in memory, and if `diskError` is set. */
+  /** Absent for a store in memory, if the file system reports no size, and if `diskError` is set. */
   disk: diskMeasurement.exactOptional(),
   /** Why a test write to the data directory failed. */
   diskError: text.exactOptional(),

@@ -39,8 +39,10 @@ export const backupStatus = z.strictObject({
   everyMs: z.number(),
   /** When the last verified backup started, in milliseconds since 1970; `null` if none has succeeded. */
   lastSuccessAt: z.number().nullable(),
+  /** The age of that backup in milliseconds, on this peer's clock; `null` if none has succeeded. */
+  ageMs: z.number().nullable(),
   /** The last failure at any peer; `null` if there was none, or if a later backup has succeeded. */
-  lastError: z.strictObject({ at: z.number(), message: z.string() }).nullable(),
+  lastError: z.strictObject({ at: z.number(), ageMs: z.number(), message: z.string() }).nullable(),
 });
 /** The state of the cluster's scheduled backups. @interface */
 export type BackupStatus = Infer<typeof backupStatus>;

@@ -30,11 +30,8 @@ export const describeReplacedMember = ({ id, name }: ReplacedMember): string =>
  * Whether two scheduled backups in a row are missing, with a minute of tolerance.
  * @param uptimeMs is used as the age if no backup has succeeded yet
  */
-export const isBackupOverdue = (
-  { everyMs, lastSuccessAt }: BackupStatus,
-  now: number,
-  uptimeMs: number,
-): boolean => (lastSuccessAt === null ? uptimeMs : now - lastSuccessAt) > 2 * everyMs + 60_000;
+export const isBackupOverdue = ({ everyMs, ageMs }: BackupStatus, uptimeMs: number): boolean =>
+  (ageMs ?? uptimeMs) > 2 * everyMs + 60_000;
 
 /** The problems of a peer. Each field is a short description, or `undefined` if that check passes. */
 export interface Health {

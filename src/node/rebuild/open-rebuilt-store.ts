@@ -133,8 +133,16 @@ class Rebuild {
     return id === toGenerationId(header.id, this.#context.generation);
   }
 
+  async #openSource(): Promise<Source> {
+    const { config, onLog } = this.#context;
+    const source = await openSource(this.#location, config.cluster.name);
+    if (source.warning !== undefined)
+      onLog({ level: 'warn', event: 'restore-order-unclear', message: source.warning });
+    return source;
+  }
+
   async *#read(action: string): AsyncIterable<Uint8Array> {
-    const source = (this.#source ??= await openSource(this.#location, this.#context.config.cluster.name));
+    const source = (this.#source ??= await this.#openSource());
     let [bytes, loggedAt] = [0, performance.now()];
     for await (const part of source.read()) {
       yield part;
@@ -202,6 +210,6 @@ function checkCompatible(
   // Timestamps and fencing tokens after the rebuild derive from this clock.
   if (createdAt > clock() + config.gossip.maxClockDriftMs)
     throw new RumeurError('CLOCK_DRIFT', `the backup is from the future: ${new Date(createdAt).toJSON()}`, {
-      hint: 'correct the clock of this machine',
+      hint: 'correct the clock of this machine. If it is right, start an empty cluster and use the `restore` command',
     });
 }

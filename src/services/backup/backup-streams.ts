@@ -24,13 +24,14 @@ export class BackupStreams {
   async startDownload(
     options: CreateOptions,
     disconnected: AbortSignal | undefined,
-  ): Promise<{ id: string; cluster: string }> {
+  ): Promise<{ id: string; cluster: string; startedAt: number }> {
     const id = (await this.loadDownloads()).start(
       this.create(options),
       disconnected,
       options.buckets !== undefined,
     );
-    return { id, cluster: this.#dependencies.config.cluster.name };
+    const { config, engine } = this.#dependencies;
+    return { id, cluster: config.cluster.name, startedAt: Math.floor(engine.now()) };
   }
 
   /**

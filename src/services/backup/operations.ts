@@ -31,7 +31,8 @@ export const BACKUP_OPERATIONS: readonly Operation[] = [
         { commaSeparated: true },
       ),
     },
-    output: ({ reply }) => reply(z.strictObject({ id: z.string(), cluster: z.string() })),
+    output: ({ reply }) =>
+      reply(z.strictObject({ id: z.string(), cluster: z.string(), startedAt: z.number() })),
     access: 'admin',
     resource: 'everything',
     alwaysAudited: true,

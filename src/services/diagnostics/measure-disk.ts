@@ -4,19 +4,23 @@ import { open, readdir, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Checkup } from '../../contract/schemas/diagnostics.js';
 import { toRumeurError } from '../../model/base/errors.js';
+import { ignoreUnsupported } from '../../storage/optional-file-features.js';
 
 export type DiskCheckup = Pick<Checkup, 'disk' | 'diskError'>;
 
 /** Measures the space and the flush time of a directory, with a temporary file. Never rejects. */
 export async function measureDisk(directory: string): Promise<DiskCheckup> {
   try {
-    const { bavail, bsize } = await statfs(directory);
+    const space = await statfs(directory).catch(ignoreUnsupported);
+    const flushMs = await measureFlush(directory);
+    // Some FUSE file systems report no size. They are neither full nor broken.
+    if (!space || space.blocks === 0) return {};
     let usedBytes = 0;
     for (const name of await readdir(directory))
       // Compaction may remove a segment after it was listed.
       if (name.endsWith('.log'))
         usedBytes += (await stat(join(directory, name)).catch(() => null))?.size ?? 0;
-    return { disk: { freeBytes: bavail * bsize, usedBytes, flushMs: await measureFlush(directory) } };
+    return { disk: { freeBytes: space.bavail * space.bsize, usedBytes, flushMs } };
   } catch (error) {
     return { diskError: toRumeurError(error).message };
   }

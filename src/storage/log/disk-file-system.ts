@@ -11,10 +11,11 @@ import {
   unlinkSync,
   writev,
 } from 'node:fs';
-import { open, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
 import { getErrorCode, ShortWriteError } from '../disk-errors.js';
+import { isUnsupported } from '../optional-file-features.js';
 import { type IoCallback, FileRemovedError, type FileSystem, type FileIdentity } from './file-system.js';
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR, O_WRONLY } = constants;
@@ -128,7 +129,7 @@ export class DiskFileSystem implements FileSystem {
     const end = this.#trackOperation(done);
     fsync(fd, (error) => {
       closeSync(fd);
-      end(error);
+      end(isUnsupported(error) ? null : error);
     });
   }
 
@@ -214,11 +215,4 @@ function readSome(fd: number, bytes: Buffer, offset: number, length: number, at:
     bytes.fill(0, offset, offset + length);
     return length;
   }
-}
-
-/** Makes the names in a directory durable. Windows cannot open a directory, and does not need the flush. */
-export async function flushDirectory(directory: string): Promise<void> {
-  if (process.platform === 'win32') return;
-  const handle = await open(directory, 'r');
-  await handle.sync().finally(() => handle.close());
 }

@@ -38,7 +38,12 @@ test('a restart and a new peer add no backup, and both peers report the same one
   await waitForSuccess(b);
   await waitForTicks(b);
   for (const peer of [a, b])
-    expect((await peer.status()).backup).toEqual({ everyMs: 3_600_000, lastSuccessAt, lastError: null });
+    expect((await peer.status()).backup).toEqual({
+      everyMs: 3_600_000,
+      lastSuccessAt,
+      ageMs: expect.any(Number),
+      lastError: null,
+    });
   expect(JSON.parse((await cli(['backup', 'list', to, '--json'])).stdout)).toMatchObject([
     { createdAt: lastSuccessAt },
   ]);

@@ -78,12 +78,20 @@ describe('a series', () => {
     expectFiles(...foreign, added, newest);
   });
 
+  test('neither deletes nor counts a backup from the future', async () => {
+    const added = nameAt(3);
+    const kept = [nameAt(2), added, nameAt(HOUR_MS)];
+    create(nameAt(1), ...kept);
+    await series.deleteOldest(added, 2, 3);
+    expectFiles(...kept);
+  });
+
   test('removes only stale partial files of its cluster', async () => {
     const toPartial = (name: string): string => `.${name}.01234567.tmp`;
     const now = 48 * HOUR_MS;
     const recent = [nameAt(now - HOUR_MS), nameAt(now - 2 * HOUR_MS, '0000bbbb')];
     const kept = [...recent, nameAt(0, OWN, 'blog'), 'notes'].map(toPartial);
-    create(...kept, ...[nameAt(now - 2 * HOUR_MS), nameAt(0, '0000bbbb')].map(toPartial));
+    create(...kept, ...[nameAt(now - 2 * HOUR_MS), nameAt(0, '0000bbbb'), nameAt(2 * now)].map(toPartial));
     await series.removePartial(now, HOUR_MS);
     expectFiles(...kept);
   });

@@ -1,5 +1,14 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -56,4 +65,34 @@ test('a name records any cluster name without leaving the directory', () => {
   const parts = { cluster: '../é -1', createdAt: 1_798_000_000_123, series: '0123abcd' };
   expect(createBackupName(parts)).not.toContain('/');
   expect(parseBackupName(createBackupName(parts))).toEqual(parts);
+});
+
+const DAY_MS = 86_400_000;
+
+test('a backup from the future is taken only by its full path', async () => {
+  addBackup('shop', Date.now() + DAY_MS);
+  addBackup('shop', Date.now());
+  const [present = '', future = ''] = (await listBackups(folder)).map(({ location }) => location);
+  await expect(openSource(folder)).rejects.toMatchObject({
+    code: 'CLOCK_DRIFT',
+    message: expect.stringContaining(future),
+    hint: expect.stringContaining(present),
+  });
+  expect((await openSource(future)).location).toBe(future);
+});
+
+test('a backup with an earlier date that was stored last causes a warning', async () => {
+  addBackup('shop', DAY_MS);
+  addBackup('shop', 2 * DAY_MS);
+  expect((await openSource(folder)).warning).toBeUndefined();
+  const [earlier = '', later = ''] = (await listBackups(folder)).map(({ location }) => location);
+  utimesSync(later, 1, 1);
+  expect((await openSource(folder)).warning).toContain(`${earlier} was stored after it`);
+});
+
+test('an unreadable backup does not make an older one the newest', async () => {
+  addBackup('shop', 1000);
+  const loop = join(folder, createBackupName({ cluster: 'shop', createdAt: 2000 }));
+  symlinkSync(loop, loop);
+  await expect(openSource(folder)).rejects.toThrow(`cannot read ${loop}`);
 });

@@ -1,11 +1,11 @@
-import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { afterAll, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { inspect } from 'node:util';
 import { listBackups, openDestination, openSource } from '../../../src/backup/targets/locations.js';
-import { S3Client } from '../../../src/backup/targets/s3-client.js';
+import { createS3Client } from '../../../src/backup/targets/s3-client.js';
 import { PART_BYTES, S3Target } from '../../../src/backup/targets/s3-target.js';
 import { streamBytes } from '../../tools/backup.js';
 import { eventually } from '../../tools/eventually.js';
@@ -13,21 +13,20 @@ import { cli, Cluster } from '../../tools/peer-process.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Seaweed } from '../../tools/seaweed.js';
 import { waitForSuccess } from '../schedule/helpers.js';
+import { setAwsVariables } from './aws-variables.js';
 
 jest.setTimeout(120_000);
 const server = new Seaweed();
-beforeAll(async () => {
-  await server.start();
-  Object.assign(process.env, server.variables());
-});
+beforeAll(() => server.start());
+beforeEach(() => setAwsVariables(server.variables()));
 afterAll(() => server.stop());
 
 test.each([PART_BYTES, 2 * PART_BYTES + 7])('stores %d bytes in parts and reads them back', async (size) => {
   const data = randomBytes(size);
-  const target = new S3Target(`s3://backups/parts-${size}`);
+  const target = await S3Target.open(`s3://backups/parts-${size}`);
   await target.write('a', Readable.from([data.subarray(0, 1000), data.subarray(1000)]));
   expect((await buffer(target.read('a'))).equals(data)).toBe(true);
-  expect(await target.list()).toEqual([{ name: 'a', size }]);
+  expect(await target.list()).toEqual([{ name: 'a', size, storedAt: expect.any(Number) }]);
 });
 
 test('a prefix with special characters means its newest backup', async () => {
@@ -41,7 +40,7 @@ test('a prefix with special characters means its newest backup', async () => {
 });
 
 test('uploads while the source still produces, and aborts the upload if the source fails', async () => {
-  const target = new S3Target('s3://backups/failed');
+  const target = await S3Target.open('s3://backups/failed');
   async function* fail(): AsyncGenerator<Uint8Array> {
     yield Buffer.alloc(PART_BYTES + 1);
     expect(await target.listPartial()).toMatchObject([{ name: 'a' }]);
@@ -52,8 +51,9 @@ test('uploads while the source still produces, and aborts the upload if the sour
 });
 
 test('removes an upload that a killed process left', async () => {
-  await new S3Client('backups', {}).send('POST', 'killed/a', { query: { uploads: '' } });
-  const target = new S3Target('s3://backups/killed');
+  const client = await createS3Client();
+  await client.createMultipartUpload({ Bucket: 'backups', Key: 'killed/a' });
+  const target = await S3Target.open('s3://backups/killed');
   const partial = await target.listPartial();
   expect(partial).toMatchObject([{ name: 'a' }]);
   await partial[0]?.remove();
@@ -61,7 +61,7 @@ test('removes an upload that a killed process left', async () => {
 });
 
 test('fails if the object is replaced during a read', async () => {
-  const target = new S3Target('s3://backups/replaced');
+  const target = await S3Target.open('s3://backups/replaced');
   await target.write('a', Readable.from([randomBytes(PART_BYTES + 1)]));
   const reader = target.read('a');
   await reader.next();
@@ -70,10 +70,14 @@ test('fails if the object is replaced during a read', async () => {
 });
 
 test('lists more objects than one page holds', async () => {
-  const client = new S3Client('backups', {});
+  const client = await createS3Client();
   for (let i = 0; i < 143; i++)
-    await Promise.all(Array.from({ length: 7 }, (_, j) => client.send('PUT', `many/${i}-${j}`)));
-  const files = await new S3Target('s3://backups/many').list();
+    await Promise.all(
+      Array.from({ length: 7 }, (_, j) =>
+        client.putObject({ Bucket: 'backups', Key: `many/${i}-${j}`, Body: 'x' }),
+      ),
+    );
+  const files = await (await S3Target.open('s3://backups/many')).list();
   expect(new Set(files.map(({ name }) => name)).size).toBe(1001);
 });
 
@@ -124,8 +128,9 @@ test.each([
   ['FORBIDDEN', 'backups', { AWS_ACCESS_KEY_ID: 'reader-key', AWS_SECRET_ACCESS_KEY: 'reader-s3cr3t' }],
   ['BUCKET_UNKNOWN', 'missing', {}],
 ])('reports %s for the bucket %s and %j, without a credential', async (code, bucket, changed) => {
+  Object.assign(process.env, changed);
   const error: unknown = await (async () => {
-    const target = new S3Target(`s3://${bucket}/x`, { variables: { ...server.variables(), ...changed } });
+    const target = await S3Target.open(`s3://${bucket}/x`);
     await target.list();
     await target.write('a', streamBytes('data'));
   })().catch((thrown: unknown) => thrown);

@@ -20,6 +20,10 @@ spec:
       # A peer reads its config only at startup, so a change must replace the pods.
       annotations: {{- merge (dict "checksum/config" (sha256sum $config)) .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      # A peer never calls the Kubernetes API. A cloud role uses a separate, projected token.
       automountServiceAccountToken: false
       # Otherwise a Service named rumeur sets variables such as RUMEUR_PORT=tcp://10.0.0.1:3001.
       enableServiceLinks: false

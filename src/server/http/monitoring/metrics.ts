@@ -218,7 +218,7 @@ export const GAUGES: readonly (readonly [
   [
     'backup_age_seconds',
     "Age of the cluster's last verified scheduled backup. +Inf if none has succeeded.",
-    ({ backup }) => (backup ? [[(Date.now() - (backup.lastSuccessAt ?? -Infinity)) / 1000]] : []),
+    ({ backup }) => (backup ? [[(backup.ageMs ?? Infinity) / 1000]] : []),
   ],
   [
     'backup_interval_seconds',

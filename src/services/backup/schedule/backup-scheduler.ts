@@ -45,9 +45,11 @@ export class BackupScheduler {
   /** The number of failures at this peer since it started. */
   failures = 0;
   readonly #dependencies: SchedulerDependencies;
-  readonly #startedAt: number;
+  #startedAt: number;
   readonly #closing = new AbortController();
   readonly #loop: Promise<void>;
+  /** Cancels the latest backup. */
+  #attempt: AbortController | undefined;
   /** The records as last read. They remain available while the store is not. */
   #stored: ScheduleRecords = {};
   /** This peer's last failure. It is kept in memory too, because a full disk cannot store it. */
@@ -66,16 +68,21 @@ export class BackupScheduler {
   get status(): BackupStatus {
     const records = this.#read();
     const failure = findOpenFailure(records);
+    const now = this.#dependencies.engine.now();
+    // The clock of the peer that wrote a record may be slightly ahead.
+    const getAgeMs = ({ at }: { at: number }): number => Math.max(0, Math.floor(now - at));
     return {
       everyMs: this.#dependencies.schedule.everyMs,
       lastSuccessAt: records.success?.at ?? null,
-      lastError: failure ? { at: failure.at, message: failure.message } : null,
+      ageMs: records.success ? getAgeMs(records.success) : null,
+      lastError: failure ? { at: failure.at, ageMs: getAgeMs(failure), message: failure.message } : null,
     };
   }
 
   /** Interrupts a running backup and releases the lease. Call it while the replica still accepts writes. */
   async close(): Promise<void> {
     this.#closing.abort();
+    this.#attempt?.abort();
     await Promise.race([this.#loop, sleep(MAX_CLOSE_MS, undefined, { ref: false })]);
   }
 
@@ -106,6 +113,8 @@ export class BackupScheduler {
   #shouldStart(): boolean {
     const { engine, status } = this.#dependencies;
     const records = this.#read();
+    // After the clock was set back, every failure would seem to precede the start, and be retried at once.
+    this.#startedAt = Math.min(this.#startedAt, engine.now());
     const { store, sync } = status.health();
     // A peer that has not caught up may lack both data and the record of the last backup.
     if ((store ?? sync) !== undefined || !isDue(records, this.#self, engine.now())) {
@@ -129,17 +138,19 @@ export class BackupScheduler {
     // A lease that cannot be renewed or released expires. At worst, that causes one additional backup.
     const timer = setInterval(() => void renew().catch(() => undefined), leaseMs / 3).unref();
     try {
-      await this.#runGuarded((guard) => this.#backUp(readSeries(engine.state.view) ?? newSeries, guard));
+      await this.#runGuarded((guard, signal) =>
+        this.#backUp(readSeries(engine.state.view) ?? newSeries, guard, signal),
+      );
     } finally {
       clearInterval(timer);
       await renew(0).catch(() => undefined);
     }
   }
 
-  async #backUp(seriesId: string, guard: StreamGuard): Promise<void> {
+  async #backUp(seriesId: string, guard: StreamGuard, signal: AbortSignal): Promise<void> {
     const { engine, config, schedule, status, createBackup, onLog } = this.#dependencies;
     const at = Math.floor(engine.now());
-    const target = await openTarget(schedule.to);
+    const target = await openTarget(schedule.to, signal);
     const series = new BackupSeries(target, config.cluster.name, seriesId);
     const { placement } = engine;
     // This peer does not know the key counts of the buckets that it does not serve.
@@ -161,28 +172,30 @@ export class BackupScheduler {
     const gaps = [...header.unreachable, ...header.unconfirmed].join(', ');
     const message = `stored and verified ${location}${gaps && `; it may lack the latest writes of ${gaps}`}`;
     onLog({ level: gaps ? 'warn' : 'info', event: 'backup-succeeded', message, fields: { location } });
-    await series.deleteOldest(name, schedule.keep);
+    await series.deleteOldest(name, schedule.keep, engine.now());
   }
 
-  /** Runs `work`. The streams that it passes to `guard` throw once the peer closes or the work stalls. */
-  #runGuarded(work: (guard: StreamGuard) => Promise<void>): Promise<void> {
-    const { signal } = this.#closing;
+  /** Runs `work`. Once the peer closes or the work stalls, `signal` aborts and the guarded streams throw. */
+  #runGuarded(work: (guard: StreamGuard, signal: AbortSignal) => Promise<void>): Promise<void> {
     return new Promise((resolve, reject) => {
+      this.#closing.signal.throwIfAborted();
       if (this.#stall) throw this.#stall;
+      const attempt = new AbortController();
+      const { signal } = attempt;
+      this.#attempt = attempt;
       const timer = setTimeout(() => {
         const hint = 'check the storage that backup.to names';
-        reject((this.#stall = new RumeurError('TIMEOUT', `no progress for ${MAX_STALL_MS} ms`, { hint })));
+        this.#stall = new RumeurError('TIMEOUT', `no progress for ${MAX_STALL_MS} ms`, { hint });
+        attempt.abort(this.#stall);
+        reject(this.#stall);
       }, MAX_STALL_MS).unref();
-      const getStall = (): RumeurError | undefined => this.#stall;
       work(async function* (bytes) {
         for await (const chunk of bytes) {
           signal.throwIfAborted();
-          const stall = getStall();
-          if (stall) throw stall;
           timer.refresh();
           yield chunk;
         }
-      })
+      }, signal)
         .finally(() => {
           clearTimeout(timer);
           this.#stall = undefined;
@@ -209,7 +222,10 @@ export class BackupScheduler {
   #read(): ScheduleRecords {
     const { engine, config } = this.#dependencies;
     const { view, error } = engine.state;
-    if (!error) this.#stored = readRecords(view, engine.now() + config.gossip.maxClockDriftMs);
+    const latest = engine.now() + config.gossip.maxClockDriftMs;
+    if (!error) this.#stored = readRecords(view, latest);
+    // Like a stored record, a failure from before the clock was set back must not postpone backups.
+    if (this.#failure && this.#failure.at > latest) this.#failure = undefined;
     const failure = this.#failure;
     return failure && failure.at > (this.#stored.failure?.at ?? 0)
       ? { ...this.#stored, failure }
