@@ -75,7 +75,7 @@ export const COMMANDS = {
   bucket: {
     group: 'keys',
     aliases: [],
-    summary: 'creates, shows, updates and deletes a bucket in the whole cluster',
+    summary: 'creates, shows, updates and deletes a bucket, its placement and shards',
     load: loadTabular('bucket'),
   },
   doctor: {

@@ -15,13 +15,14 @@ const ACCEPTED = new Map([
   ['playground', ['scenario', 'n', 'port', 'data', 'json']],
   ['recovery', ['scenario', 'port', 'records', 'within']],
   ['leader', ['scenario', 'port']],
+  ['operations', ['scenario', 'port', 'json']],
 ]);
 
 export const command: CommandModule = {
   usage: {
     arguments: [['[n]', `playground: number of peers, up to ${MAX_DEMO_PEERS} (default: 3)`]],
     options: [
-      ['--scenario <name>', 'playground, recovery or leader (default: playground)'],
+      ['--scenario <name>', 'playground, recovery, leader or operations (default: playground)'],
       [
         '--port <first>',
         'port of the first peer; 0 picks free ports (default: 3001, recovery 0, leader 4001)',
@@ -40,7 +41,7 @@ export const command: CommandModule = {
       peer has three or four links. The playground rejects peers of other clusters. The recovery scenario runs unattended:
       it imports real data, kills one peer, adds another, restarts the killed one, and checks that all four
       converge. The leader scenario runs three nodes with a leader bucket, which you stop and start from the
-      keyboard.`,
+      keyboard. The operations scenario is a playground that also has a sharded bucket, backups and a connector.`,
     examples: [
       'demo',
       'demo 8',
@@ -97,5 +98,6 @@ async function runDemo(context: CommandContext): Promise<number> {
     });
   const ports = await findPorts(parse('n', 3, 1, MAX_DEMO_PEERS), 3001);
   const { runPlayground } = await import('../demo/playground/scenario.js');
-  return runPlayground(cluster, { ports, json: context.session.json, dataFolder });
+  const hasOperations = scenario === 'operations';
+  return runPlayground(cluster, { ports, json: context.session.json, dataFolder, hasOperations });
 }

@@ -190,7 +190,7 @@ class Import {
   async #readClusterTime({ bucket, entry }: Routed): Promise<number> {
     this.#clockOffsetMs ??= await checkRange(this.#to.client, { bucket, prefix: entry.key }).then(
       ({ now }) => now - Date.now(),
-      // A token for single keys may not make this call, but may still import.
+      // A write-only or single-key token may not make this call, but may still import.
       () => 0,
     );
     return Date.now() + this.#clockOffsetMs;

@@ -1,4 +1,5 @@
 import { pc } from '../format/colors.js';
+import { listConnectorProblems } from '../../console/network/connector-checks.js';
 import { formatLabels } from '../../src/model/placement/selectors.js';
 import type { BucketStatus, PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/heap-pressure-levels.js';
@@ -20,7 +21,7 @@ export const command: CommandModule = {
     options: [
       ['--cluster', 'query all peers; print the problems, most severe first, and a row for each peer'],
     ],
-    details: `Shows this peer, its buckets and the other peers. The report includes replication lag per peer
+    details: `Shows this peer, its buckets, backups, connectors and the other peers. The report includes replication lag per peer
       and bucket, recent write latency and success rate, the peers that block tombstone collection, and gossip
       statistics. For a peer without a link, it shows the last known progress. Two peers with the same bucket
       hash hold the same data. --bucket limits the report to one bucket.`,
@@ -63,6 +64,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     ...formatDisk(status, now),
     ...formatMemory(status),
     ...formatBackup(status),
+    ...formatConnectors(status),
     ...formatDns(status, now),
     ...formatProblems(status),
     formatSyncSummary(status),
@@ -173,6 +175,19 @@ function formatBackup({ backup, uptimeMs }: Status): string[] {
       pc.red(formatName(`backup failed ${formatDuration(lastError.ageMs)} ago, ${lastError.message}`)),
     );
   return lines;
+}
+
+/** Returns a line for each connector, and one for each of their problems. */
+function formatConnectors({ connectors = [] }: Status): string[] {
+  if (connectors === null) return [pc.yellow('connectors: this peer cannot read their state')];
+  const states = connectors.map(({ name, state, runner }) =>
+    formatName(`connector ${name}: ${state} at ${runner}`),
+  );
+  const problems = listConnectorProblems({ connectors }).map(({ code, sentence, detail, hint }) => {
+    const paint = code === 'CONNECTOR_PAUSED' ? pc.yellow : pc.red;
+    return `${paint(formatName(`${sentence}. ${detail}`))}\n  ${formatName(hint)}`;
+  });
+  return [...states, ...problems];
 }
 
 /** Returns a warning line about heap usage, or nothing if the memory state is `ok`. */

@@ -1,14 +1,15 @@
 /* The controls that create, show, update and delete a bucket. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { BucketDetails } from '../../src/contract/schemas/buckets.js';
+import type { BucketDetails, BucketHolder } from '../../src/contract/schemas/buckets.js';
 import { POLICIES } from '../../src/model/policies/policy.js';
 import { toQualifiedName } from '../../src/model/placement/stored-names.js';
 import type { ConsoleClient } from '../base/client.js';
 import { Dialog } from '../base/dialog.js';
+import { formatNumber, formatSize } from '../base/format.js';
 import { usePoll } from '../base/hooks.js';
 import { describePlacement, listHolderRows } from '../base/placement.js';
-import { href } from '../base/route.js';
+import { href, type PageProps } from '../base/route.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { Form, VERBATIM } from './form.js';
 import { REFRESH_INTERVAL_MS } from './route-state.js';
@@ -79,16 +80,21 @@ export function CreateBucket({ client }: Pick<Props, 'client'>): VNode {
 
 export function BucketPlacement({
   client,
+  clusterStatus,
   bucket,
-}: Pick<Props, 'client'> & { readonly bucket: string }): VNode {
+}: Pick<PageProps, 'client' | 'clusterStatus'> & { readonly bucket: string }): VNode {
   const load = (): Promise<BucketDetails> => client.call('showBucket', bucket, {});
   const { value: details, error } = usePoll(load, REFRESH_INTERVAL_MS, [client]);
   if (!details || error) return <ErrorMessage error={error} />;
   return (
     <section class="bucket-admin" aria-label="Placement of the bucket">
       <p>
-        <code>{toQualifiedName(details)}</code>: {describePlacement(details)}
+        <b>{details.name}</b>: {describePlacement(details)}
       </p>
+      <small>
+        Its full name is <code>{toQualifiedName(details)}</code>. The id after the @ distinguishes it from any
+        other bucket that is created with the same name.
+      </small>
       {details.warnings.map(({ message, hint }) => (
         <p key={message} class="problem">
           {message}: {hint}
@@ -96,6 +102,9 @@ export function BucketPlacement({
       ))}
       <Progress details={details} />
       <Holders details={details} />
+      {details.shards !== null && (
+        <Shards details={details} sizes={clusterStatus.placement?.[bucket]?.shardSizes ?? []} />
+      )}
       {details.revision === 0 ? (
         <small>Config files declare this bucket. To change or remove it, edit them.</small>
       ) : (
@@ -126,7 +135,7 @@ const Holders = ({ details }: Pick<Props, 'details'>): VNode => (
         <th>Holder</th>
         <th>Zone</th>
         <th>State</th>
-        {details.shards !== null && <th>Shards</th>}
+        {details.shards !== null && <th>Shards held</th>}
       </tr>
     </thead>
     <tbody>
@@ -135,11 +144,51 @@ const Holders = ({ details }: Pick<Props, 'details'>): VNode => (
           <td>{name}</td>
           <td>{zone ?? '-'}</td>
           <td>{state}</td>
-          {details.shards !== null && <td>{shards.join(' ')}</td>}
+          {details.shards !== null && <td>{shards.length}</td>}
         </tr>
       ))}
     </tbody>
   </table>
+);
+
+interface ShardsProps extends Pick<Props, 'details'> {
+  /** Lacks the shards of which no holder responded. */
+  readonly sizes: readonly { readonly shard: number; readonly keys: number; readonly bytes: number }[];
+}
+
+function formatHolder({ id, name, state, reachable }: BucketHolder): string {
+  const condition = reachable ? state : 'unreachable';
+  const label = name ?? id;
+  return condition === 'serving' ? label : `${label} (${condition})`;
+}
+
+const Shards = ({ details, sizes }: ShardsProps): VNode => (
+  // A long table scrolls, so it must be reachable by keyboard.
+  <section class="shards" aria-label="Shards" tabIndex={0}>
+    <table>
+      <thead>
+        <tr>
+          <th>Shard</th>
+          <th>{details.policy === 'set' ? 'Members' : 'Keys'}</th>
+          <th>Size</th>
+          <th>Holders</th>
+        </tr>
+      </thead>
+      <tbody>
+        {details.placement.map(({ shard, holders }) => {
+          const size = sizes.find((one) => one.shard === shard);
+          return (
+            <tr key={shard}>
+              <td>{shard}</td>
+              <td>{size ? formatNumber(size.keys) : 'unknown'}</td>
+              <td>{size ? formatSize(size.bytes) : 'unknown'}</td>
+              <td>{holders.map(formatHolder).join(', ')}</td>
+            </tr>
+          );
+        })}
+      </tbody>
+    </table>
+  </section>
 );
 
 function UpdateBucket({ client, details }: Props): VNode {

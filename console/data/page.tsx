@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import type { BucketPolicy } from '../../src/contract/types/bucket-policy.js';
 import type { BucketSummary } from '../../src/contract/schemas/diagnostics.js';
+import { isConnectorsBucket } from '../../src/model/placement/stored-names.js';
 import { href, type PageProps } from '../base/route.js';
 import { StatusIcon } from '../base/status-icon.js';
 import { formatNumber, pluralize } from '../base/format.js';
@@ -42,14 +43,22 @@ export function DataPage(props: PageProps): VNode {
       </header>
       <nav aria-label="Buckets">
         {[...buckets].map(([one, summary]) => (
-          <Bucket key={one} name={one} summary={summary} isCurrent={one === bucket && view !== 'create'} />
+          <Bucket
+            key={one}
+            name={one}
+            summary={summary}
+            shards={clusterStatus.placement?.[one]?.shards ?? null}
+            isCurrent={one === bucket && view !== 'create'}
+          />
         ))}
         <a href={href(['data'], { view: 'create' })} aria-current={view === 'create'}>
           New bucket…
         </a>
       </nav>
       {view === 'create' && <CreateBucket client={client} />}
-      {view === 'placement' && <BucketPlacement key={bucket} client={client} bucket={bucket} />}
+      {view === 'placement' && (
+        <BucketPlacement key={bucket} client={client} clusterStatus={clusterStatus} bucket={bucket} />
+      )}
       {routeState && (
         <section key={bucket} class="key-list" aria-label="Keys of the bucket">
           <Search {...routeState} />
@@ -92,21 +101,24 @@ function Title({ bucket, route, summary: { policy, keys, conflicts } }: DataRout
 interface BucketProps {
   readonly name: string;
   readonly summary: BucketSummary;
+  readonly shards: number | null;
   readonly isCurrent: boolean;
 }
 
-const Bucket = ({
-  name,
-  isCurrent,
-  summary: { policy, keys, conflicts, leadership },
-}: BucketProps): VNode => (
+function describeBucket(name: string, { policy, leadership }: BucketSummary): string {
+  if (isConnectorsBucket(name)) return 'Internal state of connectors';
+  return leadership?.leader ? `${leadership.leader.name} leads` : POLICY_LABELS[policy];
+}
+
+const Bucket = ({ name, isCurrent, shards, summary }: BucketProps): VNode => (
   <a href={href(['data', name])} aria-current={isCurrent}>
     <b>{name}</b>
-    {conflicts && <StatusIcon state="conflict" size={14} />}
-    <span class="soft">{formatNumber(keys)}</span>
+    {summary.conflicts && <StatusIcon state="conflict" size={14} />}
+    <span class="soft">{formatNumber(summary.keys)}</span>
     <small>
-      {leadership?.leader ? `${leadership.leader.name} leads` : POLICY_LABELS[policy]}
-      {conflicts && `: ${formatNumber(conflicts)} to resolve`}
+      {describeBucket(name, summary)}
+      {shards !== null && `, ${pluralize(shards, 'shard')}`}
+      {summary.conflicts && `: ${formatNumber(summary.conflicts)} to resolve`}
     </small>
   </a>
 );

@@ -12,8 +12,10 @@ export interface ConnectorProblem {
   readonly hint: string;
 }
 
-/** Lists the problems of all connectors, for the console and for `doctor`. */
-export const listConnectorProblems = ({ connectors }: ClusterStatus): ConnectorProblem[] =>
+/** Lists the problems of all connectors, for the console, `status` and `doctor`. */
+export const listConnectorProblems = ({
+  connectors,
+}: Pick<ClusterStatus, 'connectors'>): ConnectorProblem[] =>
   (connectors ?? []).flatMap((status) => [...findProblems(status)]);
 
 function* findProblems({

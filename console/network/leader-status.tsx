@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
 import type { Leadership } from '../../src/model/consensus/leadership.js';
+import { isConnectorsBucket } from '../../src/model/placement/stored-names.js';
 import { formatNumber, formatList, pluralize } from '../base/format.js';
 import type { LeaderBucketView } from './peer-conditions.js';
 
@@ -8,10 +9,11 @@ export function LeaderStatus({ leaderBucket }: { readonly leaderBucket: LeaderBu
   const { bucket, leader, latest, views, needed, sides, spare } = leaderBucket;
   const { voters, warning, transactions } = latest;
   const term = views.get(leader?.id ?? '')?.term;
+  const subject = isConnectorsBucket(bucket) ? `the internal bucket ${bucket}` : bucket;
   return (
     <section class="leaders" aria-label={`Voters of ${bucket}`}>
       <h2>
-        {leader ? `${leader.name} leads ${bucket} in term ${term}` : `${bucket} has no leader`}{' '}
+        {leader ? `${leader.name} leads ${subject} in term ${term}` : `${bucket} has no leader`}{' '}
         <span>
           {voters.length > 0 && `${needed} of ${pluralize(voters.length, 'voter')} must agree`}
           {leader && `; ${spare === 0 ? 'no' : spare} more may fail`}

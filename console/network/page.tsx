@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { Fault } from '../../src/contract/demo-fault.js';
 import type { ClusterPeer, ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
+import { isConnectorsBucket } from '../../src/model/placement/stored-names.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { ConsoleClient } from '../base/client.js';
 import { useKeys } from '../base/hooks.js';
@@ -15,9 +16,11 @@ import {
   getPeerCondition,
   findPartitions,
   getNamesById,
+  type LeaderBucketView,
   listLeaderBuckets,
   sortByZone,
 } from './peer-conditions.js';
+import { BackupAge } from './backup-age.js';
 import { isKnownTarget } from './bucket-checks.js';
 import { ConnectorList } from './connector-list.js';
 import { DemoChecklist } from './demo-checklist.js';
@@ -85,6 +88,7 @@ export function NetworkPage(props: PageProps): VNode {
         </div>
         <div class="side">
           <PeerList {...props} {...{ peers, links, arrivals, injectFault, isExpected }} open={open?.id} />
+          <BackupAge clusterStatus={clusterStatus} />
           {clusterStatus.demo && <DemoChecklist clusterStatus={clusterStatus} demo={clusterStatus.demo} />}
         </div>
       </div>
@@ -109,15 +113,28 @@ function DemoTools({ injectFault }: { readonly injectFault: (fault: Fault) => vo
 function buildMapView(clusterStatus: ClusterStatus) {
   const groups = findPartitions(clusterStatus);
   const leaderBuckets = listLeaderBuckets(clusterStatus, groups);
-  const peers = sortByZone(clusterStatus.peers).map((peer) => {
-    const led = leaderBuckets.filter(({ leader }) => leader === peer).map(({ bucket }) => bucket);
-    return {
-      ...peer,
-      note: led.length > 0 ? `leads ${led.join(', ')}` : undefined,
-      ...getPeerCondition(peer, clusterStatus, groups),
-    };
-  });
+  const peers = sortByZone(clusterStatus.peers).map((peer) => ({
+    ...peer,
+    note: describeDuties(peer, leaderBuckets, clusterStatus),
+    ...getPeerCondition(peer, clusterStatus, groups),
+  }));
   return { findings: runHealthChecks(clusterStatus), peers, links: listLinks(clusterStatus), leaderBuckets };
+}
+
+/** Omits the state bucket of connectors, because its leader need not be the peer that runs them. */
+function describeDuties(
+  peer: ClusterPeer,
+  leaderBuckets: readonly LeaderBucketView[],
+  { connectors }: ClusterStatus,
+): string | undefined {
+  const led = leaderBuckets.filter(({ leader, bucket }) => leader === peer && !isConnectorsBucket(bucket));
+  const running = (connectors ?? []).filter(
+    ({ runner, state }) => runner === peer.name && state !== 'stopped',
+  );
+  const duties = [];
+  if (led.length > 0) duties.push(`leads ${led.map(({ bucket }) => bucket).join(', ')}`);
+  if (running.length > 0) duties.push(`runs ${running.map(({ name }) => name).join(', ')}`);
+  return duties.length > 0 ? duties.join('; ') : undefined;
 }
 
 /**

@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks';
 import type { Propagation, WriteId } from '../../src/contract/schemas/diagnostics.js';
 import type { Explanation } from '../../src/contract/types/explain-key-result.js';
 import { isJson } from '../../src/model/base/is-json.js';
+import { isConnectorsBucket } from '../../src/model/placement/stored-names.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { ConsoleClient } from '../base/client.js';
 import { type PageProps, updateQuery } from '../base/route.js';
@@ -72,7 +73,7 @@ function WriteForm({ clusterStatus, client, onWritten }: Props): VNode {
   const action = useAction();
   const { demo } = clusterStatus;
   const buckets = [...listOwnBuckets(clusterStatus)].filter(
-    ([, { policy }]) => policy !== 'counter' && policy !== 'set',
+    ([name, { policy }]) => policy !== 'counter' && policy !== 'set' && !isConnectorsBucket(name),
   );
   const write = async (form: HTMLFormElement): Promise<void> => {
     const {

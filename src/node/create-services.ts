@@ -136,13 +136,13 @@ const createClusterService = (
     },
   });
 
-const readConnectors = async (
+const readConnectors = (
   placement: PlacementService,
   dispatcher: Dispatcher,
 ): ReturnType<Services['readConnectors']> =>
   placement.find(CONNECTORS_BUCKET).length === 0
     ? []
-    : (await import('./connector-host.js')).readConnectors(dispatcher);
+    : import('./connector-host.js').then((host) => host.readConnectors(dispatcher));
 
 /** Returns the calls that a backup makes to other peers. Their code is loaded on first use. */
 const routeBackups = (

@@ -8,6 +8,7 @@
  */
 import type { DecommissionProgress } from '../contract/schemas/lock-and-admin-replies.js';
 import type { Tokens } from './auth/tokens.js';
+import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { ConnectorStatus } from '../contract/schemas/connectors.js';
 import type { BackupStreams } from './backup/backup-streams.js';
 import type { ClusterService } from './cluster/cluster-service.js';
@@ -40,7 +41,7 @@ export interface Services {
   /** Present only in a demo cluster. */
   readonly faultInjector?: FaultInjector | undefined;
   /** Returns the status of the cluster's connectors, or `null` if their state bucket cannot be read. */
-  readonly readConnectors: () => Promise<readonly ConnectorStatus[] | null>;
+  readonly readConnectors: () => MaybePromise<readonly ConnectorStatus[] | null>;
   /** Performs the next step of a peer's decommission. See `lifecycle/decommission.ts`. */
   decommission(peer: string, isDryRun: boolean): Promise<DecommissionProgress>;
   /** @throws RumeurError `SECURITY_DISABLED` if security is off */

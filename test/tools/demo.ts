@@ -20,13 +20,17 @@ interface Ready {
  * Runs `rumeur demo` on OS-assigned ports. Resolves when all peers are connected and have a leader.
  * @throws Error with the demo's log, if the demo exits first
  */
-export async function startDemo(n: number, ...options: readonly string[]): Promise<Demo> {
+export const startDemo = (n: number, ...options: readonly string[]): Promise<Demo> =>
+  runDemo(String(n), ...options);
+
+/** Like `startDemo`, with any arguments. */
+export async function runDemo(...options: readonly string[]): Promise<Demo> {
   return new Promise((resolve, reject) => {
     const log: string[] = [];
     let onExit: (exit: ProcessExit) => void = () => undefined;
     const ended = new Promise<ProcessExit>((resolveExit) => (onExit = resolveExit));
     const demo = new DemoProcess('demo', {
-      args: ['demo', String(n), '--port', '0', '--json', ...options],
+      args: ['demo', '--port', '0', '--json', ...options],
       onLog: (line) => log.push(line),
       onExit,
       onOutput(line) {

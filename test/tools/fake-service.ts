@@ -54,7 +54,12 @@ export class FakeService {
       [...this.#buckets.keys()].map((name) => ({ name, label: name, policy: lww, stored: [name] }));
     const resolveOne = (name: string): string => (this.#rows(name), name);
     const placement = { isPlain: () => true, checkPlainAccess: () => undefined, list, resolveOne };
-    return { ...services, placement, tokens: () => this.tokens() } as unknown as Services;
+    return {
+      ...services,
+      placement,
+      readConnectors: () => [],
+      tokens: () => this.tokens(),
+    } as unknown as Services;
   }
 
   /** Blocks all later commits until the caller invokes the returned function. */

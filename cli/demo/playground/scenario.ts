@@ -4,6 +4,7 @@ import { print } from '../../output.js';
 import { PROGRAM_NAME } from '../../program-name.js';
 import type { DemoCluster } from '../cluster.js';
 import { PlaygroundController } from './controller.js';
+import { addOperations, writeEvents } from './operations.js';
 import { buildPlan } from './topology.js';
 
 export interface PlaygroundOptions {
@@ -11,6 +12,8 @@ export interface PlaygroundOptions {
   readonly json: boolean;
   /** The value of `--data`. */
   readonly dataFolder: string | undefined;
+  /** Whether to add a sharded bucket, scheduled backups and a connector. */
+  readonly hasOperations: boolean;
 }
 
 /**
@@ -19,7 +22,9 @@ export interface PlaygroundOptions {
  */
 export function runPlayground(cluster: DemoCluster, options: PlaygroundOptions): Promise<number> {
   const scenario = async (onError: (error: Error) => void): Promise<void> => {
-    const controller = new PlaygroundController(cluster, buildPlan(options.ports, cluster.folder), () =>
+    const basicPlan = buildPlan(options.ports, cluster.folder);
+    const plan = options.hasOperations ? addOperations(basicPlan, cluster.folder) : basicPlan;
+    const controller = new PlaygroundController(cluster, plan, () =>
       onError(
         new RumeurError('PEER_UNREACHABLE', 'all peers of the demo have exited', {
           hint: 'restart the demo',
@@ -29,12 +34,19 @@ export function runPlayground(cluster: DemoCluster, options: PlaygroundOptions):
     await controller.open();
     const peers = controller.peers.map(({ name, url, pid }) => ({ name, url, pid }));
     const ready = { ready: true, url: peers[0]?.url, peers, data: cluster.folder };
+    if (options.hasOperations && ready.url !== undefined) await writeEvents(cluster, ready.url);
     await print(options.json ? `${JSON.stringify(ready)}\n` : formatInstructions(ready.url, options));
   };
   return cluster.run(() => new Promise((_resolve, reject) => void scenario(reject).catch(reject)));
 }
 
-function formatInstructions(url: string | undefined, { ports, dataFolder }: PlaygroundOptions): string {
+function formatInstructions(
+  url: string | undefined,
+  { ports, dataFolder, hasOperations }: PlaygroundOptions,
+): string {
+  const operations = hasOperations
+    ? 'The Network page shows the backups and the connector. For the shards, open Data, events, Placement.'
+    : `To see shards, backups and a connector, run "${PROGRAM_NAME} demo --scenario operations" instead.`;
   return `${ports.length === 1 ? 'One peer is' : `${ports.length} peers are`} running. Open
 
   ${pc.bold(url)}
@@ -45,6 +57,7 @@ or type in another terminal:
   ${PROGRAM_NAME} --url ${ports.at(-1)} get city
   ${PROGRAM_NAME} help fault
 
+${operations}
 Ctrl-C ends the demo${dataFolder === undefined ? ' and removes its data' : `; its data stays in ${dataFolder}`}.
 `;
 }

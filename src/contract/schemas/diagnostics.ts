@@ -34,6 +34,8 @@ const VIA = ['push', 'delta', 'repair'] as const;
 const bucketSummary = z.object({
   policy,
   keys: count,
+  /** For a sharded bucket: the approximate stored size of the local shards. */
+  bytes: count.exactOptional(),
   /** The number of keys that have several concurrent values; absent if there are none. */
   conflicts: count.exactOptional(),
   /**
@@ -255,6 +257,8 @@ const clusterPeer = z.object({
 /** One peer in a cluster status. @interface */
 export type ClusterPeer = Infer<typeof clusterPeer>;
 
+const shardSize = z.object({ shard: count, keys: count, bytes: count });
+
 export const clusterStatus = z.object({
   /** The id of the peer that queried the others. */
   self: text,
@@ -268,9 +272,12 @@ export const clusterStatus = z.object({
   writesPerSecond: number,
   /**
    * The buckets that have selectors or shards; absent if there are none. `keys` counts each shard once, and
-   * omits the shards of which no holder responded.
+   * omits the shards of which no holder responded. `shardSizes` lists the other shards in order, each
+   * with the keys and the approximate stored bytes of its largest copy.
    */
-  placement: z.record(text, placementSummary.extend({ keys: count })).exactOptional(),
+  placement: z
+    .record(text, placementSummary.extend({ keys: count, shardSizes: z.array(shardSize).exactOptional() }))
+    .exactOptional(),
   /** Absent if no connector has run; `null` if the peer cannot read their state bucket. */
   connectors: z.array(connectorStatus).nullable().exactOptional(),
   /** Present only in a demo cluster. */

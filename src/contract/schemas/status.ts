@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { MEMORY_STATES, type MemoryStatus } from '../../model/heap-pressure-levels.js';
 import { LINK_FAILURE_CAUSES } from '../../model/links/link-failure.js';
 import { namedBucketWarning, placementSummary } from './buckets.js';
+import { connectorStatus } from './connectors.js';
 import {
   backupStatus,
   code,
@@ -370,6 +371,11 @@ export const status = z.strictObject({
   deferredUntil: z.record(text, number).exactOptional(),
   /** The cluster's scheduled backups. Absent if this peer's config has no `backup`. */
   backup: backupStatus.exactOptional(),
+  /**
+   * The cluster's connectors. Absent if none has run, and in the status of one bucket; `null` if the peer
+   * cannot read their state.
+   */
+  connectors: z.array(connectorStatus).nullable().exactOptional(),
   latency: latencyStats,
   /** Counters accumulated since the peer started. */
   counters: z.record(text, number),

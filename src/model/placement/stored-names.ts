@@ -10,7 +10,7 @@
  * Two definitions of one name have different ids. Their writes, version vectors and cursors therefore never
  * mix.
  */
-import type { BucketName } from '../base/ids.js';
+import { type BucketName, CONNECTORS_BUCKET } from '../base/ids.js';
 import { LruMap } from '../base/lru-map.js';
 
 /** The id of an unsharded bucket that a config file declares. Its stored name has no suffix. */
@@ -64,3 +64,6 @@ export function parseStoredName(stored: BucketName): ParsedName {
   PARSED.set(stored, parsed);
   return parsed;
 }
+
+/** Whether a plain, qualified or stored name refers to the bucket that holds the state of connectors. */
+export const isConnectorsBucket = (name: string): boolean => toUserName(name) === CONNECTORS_BUCKET;

@@ -42,6 +42,8 @@ export interface StoreView {
   cells(bucket: BucketName, range: IndexRange): Iterable<Cell>;
   /** Runs one short step of sorting the bucket's keys for `cells`. Returns whether the order is complete. */
   buildOrder?(bucket: BucketName): boolean;
+  /** Returns the approximate stored size of the bucket's current writes, in constant time. */
+  estimateBytes?(bucket: BucketName): number;
   /** Takes a snapshot of all buckets, for a backup. The caller must close it. */
   openSnapshot?(): StoreSnapshot;
 }

@@ -8,6 +8,7 @@ import { FrameUpdate } from '../../replica/core/frame-update.js';
 import type { ChangeList, ChangeSource, Delivery } from '../../replica/core/inputs-and-effects.js';
 import type { EngineListener } from '../../runtime/replica-engine-interface.js';
 import { VERSION } from '../../model/base/package-version.js';
+import { isConnectorsBucket } from '../../model/placement/stored-names.js';
 import type { KvService } from '../kv/kv-service.js';
 import type { ReadContext } from '../kv/reads/reader-provider.js';
 import { nameWrite } from '../status/bucket-names.js';
@@ -75,13 +76,16 @@ export class DiagnosticsService implements EngineListener {
   }
 
   onChanges(list: ChangeList, at: number): void {
+    // The reports of connectors would make an idle cluster look busy.
+    const isCounted = !isConnectorsBucket(list.bucket);
     if (list instanceof FrameUpdate) {
       // Sample one delay for the whole frame. The write in the middle has the median delay.
-      this.#recordWrites(list.changeCount, list.frame.stamp((list.start + list.end) >> 1), list.from, at);
+      if (isCounted)
+        this.#recordWrites(list.changeCount, list.frame.stamp((list.start + list.end) >> 1), list.from, at);
       return this.#provenance.addFrame(list, at);
     }
     for (const change of list.changes) {
-      this.#recordWrites(1, change.entry.stamp, change.from, at);
+      if (isCounted) this.#recordWrites(1, change.entry.stamp, change.from, at);
       this.#provenance.add(change, at);
     }
   }

@@ -1,4 +1,6 @@
 import process from 'node:process';
+import type { BucketName } from '../../model/base/ids.js';
+import { parseStoredName } from '../../model/placement/stored-names.js';
 import { dotToText } from '../../model/vector/dot.js';
 import { splitMemberKey } from '../../model/policies/set.js';
 import { hasUncoveredDeletes } from '../../replica/core/bucket-state.js';
@@ -54,7 +56,7 @@ export function buildNodeSummary(
       state.name,
       isRedacted || hasUncoveredDeletes(state) ? null : state.stateHash.toText(),
     ];
-    return [bucket, { ...infos[bucket], hash } as BucketSummary] as const;
+    return [bucket, { ...infos[bucket], ...measureShard(engine, bucket), hash } as BucketSummary] as const;
   });
   const { trustHash } = inspector;
   const moving = all.filter(({ copy }) => copy !== 'serving');
@@ -90,6 +92,11 @@ export function buildNodeSummary(
       return { at: arrival.at, key: isRedacted ? undefined : findKey(local, write) };
     }),
   };
+}
+
+function measureShard({ state }: Engine, bucket: BucketName): Pick<BucketSummary, 'bytes'> {
+  if (state.error || parseStoredName(bucket).shard === undefined) return {};
+  return { bytes: state.view.estimateBytes?.(bucket) ?? 0 };
 }
 
 export const listUnreachable = ({ engine }: LocalState): NodeSummary['unreachable'] =>

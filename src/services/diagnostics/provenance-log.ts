@@ -7,6 +7,7 @@ import { type Cell, isLive, without } from '../../model/cell.js';
 import type { Dot } from '../../model/vector/dot.js';
 import type { Entry } from '../../model/entry.js';
 import { isValueChecksum } from '../../model/entry-checksum.js';
+import { isConnectorsBucket } from '../../model/placement/stored-names.js';
 import { hasValue } from '../../model/ttl.js';
 import type { Stamp } from '../../model/timestamp.js';
 import { FrameEntry } from '../../protocol/frame/write-frame.js';
@@ -176,9 +177,11 @@ export class ProvenanceLog {
     return run && { at: run.at, from: run.from };
   }
 
-  /** Lists the last write of each recent batch of local writes, newest first. */
+  /** Lists the last write of each recent batch of local writes, newest first, except those of connectors. */
   listRecentWrites(count: number): (Dot & Pick<Run, 'bucket' | 'at'>)[] {
-    const localRuns = this.#runs.filter(({ from }) => !from).slice(-count);
+    const localRuns = this.#runs
+      .filter(({ from, bucket }) => !from && !isConnectorsBucket(bucket))
+      .slice(-count);
     return localRuns.reverse().map(({ bucket, writerId, last, at }) => ({ bucket, writerId, seq: last, at }));
   }
 

@@ -51,7 +51,7 @@ export function nameReplication(placement: PlacementView, status: ReplicationSta
   };
 }
 
-/** @param placed the summaries to include, to which this function adds the number of keys */
+/** @param placed the summaries to include, to which this function adds the sizes */
 export function nameClusterStatus(
   placement: PlacementView,
   status: ClusterStatus,
@@ -71,9 +71,12 @@ export function nameClusterStatus(
   const named = { ...status, peers, writes: status.writes.map((write) => nameWrite(placement, write)) };
   if (!placed) return named;
   const keys = new Map(Object.entries(groupByName(placement, countKeys(status), (a, b) => a + b)));
-  const rows = Object.entries(placed).map(
-    ([name, one]) => [name, { ...one, keys: keys.get(name) ?? 0 }] as const,
-  );
+  const sizes = groupByName(placement, measureShards(status), (a, b) => [...a, ...b]);
+  const sizesByName = new Map(Object.entries(sizes));
+  const rows = Object.entries(placed).map(([name, summary]) => {
+    const shardSizes = sizesByName.get(name)?.sort((a, b) => a.shard - b.shard);
+    return [name, { ...summary, keys: keys.get(name) ?? 0, ...(shardSizes && { shardSizes }) }] as const;
+  });
   return { ...named, placement: Object.fromEntries(rows) };
 }
 
@@ -95,6 +98,25 @@ function countKeys({ peers }: ClusterStatus): Record<string, number> {
     for (const [stored, { keys }] of Object.entries(status?.buckets ?? {}))
       counts.set(stored, Math.max(keys, counts.get(stored) ?? 0));
   return Object.fromEntries(counts);
+}
+
+interface ShardSize {
+  readonly shard: number;
+  readonly keys: number;
+  readonly bytes: number;
+}
+
+/** Returns the size of the largest copy of each shard by its stored name, as a list that can be merged. */
+function measureShards({ peers }: ClusterStatus): Record<string, ShardSize[]> {
+  const sizes = new Map<string, ShardSize[]>();
+  for (const { status } of peers)
+    for (const [stored, { keys, bytes = 0 }] of Object.entries(status?.buckets ?? {})) {
+      const { shard } = parseStoredName(stored as BucketName);
+      if (shard === undefined) continue;
+      const largest = sizes.get(stored)?.[0];
+      if (!largest || keys > largest.keys) sizes.set(stored, [{ shard, keys, bytes }]);
+    }
+  return Object.fromEntries(sizes);
 }
 
 /** Replaces a stored name with the user's name and the shard. */
@@ -127,6 +149,7 @@ function mergeCounts(a: BucketSummary, b: BucketSummary): Omit<BucketSummary, 'h
 
 const mergeSummaries = (a: BucketSummary, b: BucketSummary): BucketSummary => ({
   ...mergeCounts(a, b),
+  bytes: (a.bytes ?? 0) + (b.bytes ?? 0),
   hash: null,
   copyHashes: { ...a.copyHashes, ...b.copyHashes },
 });

@@ -1,9 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as z from 'zod';
 import { RumeurError } from '../../model/base/errors.js';
-import { DEFAULT_BUCKET } from '../../model/base/ids.js';
+import { CONNECTORS_BUCKET, DEFAULT_BUCKET } from '../../model/base/ids.js';
 import { ALL_KEYS } from '../../model/security/grant.js';
+import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
+import type { ConnectorStatus } from '../../contract/schemas/connectors.js';
+import type { Status } from '../../contract/schemas/status.js';
 import { getBucket, pickOptions } from '../../contract/shared-options.js';
+import type { AuthContext } from '../define-operation.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 import type { Services } from '../services.js';
 
@@ -18,7 +22,8 @@ export const STATUS_OPERATIONS: readonly Operation[] = [
     output: ({ reply, status }) => reply(status),
     access: 'read',
     resource: 'cluster',
-    handler: ({ service }, _args, { bucket }) => ({ value: service.status.status(bucket) }),
+    handler: ({ service, auth }, _args, { bucket }) =>
+      andThen(readStatus(service, auth, bucket), (value) => ({ value })),
     // The HTTP response has extra status fields, for compatibility with monitoring tools that were built for
     // other databases.
     http: {
@@ -39,7 +44,7 @@ export const STATUS_OPERATIONS: readonly Operation[] = [
     httpHandler: async ({ service, auth }, _args, options) => {
       const listed = getBucket(options);
       const keys = auth.isAllowed('read', listed, ALL_KEYS) ? await listKeys(service, listed) : [];
-      const status = service.status.status(options.bucket);
+      const status = await readStatus(service, auth, options.bucket);
       const buckets = Object.values(status.buckets);
       const group = [status.buckets[DEFAULT_BUCKET], ...buckets].find(
         (bucket) => bucket?.leadership,
@@ -56,6 +61,25 @@ export const STATUS_OPERATIONS: readonly Operation[] = [
     },
   }),
 ];
+
+function readStatus(service: Services, auth: AuthContext, bucket: string | undefined): MaybePromise<Status> {
+  const status = service.status.status(bucket);
+  if (bucket !== undefined) return status;
+  return andThen(service.readConnectors(), (connectors): Status => {
+    if (connectors === null) return { ...status, connectors };
+    if (connectors.length === 0) return status;
+    const mayReadErrors = auth.isAllowed('read', CONNECTORS_BUCKET, ALL_KEYS);
+    return { ...status, connectors: mayReadErrors ? [...connectors] : connectors.map(redactError) };
+  });
+}
+
+/** The error of a target can quote a key or a value. */
+function redactError(connector: ConnectorStatus): ConnectorStatus {
+  if (!connector.lastError) return connector;
+  const { code, at } = connector.lastError;
+  const message = `the details need the grant "read ${CONNECTORS_BUCKET}:*"`;
+  return { ...connector, lastError: { code, at, message } };
+}
 
 /**
  * Lists the first keys of a bucket. Returns an empty list if the read fails or is slow, because the status

@@ -19,6 +19,8 @@ const KEYS_PER_STEP = 1024;
 /** The in-memory index of one bucket: the slots of each key, and the frames of each writer id. */
 export class BucketIndex {
   readonly slots = new ShardedMap<Slots>();
+  /** The approximate number of bytes that the bucket's current writes occupy in the log. */
+  liveBytes = 0;
   /** All keys in order: `undefined` until the first range read, and incomplete while `#build` is set. */
   #order: SortedKeys | undefined;
   /** `changed` holds the keys inserted or removed during the build. The order already reflects them. */

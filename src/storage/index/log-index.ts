@@ -60,6 +60,10 @@ export class LogIndex implements StoreView {
     return this.#liveBytes;
   }
 
+  estimateBytes(name: BucketName): number {
+    return Math.max(0, Math.round(this.#buckets.get(name)?.liveBytes ?? 0));
+  }
+
   /** The number of bytes that the frames of wiped buckets still occupy in the log. */
   get wipedBytes(): number {
     let sum = 0;
@@ -109,6 +113,7 @@ export class LogIndex implements StoreView {
     this.#bases.push(location.base);
     bucket.add(location);
     this.#liveBytes += frame.length;
+    bucket.liveBytes += frame.length;
     const keys = frame.keys();
     for (let i = 0; i < frame.count; i++) {
       const key = keys[i] as string;
@@ -129,8 +134,8 @@ export class LogIndex implements StoreView {
   #replace(bucket: BucketIndex, key: string, slot: number): void {
     const former = bucket.slots.get(key);
     if (former === undefined) return bucket.insert(key, slot);
-    if (typeof former === 'number') this.#markSuperseded(key, former);
-    else for (const one of former) this.#markSuperseded(key, one);
+    if (typeof former === 'number') this.#markSuperseded(bucket, key, former);
+    else for (const one of former) this.#markSuperseded(bucket, key, one);
     bucket.slots.set(key, slot);
   }
 
@@ -174,18 +179,20 @@ export class LogIndex implements StoreView {
   /** Removes all current writes of the key except those in `rest`. */
   #keepOnly(bucket: BucketIndex, key: string, rest: readonly number[]): void {
     const former = toSlotList(bucket.slots.get(key));
-    for (const slot of former) if (!rest.includes(slot)) this.#markSuperseded(key, slot);
+    for (const slot of former) if (!rest.includes(slot)) this.#markSuperseded(bucket, key, slot);
     if (rest.length > 0) bucket.slots.set(key, rest.length > 1 ? rest : (rest[0] as number));
     else if (former.length > 0) bucket.remove(key);
   }
 
-  #markSuperseded(key: string, slot: number): void {
+  #markSuperseded(bucket: BucketIndex, key: string, slot: number): void {
     const location = this.#find(slot);
     const { frame, base } = location;
     const check = this.#slots.check(slot);
     this.#slots.markSuperseded(slot);
     location.liveCount--;
-    this.#liveBytes -= frame.length / frame.count;
+    const bytes = frame.length / frame.count;
+    this.#liveBytes -= bytes;
+    bucket.liveBytes -= bytes;
     if (!isValueChecksum(check)) location.tombstones--;
     this.observer?.onWrite(-1, frame, slot - base, key, check);
   }

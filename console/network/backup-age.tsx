@@ -1,0 +1,23 @@
+import type { VNode } from 'preact';
+import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
+import { formatDuration, formatElapsed } from '../base/format.js';
+
+/** Shows the latest backup that any peer knows of. Renders nothing if no peer schedules backups. */
+export function BackupAge({ clusterStatus }: { readonly clusterStatus: ClusterStatus }): VNode | null {
+  const [latest] = clusterStatus.peers
+    // A `member` has its own schedule, which covers only its own buckets.
+    .filter(({ id, status }) => id === clusterStatus.self || status?.peerRole !== 'member')
+    .flatMap(({ status }) => status?.backup ?? [])
+    .sort((a, b) => (b.lastSuccessAt ?? 0) - (a.lastSuccessAt ?? 0));
+  if (!latest) return null;
+  const { everyMs, ageMs, lastError } = latest;
+  return (
+    <section class="backups" aria-label="Backups">
+      <h2>
+        Backups <span>every {formatDuration(everyMs)}</span>
+      </h2>
+      <p>{ageMs === null ? 'None has succeeded yet' : `Last good backup: ${formatElapsed(ageMs)} ago`}</p>
+      {lastError && <p class="warning">{lastError.message}</p>}
+    </section>
+  );
+}
