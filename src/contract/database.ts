@@ -487,7 +487,7 @@ export interface Admin {
 /**
  * A Rumeur database: an embedded `Peer`, or a remote peer through `connect` of `rumeur/client`.
  *
- * Get one from `Peer.open` or `connect`, share it across your program, and call `close` when you are done.
+ * Get one from `Peer.open`, `openShared` or `connect`, share it across your program, and call `close` when you are done.
  * End each stream that you stop reading, by leaving its loop or calling `return`. Reads return the peer's
  * local data, which may be stale, unless you pass `consistency: 'linearizable'` in a leader bucket. A
  * remote client reads no data that is older than what it has written or read, unless those writes are lost.

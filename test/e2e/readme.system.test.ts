@@ -32,6 +32,8 @@ const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/guides/kubernetes.md js': 'test/kubernetes/cluster.long.test.ts',
   'docs/guides/sidecar.md sh': 'test/kubernetes/cluster.long.test.ts',
   'docs/guides/sidecar.md js': 'test/kubernetes/cluster.long.test.ts',
+  'docs/guides/processes.md javascript': 'test/stacks/pm2.long.test.ts',
+  'docs/guides/processes.md bash': 'test/stacks/pm2.long.test.ts',
   'docs/guides/proxies.md nginx': 'test/e2e/proxies.system.test.ts',
   'docs/guides/proxies.md haproxy': 'test/e2e/proxies.system.test.ts',
 };

@@ -297,7 +297,8 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Renderer>
   'reference/cli': { commands: renderCommands },
   'reference/config': { fields: renderConfig },
   'reference/library': {
-    peer: () => renderModules('node/peer.ts'),
+    peer: () =>
+      renderModules('node/peer.ts', 'node/shared/open-shared.ts', 'contract/types/open-shared-options.ts'),
     client: () => renderModules('client/connect.ts'),
     database: () => renderModules('contract/database.ts'),
     options: () =>

@@ -48,6 +48,8 @@ export interface PoolOptions
   readonly needsTls: boolean;
   /** Whether every connection leads to the same data directory, as with `openShared`. */
   readonly hasOneStore?: boolean;
+  /** Replaces the hint for a call that finds no endpoint. */
+  readonly outageHint?: string;
 }
 
 export class EndpointPool {
@@ -310,7 +312,7 @@ export class EndpointPool {
   }
 
   /** Returns the error for a call that found no endpoint. */
-  explainOutage(hint = OUTAGE_HINT): RumeurError {
+  explainOutage(hint = this.#options.outageHint ?? OUTAGE_HINT): RumeurError {
     const errors = this.#listed.flatMap(({ error, isUp }) => (error && !isUp ? error : []));
     const refusal = this.#available.length === 0 && errors.find(({ code }) => REFUSALS.includes(code));
     if (refusal) return refusal;

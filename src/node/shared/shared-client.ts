@@ -16,6 +16,9 @@ import { OwnerElection } from './election.js';
 import { OWNER_HOST, SECRET_HEADER } from './owner.js';
 import type { OwnerRecord } from './shared-directory.js';
 
+const OUTAGE_HINT =
+  'nothing was executed. Check the process that last logged "shared-owner", or raise "timeoutMs" in openShared()';
+
 export interface SharedClient {
   readonly invoker: Invoker;
   readonly session: PlainSession;
@@ -38,6 +41,7 @@ export async function openSharedClient(
     zone: undefined,
     needsTls: false,
     hasOneStore: true,
+    outageHint: OUTAGE_HINT,
     timeoutMs,
     session,
     createConnection: () => createOwnerConnection(election.getOwner(), timeoutMs, session),
