@@ -4,23 +4,26 @@
  */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { AsyncStream, Database } from '../../contract/database.js';
+import { waitAtMost } from '../../contract/abort.js';
+import type { AsyncStream, Bucket, Database } from '../../contract/database.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { ExpiringMap } from './expiring-map.js';
+import { GroupRequest, type OnResponse } from './group-request.js';
 import { decodeMessage, encodeMessage, type AdapterMessage } from './message.js';
-import {
-  type StreamFrame,
-  MAX_LINE_LENGTH,
-  StreamReceiver,
-  StreamSender,
-  TICK_MS,
-} from './ordered-stream.js';
+import { type StreamFrame, StreamReceiver, StreamSender, TICK_MS } from './ordered-stream.js';
 
 const RETRY_MS = 500;
 /** The limit on unacknowledged publishes. Further frames are skipped, and receivers request them later. */
 const MAX_PUBLISHES = 512;
 /** How long the position in the stream of a former member is kept, in case the member returns. */
 const FORMER_MEMBER_TTL_MS = 3_600_000;
+/** How long `close` waits for the delete of its key. The key is ephemeral, so it cannot stay for good. */
+const MAX_DELETE_WAIT_MS = 500;
+/**
+ * The database counts as unreachable if the topic returns no message of this server for so many ticks. A
+ * stalled event loop, which would exceed a duration, counts as one tick.
+ */
+const MAX_TICKS_WITHOUT_ECHO = 6;
 const EMPTY: AdapterMessage = { type: 'empty', data: {} };
 
 /** A message of the topic. Without `frame` or `resend`, it asks every server for a probe. */
@@ -52,9 +55,6 @@ export interface GroupListener {
   onTick(): void;
 }
 
-/** Handles one response, and returns whether it is the last one from that server. */
-type OnResponse = (response: AdapterMessage, from: string) => boolean;
-
 export class AdapterGroup {
   readonly id = randomBytes(6).toString('base64url');
   /** The other servers. */
@@ -62,27 +62,44 @@ export class AdapterGroup {
   readonly #db: Database;
   readonly #options: GroupOptions;
   readonly #listener: GroupListener;
+  readonly #key: string;
   readonly #startedAt = performance.now();
   readonly #sender = new StreamSender((frame) => this.#publish({ frame }));
   readonly #receivers = new Map<string, StreamReceiver>();
   readonly #formerReceivers = new ExpiringMap<string, StreamReceiver>(FORMER_MEMBER_TTL_MS);
-  /** The response handlers of the pending requests. */
-  readonly #requests = new Map<string, (response: AdapterMessage, from: string) => void>();
+  readonly #requests = new Map<string, GroupRequest>();
+  /** The callbacks that wait for the first list of members, or `undefined` once that wait has ended. */
+  #startWaiters: (() => void)[] | undefined = [];
+  /** The last failure to use the topic, until a message of this server has come back through it. */
+  #outage: RumeurError | undefined;
   readonly #streams = new Set<AsyncStream<unknown>>();
   readonly #timer = setInterval(() => this.#tick(), TICK_MS).unref();
+  /** `undefined` if a message of this server has come back since its last publish. */
+  #ticksWithoutEcho: number | undefined;
   #lastRequest = 0;
   #publishes = 0;
   #isSubscribed = false;
   /** Whether this server has written its key, or is writing it. */
   #isAnnounced = false;
+  #isClosing = false;
   #isStopped = false;
 
   constructor(db: Database, options: GroupOptions, listener: GroupListener) {
     this.#db = db;
     this.#options = options;
     this.#listener = listener;
+    this.#key = `${options.name}/${this.id}`;
     void this.#retry(() => this.#subscribe());
     void this.#retry(() => this.#watchMembers());
+  }
+
+  /**
+   * Calls back once `members` is known, which is at once except just after the start. A server that cannot
+   * read the members continues alone, as in a partition.
+   */
+  whenStarted(callback: () => void): void {
+    if (this.#startWaiters) this.#startWaiters.push(callback);
+    else callback();
   }
 
   /**
@@ -91,26 +108,19 @@ export class AdapterGroup {
    */
   send(message: AdapterMessage, to = ''): string | undefined {
     if (this.#isStopped) return undefined;
-    try {
-      const text = encodeMessage(message);
-      if (text.length > MAX_LINE_LENGTH) {
-        const problem = `a Socket.IO message has ${text.length} characters; the limit is ${MAX_LINE_LENGTH}`;
-        throw new RumeurError('VALUE_TOO_LARGE', problem, { hint: 'send the data in smaller parts' });
-      }
-      this.#sender.write(`${to} ${text}`);
-      return text;
-    } catch (cause) {
-      const problem = `cannot encode a Socket.IO message: ${String(cause)}`;
-      this.#report(
-        cause instanceof RumeurError ? cause : new RumeurError('VALUE_INVALID', problem, { cause }),
-      );
+    const encoded = encodeMessage(message);
+    if (encoded instanceof RumeurError) {
+      this.#fail(message, to, encoded);
       return undefined;
     }
+    this.#sender.write(`${to} ${encoded}`);
+    return encoded;
   }
 
   /**
    * Sends a request to the current members. A member that leaves counts as the response `empty`.
-   * @returns a `TIMEOUT` error if a member has not responded in time. The promise never rejects.
+   * @returns the error, if the request or a response could not be sent, or a member has not responded in
+   *   time. The promise never rejects.
    */
   request(
     message: AdapterMessage,
@@ -118,33 +128,55 @@ export class AdapterGroup {
     timeoutMs = this.#options.timeoutMs,
   ): Promise<RumeurError | undefined> {
     const requestId = String(++this.#lastRequest);
-    const missing = new Set(this.members);
-    this.send({ ...message, data: { ...message.data, requestId } });
-    if (missing.size === 0) return Promise.resolve(undefined);
+    const encoded = encodeMessage({ ...message, data: { ...message.data, requestId } });
+    if (encoded instanceof RumeurError) return Promise.resolve(encoded);
+    if (!this.#isStopped) this.#sender.write(` ${encoded}`);
     return new Promise((resolve) => {
-      const finish = (error?: RumeurError): void => {
+      const timer = setTimeout(() => request.timeOut(this.#outage), timeoutMs);
+      const request = new GroupRequest(onResponse, (error) => {
         clearTimeout(timer);
         this.#requests.delete(requestId);
         resolve(error);
-      };
-      const timer = setTimeout(() => {
-        const problem = `${missing.size} of the Socket.IO servers did not respond within ${timeoutMs} ms`;
-        finish(new RumeurError('TIMEOUT', problem, { hint: 'look for an overloaded server, and retry' }));
-      }, timeoutMs);
-      this.#requests.set(requestId, (response, from) => {
-        if (missing.has(from) && onResponse(response, from)) missing.delete(from);
-        if (missing.size === 0) finish();
       });
+      this.#requests.set(requestId, request);
+      this.whenStarted(() => this.#requests.get(requestId)?.expect(this.members));
     });
   }
 
   /** Waits until the members have received all messages, and leaves the group. It never rejects. */
   async close(): Promise<void> {
     if (this.#isStopped) return;
-    this.#report(await this.request({ type: 'goodbye', data: {} }));
+    this.#isClosing = true;
+    this.report(await this.request({ type: 'goodbye', data: {} }));
     this.#stop();
-    const { name, bucket } = this.#options;
-    await this.#db.delete(`${name}/${this.id}`, { bucket }).catch(this.#report);
+    await waitAtMost(this.#deleteKey(), MAX_DELETE_WAIT_MS);
+  }
+
+  /** Uses a new session, so that membership never waits for earlier writes that a restarted peer has lost. */
+  #openBucket(): Bucket {
+    return this.#db.session().bucket(this.#options.bucket);
+  }
+
+  async #deleteKey(): Promise<void> {
+    try {
+      await this.#openBucket().delete(this.#key);
+    } catch (thrown) {
+      // A database releases its ephemeral keys when it closes.
+      if (toRumeurError(thrown).code !== 'CLOSED') this.report(thrown);
+    }
+  }
+
+  /** Reports an error. If the message belongs to a request, the requester gets the error as its response. */
+  #fail({ type, data: { requestId } }: AdapterMessage, requester: string, error: RumeurError): void {
+    if (requestId !== undefined && type !== 'failure')
+      this.send({ type: 'failure', data: { requestId, error: error.toBody() } }, requester);
+    this.report(error);
+  }
+
+  #finishStart(): void {
+    const waiters = this.#startWaiters ?? [];
+    this.#startWaiters = undefined;
+    for (const callback of waiters) callback();
   }
 
   #stop(): void {
@@ -153,11 +185,13 @@ export class AdapterGroup {
     clearInterval(this.#timer);
     for (const stream of this.#streams) void stream.return();
     for (const server of this.members) this.#remove(server);
+    this.#finishStart();
   }
 
-  readonly #report = (thrown: unknown): void => {
+  /** Passes an error that has no caller to `onError`. */
+  report(thrown: unknown): void {
     if (thrown !== undefined) this.#options.onError(toRumeurError(thrown));
-  };
+  }
 
   /** Repeats a task until it succeeds, or until the group or the database is closed. */
   async #retry(task: () => Promise<unknown>): Promise<void> {
@@ -166,7 +200,8 @@ export class AdapterGroup {
         await task();
         return;
       } catch (thrown) {
-        this.#report(thrown);
+        this.report(thrown);
+        this.#finishStart();
         if (toRumeurError(thrown).code === 'CLOSED') this.#stop();
         await sleep(RETRY_MS, undefined, { ref: false });
       }
@@ -191,9 +226,11 @@ export class AdapterGroup {
     if (this.#isStopped || this.#publishes >= MAX_PUBLISHES) return;
     const envelope = { from: this.id, ageMs: Math.round(performance.now() - this.#startedAt), ...content };
     this.#publishes++;
+    this.#ticksWithoutEcho ??= 0;
     const onFailure = (thrown: unknown): void => {
       this.#publishes--;
-      this.#report(thrown);
+      this.#outage = toRumeurError(thrown);
+      this.report(thrown);
     };
     this.#db.publish(this.#options.name, envelope).then(() => this.#publishes--, onFailure);
   }
@@ -220,13 +257,14 @@ export class AdapterGroup {
   #onOwnMessage(): void {
     if (!this.#isSubscribed) this.#announce();
     this.#isSubscribed = true;
+    this.#outage = undefined;
+    this.#ticksWithoutEcho = undefined;
   }
 
   #announce(): void {
     if (this.#isAnnounced) return;
     this.#isAnnounced = true;
-    const { name, bucket } = this.#options;
-    void this.#retry(() => this.#db.set(`${name}/${this.id}`, process.pid, { bucket, ephemeral: true }));
+    void this.#retry(() => this.#openBucket().set(this.#key, process.pid, { ephemeral: true }));
   }
 
   #addReceiver(from: string, ageMs: number, { seq, starts }: StreamFrame): StreamReceiver {
@@ -240,7 +278,7 @@ export class AdapterGroup {
         onLoss: () => {
           const hint = 'a partition or an overload lasted too long; have the clients reload their state';
           this.#listener.onInterruption();
-          this.#report(
+          this.report(
             new RumeurError('MESSAGES_LOST', `lost messages of Socket.IO server ${from}`, { hint }),
           );
         },
@@ -257,23 +295,33 @@ export class AdapterGroup {
       const text = line.slice(line.indexOf(' ') + 1);
       const message = decodeMessage(text);
       const { requestId } = message.data;
-      if (!isForAll && requestId !== undefined) return this.#requests.get(requestId)?.(message, from);
+      if (!isForAll && requestId !== undefined) this.#requests.get(requestId)?.receive(message, from);
+      else this.#handleMessage(message, from, text);
+    } catch (thrown) {
+      this.report(thrown);
+    }
+  }
+
+  #handleMessage(message: AdapterMessage, from: string, text: string): void {
+    const { requestId } = message.data;
+    try {
       const willRespond = this.#listener.onMessage(message, from, text);
       if (requestId !== undefined && !willRespond) this.send({ ...EMPTY, data: { requestId } }, from);
-      if (message.type === 'goodbye') this.#remove(from);
     } catch (thrown) {
-      this.#report(thrown);
+      this.#fail(message, from, toRumeurError(thrown));
     }
+    if (message.type === 'goodbye') this.#remove(from);
   }
 
   #watchMembers(): Promise<void> {
     const prefix = `${this.#options.name}/`;
     // A restarted feed does not report the keys that were deleted while it was down.
     const unconfirmed = new Set(this.#isAnnounced ? [this.id, ...this.members] : this.members);
-    return this.#read(this.#db.changes({ bucket: this.#options.bucket, prefix, since: 'start' }), (item) => {
+    return this.#read(this.#openBucket().changes({ prefix, since: 'start' }), (item) => {
       if (item.upToDate) {
         for (const gone of unconfirmed) this.#onKeyDeleted(gone);
-        return unconfirmed.clear();
+        unconfirmed.clear();
+        return this.#finishStart();
       }
       const server = item.key.slice(prefix.length);
       unconfirmed.delete(server);
@@ -296,10 +344,23 @@ export class AdapterGroup {
 
   #remove(server: string): void {
     this.members.delete(server);
-    for (const onResponse of [...this.#requests.values()]) onResponse(EMPTY, server);
+    for (const request of [...this.#requests.values()]) request.receive(EMPTY, server);
+  }
+
+  /** Notices an outage even if no call fails, as with a frozen peer, or a cluster client that retries. */
+  #checkEcho(): void {
+    if (this.#ticksWithoutEcho === undefined) return;
+    this.#ticksWithoutEcho++;
+    if (this.#ticksWithoutEcho < MAX_TICKS_WITHOUT_ECHO) return;
+    this.#outage ??= new RumeurError('PEER_UNREACHABLE', 'the database does not respond');
+    // No response can arrive, so a longer wait would only delay the exit of the process.
+    if (this.#isClosing) for (const request of this.#requests.values()) request.timeOut(this.#outage);
   }
 
   #tick(): void {
+    this.#checkEcho();
+    // The wait for the members must end before the first requests time out.
+    if (performance.now() - this.#startedAt > this.#options.timeoutMs / 2) this.#finishStart();
     if (this.#isSubscribed) this.#announce();
     else this.#publish({});
     this.#sender.tick();

@@ -16,6 +16,7 @@ import {
 } from 'socket.io-adapter';
 import { type AdapterMessage, type EventPacket, JsonEvent } from './message.js';
 import type { Recovery } from './recovery.js';
+import { copyExactly } from './tagged-json.js';
 import type { AdapterGroup } from './adapter-group.js';
 
 /** The parts that the namespaces of one server share. */
@@ -33,6 +34,18 @@ const toLocal = (opts: BroadcastOptions): BroadcastOptions => ({
   ...opts,
   flags: { ...opts.flags, local: true },
 });
+
+/** Socket.IO compares rooms by identity, so the JSON form of an object must not name a room at another server. */
+function listRooms(rooms: Iterable<unknown>): string[] {
+  const list: unknown[] = [];
+  for (const room of rooms) list.push(hasIdentity(room) ? {} : room);
+  return list as string[];
+}
+
+function hasIdentity(room: unknown): boolean {
+  if (typeof room === 'object') return room !== null;
+  return typeof room === 'symbol' || typeof room === 'function';
+}
 
 export class RumeurAdapter extends ClusterAdapter {
   declare readonly nsp: Namespace;
@@ -61,19 +74,29 @@ export class RumeurAdapter extends ClusterAdapter {
 
   /** Handles a message from another server. `offset` is set for a recoverable packet. */
   receive({ type, nsp, data }: AdapterMessage, from: string, offset: string | undefined): void {
+    if (type === 'rooms') {
+      this.#group.send({ type, data: { ...data, rooms: [...this.rooms.keys()] } }, from);
+      return;
+    }
     if (type !== MessageType.BROADCAST || data.requestId !== undefined || !data.opts)
       return this.onMessage({ type, nsp, data, uid: from } as ClusterMessage);
     const { rooms, except, flags = {} } = data.opts;
     if (flags.local) return;
-    this.#deliver(
-      data.packet as EventPacket,
-      { rooms: new Set(rooms), except: new Set(except), flags },
-      offset,
-    );
+    const packet = data.packet as EventPacket;
+    const opts = { rooms: new Set(rooms), except: new Set(except), flags };
+    // The sender may have another parser than this server.
+    const needsParsing = packet instanceof JsonEvent && !this.#hasDefaultParser;
+    this.#deliver(needsParsing ? packet.toPacket() : packet, opts, offset);
+  }
+
+  /** A custom parser gets the same copy of an event at every server, so that all clients get the same value. */
+  #copyForParser(packet: EventPacket, { flags }: BroadcastOptions): EventPacket {
+    const staysHere = flags?.local === true && !this.#host.recovery;
+    return staysHere ? packet : copyExactly(packet);
   }
 
   override broadcast(given: EventPacket, opts: BroadcastOptions): Promise<void> {
-    const packet = this.#hasDefaultParser ? JsonEvent.from(given) : given;
+    const packet = this.#hasDefaultParser ? JsonEvent.from(given) : this.#copyForParser(given, opts);
     const { recovery } = this.#host;
     if (recovery && packet.id === undefined && !opts.flags?.volatile) {
       // Other servers also store a local packet, because the client may reconnect to them.
@@ -104,23 +127,39 @@ export class RumeurAdapter extends ClusterAdapter {
     onClientCount: (count: number) => void,
     onAck: (response: unknown) => void,
   ): void {
+    // The packet itself must stay, because Socket.IO reads the id that the base class gives it.
+    if (!this.#hasDefaultParser) packet.data = this.#copyForParser(packet, opts).data;
+    // Socket.IO waits for one count from each server, even for a local broadcast.
+    if (opts.flags?.local) this.#group.whenStarted(() => this.#group.members.forEach(() => onClientCount(0)));
+    else void this.#collectAcks(packet, opts, onClientCount, onAck);
+    super.broadcastWithAck(packet, toLocal(opts), onClientCount, onAck);
+  }
+
+  async #collectAcks(
+    packet: EventPacket,
+    opts: BroadcastOptions,
+    onClientCount: (count: number) => void,
+    onAck: (response: unknown) => void,
+  ): Promise<void> {
     const missingAcks = new Map<string, number>();
     const onResponse = ({ type, data }: AdapterMessage, from: string): boolean => {
       const missing = missingAcks.get(from);
-      missingAcks.set(from, missing === undefined ? (data.clientCount ?? 0) : missing - 1);
-      if (missing === undefined) onClientCount(data.clientCount ?? 0);
-      else if (type === MessageType.BROADCAST_ACK) onAck(data.packet);
-      return type === 'empty' || missingAcks.get(from) === 0;
+      if (missing !== undefined) {
+        missingAcks.set(from, missing - 1);
+        if (type === MessageType.BROADCAST_ACK) onAck(data.packet);
+        return type === 'empty' || missing === 1;
+      }
+      // A count of zero would make the broadcast succeed without the clients of that server.
+      if (type === 'failure') return true;
+      const { clientCount = 0 } = data;
+      missingAcks.set(from, clientCount);
+      onClientCount(clientCount);
+      return clientCount === 0;
     };
-    // Socket.IO waits for one count from each server, even for a local broadcast. It also reports the timeout.
-    if (opts.flags?.local) this.#group.members.forEach(() => onClientCount(0));
-    else
-      void this.#group.request(
-        this.#build(MessageType.BROADCAST, opts, { packet }),
-        onResponse,
-        opts.flags?.timeout,
-      );
-    super.broadcastWithAck(packet, toLocal(opts), onClientCount, onAck);
+    const request = this.#build(MessageType.BROADCAST, opts, { packet });
+    const error = await this.#group.request(request, onResponse, opts.flags?.timeout);
+    // Socket.IO gives the caller its own timeout, and accepts no other error from an adapter.
+    if (error?.code !== 'TIMEOUT') this.#group.report(error);
   }
 
   /** A socket joins its own room after the middlewares, just before Socket.IO sends its CONNECT packet. */
@@ -131,12 +170,12 @@ export class RumeurAdapter extends ClusterAdapter {
   }
 
   override addSockets(opts: BroadcastOptions, rooms: string[]): Promise<void> {
-    this.#send(MessageType.SOCKETS_JOIN, opts, { rooms });
+    this.#send(MessageType.SOCKETS_JOIN, opts, { rooms: listRooms(rooms) });
     return super.addSockets(toLocal(opts), rooms);
   }
 
   override delSockets(opts: BroadcastOptions, rooms: string[]): Promise<void> {
-    this.#send(MessageType.SOCKETS_LEAVE, opts, { rooms });
+    this.#send(MessageType.SOCKETS_LEAVE, opts, { rooms: listRooms(rooms) });
     return super.delSockets(toLocal(opts), rooms);
   }
 
@@ -148,28 +187,47 @@ export class RumeurAdapter extends ClusterAdapter {
   override async fetchSockets(opts: BroadcastOptions): Promise<unknown[]> {
     const local: Promise<unknown[]> = super.fetchSockets(toLocal(opts));
     if (opts.flags?.local) return local;
-    const remote: unknown[][] = [];
-    const onResponse = ({ data }: AdapterMessage): boolean => (remote.push(data.sockets ?? []), true);
-    const request = this.#build(MessageType.FETCH_SOCKETS, opts, {});
-    const error = await this.#group.request(request, onResponse, opts.flags?.timeout);
-    if (error) throw error;
-    return (await local).concat(...remote);
+    const responses = await this.#ask(this.#build(MessageType.FETCH_SOCKETS, opts, {}), opts.flags?.timeout);
+    return [...(await local), ...responses.flatMap(({ data }) => data.sockets ?? [])];
   }
 
+  async allRooms(): Promise<Set<string>> {
+    const local = [...this.rooms.keys()];
+    const responses = await this.#ask({ type: 'rooms', nsp: this.nsp.name, data: {} });
+    return new Set([...local, ...responses.flatMap(({ data }) => data.rooms ?? [])]);
+  }
+
+  /** Returns one response from each other server. */
+  async #ask(request: AdapterMessage, timeoutMs?: number): Promise<AdapterMessage[]> {
+    const responses: AdapterMessage[] = [];
+    const onResponse = (response: AdapterMessage): boolean => {
+      responses.push(response);
+      return true;
+    };
+    const error = await this.#group.request(request, onResponse, timeoutMs);
+    if (error) throw error;
+    return responses;
+  }
+
+  /** The arguments and responses are JSON, which listeners that were written for the Redis adapter expect. */
   override async serverSideEmit(packet: unknown[]): Promise<void> {
-    const message = { type: MessageType.SERVER_SIDE_EMIT, nsp: this.nsp.name, data: { packet } };
+    const message = {
+      type: MessageType.SERVER_SIDE_EMIT,
+      nsp: this.nsp.name,
+      data: { packet, isJson: true },
+    };
     if (typeof packet.at(-1) !== 'function') return void this.#group.send(message);
     const callback = packet.pop() as (error: Error | null, responses: unknown[]) => void;
     const responses: unknown[] = [];
     const error = await this.#group.request(message, ({ type, data }) => {
-      if (type !== 'empty') responses.push(data.packet);
+      if (type === MessageType.SERVER_SIDE_EMIT_RESPONSE) responses.push(data.packet);
       return true;
     });
     callback(error ?? null, responses);
   }
 
   override serverCount(): Promise<number> {
-    return Promise.resolve(1 + this.#group.members.size);
+    return new Promise((resolve) => this.#group.whenStarted(() => resolve(1 + this.#group.members.size)));
   }
 
   override persistSession(session: Omit<Session, 'missedPackets'>): void {
@@ -192,7 +250,8 @@ export class RumeurAdapter extends ClusterAdapter {
   }
 
   protected override doPublishResponse(requester: string, { type, data }: ClusterResponse): Promise<void> {
-    this.#group.send({ type, data }, requester);
+    const isJson = type === MessageType.SERVER_SIDE_EMIT_RESPONSE;
+    this.#group.send({ type, data: { ...data, isJson } }, requester);
     return Promise.resolve();
   }
 
@@ -205,10 +264,7 @@ export class RumeurAdapter extends ClusterAdapter {
     { rooms, except = new Set(), flags }: BroadcastOptions,
     data: AdapterMessage['data'],
   ): AdapterMessage {
-    return {
-      type,
-      nsp: this.nsp.name,
-      data: { opts: { rooms: [...rooms], except: [...except], flags }, ...data },
-    };
+    const opts = { rooms: listRooms(rooms), except: listRooms(except), flags };
+    return { type, nsp: this.nsp.name, data: { opts, isJson: this.#hasDefaultParser, ...data } };
   }
 }

@@ -32,6 +32,15 @@ export interface AdapterOptions {
   readonly onError?: ((error: RumeurError) => void) | undefined;
 }
 
+/** The type of `io.of(name).adapter`. */
+export interface NamespaceAdapter extends Adapter {
+  /**
+   * Returns the rooms of this namespace at all servers, including the room that each socket has for its id.
+   * @throws `TIMEOUT` if a server does not respond within `timeoutMs`
+   */
+  allRooms(): Promise<Set<string>>;
+}
+
 /**
  * Creates the argument of `io.adapter`. Close the Socket.IO server before the database.
  *
@@ -41,7 +50,10 @@ export interface AdapterOptions {
  * @param db an embedded peer or a remote client
  * @throws `ARGUMENT_INVALID`
  */
-export function createAdapter(db: Database, options: AdapterOptions = {}): (nsp: Namespace) => Adapter {
+export function createAdapter(
+  db: Database,
+  options: AdapterOptions = {},
+): (nsp: Namespace) => NamespaceAdapter {
   const settings = parseOptions(options);
   if (typeof (db as Partial<Database> | undefined)?.subscribe !== 'function')
     throw invalid('the first argument must be a database', 'pass the awaited result of Peer.open or connect');
@@ -66,7 +78,8 @@ class AdapterHost implements Host {
         this.recovery?.onMessage(message, from, text);
         const isRecoverable = message.data.position !== undefined;
         const offset = isRecoverable ? this.recovery?.storePacket(message, from, text) : undefined;
-        const adapter = typeof message.type === 'number' ? this.#adapters.get(message.nsp) : undefined;
+        const isForAdapter = typeof message.type === 'number' || message.type === 'rooms';
+        const adapter = isForAdapter ? this.#adapters.get(message.nsp) : undefined;
         adapter?.receive(message, from, offset);
         return adapter !== undefined;
       },

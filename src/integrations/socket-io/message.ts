@@ -1,5 +1,8 @@
 /** The messages that Socket.IO servers exchange, and their encoding as one line of text. */
 import { type BroadcastFlags, MessageType, type Session } from 'socket.io-adapter';
+import { type ErrorBody, RumeurError } from '../../model/base/errors.js';
+import { MAX_LINE_LENGTH } from './ordered-stream.js';
+import { hasToJson, isBinary, removeTags, tagAsJson, tagExactly } from './tagged-json.js';
 
 /** A message of socket.io-adapter, or one of the control messages, whose types are strings. */
 export interface AdapterMessage {
@@ -7,13 +10,18 @@ export interface AdapterMessage {
    * - `sync` asks each server to respond after all of its earlier messages.
    * - `goodbye` is the last request of a server that closes.
    * - `empty` is the response of a server that has nothing to contribute to a request.
+   * - `failure` replaces a response that a server could not produce or send.
+   * - `rooms` is the request of `allRooms`, and its response.
    * - `positions` and `session` belong to connection state recovery.
    */
-  readonly type: MessageType | 'sync' | 'goodbye' | 'empty' | 'positions' | 'session';
+  readonly type: MessageType | 'sync' | 'goodbye' | 'empty' | 'failure' | 'rooms' | 'positions' | 'session';
   readonly nsp?: string;
   readonly data: {
     readonly requestId?: string;
     readonly packet?: unknown;
+    /** Whether `packet` travels as JSON with binary data. Otherwise it keeps its types, as other fields do. */
+    readonly isJson?: boolean;
+    readonly error?: ErrorBody;
     readonly opts?: { rooms: string[]; except: string[]; flags?: BroadcastFlags | undefined };
     readonly rooms?: string[];
     readonly close?: boolean;
@@ -33,7 +41,7 @@ export interface EventPacket {
   readonly type: number;
   readonly nsp?: string;
   readonly id?: number;
-  readonly data: unknown[];
+  data: unknown[];
 }
 
 /** An event that keeps its JSON text, so that no server has to parse it or serialise it again. */
@@ -56,6 +64,10 @@ export class JsonEvent implements EventPacket {
   get data(): unknown[] {
     return (this.#data ??= JSON.parse(this.json) as unknown[]);
   }
+
+  toPacket(): EventPacket {
+    return { type: this.type, data: this.data };
+  }
 }
 
 type Header = [
@@ -67,22 +79,41 @@ type Header = [
 ];
 
 /**
- * Encodes a message in one of three forms:
- * - the broadcast of a `JsonEvent` is a `Header`, a tab and the event;
- * - a message with binary data is `b` and JSON in which every string starts with a type tag, `b` for base64
- *   or `s` for text, so that user data cannot be mistaken for binary data;
- * - any other message is a JSON object.
+ * Encodes a message as tagged JSON. The most frequent message, the broadcast of a `JsonEvent`, has a faster
+ * form: a `Header`, a tab and the event.
+ * @returns the text, or the error `VALUE_INVALID` or `VALUE_TOO_LARGE`
  */
-export function encodeMessage(message: AdapterMessage): string {
-  const { packet, opts, position } = message.data;
-  if (packet instanceof JsonEvent && opts)
-    return `${JSON.stringify([message.nsp, opts.rooms, opts.except, opts.flags ?? {}, position])}\t${packet.json}`;
-  return hasBinary(message.data) ? `b${JSON.stringify(tagStrings(message))}` : JSON.stringify(message);
+export function encodeMessage(message: AdapterMessage): string | RumeurError {
+  try {
+    const text = stringify(message);
+    if (text.length <= MAX_LINE_LENGTH) return text;
+    const problem = `a Socket.IO message has ${text.length} characters; the limit is ${MAX_LINE_LENGTH}`;
+    return new RumeurError('VALUE_TOO_LARGE', problem, { hint: 'send the data in smaller parts' });
+  } catch (cause) {
+    const hint = 'keep only serialisable values in socket.data, events and acknowledgements';
+    return new RumeurError('VALUE_INVALID', `cannot encode a Socket.IO message: ${String(cause)}`, {
+      hint,
+      cause,
+    });
+  }
+}
+
+const isString = (value: unknown): boolean => typeof value === 'string';
+
+function stringify({ type, nsp, data }: AdapterMessage): string {
+  const { opts, position } = data;
+  if (data.packet instanceof JsonEvent && opts?.rooms.every(isString) && opts.except.every(isString)) {
+    const header = [nsp, opts.rooms, opts.except, opts.flags ?? {}, position];
+    return `${JSON.stringify(header)}\t${data.packet.json}`;
+  }
+  const { packet, isJson, ...fields } = data;
+  const plain = packet instanceof JsonEvent ? packet.toPacket() : packet;
+  const tagged = isJson ? tagAsJson(plain) : tagExactly(plain);
+  return JSON.stringify({ type, nsp, data: { ...(tagExactly(fields) as object), packet: tagged } });
 }
 
 export function decodeMessage(text: string): AdapterMessage {
-  if (text.startsWith('b')) return JSON.parse(text.slice(1), removeTag) as AdapterMessage;
-  if (text.startsWith('{')) return JSON.parse(text) as AdapterMessage;
+  if (text.startsWith('{')) return removeTags(JSON.parse(text)) as AdapterMessage;
   const tab = text.indexOf('\t');
   const [nsp, rooms, except, flags, position] = JSON.parse(text.slice(0, tab)) as Header;
   const packet = new JsonEvent(text.slice(tab + 1));
@@ -93,34 +124,10 @@ export function decodeMessage(text: string): AdapterMessage {
   };
 }
 
-const isBinary = (value: unknown): value is ArrayBuffer | ArrayBufferView =>
-  ArrayBuffer.isView(value) || value instanceof ArrayBuffer;
-
-/** Applies `toJSON`, except for a `Buffer`. */
-const unwrap = (value: unknown): unknown =>
-  typeof (value as Partial<Date> | null)?.toJSON === 'function' && !isBinary(value)
-    ? (value as Date).toJSON()
-    : value;
-
 function hasBinary(given: unknown): boolean {
-  const value = typeof given === 'object' ? unwrap(given) : undefined;
+  if (typeof given !== 'object' || given === null) return false;
+  const value = hasToJson(given) && !isBinary(given) ? given.toJSON() : given;
   if (typeof value !== 'object' || value === null) return false;
-  return Array.isArray(value)
-    ? value.some(hasBinary)
-    : isBinary(value) || Object.values(value).some(hasBinary);
-}
-
-function tagStrings(given: unknown): unknown {
-  const value = unwrap(given);
-  if (typeof value === 'string') return `s${value}`;
-  if (typeof value !== 'object' || value === null) return value;
-  if (Array.isArray(value)) return value.map(tagStrings);
-  if (!isBinary(value)) return Object.fromEntries(Object.entries(value).map(([k, v]) => [k, tagStrings(v)]));
-  const view = ArrayBuffer.isView(value) ? value : new Uint8Array(value);
-  return `b${Buffer.from(view.buffer, view.byteOffset, view.byteLength).toString('base64')}`;
-}
-
-function removeTag(_name: string, value: unknown): unknown {
-  if (typeof value !== 'string') return value;
-  return value.startsWith('b') ? Buffer.from(value.slice(1), 'base64') : value.slice(1);
+  if (Array.isArray(value)) return value.some(hasBinary);
+  return isBinary(value) || Object.values(value).some(hasBinary);
 }

@@ -11,7 +11,7 @@
 import type { Socket } from 'socket.io';
 import type { Session } from 'socket.io-adapter';
 import { ExpiringMap } from './expiring-map.js';
-import { decodeMessage, type AdapterMessage } from './message.js';
+import { decodeMessage, type AdapterMessage, type EventPacket } from './message.js';
 import type { AdapterGroup } from './adapter-group.js';
 
 /** The limit on the packets that a client may have lost before its server noticed the disconnection. */
@@ -146,8 +146,8 @@ export class Recovery {
     this.#caughtUp.add(socket);
     this.#histories.set(socket, [claim.offset]);
     for (const { offset, text } of missed) {
-      const packet = decodeMessage(text).data.packet as { data: unknown[] };
-      packet.data.push(offset);
+      const { type, data } = decodeMessage(text).data.packet as EventPacket;
+      const packet = { type, data: [...data, offset] };
       // Socket.IO sends `missedPackets` with the same method.
       (socket as unknown as { packet(packet: unknown): void }).packet(packet);
       this.recordDelivery(socket, offset);

@@ -1,6 +1,7 @@
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { deserialize, serialize } from 'node:v8';
 import { Server, type ServerOptions, type Socket } from 'socket.io';
 import { io as dial, type Socket as ClientSocket } from 'socket.io-client';
 import { connect, type ConnectOptions } from '../../../src/client/connect.js';
@@ -12,10 +13,29 @@ export const MODES = ['embedded', 'remote'] as const;
 /** A timeout that a stalled machine does not reach. */
 export const PATIENT_MS = 20_000;
 
+/** A parser that keeps all built-in types. */
+export const CLONING_PARSER = {
+  Encoder: class {
+    encode(packet: unknown): Buffer[] {
+      return [serialize(packet)];
+    }
+  },
+  Decoder: class extends EventEmitter {
+    add(bytes: Buffer): void {
+      this.emit('decoded', deserialize(bytes));
+    }
+
+    destroy(): void {
+      this.removeAllListeners();
+    }
+  },
+};
+
 export interface TestServer {
   readonly io: Server;
   readonly url: string;
   readonly errors: RumeurError[];
+  readonly parser: unknown;
 }
 
 export interface TestClient {
@@ -67,11 +87,17 @@ export class AdapterFixture {
       onError: (error) => errors.push(error),
       ...own,
     });
+    return { ...(await this.listen({ adapter, ...options })), errors };
+  }
+
+  /** Starts a server with any adapter. */
+  async listen(options: Partial<ServerOptions>): Promise<TestServer> {
     const http = createServer();
-    const io = new Server(http, { adapter, ...options });
+    const io = new Server(http, options);
     this.defer(() => io.close());
     await once(http.listen(0, '127.0.0.1'), 'listening');
-    return { io, errors, url: `http://127.0.0.1:${(http.address() as AddressInfo).port}` };
+    const url = `http://127.0.0.1:${(http.address() as AddressInfo).port}`;
+    return { io, url, errors: [], parser: options.parser };
   }
 
   /** Starts one server for each database, and waits until each server counts all of them. */
@@ -85,8 +111,14 @@ export class AdapterFixture {
     return servers as { [K in keyof D]: TestServer };
   }
 
-  async addClient({ io, url }: TestServer, nsp = '/', auth: object = {}): Promise<TestClient> {
-    const client = dial(url + nsp, { transports: ['websocket'], forceNew: true, reconnection: false, auth });
+  async addClient({ io, url, parser }: TestServer, nsp = '/', auth: object = {}): Promise<TestClient> {
+    const client = dial(url + nsp, {
+      transports: ['websocket'],
+      forceNew: true,
+      reconnection: false,
+      auth,
+      parser,
+    });
     this.defer(() => client.close());
     const events: unknown[][] = [];
     client.onAny((...event: unknown[]) => events.push(event));
