@@ -132,7 +132,7 @@ describe('a page that Vite has built, at a secure peer with allowedOrigins', () 
     expect(await visit('app.localhost', client, transport)).toBe('apples FORBIDDEN');
   });
 
-  test('cannot connect from another origin', async () => {
-    expect(await visit('other.localhost', 'plain', 'websocket')).toMatch(/^PEER_(UNREACHABLE|REFUSED): /);
+  test('gets the name of the setting at another origin', async () => {
+    expect(await visit('other.localhost', 'plain', 'websocket')).toMatch(/^FORBIDDEN: .*allowedOrigins/);
   });
 });

@@ -20,6 +20,7 @@ const FEATURES = {
   'Client that trusts the fingerprint of one peer': 'peerFingerprint',
   'Client that trusts a cluster fingerprint': 'clusterFingerprint',
   'Peer with replication, disk storage and HTTP': 'cluster',
+  '`openShared`': 'shared',
   'Peer that refuses writes when its heap is full': 'memory',
   'Secure peer that joins by invitation': 'security',
   'Secure peer that trusts a CA': 'authority',

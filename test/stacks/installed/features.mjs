@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Peer, RumeurError } from 'rumeur';
+import { openShared, Peer, RumeurError } from 'rumeur';
 import { connect } from 'rumeur/client';
 import { verifyConnector } from 'rumeur/connectors';
 import { trustFingerprint } from 'rumeur/tls';
@@ -54,6 +54,11 @@ const FEATURES = {
     await one.close();
     const reopened = await openPeer('one');
     assert.equal(await reopened.get('city'), 'Lyon');
+  },
+
+  async shared() {
+    const config = { port: 0, dataDir: join(folder, 'shared'), log: { level: 'silent' } };
+    await checkReplication(await track(openShared(config)), await track(openShared(config)));
   },
 
   async security() {
