@@ -75,7 +75,7 @@ export const COMMANDS = {
   bucket: {
     group: 'keys',
     aliases: [],
-    summary: 'creates, shows, updates and deletes a bucket, its placement and shards',
+    summary: 'creates, shows, updates and deletes a plain or sharded bucket',
     load: loadTabular('bucket'),
   },
   doctor: {
