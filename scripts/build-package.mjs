@@ -24,6 +24,9 @@ const ERRORS = { source: 'model/base/errors', name: 'errors' };
  */
 export const COMPACT = { minifyWhitespace: true, minifySyntax: true, lineLimit: 200 };
 
+/** Replaces the global timers in the library, so that the fake timers of a user's tests do not stop it. */
+const REAL_TIMERS = ['scripts/real-timers.mjs'];
+
 const toEntryPoint = ({ source, name }) => ({ in: `src/${source}.ts`, out: name });
 
 /** An ES module cannot call `require`, so a CommonJS source is copied next to the bundle. */
@@ -53,6 +56,7 @@ export async function bundleModules(external) {
     format: 'esm',
     platform: 'node',
     external,
+    inject: REAL_TIMERS,
     plugins: [copyCommonJs, optionalModuleImports, mergeChunks(ROOT, [PEER_RULE])],
     metafile: true,
     logLevel: 'warning',
@@ -90,8 +94,10 @@ export async function bundleCommonJs(external) {
     define: { 'import.meta.url': '__filename' },
     bundle: true,
     format: 'cjs',
+    alias: { 'node:timers/promises': './scripts/real-timer-promises.mjs' },
     platform: 'node',
     external,
+    inject: REAL_TIMERS,
     plugins: [shareErrors, optionalCommonJsImports],
     footer: { js: COMMONJS_FOOTER },
     ...COMPACT,

@@ -23,6 +23,7 @@ import { BucketRouter } from '../services/placement/bucket-router.js';
 import { Dispatcher } from '../services/dispatcher.js';
 import type { BackupScheduler } from '../services/backup/schedule/backup-scheduler.js';
 import { type DecommissionStage, readDecommissionStage } from '../services/lifecycle/decommission-state.js';
+import { requireRealTimers } from '../net/fake-timers.js';
 import { registerInstance } from './double-open-guard.js';
 import type { FaultInjector } from '../services/diagnostics/demo-fault-interface.js';
 import type { ConnectorHost } from './connector-host.js';
@@ -172,6 +173,7 @@ export class PeerNode {
 
   /** @throws RumeurError `IN_USE` for a taken port or data directory, `CONFIG_INVALID`, `DISK_FAILED` */
   static async open(config: Config, clock: () => number, environment: NodeEnvironment): Promise<PeerNode> {
+    requireRealTimers();
     const unregister = registerInstance(config);
     try {
       const node = await PeerNode.#open(config, clock, environment);

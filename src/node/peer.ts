@@ -94,7 +94,8 @@ export const Peer = {
    */
   async open(config: string | ConfigInput | AttachedServerConfig, options: OpenOptions = {}): Promise<Peer> {
     const { config: own, server } = extractServer(config);
-    const { clock = Date.now, restoreFrom, generation } = options;
+    // Fake timers replace `Date`, so the default must look it up on each call.
+    const { clock = () => Date.now(), restoreFrom, generation } = options;
     return createPeer(await PeerNode.open(await loadConfig(own), clock, { server, restoreFrom, generation }));
   },
 };

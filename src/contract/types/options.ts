@@ -37,8 +37,8 @@ export type AsValue<T> = T extends Uint8Array ? T : AsJson<T>;
 /** The options of `Peer.open`, in addition to the config. */
 export interface OpenOptions {
   /**
-   * Returns the wall-clock time in milliseconds since 1970. Default `Date.now`. Tests use it to simulate
-   * skew.
+   * Returns the wall-clock time in milliseconds since 1970. Default: `Date.now()`, which follows fake timers.
+   * Tests use it to expire TTLs or to simulate skew.
    */
   readonly clock?: () => number;
   /**

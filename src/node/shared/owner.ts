@@ -56,7 +56,7 @@ export class SharedPeerOwner {
     };
     // Publish the address first, so that the other processes can distinguish a long start from a frozen owner.
     await directory.writeOwner(record);
-    this.#node = await PeerNode.open(config, Date.now, { trustedServer: this.#trustedServer });
+    this.#node = await PeerNode.open(config, () => Date.now(), { trustedServer: this.#trustedServer });
     this.#node.logger.info({ event: 'shared-owner' }, `process ${record.pid} runs the shared peer`);
     return record;
   }

@@ -3,6 +3,7 @@ import type { Writable } from 'node:stream';
 import { Server, type Socket } from 'socket.io';
 import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { createWebSocketEngine } from '../../net/websocket-engine.js';
+import { failOnStalledPackets } from '../../net/fake-timers.js';
 import type { Dispatcher, AuthContext } from '../../services/dispatcher.js';
 import { ALLOW_ALL } from '../../services/auth/allow-all.js';
 import { ClusterClients } from './cluster-clients.js';
@@ -121,6 +122,7 @@ function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMi
     connectionLimiter.onConnection(connection);
     socketAuth?.onConnection(connection);
     coalesceWrites(connection);
+    failOnStalledPackets(connection);
   });
   const admit = (socket: Socket): AuthContext => {
     if (socketAuth) return socketAuth.admit(socket, () => connectionLimiter.enter(socket.conn));

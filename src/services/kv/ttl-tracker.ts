@@ -25,9 +25,9 @@ const MAX_KEYS_PER_TURN = 1_000;
 const SLICE_MS = 10;
 /**
  * The longest timer delay, in milliseconds. A longer timer could fire far too late if the machine sleeps or
- * its clock is changed.
+ * its clock is changed, for example by the fake timers of a test.
  */
-const MAX_TIMER_MS = 60_000;
+const MAX_TIMER_MS = 1_000;
 /** Stale entries are dropped by rebuilding the queue, but only once the queue exceeds this size. */
 const MAX_STALE_EXPIRIES = 10_000;
 

@@ -179,6 +179,12 @@ export class Invalidations {
     return this.#rules.mayHaveApplied(bucket, key, tags, createStamp(time - 1));
   }
 
+  /** Two calls return the same id only at one peer, and only if it has learned of no invalidation in between. */
+  readRevision(): string {
+    this.#loadRules();
+    return this.#rules.revision;
+  }
+
   /** Call this when a copy starts to serve. */
   observe(bucket: BucketName): void {
     this.#observedSince.set(bucket, Math.floor(this.#store.now()));

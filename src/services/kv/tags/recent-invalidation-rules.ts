@@ -1,3 +1,4 @@
+import { nanoid } from 'nanoid';
 import { RumeurError } from '../../../model/base/errors.js';
 import { FairShare } from '../../../model/base/fair-share.js';
 import { getOrCreate } from '../../../model/base/collections.js';
@@ -93,10 +94,16 @@ export class InvalidationRules {
   readonly #rules = new Map<string, Rule>();
   readonly #tables = new Map<BucketName, Record<'byTag' | 'byKey', PrefixIndex<Rule>>>();
   readonly #shares = new FairShare(MAX_RULE_BYTES);
+  #revision: string | undefined;
 
   /** @param clock a monotonic clock, in milliseconds */
   constructor(clock = (): number => performance.now()) {
     this.#clock = clock;
+  }
+
+  /** A random id that changes whenever a rule arrives, or the rules of a bucket are forgotten. */
+  get revision(): string {
+    return (this.#revision ??= nanoid());
   }
 
   get isEmpty(): boolean {
@@ -128,6 +135,7 @@ export class InvalidationRules {
    * @returns false if there is no room. The caller must then enforce the rule from the store.
    */
   adopt(rule: InvalidationRule): boolean {
+    this.#revision = undefined;
     const { caller, bucket, filter, before } = rule;
     const account = `remote:${toUserName(bucket)}`;
     if (this.#hasRoom(rule, account, MAX_BYTES_AFTER_ADOPTION)) {
@@ -172,6 +180,7 @@ export class InvalidationRules {
   }
 
   #insert({ caller, bucket, filter, before }: InvalidationRule, account: string): Rule {
+    this.#revision = undefined;
     const id = toRuleId(caller, bucket, filter);
     const bytes = measureRule(id, filter);
     const same = this.#rules.get(id);
@@ -233,6 +242,7 @@ export class InvalidationRules {
 
   /** Removes the rules of a bucket. */
   forget(bucket: BucketName): void {
+    this.#revision = undefined;
     for (const table of Object.values(this.#tables.get(bucket) ?? {}))
       for (const rule of table.all()) this.#remove(rule);
     this.#tables.delete(bucket);

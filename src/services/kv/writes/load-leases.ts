@@ -17,8 +17,11 @@ import type { Engine } from '../../../runtime/replica-engine-interface.js';
 import type { ReadContext } from '../reads/reader-provider.js';
 import type { Invalidations } from '../tags/invalidations.js';
 
-/** The time, the timestamp, the number of forgotten removals and the bucket's id at the start of a load. */
-const GOSSIP_LEASE = /^([1-9]\d{0,13})\.([\da-f]{16})\.(\d{1,16})\.(\w+)$/;
+/**
+ * The time, the timestamp, the number of forgotten removals and the bucket's id at the start of a load. The
+ * revision of the invalidations follows only if the clock stands still.
+ */
+const GOSSIP_LEASE = /^(\d{1,14})\.([\da-f]{16})\.(\d{1,16})\.(\w+)(?:\.([\w-]+))?$/;
 /** A placeholder expires this long before it is written, so that a peer with a slower clock hides it too. */
 const PLACEHOLDER_AGE_MS = 15_000;
 /** A timer of this length ends in a later millisecond. */
@@ -51,10 +54,19 @@ export class LoadLeases {
       );
     await this.#engine.whenApplied();
     // An earlier invalidation in the same millisecond would end the lease.
-    if (this.#isInvalidatedSince(bucket, key, tags, this.#readClock())) await sleep(CLOCK_TICK_MS);
+    const isInvalidated = this.#isInvalidatedSince(bucket, key, tags, this.#readClock());
+    const isClockFrozen = isInvalidated && !(await this.#waitForTick());
     const stamp = stampToText(this.#engine.peekStamp());
     const forgotten = bucket.removals.forgotten.dots.count();
-    return `${this.#readClock()}.${stamp}.${forgotten}.${parseStoredName(bucket.name).id}`;
+    const lease = `${this.#readClock()}.${stamp}.${forgotten}.${parseStoredName(bucket.name).id}`;
+    return isClockFrozen ? `${lease}.${this.#invalidations.readRevision()}` : lease;
+  }
+
+  /** Returns whether the clock has moved. The fake clock of an application's test does not. */
+  async #waitForTick(): Promise<boolean> {
+    const before = this.#readClock();
+    await sleep(CLOCK_TICK_MS);
+    return this.#readClock() !== before;
   }
 
   /**
@@ -65,7 +77,7 @@ export class LoadLeases {
     const bucket = this.#engine.bucket(name);
     const ifAbsent = { ...op, ifVersion: null };
     if (bucket.policy.usesConsensus) return { ...ifAbsent, ifTag: lease };
-    const [, time, stampText = '', forgotten, bucketId] = GOSSIP_LEASE.exec(lease) ?? [];
+    const [, time, stampText = '', forgotten, bucketId, revision] = GOSSIP_LEASE.exec(lease) ?? [];
     const stamp = stampFromText(stampText);
     if (stamp === undefined)
       throw new RumeurError('ARGUMENT_INVALID', 'the lease was not issued for this bucket', {
@@ -75,7 +87,10 @@ export class LoadLeases {
     if (bucketId !== parseStoredName(bucket.name).id) throw createLeaseError(op.key);
     // Under `fww`, nothing removes a value.
     if (!bucket.policy.hasAmendments) return ifAbsent;
-    if (this.#isInvalidatedSince(bucket, op.key, op.tags ?? [], Number(time))) throw createLeaseError(op.key);
+    // With an unchanged revision, every known invalidation preceded the load.
+    const isUnchanged = revision !== undefined && revision === this.#invalidations.readRevision();
+    if (!isUnchanged && this.#isInvalidatedSince(bucket, op.key, op.tags ?? [], Number(time)))
+      throw createLeaseError(op.key);
     return { ...ifAbsent, load: { stamp, forgottenRemovals: Number(forgotten) } };
   }
 
