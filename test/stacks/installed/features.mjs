@@ -77,7 +77,7 @@ const FEATURES = {
     const first = await open('first', 'trusted', []);
     await checkReplication(first, await open('second', 'trusted', [first.url]));
     const stranger = await open('stranger', 'untrusted', [first.url]);
-    while (!(await stranger.getPeers()).some(({ lastError }) => lastError)) await sleep(10);
+    while (!(await stranger.getPeers()).some(({ failure }) => failure)) await sleep(10);
     assert.equal(await stranger.has('city'), false);
   },
 
