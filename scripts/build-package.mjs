@@ -16,6 +16,8 @@ const ENTRIES = Object.values(JSON.parse(readFileSync(join(ROOT, 'package.json')
     source: types.require.replace(/^\.\/dist\/types\/|\.d\.ts$/g, ''),
     name: basename(output, '.js'),
   }));
+/** The `node` condition of "./client". It has the same types, and adds code that browsers must not load. */
+const NODE_CLIENT = { source: 'client/connect-node', name: 'client-node' };
 const ERRORS = { source: 'model/base/errors', name: 'errors' };
 
 /**
@@ -49,7 +51,7 @@ export async function bundleModules(external) {
   mkdirSync(LIB, { recursive: true });
   const { metafile } = await build({
     absWorkingDir: ROOT,
-    entryPoints: ENTRIES.map(toEntryPoint),
+    entryPoints: [...ENTRIES, NODE_CLIENT].map(toEntryPoint),
     outdir: LIB,
     bundle: true,
     splitting: true,
@@ -87,7 +89,7 @@ const shareErrors = {
 export async function bundleCommonJs(external) {
   const { metafile } = await build({
     absWorkingDir: ROOT,
-    entryPoints: [...ENTRIES, ERRORS].map(toEntryPoint),
+    entryPoints: [...ENTRIES, NODE_CLIENT, ERRORS].map(toEntryPoint),
     outdir: 'dist',
     outExtension: { '.js': '.cjs' },
     supported: { 'dynamic-import': false },

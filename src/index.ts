@@ -12,6 +12,7 @@ export {
   type CookieResponse,
   sessionFromCookie,
 } from './client/sessions/session-cookie.js';
+export type { TracedCall } from './client/call-tracing.js';
 export { configFromEnv } from './config/load-config.js';
 export type * from './contract/types/standard-schema.js';
 export type { HttpServer, AttachedServerConfig } from './node/attached-server-config.js';

@@ -1,4 +1,5 @@
 /// <reference lib="esnext.disposable" preserve="true" />
+import { traceCalls } from '../client/call-tracing.js';
 import { CallGuard, Lifetime } from '../client/close-and-abort-guard.js';
 import { createKeyReader } from '../client/key-value.js';
 import type { ConfigInput } from '../config/config.js';
@@ -118,7 +119,7 @@ function createPeer(node: PeerNode): Peer {
       validateOptions({ name, args: [], options: pickOptions(...known) }, options, signal);
       return action().catch((thrown: unknown) => Promise.reject(toRumeurError(thrown)));
     });
-  return {
+  return traceCalls<Peer>({
     ...createEmbeddedDatabase(guard),
     get id() {
       return services.cluster.peerId;
@@ -145,11 +146,11 @@ function createPeer(node: PeerNode): Peer {
           ...services,
           kv: reads,
         } as unknown as Services);
-        return {
+        return traceCalls({
           ...createKeyReader(new CallGuard(invoker, guard.lifetime)),
           close: end,
           [Symbol.dispose]: end,
-        };
+        });
       }),
-  };
+  });
 }

@@ -1,0 +1,173 @@
+/**
+ * Publishes the application's calls on the tracing channel `rumeur:call`. See docs/guides/tracing.md.
+ *
+ * Apply `traceCalls` once, to the object that the application receives. Retries, pages, forwarded requests and
+ * the peer's own work happen below that object, so each call is published once. Browsers never load this module.
+ */
+import { tracingChannel } from 'node:diagnostics_channel';
+import type { AsyncStream, Database, KeyValueStore } from '../contract/database.js';
+import { RumeurError } from '../model/base/errors.js';
+import { DEFAULT_BUCKET } from '../model/base/ids.js';
+
+/** The message of the tracing channel `rumeur:call`. It never contains a key, a value or a result. */
+export interface TracedCall {
+  /** The name of the method, such as `get`, `locks.request` or `atomic.commit`. */
+  readonly operation: string;
+  /** The bucket of a key-value call. Other calls have none. */
+  readonly bucket: string | undefined;
+  /** Set if the call has failed. `code` is the code of a `RumeurError`, or the name of any other error. */
+  readonly error?: Error & { readonly code: string };
+}
+
+type Method = (...args: unknown[]) => unknown;
+
+const channel = tracingChannel<unknown, TracedCall>('rumeur:call');
+
+/** The position of the options among the arguments. A search could mistake a stored value for the options. */
+const OPTIONS_POSITION: Readonly<Record<string, number>> = {
+  get: 1,
+  entry: 1,
+  has: 1,
+  getMany: 1,
+  smembers: 1,
+  keys: 0,
+  entries: 0,
+  set: 2,
+  getOrSet: 2,
+  setMany: 1,
+  batch: 1,
+  delete: 1,
+  touch: 1,
+  clear: 0,
+  invalidate: 0,
+  siblings: 1,
+  incr: 2,
+  sadd: 2,
+  srem: 2,
+  explain: 1,
+  watch: 0,
+  changes: 0,
+} satisfies Record<keyof KeyValueStore, number>;
+
+type SynchronousMethod = {
+  [K in keyof Database]: Database[K] extends (...args: never) => Promise<unknown> ? never : K;
+}[Exclude<keyof Database, 'locks'>];
+
+/**
+ * The methods that are not traced as a promise. A `factory` returns an object with further methods. The
+ * compiler requires an entry for each method of `Database` that returns no promise.
+ */
+const METHOD_KINDS: Readonly<Record<string, 'scan' | 'factory' | 'untraced'>> = {
+  keys: 'scan',
+  entries: 'scan',
+  smembers: 'scan',
+  atomic: 'factory',
+  bucket: 'factory',
+  session: 'factory',
+  watch: 'untraced',
+  changes: 'untraced',
+  subscribe: 'untraced',
+  backup: 'untraced',
+  sessionToken: 'untraced',
+  resetSession: 'untraced',
+  endpoints: 'untraced',
+  close: 'untraced',
+} as const satisfies Record<SynchronousMethod | 'backup' | 'endpoints' | 'close', string>;
+
+/**
+ * Replaces the methods of a database, a bucket or a snapshot with traced ones, and returns the same object.
+ * @param bucket the bucket of the key-value calls whose options name none
+ */
+export function traceCalls<T extends object>(target: T, bucket: string = DEFAULT_BUCKET): T {
+  const members = target as Record<string, unknown>;
+  for (const name in members) {
+    const member = members[name];
+    if (typeof member === 'function') members[name] = traceMethod(name, member as Method, bucket);
+    else if (name === 'locks') traceLocks(member as Record<string, Method>);
+  }
+  return target;
+}
+
+function traceLocks(locks: Record<string, Method>): void {
+  for (const [name, method] of Object.entries(locks)) locks[name] = traceMethod(`locks.${name}`, method);
+}
+
+function traceMethod(operation: string, method: Method, bucket?: string): Method {
+  const kind = METHOD_KINDS[operation];
+  if (kind === 'untraced') return method;
+  if (kind === 'factory') return (...args) => traceChild(method(...args) as Child);
+  return (...args) => {
+    if (!channel.hasSubscribers) return method(...args);
+    const call = { operation, bucket: findBucket(operation, args, bucket) };
+    if (kind === 'scan') return traceScan(call, method(...args) as AsyncStream<unknown>);
+    return tracePromise(call, () => method(...args));
+  };
+}
+
+/** A bucket has a `name`, an atomic operation has `commit`, and a session has neither. */
+interface Child {
+  readonly name?: string;
+  commit?: Method;
+}
+
+function traceChild(child: Child): Child {
+  if (child.commit === undefined) return traceCalls(child, child.name);
+  child.commit = traceMethod('atomic.commit', child.commit);
+  return child;
+}
+
+function findBucket(operation: string, args: unknown[], fallback?: string): string | undefined {
+  const position = OPTIONS_POSITION[operation];
+  if (position === undefined) return undefined;
+  const { bucket } = Object(args[position]) as { bucket?: unknown };
+  return typeof bucket === 'string' ? bucket : fallback;
+}
+
+/** Node.js publishes the outcome of the promise that it traces, so the real outcome bypasses that promise. */
+async function tracePromise(call: TracedCall, run: () => unknown): Promise<unknown> {
+  let result: unknown;
+  let failure: unknown;
+  const runRedacted = async (): Promise<void> => {
+    try {
+      result = await run();
+    } catch (error) {
+      failure = error;
+      throw redactError(call, error);
+    }
+  };
+  try {
+    await channel.tracePromise(runRedacted, call);
+    return result;
+  } catch {
+    throw failure;
+  }
+}
+
+/** Keeps only the code, because a message or a cause can quote a key or a value. */
+function redactError({ operation }: TracedCall, error: unknown): Error {
+  const { name = 'Error' } = Object(error) as Partial<Error>;
+  const code = error instanceof RumeurError ? error.code : name;
+  return Object.assign(new Error(`${operation} failed with ${code}`), { code });
+}
+
+/** A scan is one call, which lasts until the stream ends, fails or is closed. */
+function traceScan(call: TracedCall, stream: AsyncStream<unknown>): AsyncStream<unknown> {
+  const original = { ...stream };
+  const observe = (finish: (value?: unknown) => void, fail: (error: unknown) => void): void => {
+    stream.next = async () => {
+      try {
+        const result = await original.next();
+        if (result.done === true) finish();
+        return result;
+      } catch (error) {
+        fail(error);
+        throw error;
+      }
+    };
+    stream.return = () => original.return().finally(finish);
+    stream[Symbol.asyncDispose] = () => original[Symbol.asyncDispose]().finally(finish);
+  };
+  // The caller receives the error from `next`.
+  tracePromise(call, () => new Promise(observe)).catch(() => undefined);
+  return stream;
+}
