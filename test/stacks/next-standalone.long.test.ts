@@ -1,0 +1,3 @@
+import { testServers } from './next-servers.suite.js';
+
+testServers({ cacheComponents: true, output: 'standalone' });
