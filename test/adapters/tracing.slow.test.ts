@@ -1,16 +1,21 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { connect } from '../../src/client/connect-node.js';
-import { type Database, Peer, type TracedCall } from '../../src/index.js';
+import { type Database, openShared, Peer, type TracedCall } from '../../src/index.js';
 import { eventually } from '../tools/eventually.js';
 
 const CONFIG = {
   port: 0,
-  storage: 'memory',
   log: { level: 'silent' },
-  buckets: { carts: { policy: 'lww' }, bank: { policy: 'leader' } },
+  buckets: { carts: { policy: 'lww' }, bank: { policy: 'leader', voters: 1 } },
 } as const;
+
+const folder = mkdtempSync(join(tmpdir(), 'rumeur-tracing-'));
+const createConfig = (name: string) => ({ ...CONFIG, dataDir: join(folder, name) });
 
 let peer: Peer;
 let calls: TracedCall[];
@@ -18,9 +23,12 @@ const record = (call: unknown): void => void calls.push(call as TracedCall);
 const listOperations = (): string[] => calls.map(({ operation }) => operation);
 
 beforeAll(async () => {
-  peer = await Peer.open(CONFIG);
+  peer = await Peer.open(createConfig('remote'));
 });
-afterAll(() => peer.close());
+afterAll(async () => {
+  await peer.close();
+  rmSync(folder, { recursive: true });
+});
 beforeEach(() => {
   calls = [];
   subscribe('tracing:rumeur:call:asyncEnd', record);
@@ -28,7 +36,8 @@ beforeEach(() => {
 afterEach(() => void unsubscribe('tracing:rumeur:call:asyncEnd', record));
 
 describe.each<[string, () => Promise<Database>]>([
-  ['an embedded peer', () => Peer.open(CONFIG)],
+  ['an embedded peer', () => Peer.open(createConfig('embedded'))],
+  ['a shared peer', () => openShared(createConfig('shared'))],
   ['the client of one peer', () => connect(peer.url)],
   ['the cluster client', () => connect({ endpoints: [peer.url] })],
 ])('%s', (_, open) => {

@@ -22,5 +22,11 @@ test('the recipe of the guide creates one span per call, under the active span',
     { name: 'set default', status: STATUS_UNSET },
     { name: 'get default', status: STATUS_ERROR, error: 'KEY_EMPTY' },
   ];
-  expect(JSON.parse(stdout)).toEqual({ client: spans, cluster: spans, commonjs: spans, peer: spans });
+  expect(JSON.parse(stdout)).toEqual({
+    client: spans,
+    cluster: spans,
+    commonjs: spans,
+    shared: spans,
+    peer: spans,
+  });
 });

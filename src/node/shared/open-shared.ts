@@ -1,3 +1,4 @@
+import { traceCalls } from '../../client/call-tracing.js';
 import type { ConfigInput } from '../../config/config.js';
 import type { Database } from '../../contract/database.js';
 import type { OpenSharedOptions } from '../../contract/types/open-shared-options.js';
@@ -26,5 +27,5 @@ export async function openShared(
   options: OpenSharedOptions = {},
 ): Promise<Database> {
   const { openHandle } = await import('./handles.js');
-  return openHandle(config, options);
+  return traceCalls(await openHandle(config, options));
 }

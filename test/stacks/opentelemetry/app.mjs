@@ -1,7 +1,7 @@
 // Makes calls under concurrent parent spans, and prints the children of each parent as JSON.
 import { createRequire } from 'node:module';
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node';
-import { Peer } from 'rumeur';
+import { openShared, Peer } from 'rumeur';
 import { connect } from 'rumeur/client';
 import './rumeur-tracing.mjs';
 
@@ -15,6 +15,7 @@ const databases = {
   client: await connect(peer.url),
   cluster: await connect({ endpoints: [peer.url] }),
   commonjs: await createRequire(import.meta.url)('rumeur/client').connect(peer.url),
+  shared: await openShared({ port: 0, dataDir: 'data', log: config.log }),
   peer,
 };
 
