@@ -147,6 +147,18 @@ test('too many revalidations before the database opens expire the whole cache', 
   await eventually('the cache expires', async () => (await one.get('k', [])) === undefined);
 });
 
+test('a handler waits until its new peer has synced', async () => {
+  await one.set('k', render());
+  const joined = await Peer.open({
+    port: 0,
+    peers: [peer.port],
+    storage: 'memory',
+    log: { level: 'silent' },
+  });
+  const handler = createUseCacheHandler(() => joined, { timeoutMs: 20_000 });
+  expect(await handler.get('k', []).finally(() => joined.close())).toBeDefined();
+});
+
 test('a build caches in memory, and does not open the database', async () => {
   process.env['NEXT_PHASE'] = 'phase-production-build';
   const open = jest.fn(() => peer);

@@ -1,7 +1,7 @@
 /** Runs the application in ./next, together with the files of docs/guides/nextjs.md. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { rename, rm, writeFile } from 'node:fs/promises';
+import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { eventually } from '../tools/eventually.js';
 import { ROOT } from '../tools/markdown.js';
@@ -41,10 +41,18 @@ export class NextApp {
       recursive: true,
     });
     await rename(join(directory, 'next.config.mjs'), join(directory, 'guide.config.mjs'));
-    const experimental = { cpus: 3, staticGenerationMinPagesPerWorker: 1 };
+    const experimental = { cpus: 3, staticGenerationMinPagesPerWorker: 1, agentUpgrade: false };
     const config = `import guide from './guide.config.mjs';
       export default { ...guide, ...${JSON.stringify({ ...settings, experimental })} };`;
     await writeFile(join(directory, 'next.config.mjs'), config);
+    // On a loaded machine, the default timeout could turn a hit into a miss.
+    for (const name of ['cache-handler.mjs', 'use-cache-handler.mjs']) {
+      const code = await readFile(join(directory, name), 'utf8');
+      await writeFile(
+        join(directory, name),
+        code.replace('(openDatabase)', '(openDatabase, { timeoutMs: 20_000 })'),
+      );
+    }
     // `next dev` asks npm for newer versions, and has no setting against that.
     const offline = `const { fetch } = globalThis;
       globalThis.fetch = (url, init) =>

@@ -117,7 +117,6 @@ export function testServers(settings: NextSettings, buildFlags: string[] = []): 
       await rename(output, `${output}.original`);
       await cp(`${output}.original`, output, { recursive: true });
       const third = await app.serve('third', start, first);
-      await waitForLink(third);
       expect(await request(third, '/static/kept')).toMatch(/^third /);
     },
     COMPILE_TIMEOUT_MS,

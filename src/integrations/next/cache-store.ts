@@ -1,15 +1,17 @@
 /** The storage interface that both Next.js cache handlers use. */
-import type { BucketSource } from '../arguments.js';
+import type { Database } from '../../contract/database.js';
 import type { Freshness } from './revalidations.js';
 
 /**
- * Opens the database or the bucket, whose policy must be `lww` or `leader`. A handler calls the function on
- * first use, and again if it has failed. It never calls it during `next build`.
+ * Opens the database. A handler calls the function on first use, and again if it has failed.
+ * It never calls it during `next build`.
  */
-export type NextCacheSource = () => BucketSource | Promise<BucketSource>;
+export type NextCacheSource = () => Database | Promise<Database>;
 
 /** The options of both Next.js cache handlers. */
 export interface NextCacheOptions {
+  /** The name of a bucket with the policy `lww` or `leader`. Default: `default`. */
+  readonly bucket?: string | undefined;
   /** The prefix of all keys. Applications that share a bucket need different prefixes. Default: `next:`. */
   readonly prefix?: string | undefined;
   /** The longest time for which an entry is stored, in milliseconds. Default: 7 days. */

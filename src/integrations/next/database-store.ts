@@ -8,7 +8,8 @@ import type { Bucket } from '../../contract/database.js';
 import { checkString } from '../../contract/key-value-validation.js';
 import { MAX_TTL_MS } from '../../contract/limits.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { checkInteger, rejectUnknownOptions, toBucket } from '../arguments.js';
+import { DEFAULT_BUCKET } from '../../model/base/ids.js';
+import { checkInteger, rejectUnknownOptions } from '../arguments.js';
 import {
   type CachedItem,
   type CacheHit,
@@ -18,6 +19,7 @@ import {
   readNextClock,
   type TagDurations,
 } from './cache-store.js';
+import { openBucket } from './open-bucket.js';
 import { DAY_MS, type Freshness, Revalidations } from './revalidations.js';
 
 const DEFAULT_TTL_MS = 7 * DAY_MS;
@@ -33,6 +35,7 @@ const measureClockOffset = (): number => Date.now() - readNextClock();
 
 export class DatabaseStore<T> implements CacheStore<T> {
   readonly #source: NextCacheSource;
+  readonly #bucketName: string;
   readonly #prefix: string;
   readonly #ttlMs: number;
   readonly #timeoutMs: number;
@@ -49,6 +52,7 @@ export class DatabaseStore<T> implements CacheStore<T> {
 
   constructor(source: NextCacheSource, options: NextCacheOptions) {
     const {
+      bucket = DEFAULT_BUCKET,
       prefix = 'next:',
       ttlMs = DEFAULT_TTL_MS,
       timeoutMs = DEFAULT_TIMEOUT_MS,
@@ -61,9 +65,11 @@ export class DatabaseStore<T> implements CacheStore<T> {
       });
     if (typeof onError !== 'function')
       throw new RumeurError('ARGUMENT_INVALID', '"onError" must be a function');
-    rejectUnknownOptions(unknown, 'prefix, ttlMs, timeoutMs, onError');
+    rejectUnknownOptions(unknown, 'bucket, prefix, ttlMs, timeoutMs, onError');
+    checkString(bucket, '"bucket"');
     checkString(prefix, '"prefix"');
     this.#source = source;
+    this.#bucketName = bucket;
     this.#prefix = prefix;
     this.#ttlMs = checkInteger('ttlMs', ttlMs, 1, MAX_TTL_MS);
     this.#timeoutMs = checkInteger('timeoutMs', timeoutMs, 1, DAY_MS);
@@ -138,8 +144,7 @@ export class DatabaseStore<T> implements CacheStore<T> {
   }
 
   #open(): Promise<Bucket<unknown>> {
-    const open = async (): Promise<Bucket<unknown>> => toBucket(await this.#source());
-    this.#bucket ??= open().catch((error: unknown) => {
+    this.#bucket ??= openBucket(this.#source, this.#bucketName).catch((error: unknown) => {
       this.#bucket = undefined;
       this.#isUnavailable = true;
       throw error;
