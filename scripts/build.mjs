@@ -6,6 +6,7 @@ import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { mergeChunks, PEER_RULE } from './merge-chunks.mjs';
 import { BUNDLED_LIST, writeNotices } from './supply-chain/bundled.mjs';
+import { addWebpackGuard } from './webpack-guard.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const BUNDLE = `${ROOT}dist/bin`;
@@ -75,6 +76,7 @@ if (existsSync(`${ROOT}tsconfig.build.json`)) {
     await bundleCommonJs(EXTERNAL_PACKAGES.filter((name) => !ESM_ONLY_PACKAGES.includes(name))),
     await bundleModules(EXTERNAL_PACKAGES),
   ];
+  addWebpackGuard(`${ROOT}dist`);
   const libraryPackages = writeNotices(ROOT, 'dist/LICENSES.txt', libraries);
   const { consolePackages } = await import('./build-console.mjs');
   writeFileSync(

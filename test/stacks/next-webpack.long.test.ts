@@ -1,0 +1,3 @@
+import { testServers } from './next-servers.suite.js';
+
+testServers({ cacheComponents: false, output: 'standalone' }, ['--webpack']);
