@@ -112,12 +112,12 @@ export function testServers(settings: NextSettings, buildFlags: string[] = []): 
   test(
     'a new server with a later copy of the build sees an earlier revalidation',
     async () => {
-      await revalidate({ path: '/static/kept' });
+      await revalidate({ path: '/static/copied' });
       const output = join(app.project.directory, settings.output ? '.next/standalone' : '', '.next/server');
       await rename(output, `${output}.original`);
       await cp(`${output}.original`, output, { recursive: true });
       const third = await app.serve('third', start, first);
-      expect(await request(third, '/static/kept')).toMatch(/^third /);
+      expect(await request(third, '/static/copied')).toMatch(/^third /);
     },
     COMPILE_TIMEOUT_MS,
   );

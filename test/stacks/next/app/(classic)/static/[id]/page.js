@@ -3,7 +3,7 @@ import { getDatabase } from '../../../../lib/db.mjs';
 import { createRenderId } from '../../../../lib/render.js';
 
 export const dynamicParams = false;
-export const generateStaticParams = () => ['kept', 'path', 'tag', 'stale'].map((id) => ({ id }));
+export const generateStaticParams = () => ['kept', 'path', 'tag', 'stale', 'copied'].map((id) => ({ id }));
 
 export default async function Page({ params }) {
   const { id } = await params;
