@@ -123,7 +123,7 @@ function findBucket(operation: string, args: unknown[], fallback?: string): stri
   return typeof bucket === 'string' ? bucket : fallback;
 }
 
-/** Node.js publishes the outcome of the promise that it traces, so the real outcome bypasses that promise. */
+/** Node.js publishes the outcome of a traced promise, so trace one with no result and a redacted error. */
 async function tracePromise(call: TracedCall, run: () => unknown): Promise<unknown> {
   let result: unknown;
   let failure: unknown;

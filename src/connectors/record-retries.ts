@@ -11,7 +11,7 @@ const AMBIGUOUS_CODES: readonly unknown[] = ['TARGET_FAILED', 'TARGET_INVALID', 
 const BACKOFF_PER_RECORD_MS = 20;
 const FIRST_RETRY_MS = 1_000;
 const MAX_RETRY_MS = 300_000;
-/** After background work has stopped the feeds, they run this many times as long. */
+/** After a pause for background work, the feeds run for this multiple of the pause. */
 export const FEED_TIME_FACTOR = 4;
 
 export const isAmbiguous = (error: object): boolean =>

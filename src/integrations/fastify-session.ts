@@ -145,7 +145,7 @@ export class RumeurSessionStore {
     // A write that fails may still be applied, so the stored content is unknown until it succeeds.
     delete state.content;
     let isSaved: boolean;
-    // An empty generation is no login yet: the save that follows it is.
+    // A generation without data is not a login. The next save, which adds the user, waits for replication.
     if (isRegenerated) isSaved = await this.#generations.replace(expected, next, hasData(next.record));
     // With `rolling`, every request saves. A renewal does not overwrite the change of a concurrent request.
     else if (isUnchanged) isSaved = await this.#generations.renew(next);

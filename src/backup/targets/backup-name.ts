@@ -33,6 +33,6 @@ export function parseBackupName(name: string): BackupName | undefined {
 /** A smaller difference between the clocks of two machines is not treated as a wrong clock. */
 export const CLOCK_TOLERANCE_MS = 60_000;
 
-/** If so, the writer's or the reader's clock is wrong, and the date says nothing about the backup's age. */
+/** A future date means that the writer's or the reader's clock is wrong, so the backup's age is unknown. */
 export const isFromFuture = ({ createdAt }: BackupName, now: number): boolean =>
   createdAt > now + CLOCK_TOLERANCE_MS;

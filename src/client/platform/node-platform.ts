@@ -44,7 +44,7 @@ function trackSockets(url: string, given: unknown): { agent: AgentLike; release:
     const aborter = new AbortController();
     const { signal } = aborter;
     open.add(aborter);
-    // The option covers a socket that the inner agent is still preparing, but a custom agent may ignore it.
+    // The option `signal` covers a socket that is still connecting. A custom agent may ignore that option.
     request.once('socket', (socket) => {
       signal.addEventListener('abort', () => socket.destroy());
       socket.once('close', () => open.delete(aborter));

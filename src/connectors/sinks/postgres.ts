@@ -22,7 +22,7 @@ import { explainTlsError, readPem } from './target-tls.js';
 
 /** Limits the round trips of one `write`. The runner repeats the batch, which finds the other rejections. */
 const MAX_REJECTED = 100;
-/** For the same reason, the search ends after this part of the time limit, if it has found a rejection. */
+/** Once it has found a rejected record, the search for more ends after this fraction of the time limit. */
 const SEARCH_TIME_SHARE = 0.25;
 
 /** The SQLSTATE codes that a row causes: bad data, a constraint, a size limit or a trigger's exception. */

@@ -19,7 +19,7 @@ const DEFAULT_MAX_VALUE_BYTES = 512 * 2 ** 20;
 /** The lowest value of that setting. */
 const ALWAYS_ACCEPTED_BYTES = 2 ** 20;
 
-/** The first line of a script. A full Redis refuses the whole script, unless it has the flag. */
+/** The first line of a script. A full Redis refuses the whole script, unless it has `allow-oom`. */
 const NEEDS_MEMORY = '#!lua\n';
 const RUNS_WHEN_FULL = '#!lua flags=allow-oom\n';
 

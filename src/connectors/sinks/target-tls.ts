@@ -65,7 +65,10 @@ export async function readTlsOptions(
   return options;
 }
 
-/** It avoids `readSecret`, where the lines of a CA bundle would displace real secrets. @throws `CONFIG_INVALID` */
+/**
+ * Reads a PEM file. With `readSecret`, the lines of a CA bundle would displace real secrets from redaction.
+ * @throws `CONFIG_INVALID`
+ */
 export const readPem = (path: string): Promise<string> =>
   readFile(path, 'utf8').catch((cause: unknown) => {
     throw new RumeurError('CONFIG_INVALID', `cannot read a TLS file: ${toRumeurError(cause).message}`, {

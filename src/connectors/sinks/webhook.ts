@@ -22,7 +22,7 @@ const MAX_REMEMBERED_KEYS = 20_000;
 const MIN_SECRET_BYTES = 24;
 /** The statuses that blame the record. */
 const REJECTION_STATUSES = [413, 422];
-/** The statuses that blame the receiver. After any other status, either can be at fault. */
+/** The statuses that blame the receiver. After any other, the record or the receiver may be at fault. */
 const RECEIVER_STATUS = /^(3..|401|407|410|429|503)$/;
 /** The codes of a connection that the receiver has closed without a response. */
 const RESET_CODES: readonly unknown[] = ['ECONNRESET', 'EPIPE'];
@@ -165,7 +165,7 @@ async function send(url: URL, options: RequestOptions, body: string): Promise<In
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       request.on('response', resolve).on('error', reject).end(body);
     });
-    // A short body has arrived with the headers, so its connection can be reused. Another may never end.
+    // A short body has arrived with the headers, so its connection can be reused. A long one may never end.
     response.resume();
     await nextTurn();
     if (!response.complete || !request.writableFinished) request.destroy();

@@ -118,7 +118,7 @@ async function readData(
   const { tags = [], softTags = [] } = context;
   const hit = await store.read(key, [...tags, ...softTags]);
   if (hit === undefined) return null;
-  // Next.js derives staleness from the age. Its `revalidate` for permanent data exceeds the age of the epoch.
+  // Next.js derives staleness from the age. For permanent data, even a date of 1970 would count as fresh.
   return { ...hit.value, lastModified: hit.isStale ? Number.MIN_SAFE_INTEGER : hit.storedAt };
 }
 

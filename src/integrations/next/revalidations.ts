@@ -13,7 +13,7 @@ import type { RumeurError } from '../../model/base/errors.js';
 /** Next.js serves a `stale` entry while it renders a new one. It never serves an `expired` entry. */
 export type Freshness = 'fresh' | 'stale' | 'expired';
 
-/** Entries that were started until `at` are stale, and expired from `deadline`. Both are wall-clock times. */
+/** An entry whose render started at or before `at` is stale, and expires at `deadline` (wall-clock times). */
 interface Revalidation {
   readonly at: number;
   readonly deadline: number;
@@ -63,7 +63,7 @@ export class Revalidations {
     ]);
   }
 
-  /** The two kinds have separate keys, so that a grace period never revives an expired entry. */
+  /** An immediate expiry has its own key, so that a later grace period cannot overwrite it. */
   #addRecord(base: string, graceMs: number): string {
     const at = Date.now();
     const key = graceMs > 0 ? `${base}/stale` : `${base}/expired`;

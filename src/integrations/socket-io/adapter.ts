@@ -127,7 +127,7 @@ export class RumeurAdapter extends ClusterAdapter {
     onClientCount: (count: number) => void,
     onAck: (response: unknown) => void,
   ): void {
-    // The packet itself must stay, because Socket.IO reads the id that the base class gives it.
+    // Keep the same packet object, because Socket.IO reads the id that the base class gives it.
     if (!this.#hasDefaultParser) packet.data = this.#copyForParser(packet, opts).data;
     // Socket.IO waits for one count from each server, even for a local broadcast.
     if (opts.flags?.local) this.#group.whenStarted(() => this.#group.members.forEach(() => onClientCount(0)));

@@ -90,7 +90,7 @@ export class SessionRecords {
   }
 
   /**
-   * Applies changes of which one requires that its key exists.
+   * Applies a batch. One change must have `ifVersion: '*'`, so that the batch fails after a logout.
    * @returns false if the session has ended, and nothing was written
    */
   async update(changes: KeyChange[], options?: CommitOptions): Promise<boolean> {

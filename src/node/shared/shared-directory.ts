@@ -19,7 +19,7 @@ const ownerRecord = z.object({
   port: z.number(),
   /** Proves to the owner that a process can read the data directory. */
   secret: z.string(),
-  /** Proves the same about the owner, whose port any program can take after a crash. */
+  /** Authenticates the owner to the other processes, because any program can take its port after a crash. */
   proof: z.string(),
   config: z.record(z.string(), z.string()),
 });
