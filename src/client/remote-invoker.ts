@@ -62,7 +62,8 @@ export class RemoteInvoker implements Invoker {
     const deadline = performance.now() + remainingMs;
     for (;;) {
       try {
-        return await this.open(remainingMs);
+        await this.open(remainingMs);
+        return;
       } catch (error) {
         remainingMs = Math.ceil(deadline - performance.now());
         if (remainingMs < REDIAL_INTERVAL_MS || !isPeerNotReady(toRumeurError(error))) throw error;

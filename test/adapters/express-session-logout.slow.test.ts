@@ -2,7 +2,6 @@ import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@j
 import express from 'express';
 import session, { type SessionData } from 'express-session';
 import { EventEmitter, once } from 'node:events';
-import { promisify } from 'node:util';
 import { connect } from '../../src/client/connect.js';
 import type { Database } from '../../src/index.js';
 import { RumeurStore, type RumeurStoreOptions } from '../../src/integrations/express-session.js';
@@ -61,17 +60,6 @@ async function raceWithLogout(slow: Browse, logout: Browse, action: string, cook
   await logout('/logout', cookie);
   slowRequests.emit('resume');
   expect((await finished).body).toBe('ada');
-}
-
-function promisifyStore(store: RumeurStore) {
-  return {
-    get: promisify(store.get.bind(store)),
-    set: promisify(store.set.bind(store)),
-    destroy: promisify(store.destroy.bind(store)),
-    all: promisify(store.all.bind(store)),
-    length: promisify(store.length.bind(store)),
-    clear: promisify(store.clear.bind(store)),
-  };
 }
 
 describe.each(['embedded', 'remote'])('over the %s database', (implementation) => {
@@ -135,9 +123,9 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
   test('a request waits for a login that has not reached its peer', async () => {
     const bucket = dbB.bucket('default');
     const reads = jest.spyOn(bucket, 'getMany');
-    const store = promisifyStore(new RumeurStore(bucket, { waitMs: 20_000 }));
+    const store = new RumeurStore(bucket, { waitMs: 20_000 });
     pair.proxy.partition();
-    await promisifyStore(new RumeurStore(dbA)).set('late', { ...SESSION });
+    await new RumeurStore(dbA).set('late', { ...SESSION });
     const loaded = store.get('late');
     await eventually('the first read has missed', () => reads.mock.calls.length > 1);
     pair.proxy.heal();
@@ -146,7 +134,7 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
 
   test('a store waits only once for an id that does not exist', async () => {
     const bucket = dbA.bucket('default');
-    const store = promisifyStore(new RumeurStore(bucket, { waitMs: 10 }));
+    const store = new RumeurStore(bucket, { waitMs: 10 });
     expect(await store.get('unknown')).toBeNull();
     const reads = jest.spyOn(bucket, 'getMany');
     expect(await store.get('unknown')).toBeNull();
@@ -154,7 +142,7 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
   });
 
   test('destroy ends a session that has not reached the peer', async () => {
-    const [one, other] = [dbA, dbB].map((db) => promisifyStore(new RumeurStore(db, { waitMs: 0 })));
+    const [one, other] = [dbA, dbB].map((db) => new RumeurStore(db, { waitMs: 0 }));
     pair.proxy.partition();
     await one?.set('revoked', { ...SESSION });
     // The peers order concurrent writes by their clocks, which have a resolution of one millisecond.
@@ -167,7 +155,7 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
   });
 
   test('saving a new session again, or a copy of a loaded one, does not undo a logout', async () => {
-    const store = promisifyStore(new RumeurStore(dbA));
+    const store = new RumeurStore(dbA);
     const created = structuredClone(SESSION);
     await store.set('copied', created);
     const copy = { ...((await store.get('copied')) as SessionData) };
@@ -177,7 +165,7 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
   });
 
   test('all, length and clear see only the valid sessions of the store', async () => {
-    const store = promisifyStore(new RumeurStore(dbA, { prefix: 'own:' }));
+    const store = new RumeurStore(dbA, { prefix: 'own:' });
     await dbA.setMany([
       ['own:data:ended', { user: 'bob' }],
       ['own:other', 1],
@@ -193,11 +181,9 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
     expect(() => new RumeurStore(Promise.resolve(dbA) as never)).toThrow(invalid);
     for (const options of [{ ttl: 1 }, { ttlMs: 0 }, { waitMs: NaN }])
       expect(() => new RumeurStore(dbA, options as never)).toThrow(invalid);
-    await expect(promisifyStore(new RumeurStore(dbA.bucket('hits'))).set('x', SESSION)).rejects.toMatchObject(
-      {
-        code: 'UNSUPPORTED_BY_POLICY',
-      },
-    );
+    await expect(new RumeurStore(dbA.bucket('hits')).set('x', SESSION)).rejects.toMatchObject({
+      code: 'UNSUPPORTED_BY_POLICY',
+    });
   });
 });
 

@@ -34,8 +34,7 @@ export function describePolicies(title: string, open: Open): void {
     });
 
     const request = (event: string, ...args: unknown[]) => call(socket, event, ...args);
-    const value = (event: string, ...args: unknown[]): Promise<unknown> =>
-      callForValue(socket, event, ...args);
+    const value = (event: string, ...args: unknown[]) => callForValue(socket, event, ...args);
     const error = (event: string, ...args: unknown[]) => callForError(socket, event, ...args);
     const written = {
       version: expect.stringMatching(/^[\w-]{21}\.\d+$/),

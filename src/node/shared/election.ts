@@ -85,7 +85,10 @@ export class OwnerElection {
     for (let pauseMs = POLL_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_RETRY_MS)) {
       const outcome = await this.#elect().catch(toRumeurError);
       if (signal.aborted) return;
-      if (!(outcome instanceof RumeurError)) return this.#accept(outcome);
+      if (!(outcome instanceof RumeurError)) {
+        this.#accept(outcome);
+        return;
+      }
       this.#reportFailure(outcome);
       await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
     }

@@ -68,9 +68,10 @@ export async function openHandle(
 }
 
 function getProcessClients(): Map<string, ClientEntry> {
-  const globals = globalThis as { [CLIENTS]?: Map<string, ClientEntry> };
-  globals[CLIENTS] ??= new Map();
-  return globals[CLIENTS];
+  const globals = globalThis as Record<symbol, Map<string, ClientEntry> | undefined>;
+  const clients = globals[CLIENTS] ?? new Map<string, ClientEntry>();
+  globals[CLIENTS] = clients;
+  return clients;
 }
 
 function parseOptions({ timeoutMs, onWarning = console.warn, ...unknown }: OpenSharedOptions) {

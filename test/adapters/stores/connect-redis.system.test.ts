@@ -33,7 +33,7 @@ afterAll(async () => {
 });
 
 const toHours = (ms: number): number => Math.round(ms / HOUR_MS);
-const getHoursLeft = (session: SessionData | null): number =>
+const getHoursLeft = (session: { cookie: { expires?: Date | null | undefined } } | null): number =>
   toHours(new Date(session?.cookie.expires ?? 0).getTime() - Date.now());
 
 function createStores(bucket = 'default', prefix = `${randomUUID()}:`) {
@@ -75,7 +75,7 @@ const CALLS = {
   set: (store, { id, hours, value }) => store.set(id, createSession(hours, value)),
   touch: (store, { id, hours }) => store.touch(id, createSession(hours)),
   get: (store, { id }) => store.get(id),
-  async update(store, { id, hours, value }) {
+  update: async (store, { id, hours, value }) => {
     const loaded = await store.get(id);
     await store.set(id, Object.assign(loaded ?? {}, createSession(hours, value)));
   },

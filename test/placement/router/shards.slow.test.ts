@@ -1,4 +1,3 @@
-import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.js';
 import type { Peer } from '../../../src/index.js';
@@ -69,8 +68,8 @@ test('a batch stays within one shard, and bulk deletes reach all shards', async 
   await expect(a.locks.query({ bucket: 'carts' })).rejects.toMatchObject({ code: 'UNSUPPORTED_BY_POLICY' });
 
   const store = new RumeurStore(carts, { hashTag: true });
-  await promisify(store.set.bind(store))('id1', { cookie: {} } as never);
-  expect(await promisify(store.all.bind(store))()).toMatchObject([{ id: 'id1' }]);
+  await store.set('id1', { cookie: {} } as never);
+  expect(await store.all()).toMatchObject([{ id: 'id1' }]);
 });
 
 test('counters, sets and siblings work in every shard', async () => {
