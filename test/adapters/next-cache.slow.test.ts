@@ -96,6 +96,20 @@ test('a grace period does not revive an expired entry', async () => {
   expect(await one.get('k', [])).toBeUndefined();
 });
 
+test('a grace period does not revive an entry whose own grace period has ended', async () => {
+  await one.set('old', render());
+  await other.updateTags(['a'], { expire: 0.05 });
+  await eventually('the entry expires', async () => (await one.get('old', [])) === undefined);
+  await eventually('a new entry is fresh', async () => {
+    await one.set('new', render({ timestamp: readNextClock() }));
+    return (await one.get('new', [])) !== undefined;
+  });
+  await other.updateTags(['a'], { expire: 3600 });
+  await other.updateTags(['a'], { expire: 3600 });
+  expect(await one.get('old', [])).toBeUndefined();
+  expect(await one.get('new', [])).toBeDefined();
+});
+
 test('an old entry stays expired after the record of its tag is gone', async () => {
   const timestamp = readNextClock() - 2 * DAY_MS;
   await one.set('expired', render({ timestamp }));

@@ -17,6 +17,8 @@ export type Freshness = 'fresh' | 'stale' | 'expired';
 interface Revalidation {
   readonly at: number;
   readonly deadline: number;
+  /** Entries that were started until this time had expired before this record replaced an earlier one. */
+  readonly expiredUntil: number;
 }
 
 export const DAY_MS = 86_400_000;
@@ -67,7 +69,8 @@ export class Revalidations {
   #addRecord(base: string, graceMs: number): string {
     const at = Date.now();
     const key = graceMs > 0 ? `${base}/stale` : `${base}/expired`;
-    this.#unsent.set(key, { at, deadline: graceMs > 0 ? at + graceMs : 0 });
+    const expiredUntil = findExpiredUntil(this.#unsent.get(key), at);
+    this.#unsent.set(key, { at, deadline: graceMs > 0 ? at + graceMs : 0, expiredUntil });
     return key;
   }
 
@@ -98,8 +101,14 @@ export class Revalidations {
     }
     const later = records.filter((record) => record !== undefined).filter(({ at }) => at >= startedAt);
     if (later.length === 0) return 'fresh';
-    return later.some(({ deadline }) => deadline <= now) ? 'expired' : 'stale';
+    return later.some((record) => findExpiredUntil(record, now) >= startedAt) ? 'expired' : 'stale';
   }
+}
+
+/** Returns the latest start of a render whose entry has expired under `record`, or 0 if there is none. */
+function findExpiredUntil(record: Revalidation | undefined, now: number): number {
+  if (record === undefined) return 0;
+  return record.deadline <= now ? record.at : record.expiredUntil;
 }
 
 /** The condition keeps concurrent writers from moving the time of a record backwards. */
@@ -111,9 +120,11 @@ async function storeIfLater(
 ): Promise<void> {
   for (;;) {
     const stored = await bucket.entry(key);
-    if (stored && (stored.value as Revalidation).at > record.at) return;
+    const previous = stored?.value as Revalidation | undefined;
+    if (previous && previous.at > record.at) return;
+    const expiredUntil = Math.max(record.expiredUntil, findExpiredUntil(previous, Date.now()));
     // A delayed write replaces newer ones that its peer has not received yet, so it must cover their times.
-    const current = { ...record, at: Math.max(record.at, Date.now()) };
+    const current = { ...record, at: Math.max(record.at, Date.now()), expiredUntil };
     try {
       await bucket.set(key, current, { ttlMs, ifVersion: stored?.version ?? null });
       return;
