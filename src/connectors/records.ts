@@ -112,6 +112,8 @@ export class RecordBuilder {
       const parts = this.#hasIds && [findCopy?.(bucket), bucket, key, version, timestamp, expiresAt];
       // An ephemeral key can disappear and return with one version. A receiver must not drop that as a repeat.
       if (parts && given[i]?.ephemeral) parts.push(randomUUID());
+      // A key that was read as missing has no version, so its deletes would otherwise all share one id.
+      if (parts && version === '') parts.push(randomUUID());
       const id = parts ? hash('sha256', JSON.stringify(parts) + (value ?? ''), 'base64url') : '';
       const record = { id, bucket, key, version, expiresAt, tags, ...readContent(value) };
       return error ? { ...record, error } : record;

@@ -38,8 +38,8 @@ export interface RecordKey {
 export interface SinkRecord extends RecordKey {
   /**
    * Identifies this state of this key, in base64url. A repeated delivery has the same id, except in a new
-   * full copy or for an ephemeral key. It is empty for a sink with `storesCheckpoint`, which needs no
-   * deduplication.
+   * full copy, for an ephemeral key, or for a delete without a version. It is empty for a sink with
+   * `storesCheckpoint`, which needs no deduplication.
    */
   readonly id: string;
   /** `undefined` if the target must delete the key: it was deleted, has expired or no longer matches. */

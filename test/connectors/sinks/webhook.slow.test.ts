@@ -245,6 +245,24 @@ describe('a failure that either the record or the receiver may cause', () => {
     expect(receiver.read().get('suite-a:key')).toBe('new');
   });
 
+  test('gives the retries of two deletes of one key different ids', async () => {
+    const bucket = fixture.source.bucket('suite-a');
+    fixture.run();
+    await waitForStatus('streaming', 0);
+    for (const round of ['first', 'second']) {
+      await bucket.set('key', round);
+      await eventually('the key arrives', () => receiver.read().has('suite-a:key'));
+      receiver.respond = ({ type }) => (type === 'key.deleted' ? 500 : 204);
+      await bucket.delete('key');
+      await waitForStatus('retrying', 0);
+      await write(round, 1);
+      await waitForStatus('streaming', 1);
+      receiver.respond = () => 204;
+      await waitForStatus('streaming', 0);
+      expect(receiver.read().get('suite-a:key')).toBeUndefined();
+    }
+  }, 60_000);
+
   test.each(['a copy', 'the stream'])(
     'makes no dead letters if it affects all of %s',
     async (phase) => {
