@@ -1,15 +1,20 @@
 /** Network shares, FAT and FUSE file systems lack some calls, such as a directory flush, `link` or `chmod`. */
-import { open } from 'node:fs/promises';
+import { type FileHandle, open } from 'node:fs/promises';
 import process from 'node:process';
 import { getErrorCode } from './disk-errors.js';
 
-/** File systems disagree on the code. None of these reports lost data, as `EIO` and `ENOSPC` do. */
-const UNSUPPORTED_CODES: ReadonlySet<string> = new Set([
+/** The codes with which file systems say that they do not implement a call. */
+const UNIMPLEMENTED_CODES: ReadonlySet<string> = new Set([
   'EINVAL',
   'ENOTSUP',
   'EOPNOTSUPP',
   'ENOSYS',
   'ENOTTY',
+]);
+
+/** Some file systems refuse an optional call instead. */
+const UNSUPPORTED_CODES: ReadonlySet<string> = new Set([
+  ...UNIMPLEMENTED_CODES,
   'EPERM',
   'EACCES',
   'EISDIR',
@@ -23,6 +28,18 @@ export const isUnsupported = (thrown: unknown): boolean => UNSUPPORTED_CODES.has
 export function ignoreUnsupported(thrown: unknown): undefined {
   if (isUnsupported(thrown)) return undefined;
   throw thrown;
+}
+
+/**
+ * Makes the content of a file durable, if the file system implements that call. A refusal such as `EACCES`
+ * is an error, because that is how a network share reports buffered writes that its server has rejected.
+ */
+export async function flushFile(handle: FileHandle): Promise<void> {
+  try {
+    await handle.sync();
+  } catch (error) {
+    if (!UNIMPLEMENTED_CODES.has(getErrorCode(error))) throw error;
+  }
 }
 
 /** Makes the names in a directory durable. Like PostgreSQL, it accepts a file system without that call. */

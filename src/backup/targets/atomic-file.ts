@@ -3,7 +3,7 @@ import { type FileHandle, lstat, open, realpath, rename, rm, stat } from 'node:f
 import { basename, dirname, join } from 'node:path';
 import { RumeurError } from '../../model/base/errors.js';
 import { isDiskFullError } from '../../storage/disk-errors.js';
-import { flushDirectory, ignoreUnsupported } from '../../storage/optional-file-features.js';
+import { flushDirectory, flushFile, ignoreUnsupported } from '../../storage/optional-file-features.js';
 
 /** Returns the final name of the file that a temporary file was created for, or `undefined` for other files. */
 export const parseTemporaryName = (name: string): string | undefined =>
@@ -60,7 +60,7 @@ export class AtomicFile {
   /** Flushes the file, moves it to its final path, and flushes the directory. @throws the errors of `write` */
   async finish(): Promise<void> {
     try {
-      if (this.#path !== undefined) await this.#handle.sync().catch(ignoreUnsupported);
+      if (this.#path !== undefined) await flushFile(this.#handle);
       await this.#handle.close();
       if (this.#path === undefined) return;
       await rename(this.#temporary, this.#path);
