@@ -1,5 +1,5 @@
 import type { ValueLimits } from '../../src/contract/key-value-validation.js';
-import { RumeurError } from '../../src/model/base/errors.js';
+import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { getOrCreate } from '../../src/model/base/collections.js';
 import type { Connection } from '../../src/client/connection.js';
 import { getArgument, getTextOption, type CommandContext, type CommandModule } from '../command.js';
@@ -190,8 +190,11 @@ class Import {
   async #readClusterTime({ bucket, entry }: Routed): Promise<number> {
     this.#clockOffsetMs ??= await checkRange(this.#to.client, { bucket, prefix: entry.key }).then(
       ({ now }) => now - Date.now(),
-      // A write-only or single-key token may not make this call, but may still import.
-      () => 0,
+      (thrown: unknown) => {
+        // A write-only or single-key token may not make this call, but may still import.
+        if (toRumeurError(thrown).code === 'FORBIDDEN') return 0;
+        throw thrown;
+      },
     );
     return Date.now() + this.#clockOffsetMs;
   }
