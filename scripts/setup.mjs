@@ -17,8 +17,8 @@ import { fileURLToPath } from 'node:url';
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const SOURCE_FOLDERS = ['src', 'cli', 'simulator', 'console', 'bench', 'test', 'scripts'];
 const SOURCE_FILES = ['package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'];
-const LOCK = join(ROOT, 'dist/.setup-lock');
-const LOCK_RETRY_MS = 200;
+const LOCK_PREFIX = '.setup-lock-';
+const MAX_LOCK_RETRY_MS = 200;
 
 const readPackages = (path) => JSON.parse(readFileSync(join(ROOT, path), 'utf8')).packages;
 const modifiedAt = (path) => statSync(join(ROOT, path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
@@ -77,35 +77,46 @@ export function installDependencies(folder = '.') {
   else runOrExit('npm ci', 'npm', args, { cwd, shell: process.platform === 'win32' });
 }
 
-const unlock = () => rmSync(LOCK, { force: true });
+const getLockPath = (pid) => join(ROOT, 'dist', LOCK_PREFIX + pid);
+const unlock = () => rmSync(getLockPath(process.pid), { force: true });
 
-function isLockAbandoned() {
+function isRunning(pid) {
   try {
-    process.kill(Number(readFileSync(LOCK, 'utf8')), 0);
-    return false;
+    process.kill(pid, 0);
+    return true;
   } catch (error) {
-    return error.code === 'ESRCH';
+    return error.code === 'EPERM';
   }
 }
 
+/**
+ * Each process creates its own file before it looks for others, so at most one finds itself alone. With a
+ * shared file, a process that removes an abandoned lock could remove the lock of a new holder instead.
+ */
 function tryLock() {
-  if (isLockAbandoned()) unlock();
-  try {
-    writeFileSync(LOCK, String(process.pid), { flag: 'wx' });
-    return true;
-  } catch (error) {
-    if (error.code === 'EEXIST') return false;
-    throw error;
+  writeFileSync(getLockPath(process.pid), '');
+  const others = readdirSync(join(ROOT, 'dist'))
+    .filter((name) => name.startsWith(LOCK_PREFIX))
+    .map((name) => Number(name.slice(LOCK_PREFIX.length)))
+    .filter((pid) => pid > 0 && pid !== process.pid);
+  if (others.some(isRunning)) {
+    unlock();
+    return false;
   }
+  for (const pid of others) rmSync(getLockPath(pid), { force: true });
+  return true;
 }
 
 /** Users start several peers at once, and concurrent installs would delete each other's files. */
 function lock() {
   mkdirSync(join(ROOT, 'dist'), { recursive: true });
   if (tryLock()) return;
-  console.error(`Waiting for another process to install and build. If none is running, delete ${LOCK}.`);
+  console.error(
+    `Waiting for another process to install and build. If none is running, delete ${getLockPath('*')}.`,
+  );
   const neverNotified = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-  while (!tryLock()) Atomics.wait(neverNotified, 0, 0, LOCK_RETRY_MS);
+  // The random delay separates processes that gave way to each other.
+  while (!tryLock()) Atomics.wait(neverNotified, 0, 0, Math.random() * MAX_LOCK_RETRY_MS);
 }
 
 /** Installs and builds as needed. Exits the process if a step fails. */

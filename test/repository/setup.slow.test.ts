@@ -1,13 +1,15 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { execFile, spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
+import { eventually } from '../tools/eventually.js';
 import { ROOT } from '../tools/markdown.js';
 
 // Runs scripts/setup.mjs with the real npm in a small project, whose only dependency is a local folder.
 let project: string;
+const PATIENCE = { withinMs: 25_000 };
 const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('npm_config_'));
 const env = { ...Object.fromEntries(inherited), NODE_ENV: 'production' };
 
@@ -65,11 +67,64 @@ test('installs again after an interrupted install', () => {
   expect(runSetup()).toEqual(['Installing', 'Building']);
 });
 
-test('takes over the lock of a process that was killed', () => {
-  const { pid } = spawnSync(process.execPath, ['--version']);
-  write('dist/.setup-lock', String(pid));
-  expect(runSetup()).toEqual(['Installing', 'Building']);
-});
+/** Kills a setup while it holds the lock. Later builds wait until the file `proceed` exists. */
+function abandonLock(): void {
+  write('package-lock.json', { packages: {} });
+  write('scripts/build.mjs', "process.kill(process.ppid, 'SIGKILL');");
+  expect(runSetup).toThrow();
+  write(
+    'scripts/build.mjs',
+    `import fs from 'node:fs';
+    import { setTimeout } from 'node:timers/promises';
+    console.log('Building');
+    while (fs.existsSync('dist') && !fs.existsSync('proceed')) await setTimeout(20);
+    fs.writeFileSync('dist/.built', '');`,
+  );
+}
+
+function startScript(script: string) {
+  const options = { cwd: project, env, timeout: PATIENCE.withinMs };
+  const done = promisify(execFile)(process.execPath, [script], options);
+  let output = '';
+  done.child.stderr?.on('data', (text: string) => (output += text));
+  const waitFor = (pattern: RegExp) =>
+    eventually(`${script} prints ${pattern.source}`, () => pattern.test(output), PATIENCE);
+  return { done, waitFor };
+}
+
+test('takes over the lock of a process that was killed, even if the file is empty', async () => {
+  abandonLock();
+  for (const file of readdirSync(join(project, 'dist'))) write(`dist/${file}`, '');
+  write('proceed', '');
+  const { stderr } = await startScript('scripts/main.mjs').done;
+  expect(stderr).toContain('Building');
+  expect(readdirSync(join(project, 'dist')).sort()).toEqual(['.built', '.keep']);
+}, 60_000);
+
+test('only one of two processes takes over an abandoned lock', async () => {
+  abandonLock();
+  // This process pauses when it checks the holder of the lock, until its stdin ends.
+  write(
+    'scripts/paused.mjs',
+    `import fs from 'node:fs';
+    const { kill } = process;
+    process.kill = (...args) => {
+      console.error('Paused');
+      fs.readFileSync(0);
+      return kill(...args);
+    };
+    await import('./main.mjs');`,
+  );
+  const first = startScript('scripts/paused.mjs');
+  await first.waitFor(/Paused/);
+  const second = startScript('scripts/main.mjs');
+  await second.waitFor(/Waiting|Building/);
+  first.done.child.stdin?.end();
+  await first.waitFor(/Waiting|Building/);
+  write('proceed', '');
+  const results = await Promise.all([first.done, second.done]);
+  expect(results.filter(({ stderr }) => stderr.includes('Building'))).toHaveLength(1);
+}, 60_000);
 
 test('cli.js installs and builds once when several commands start in a fresh clone', async () => {
   rmSync(join(project, 'dist'), { recursive: true });
