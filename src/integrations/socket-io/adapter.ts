@@ -16,7 +16,6 @@ import {
 } from 'socket.io-adapter';
 import { type AdapterMessage, type EventPacket, JsonEvent } from './message.js';
 import type { Recovery } from './recovery.js';
-import { copyExactly } from './tagged-json.js';
 import type { AdapterGroup } from './adapter-group.js';
 
 /** The parts that the namespaces of one server share. */
@@ -89,14 +88,8 @@ export class RumeurAdapter extends ClusterAdapter {
     this.#deliver(needsParsing ? packet.toPacket() : packet, opts, offset);
   }
 
-  /** A custom parser gets the same copy of an event at every server, so that all clients get the same value. */
-  #copyForParser(packet: EventPacket, { flags }: BroadcastOptions): EventPacket {
-    const staysHere = flags?.local === true && !this.#host.recovery;
-    return staysHere ? packet : copyExactly(packet);
-  }
-
   override broadcast(given: EventPacket, opts: BroadcastOptions): Promise<void> {
-    const packet = this.#hasDefaultParser ? JsonEvent.from(given) : this.#copyForParser(given, opts);
+    const packet = this.#hasDefaultParser ? JsonEvent.from(given) : given;
     const { recovery } = this.#host;
     if (recovery && packet.id === undefined && !opts.flags?.volatile) {
       // Other servers also store a local packet, because the client may reconnect to them.
@@ -127,8 +120,6 @@ export class RumeurAdapter extends ClusterAdapter {
     onClientCount: (count: number) => void,
     onAck: (response: unknown) => void,
   ): void {
-    // Keep the same packet object, because Socket.IO reads the id that the base class gives it.
-    if (!this.#hasDefaultParser) packet.data = this.#copyForParser(packet, opts).data;
     // Socket.IO waits for one count from each server, even for a local broadcast.
     if (opts.flags?.local) this.#group.whenStarted(() => this.#group.members.forEach(() => onClientCount(0)));
     else void this.#collectAcks(packet, opts, onClientCount, onAck);

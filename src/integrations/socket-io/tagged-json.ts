@@ -155,6 +155,3 @@ function restoreType([type, content]: TaggedValue): unknown {
 /** Copies the bytes, because a small `Buffer` shares its memory with others. */
 const decodeArrayBuffer = (base64: string): ArrayBuffer =>
   new Uint8Array(Buffer.from(base64, 'base64')).buffer;
-
-/** Returns the value that another server would receive. */
-export const copyExactly = <T>(value: T): T => removeTags(JSON.parse(JSON.stringify(tagExactly(value)))) as T;

@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, test } from '@jest/globals';
+import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import type { ServerOptions } from 'socket.io';
 import { eventually } from '../../tools/eventually.js';
 import { AdapterFixture, CLONING_PARSER, PATIENT_MS, readUntilEnd, waitForCount } from './fixture.js';
@@ -61,15 +61,32 @@ test('a timeout has the wording of the Redis adapter', async () => {
 });
 
 describe('values', () => {
-  test('of other classes, and rooms that are objects, mean the same at every server', async () => {
+  test('of other classes reach the local parser intact, and other servers as a copy', async () => {
+    class Color {
+      toJSON(): string {
+        return 'red';
+      }
+    }
+    const [a, b] = await startPair({ parser: CLONING_PARSER });
+    const remote = await fixture.addClient(b);
+    const encode = jest.spyOn(a.io.encoder, 'encode');
+    const color = new Color();
+    a.io.emit('color', color);
+    a.io.emit('end');
+    await a.io.to('nobody').timeout(PATIENT_MS).emitWithAck('ask', color);
+    const encoded = encode.mock.calls.map(([packet]): unknown => packet.data);
+    expect(encoded).toStrictEqual([['color', color], ['end'], ['ask', color]]);
+    expect(await readUntilEnd(remote)).toEqual([['color', 'red']]);
+  });
+
+  test('that are objects do not name the room of their JSON form at any server', async () => {
     const [a, b] = await startPair({ parser: CLONING_PARSER });
     const clients = [await fixture.addClient(a), await fixture.addClient(b)];
     const id = { toJSON: () => 'red' };
     a.io.socketsJoin('red');
     a.io.to(id as never).emit('to an object');
-    a.io.emit('id', id);
     a.io.emit('end');
-    for (const client of clients) expect(await readUntilEnd(client)).toEqual([['id', 'red']]);
+    for (const client of clients) expect(await readUntilEnd(client)).toEqual([]);
   });
 
   test('in socket.data may be errors, and may occur twice', async () => {
