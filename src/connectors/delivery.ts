@@ -57,7 +57,7 @@ export class SinkDelivery {
   /** Delivers until it fails or is aborted. */
   async run(): Promise<never> {
     for (;;) {
-      const { readable } = await this.#stream(false);
+      const { readable } = await this.#runFeeds({ isProbe: false });
       await this.#retryDue(readable);
       if (!this.#isCopying(readable, this.#checkpoint)) await this.#sweep(readable);
     }
@@ -68,11 +68,15 @@ export class SinkDelivery {
     return phases.includes('copy') || phases.includes('recopy');
   }
 
+  #findReadableBuckets(): Promise<Pick<SourceFeeds, 'readable' | 'positions'>> {
+    return this.#runFeeds({ isProbe: true });
+  }
+
   /**
    * Delivers the feeds until a sweep or a retry is due. With `isProbe`, it only finds the readable buckets.
    * @returns the stopped feeds. The caller may now read the keys of their readable buckets.
    */
-  async #stream(isProbe: boolean): Promise<SourceFeeds> {
+  async #runFeeds({ isProbe }: { isProbe: boolean }): Promise<SourceFeeds> {
     const { monitor, connector, state } = this.#context;
     const feeds = new SourceFeeds(this.#context, this.#checkpoint);
     let takenAt = 0;
@@ -123,7 +127,7 @@ export class SinkDelivery {
 
   /** Sweeps a full target. In the feeds, the deletes that would make room can be behind writes that need it. */
   async makeRoom(): Promise<void> {
-    const { readable, positions } = await this.#stream(true);
+    const { readable, positions } = await this.#findReadableBuckets();
     await this.#deleteExtraKeys(readable, { prefix: this.#checkpoint.prefix, positions });
   }
 
@@ -174,7 +178,7 @@ export class SinkDelivery {
 
   /** Delivers the current state of keys. The feeds stop meanwhile, because they may hold older states. */
   async refresh(keys: readonly RecordKey[]): Promise<void> {
-    const { readable } = await this.#stream(true);
+    const { readable } = await this.#findReadableBuckets();
     await this.#deliverCurrent(keys, readable);
   }
 
@@ -283,8 +287,8 @@ export class SinkDelivery {
         hint: 'from "write", return nothing, or one { record, error } for each rejected record of the batch',
       });
     // A dead letter that fails again says nothing about the target.
-    const unsuspected = records.filter((record) => !state.deadLetters.has(toKeyText(record)));
-    held?.observe(unsuspected, rejected);
+    const withoutDeadLetters = records.filter((record) => !state.deadLetters.has(toKeyText(record)));
+    held?.observe(withoutDeadLetters, rejected);
     await this.#reject(rejected.filter(({ record }) => !this.#held.has(record)));
     return this.#write(rest, this.#held.size > 0 ? this.#committed : checkpoint);
   }

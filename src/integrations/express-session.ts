@@ -201,8 +201,8 @@ export class RumeurStore extends Store {
   #getTtl(session: SessionData): number {
     // express-session moves the date of the cookie only when a request ends. Until then, the date can pass,
     // although other requests keep renewing the session.
-    const isOfRequest = 'resetMaxAge' in session;
-    const maxAgeMs = isOfRequest ? (session.cookie.originalMaxAge ?? 0) : 0;
+    const isRequestSession = 'resetMaxAge' in session;
+    const maxAgeMs = isRequestSession ? (session.cookie.originalMaxAge ?? 0) : 0;
     return maxAgeMs > 0 ? toTtl(maxAgeMs) : this.#records.getTtl(session);
   }
 

@@ -91,9 +91,9 @@ export async function openSource(location: string, cluster?: string): Promise<So
   }
   const backups = await listTarget(target);
   const newest = selectNewest(backups, location, cluster);
-  const rivals = backups.filter((backup) => backup.cluster === newest.cluster);
-  requireKnownOrder(newest, rivals);
-  const warning = describeLaterArrival(newest, rivals);
+  const clusterBackups = backups.filter((backup) => backup.cluster === newest.cluster);
+  requireKnownOrder(newest, clusterBackups);
+  const warning = describeLaterArrival(newest, clusterBackups);
   return { location: newest.location, size: newest.size, warning, read: () => target.read(newest.name) };
 }
 

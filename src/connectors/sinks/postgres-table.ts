@@ -171,7 +171,7 @@ function buildComparison(
 export const listSourceValues = (records: readonly SinkRecord[], columns?: readonly string[]): unknown[] => [
   records.map(({ bucket }) => bucket),
   records.map(({ key }) => key),
-  records.map((record) => `{${cutFields(record, columns).join()}}`),
+  records.map((record) => `{${extractFields(record, columns).join()}}`),
   records.map(({ value }) => (isByteArray(value) ? Buffer.from(value) : null)),
   records.map(({ expiresAt }) => expiresAt),
 ];
@@ -187,13 +187,13 @@ function encodeRow(record: SinkRecord, columns?: readonly string[]): string {
   const { bucket, key, value, version, expiresAt } = record;
   const expires_at = expiresAt === undefined ? undefined : new Date(expiresAt);
   const bytes = isByteArray(value) ? `\\x${toHex(value)}` : undefined;
-  const row = stringifyWith({ bucket, key, version, expires_at, bytes }, cutFields(record, columns));
+  const row = stringifyWith({ bucket, key, version, expires_at, bytes }, extractFields(record, columns));
   // JSON has literal line breaks only between tokens.
   return row.replaceAll('\n', ' ');
 }
 
 /** Returns `"name":text` for each field, with the unparsed text of the source. */
-function cutFields({ json }: SinkRecord, columns?: readonly string[]): string[] {
+function extractFields({ json }: SinkRecord, columns?: readonly string[]): string[] {
   if (!columns) return [`"value":${json ?? 'null'}`];
   if (!json?.startsWith('{'))
     throw new RumeurError('RECORD_REJECTED', 'with "columns", the value must be a JSON object');

@@ -67,7 +67,7 @@ function explainFailedDial(reason: string, ends: LinkEnds): LinkFailure {
 const isOtherMachine = ({ url }: LinkEnds): boolean => url !== null && !isLoopbackUrl(url);
 
 /** Whether that peer cannot dial this one, because this one listens on loopback. */
-const isHiddenHere = (ends: LinkEnds): boolean =>
+const listensOnLoopback = (ends: LinkEnds): boolean =>
   isOtherMachine(ends) && ends.ownUrl !== null && isLoopbackUrl(ends.ownUrl);
 
 /** From another machine, a peer that listens on loopback looks exactly like a stopped one. */
@@ -77,7 +77,7 @@ function explainClosedPort(ends: LinkEnds): LinkFailure {
     return explainUnreachable(DIAL_FAILURES.refused, ends);
   const message = `${DIAL_FAILURES.refused}: that peer listens on loopback only, or is not running`;
   const fix = `at that peer, ${SET_HOST} and run \`rumeur <its config> start\``;
-  if (!isHiddenHere(ends)) return { cause: 'LOOPBACK_ONLY', message, fix };
+  if (!listensOnLoopback(ends)) return { cause: 'LOOPBACK_ONLY', message, fix };
   return {
     cause: 'LOOPBACK_ONLY',
     message: `${message}. This peer listens on loopback only`,
@@ -86,11 +86,11 @@ function explainClosedPort(ends: LinkEnds): LinkFailure {
 }
 
 function explainSecurityOffHere(ends: LinkEnds): LinkFailure {
-  const isHidden = isHiddenHere(ends);
-  const settings = isHidden ? `${SET_HOST}, ${SET_SECURITY}` : SET_SECURITY;
+  const isLoopbackOnly = listensOnLoopback(ends);
+  const settings = isLoopbackOnly ? `${SET_HOST}, ${SET_SECURITY}` : SET_SECURITY;
   return {
     cause: 'INVITATION_NEEDED',
-    message: DIAL_FAILURES.securityRequired + (isHidden ? '. This peer listens on loopback only' : ''),
+    message: DIAL_FAILURES.securityRequired + (isLoopbackOnly ? '. This peer listens on loopback only' : ''),
     fix: `at this peer, ${settings} and restart it; ${describeInvitation(ends)}`,
   };
 }
@@ -109,7 +109,7 @@ const explainStrangers = (ends: LinkEnds): LinkFailure => ({
 
 /** A cluster invites the newcomer, provided that the newcomer can dial it. */
 function describeInvitation(ends: LinkEnds): string {
-  if (ends.hasMembers && !isHiddenHere(ends))
+  if (ends.hasMembers && !listensOnLoopback(ends))
     return "run `rumeur <config> invite` here, then `rumeur <its config> join '<invitation>'` there";
   return "run `rumeur <its config> invite` there, then `rumeur <config> join '<invitation>'` here";
 }
