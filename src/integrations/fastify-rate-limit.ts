@@ -77,6 +77,8 @@ class WindowStore implements FastifyWindowStore {
   readonly #prefix: string;
   readonly #settings: Settings;
   readonly #counters: WindowCounters;
+  /** The number of children with each name. */
+  readonly #childCounts = new Map<string, number>();
   #isLeaderBucket = false;
 
   constructor(bucket: Bucket<number>, prefix: string, settings: Settings) {
@@ -101,8 +103,12 @@ class WindowStore implements FastifyWindowStore {
   child(settings: Settings): FastifyWindowStore {
     const { routeInfo, max, timeWindow } = settings;
     // All processes must derive the same name. A limiter without a route has only its settings for that.
-    const name = routeInfo?.url === undefined ? { max, timeWindow } : [routeInfo.method, routeInfo.url];
-    return new WindowStore(this.#bucket, `${this.#prefix}${hashId(JSON.stringify(name))}:`, settings);
+    const parts = routeInfo?.url === undefined ? [max, timeWindow] : [routeInfo.method, routeInfo.url];
+    const name = JSON.stringify(parts.map(String));
+    // Only their order distinguishes limiters with equal settings, or with closures of the same function.
+    const index = this.#childCounts.get(name) ?? 0;
+    this.#childCounts.set(name, index + 1);
+    return new WindowStore(this.#bucket, `${this.#prefix}${hashId(`${name}${index}`)}:`, settings);
   }
 
   async #count(key: string, windowMs: number, max: number): Promise<FastifyWindow> {

@@ -2,13 +2,19 @@
 import type { Bucket } from '../../contract/database.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { encodeId } from './conversions.js';
+import { hasCode } from './has-code.js';
 
 export const DEFAULT_PREFIX = 'rate-limit:';
-const HINTS: Partial<Record<ErrorCode, string>> = {
-  UNSUPPORTED_BY_POLICY:
+const HINTS = new Map<ErrorCode, string>([
+  [
+    'UNSUPPORTED_BY_POLICY',
     'pass db.bucket(name) for a bucket with the policy "counter" (approximate) or "leader" (exact)',
-  NOT_LEADER: 'set "forward": true for the bucket at every peer, and keep a majority of its voters running',
-};
+  ],
+  [
+    'NOT_LEADER',
+    'set "forward": true for the bucket at every peer, and keep a majority of its voters running',
+  ],
+]);
 
 /** The options of a rate limit store. */
 export interface RateLimitStoreOptions {
@@ -84,8 +90,10 @@ function toUsage(count: number, expiresAt = Date.now()): RateLimitUsage {
 
 /** Replaces the hint of an error that results from the bucket's config. */
 function rethrowWithHint(cause: unknown): never {
-  const hint = cause instanceof RumeurError && HINTS[cause.code];
-  if (!hint) throw cause;
-  const { code, message, details } = cause;
-  throw new RumeurError(code, `cannot count the request: ${message}`, { hint, details, cause });
+  for (const [code, hint] of HINTS) {
+    if (!hasCode(cause, code)) continue;
+    const { message, details } = cause as RumeurError;
+    throw new RumeurError(code, `cannot count the request: ${message}`, { hint, details, cause });
+  }
+  throw cause;
 }

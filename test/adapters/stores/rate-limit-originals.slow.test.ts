@@ -7,6 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { Peer } from '../../../src/index.js';
 import { createRateLimitStore } from '../../../src/integrations/fastify-rate-limit.js';
 import { type RateLimitUsage, RumeurRateLimitStore } from '../../../src/integrations/rate-limit.js';
+import { WindowCounters } from '../../../src/integrations/stores/window-counters.js';
 import fc, { scaleRuns } from '../../tools/properties.js';
 import { ODD_IDS, SEED, testDifferences } from './comparison.js';
 import { useMovableClock } from './movable-clock.js';
@@ -155,6 +156,25 @@ describe('@fastify/rate-limit', () => {
     },
   );
 
+  const constant = (value: number) => () => value;
+
+  test.each([
+    ['different functions', { max: () => 2 }, { max: () => 1 }],
+    ['closures of one function', { timeWindow: constant(HOUR_MS) }, { timeWindow: constant(WINDOW_MS) }],
+    ['equal settings', {}, {}],
+  ])('limiters with %s have their own counters, which servers share', async (_, first, second) => {
+    const store = createStore('counter');
+    const [a, b] = [Fastify(), Fastify()];
+    for (const app of [a, b]) {
+      await app.register(fastifyRateLimit, { global: false, max: 1, timeWindow: WINDOW_MS, store });
+      app.get('/first', { onRequest: app.rateLimit(first) }, () => 'ok');
+      app.get('/second', { onRequest: app.rateLimit(second) }, () => 'ok');
+    }
+    await a.inject('/first');
+    expect((await a.inject('/second')).statusCode).toBe(200);
+    expect((await b.inject('/second')).statusCode).toBe(429);
+  });
+
   test('two servers share a limit over openShared', async () => {
     const { first, second, close } = await openSharedTwice();
     try {
@@ -182,4 +202,13 @@ describe('@fastify/rate-limit', () => {
     const send = await serve({ ...options, store: createStore(bucket) });
     expect((await send('/global')).body).toContain('UNSUPPORTED_BY_POLICY');
   });
+});
+
+test('an error from another copy of the package gets the hint', async () => {
+  const foreign = Object.assign(new Error('no leader'), { code: 'NOT_LEADER' });
+  const counters = new WindowCounters({ incr: () => Promise.reject(foreign) } as never, '');
+  await expect(counters.add('k', 1, WINDOW_MS)).rejects.toHaveProperty(
+    'hint',
+    expect.stringContaining('forward'),
+  );
 });
