@@ -531,7 +531,7 @@ export interface Database extends KeyValueStore, Admin {
   /**
    * Returns the policy and the key count of each bucket, keyed by bucket name. For a bucket of sets, the
    * count is the number of set members. A client sees only the buckets that its access token allows. If the
-   * token allows reading only part of a bucket, the result for that bucket contains only `policy`. So does
+   * token allows reading only part of a bucket, the result for that bucket omits the counts. So does
    * the result for a bucket of which the peer cannot reach every shard.
    */
   buckets(options?: AbortOption): Promise<Record<string, BucketInfo>>;

@@ -4,11 +4,13 @@ import { text } from 'node:stream/consumers';
 import { connect } from '../../src/client/connect.js';
 import { Peer } from '../../src/index.js';
 import { readNextClock } from '../../src/integrations/next/cache-store.js';
+import { DatabaseStore } from '../../src/integrations/next/database-store.js';
 import { createCacheHandler, createUseCacheHandler } from '../../src/integrations/next/index.js';
 import { DAY_MS } from '../../src/integrations/next/revalidations.js';
 import type { UseCacheEntry, UseCacheHandler } from '../../src/integrations/next/use-cache-handler.js';
 import { eventually } from '../tools/eventually.js';
 import { Proxy } from '../tools/proxy.js';
+import { SecurePeers } from '../tools/secure-peers.js';
 
 let peer: Peer;
 let one: UseCacheHandler;
@@ -110,6 +112,26 @@ test('a grace period does not revive an entry whose own grace period has ended',
   expect(await one.get('new', [])).toBeDefined();
 });
 
+test.each([3600, Infinity])('a later grace period of %d s keeps an earlier deadline', async (expire) => {
+  await one.set('k', render());
+  await one.updateTags(['a'], { expire: 0.2 });
+  await other.updateTags(['a'], { expire });
+  await eventually('the entry expires', async () => (await one.get('k', [])) === undefined);
+});
+
+test.each([3600, Infinity])('a grace period of %d s applies only to unexpired entries', async (expire) => {
+  await one.set('old', render());
+  await one.updateTags(['a'], { expire: 0.05 });
+  await eventually('the entry expires', async () => (await one.get('old', [])) === undefined);
+  await eventually('a new entry is stored', async () => {
+    await one.set('new', render({ timestamp: readNextClock() - 5 }));
+    return (await one.get('new', [])) !== undefined;
+  });
+  await other.updateTags(['a'], { expire });
+  expect(await one.get('old', [])).toBeUndefined();
+  expect(await one.get('new', [])).toMatchObject({ revalidate: -1 });
+});
+
 test('an old entry stays expired after the record of its tag is gone', async () => {
   const timestamp = readNextClock() - 2 * DAY_MS;
   await one.set('expired', render({ timestamp }));
@@ -171,6 +193,50 @@ test('a handler waits until its new peer has synced', async () => {
   });
   const handler = createUseCacheHandler(() => joined, { timeoutMs: 20_000 });
   expect(await handler.get('k', []).finally(() => joined.close())).toBeDefined();
+});
+
+test.each([
+  ['has run for a minute', () => Promise.resolve({ inSync: false, uptimeMs: 60_000 })],
+  ['withholds its status', () => Promise.reject(new Error('forbidden'))],
+])('prerendered pages are bypassed while an unsynced peer %s', async (_, status) => {
+  const builtAt = Date.now();
+  await one.updateTags(['a']);
+  const proxy = await Proxy.to(peer.port);
+  proxy.hold('both');
+  const joined = await Peer.open({
+    port: 0,
+    peers: [proxy.port],
+    storage: 'memory',
+    log: { level: 'silent' },
+  });
+  try {
+    const db = Object.create(joined, { status: { value: status } }) as Peer;
+    const store = new DatabaseStore(() => db, { onError, timeoutMs: 300 });
+    expect(await store.check(['a'], builtAt)).toBe('expired');
+    proxy.heal();
+    await eventually('the cache is used', async () => (await store.check(['b'], builtAt)) === 'fresh');
+    expect(await store.check(['a'], builtAt)).toBe('expired');
+  } finally {
+    await joined.close();
+    await proxy.close();
+  }
+});
+
+test('a token for the prefix is enough', async () => {
+  const peers = new SecurePeers();
+  try {
+    const secure = await peers.open('secure');
+    const { token } = await secure.createToken('web', { grants: ['read,write default:next:*'] });
+    const db = await connect(`127.0.0.1:${secure.port}`, {
+      token,
+      tls: { ca: peers.read(secure, 'certificate') },
+    });
+    const handler = createUseCacheHandler(() => db, { timeoutMs: 20_000 });
+    await handler.set('k', render());
+    expect(await handler.get('k', []).finally(() => db.close())).toBeDefined();
+  } finally {
+    await peers.close();
+  }
 });
 
 test('a build caches in memory, and does not open the database', async () => {

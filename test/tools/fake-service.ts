@@ -101,6 +101,10 @@ export class FakeService {
     return lww;
   }
 
+  readiness(): Health {
+    return this.health();
+  }
+
   health(): Health {
     return { replica: undefined, store: undefined, sync: undefined, writes: undefined };
   }

@@ -79,12 +79,17 @@ export const peerInfo = z.strictObject({
 /** One row of `getPeers`. @interface */
 export type PeerInfo = Infer<typeof peerInfo>;
 
-export const bucketInfo = z.strictObject({
+const bucketCounts = z.strictObject({
   policy,
   /** The number of live keys. For a bucket of sets, the number of set members. */
   keys: count,
   /** The number of keys that have several concurrent values; absent if there are none. */
   conflicts: count.exactOptional().describe('the number of keys that have several concurrent values'),
+});
+export const bucketInfo = z.strictObject({
+  ...bucketCounts.shape,
+  /** Present while the peer fails the `sync` check of `/readyz`, for example during its first sync. */
+  notReady: z.literal(true).exactOptional(),
 });
 /** A bucket of this peer. @interface */
 export type BucketInfo = Infer<typeof bucketInfo>;
@@ -102,7 +107,7 @@ const gcBlocker = z.strictObject({
 export type GcBlocker = Infer<typeof gcBlocker>;
 
 export const bucketStatus = z.strictObject({
-  ...bucketInfo.shape,
+  ...bucketCounts.shape,
   tombstones: count,
   /**
    * Up to 8 members that block the garbage collection of tombstones. The member that has been silent the

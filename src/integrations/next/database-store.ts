@@ -4,12 +4,13 @@ import { hash, randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
 import { gunzip, gzip } from 'node:zlib';
-import type { Bucket } from '../../contract/database.js';
+import type { Bucket, Database } from '../../contract/database.js';
 import { checkString } from '../../contract/key-value-validation.js';
 import { MAX_TTL_MS } from '../../contract/limits.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import { checkInteger, rejectUnknownOptions } from '../arguments.js';
+import { hasCode } from '../stores/has-code.js';
 import {
   type CachedItem,
   type CacheHit,
@@ -19,7 +20,7 @@ import {
   readNextClock,
   type TagDurations,
 } from './cache-store.js';
-import { openBucket } from './open-bucket.js';
+import { openBucket, openDatabase } from './open-bucket.js';
 import { DAY_MS, type Freshness, Revalidations } from './revalidations.js';
 
 const DEFAULT_TTL_MS = 7 * DAY_MS;
@@ -45,10 +46,11 @@ export class DatabaseStore<T> implements CacheStore<T> {
   readonly #scope = process.env['NODE_ENV'] === 'development' ? randomUUID() : '';
   /** Next.js aborts a prerender that calls `Date.now` or `Math.random`, as every database call may do. */
   readonly #runOutsideRender = AsyncLocalStorage.snapshot();
+  #database: Database | undefined;
   #bucket: Promise<Bucket<unknown>> | undefined;
   /** While it is set, requests bypass the database, so that a page does not wait once for each entry. */
   #isUnavailable = false;
-  #retryTimer: NodeJS.Timeout | undefined;
+  #isRetryScheduled = false;
 
   constructor(source: NextCacheSource, options: NextCacheOptions) {
     const {
@@ -136,7 +138,7 @@ export class DatabaseStore<T> implements CacheStore<T> {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         this.#isUnavailable = true;
-        const hint = 'check the peer with `rumeur doctor`, or raise timeoutMs';
+        const hint = 'if the peer is not just syncing, check it with `rumeur doctor`, or raise timeoutMs';
         reject(new RumeurError('TIMEOUT', `the database did not reply in ${this.#timeoutMs} ms`, { hint }));
       }, this.#timeoutMs);
       void work.then(resolve, reject).finally(() => clearTimeout(timer));
@@ -144,7 +146,7 @@ export class DatabaseStore<T> implements CacheStore<T> {
   }
 
   #open(): Promise<Bucket<unknown>> {
-    this.#bucket ??= openBucket(this.#source, this.#bucketName).catch((error: unknown) => {
+    this.#bucket ??= this.#openBucket().catch((error: unknown) => {
       this.#bucket = undefined;
       this.#isUnavailable = true;
       throw error;
@@ -152,16 +154,26 @@ export class DatabaseStore<T> implements CacheStore<T> {
     return this.#bucket;
   }
 
+  async #openBucket(): Promise<Bucket<unknown>> {
+    this.#database ??= await openDatabase(this.#source);
+    return openBucket(this.#database, this.#bucketName);
+  }
+
   #handleFailure(error: unknown): void {
     // A closed database never recovers, so a retry would only repeat the error.
-    const isClosed = (Object(error) as Partial<RumeurError>).code === 'CLOSED';
-    if (!isClosed) this.#retryTimer ??= setTimeout(() => void this.#recover(), RETRY_MS).unref();
+    if (!hasCode(error, 'CLOSED')) this.#scheduleRetry();
     this.#onError(error);
+  }
+
+  #scheduleRetry(): void {
+    if (this.#isRetryScheduled) return;
+    this.#isRetryScheduled = true;
+    setTimeout(() => void this.#recover(), RETRY_MS).unref();
   }
 
   /** Probes the database, and then sends the revalidations that have failed or bypassed it. */
   async #recover(): Promise<void> {
-    this.#retryTimer = undefined;
+    this.#isRetryScheduled = false;
     try {
       const bucket = await this.#open();
       await bucket.has(this.#toKey('probe'));

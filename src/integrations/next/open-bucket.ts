@@ -3,26 +3,32 @@ import type { Bucket, Database } from '../../contract/database.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { NextCacheSource } from './cache-store.js';
 
-/** As for `/readyz`, unreachable peers delay a starting peer only for this long. */
-const MAX_STARTUP_MS = 10_000;
-const POLL_MS = 50;
+const POLL_MS = 100;
 
-/**
- * Opens the database. If its peer has just started, waits until that peer has fetched the earlier revalidations.
- * Otherwise a new server would return pages that all other servers have already replaced.
- */
-export async function openBucket(source: NextCacheSource, name: string): Promise<Bucket<unknown>> {
+export async function openDatabase(source: NextCacheSource): Promise<Database> {
   const db = await source();
   if (!('bucket' in Object(db)))
     throw new RumeurError('ARGUMENT_INVALID', 'the function must return a Rumeur database', {
       hint: 'to select a bucket, use the option "bucket"',
     });
-  while (await isCatchingUp(db)) await sleep(POLL_MS);
+  return db;
+}
+
+/**
+ * Waits until the peer is ready, and so has fetched the earlier revalidations.
+ * Otherwise a new server would return pages that all other servers have already replaced.
+ */
+export async function openBucket(db: Database, name: string): Promise<Bucket<unknown>> {
+  while (!(await isReady(db))) await sleep(POLL_MS);
   return db.bucket<unknown>(name);
 }
 
-async function isCatchingUp(db: Database): Promise<boolean> {
-  // A narrow token cannot read the status. The next call reports any other failure.
-  const status = await db.status().catch(() => undefined);
-  return status !== undefined && !status.inSync && status.uptimeMs < MAX_STARTUP_MS;
+/** Uses the list of buckets, because a narrow token cannot read the status. */
+async function isReady(db: Database): Promise<boolean> {
+  const buckets = Object.values(await db.buckets());
+  if (buckets.length === 0)
+    throw new RumeurError('BUCKET_UNKNOWN', 'the peer has no bucket that the token may read', {
+      hint: 'check the grants of the token, or wait until the peer has synced',
+    });
+  return !buckets.some(({ notReady }) => notReady);
 }

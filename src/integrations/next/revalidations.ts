@@ -8,7 +8,7 @@
 import { hash } from 'node:crypto';
 import type { Bucket } from '../../contract/database.js';
 import { MAX_LIST } from '../../contract/limits.js';
-import type { RumeurError } from '../../model/base/errors.js';
+import { hasCode } from '../stores/has-code.js';
 
 /** Next.js serves a `stale` entry while it renders a new one. It never serves an `expired` entry. */
 export type Freshness = 'fresh' | 'stale' | 'expired';
@@ -17,9 +17,12 @@ export type Freshness = 'fresh' | 'stale' | 'expired';
 interface Revalidation {
   readonly at: number;
   readonly deadline: number;
-  /** Entries that were started until this time had expired before this record replaced an earlier one. */
-  readonly expiredUntil: number;
+  /** An earlier deadline has already expired the entries whose render started at or before this time. */
+  readonly expiredUpTo?: number;
 }
+
+/** Each kind has its own key, so that a concurrent write of a milder kind at another peer cannot replace it. */
+const RECORD_KINDS = ['expired', 'expiring', 'stale'] as const;
 
 export const DAY_MS = 86_400_000;
 /** Older entries are checked against the slots. */
@@ -57,7 +60,7 @@ export class Revalidations {
       this.#unsent.clear();
       return this.add([ALL_ENTRIES_TAG], 0);
     }
-    // Another tag of the slot would overwrite a near deadline, so the slot expires at once instead.
+    // Another tag of the slot could overwrite a near deadline, so the slot expires at once instead.
     const slotGraceMs = graceMs < MAX_GRACE_MS ? 0 : MAX_GRACE_MS;
     return tags.flatMap((tag) => [
       this.#addRecord(toTagKey(tag), Math.min(graceMs, MAX_GRACE_MS)),
@@ -65,12 +68,11 @@ export class Revalidations {
     ]);
   }
 
-  /** An immediate expiry has its own key, so that a later grace period cannot overwrite it. */
   #addRecord(base: string, graceMs: number): string {
     const at = Date.now();
-    const key = graceMs > 0 ? `${base}/stale` : `${base}/expired`;
-    const expiredUntil = findExpiredUntil(this.#unsent.get(key), at);
-    this.#unsent.set(key, { at, deadline: graceMs > 0 ? at + graceMs : 0, expiredUntil });
+    const key = `${base}/${toRecordKind(graceMs)}`;
+    const record = { at, deadline: graceMs > 0 ? at + graceMs : 0 };
+    this.#unsent.set(key, merge(record, this.#unsent.get(key)));
     return key;
   }
 
@@ -84,7 +86,7 @@ export class Revalidations {
     const record = this.#unsent.get(key);
     if (record === undefined) return;
     const ttlMs = key.startsWith('tag/') ? TAG_TTL_MS : undefined;
-    await storeIfLater(bucket, this.#prefix + key, record, ttlMs);
+    await storeMerged(bucket, this.#prefix + key, record, ttlMs);
     if (this.#unsent.get(key) === record) this.#unsent.delete(key);
   }
 
@@ -93,7 +95,7 @@ export class Revalidations {
     const now = Date.now();
     const toKey = now - startedAt < MAX_RECENT_AGE_MS ? toTagKey : toSlotKey;
     const bases = [...new Set([ALL_ENTRIES_TAG, ...tags])].map(toKey);
-    const keys = bases.flatMap((base) => [`${base}/stale`, `${base}/expired`]);
+    const keys = bases.flatMap((base) => RECORD_KINDS.map((kind) => `${base}/${kind}`));
     const records = keys.map((key) => this.#unsent.get(key));
     for (const group of split(keys, MAX_LIST)) {
       const stored = await bucket.getMany(group.map((key) => this.#prefix + key));
@@ -101,18 +103,35 @@ export class Revalidations {
     }
     const later = records.filter((record) => record !== undefined).filter(({ at }) => at >= startedAt);
     if (later.length === 0) return 'fresh';
-    return later.some((record) => findExpiredUntil(record, now) >= startedAt) ? 'expired' : 'stale';
+    return later.some((record) => findExpiredUpTo(record, now) >= startedAt) ? 'expired' : 'stale';
   }
 }
 
-/** Returns the latest start of a render whose entry has expired under `record`, or 0 if there is none. */
-function findExpiredUntil(record: Revalidation | undefined, now: number): number {
-  if (record === undefined) return 0;
-  return record.deadline <= now ? record.at : record.expiredUntil;
+function toRecordKind(graceMs: number): (typeof RECORD_KINDS)[number] {
+  if (graceMs >= MAX_GRACE_MS) return 'stale';
+  return graceMs > 0 ? 'expiring' : 'expired';
 }
 
+const findExpiredUpTo = (record: Revalidation, now: number): number =>
+  record.deadline <= now ? record.at : (record.expiredUpTo ?? 0);
+
+/** Of two pending deadlines, the earlier applies. An entry can therefore expire early, but never late. */
+function merge(a: Revalidation, b: Revalidation | undefined): Revalidation {
+  if (b === undefined) return a;
+  const now = Date.now();
+  const pending = [a.deadline, b.deadline].filter((deadline) => deadline > now);
+  return {
+    at: Math.max(a.at, b.at),
+    deadline: pending.length > 0 ? Math.min(...pending) : 0,
+    expiredUpTo: Math.max(findExpiredUpTo(a, now), findExpiredUpTo(b, now)),
+  };
+}
+
+const supersedes = (a: Revalidation, b: Revalidation): boolean =>
+  a.at > b.at && a.deadline <= b.deadline && (a.expiredUpTo ?? 0) >= (b.expiredUpTo ?? 0);
+
 /** The condition keeps concurrent writers from moving the time of a record backwards. */
-async function storeIfLater(
+async function storeMerged(
   bucket: Bucket<unknown>,
   key: string,
   record: Revalidation,
@@ -121,15 +140,14 @@ async function storeIfLater(
   for (;;) {
     const stored = await bucket.entry(key);
     const previous = stored?.value as Revalidation | undefined;
-    if (previous && previous.at > record.at) return;
-    const expiredUntil = Math.max(record.expiredUntil, findExpiredUntil(previous, Date.now()));
+    if (previous && supersedes(previous, record)) return;
     // A delayed write replaces newer ones that its peer has not received yet, so it must cover their times.
-    const current = { ...record, at: Math.max(record.at, Date.now()), expiredUntil };
+    const current = { ...record, at: Math.max(record.at, Date.now()) };
     try {
-      await bucket.set(key, current, { ttlMs, ifVersion: stored?.version ?? null });
+      await bucket.set(key, merge(current, previous), { ttlMs, ifVersion: stored?.version ?? null });
       return;
     } catch (error) {
-      if ((error as RumeurError).code !== 'PRECONDITION_FAILED') throw error;
+      if (!hasCode(error, 'PRECONDITION_FAILED')) throw error;
     }
   }
 }

@@ -343,18 +343,21 @@ export const KV_OPERATIONS: readonly Operation[] = [
     name: 'buckets',
     summary: 'lists the buckets with their policies and key counts',
     output: ({ reply, bucketInfo, policy }) =>
-      reply(z.record(z.string(), z.union([bucketInfo, z.strictObject({ policy })]))),
+      reply(
+        z.record(
+          z.string(),
+          z.union([bucketInfo, z.strictObject({ policy, notReady: bucketInfo.shape.notReady })]),
+        ),
+      ),
     access: 'read',
     resource: 'own',
     http: { method: 'GET', path: '/buckets' },
     handler: async (caller) => {
-      const rows = listVisibleBuckets(caller).map(
-        async ({ bucket, mayCount }) =>
-          [
-            bucket.uniqueName,
-            mayCount ? await countKeys(caller, bucket) : { policy: bucket.policy.name },
-          ] as const,
-      );
+      const notReady = caller.service.status.readiness().sync !== undefined;
+      const rows = listVisibleBuckets(caller).map(async ({ bucket, mayCount }) => {
+        const info = mayCount ? await countKeys(caller, bucket) : { policy: bucket.policy.name };
+        return [bucket.uniqueName, { ...info, ...(notReady && { notReady }) }] as const;
+      });
       return { value: Object.fromEntries(await Promise.all(rows)) };
     },
   }),

@@ -106,6 +106,7 @@ test('a scan that cannot reach a shard fails by name, and the other shards still
   await expect(snapshot.keys({ bucket: 'events' }).toArray()).rejects.toMatchObject({
     code: 'BUCKET_UNAVAILABLE',
   });
+  await a.whenSynced();
   await c.close();
   await expect(a.bucket('events').keys().toArray()).rejects.toMatchObject({
     code: 'BUCKET_UNAVAILABLE',
