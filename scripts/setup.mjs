@@ -69,7 +69,7 @@ export function runOrExit(step, command, args, options = {}) {
 
 export function installDependencies(folder = '.') {
   const cwd = join(ROOT, folder);
-  console.error('Installing the dependencies with npm ci.');
+  console.error('Installing the dependencies with npm ci. This can take a minute or two.');
   // The build needs the development dependencies, which NODE_ENV=production would omit.
   const args = ['ci', '--include=dev', '--include=optional', '--ignore-scripts', '--no-audit'];
   const npm = process.env.npm_execpath;

@@ -156,7 +156,13 @@ test('a build with no common protocol or log format is refused by name, and chan
     await eventually('the refusal is logged', () =>
       /supports protocol.*PROTOCOL_MISMATCH|PROTOCOL_MISMATCH.*supports protocol/.test(peer.log),
     );
-  const report = await waitForCodes(current, 'PARTITION', 'PROTOCOL_MISMATCH', 'VERSIONS_DIFFER');
+  const report = await waitForCodes(
+    current,
+    'PARTITION',
+    'PEER_REFUSED',
+    'PROTOCOL_MISMATCH',
+    'VERSIONS_DIFFER',
+  );
   expect(getFinding(report, 'PROTOCOL_MISMATCH')?.message).toMatch(/^current supports .* but newer needs/);
   expect([await current.get('k'), await newer.get('k')]).toEqual(['current', 'newer']);
 

@@ -34,6 +34,7 @@ const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/guides/sidecar.md js': 'test/kubernetes/cluster.long.test.ts',
   'docs/guides/processes.md javascript': 'test/stacks/pm2.long.test.ts',
   'docs/guides/processes.md bash': 'test/stacks/pm2.long.test.ts',
+  'docs/guides/nextjs.md js': 'test/stacks/next-app.ts',
   'docs/guides/testing.md js': 'test/stacks/test-runners.long.test.ts',
   'docs/guides/proxies.md nginx': 'test/e2e/proxies.system.test.ts',
   'docs/guides/proxies.md haproxy': 'test/e2e/proxies.system.test.ts',
