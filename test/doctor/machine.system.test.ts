@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DnsServer } from '../dns/dns-server.js';
 import { CertificateAuthority } from '../tools/certificate-authority.js';
@@ -117,7 +117,7 @@ test('reports a failed backup, and a last good backup that is too old', async ()
   const [p1 = 0, p2 = 0] = await findFreePorts(2);
   writeFileSync(join(cluster.folder, 'file'), '');
   const failing = cluster.configure('failing', { port: p1, backup: { to: 'file/backups' } });
-  const working = cluster.configure('working', { port: p2, backup: { to: 'backups' } });
+  const working = cluster.configure('working', { port: p2, backup: { to: 'backups', everyMs: 2_000 } });
   await startAll([failing, working]);
   await waitForCodes(failing, 'BACKUP_FAILED');
   await eventually(
@@ -127,5 +127,15 @@ test('reports a failed backup, and a last good backup that is too old', async ()
   );
   const later = ['-f', '+3d', NODE, CLI, working.config, 'doctor'];
   const { stdout } = spawnSync(requireProgram('faketime'), later, { encoding: 'utf8' });
-  expect(stdout).toContain('the last good backup is 3 d old (BACKUP_OVERDUE)');
-}, 60_000);
+  // The peer measures the age, so the clock of the CLI does not matter.
+  expect(stdout).toMatch(/^ok +backups$/m);
+
+  const target = join(cluster.folder, 'backups');
+  renameSync(target, `${target}-moved`);
+  writeFileSync(target, '');
+  const isOverdue = async (): Promise<boolean> => {
+    const report = await working.cli('doctor');
+    return /the last good backup is .* old \(BACKUP_OVERDUE\)/.test(report.stdout);
+  };
+  await eventually('the backup is overdue', isOverdue, { everyMs: 5_000, withinMs: 120_000 });
+}, 180_000);

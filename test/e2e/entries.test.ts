@@ -41,6 +41,7 @@ beforeAll(async () => {
     'all buckets are in sync',
     async () => syncCheck.parse(await one.value('checkSync')).inSync,
   );
+  await eventually('the peer is ready', async () => (await fetch(`${one.url}/readyz`)).ok);
 }, 60_000);
 afterAll(() => cluster.stop());
 
