@@ -29,11 +29,21 @@ export async function createUserProject(packages: readonly string[], fixture?: s
     await writeFile(join(directory, 'package.json'), JSON.stringify(manifest));
     if (fixture !== undefined) await cp(fixture, directory, { recursive: true });
     const tarball = await pack(directory);
-    await run('npm', ['install', '--no-audit', '--no-fund', tarball, ...packages], { cwd: directory });
+    await install(directory, [tarball, ...packages]);
     return { directory, remove };
   } catch (error) {
     await remove();
     throw error;
+  }
+}
+
+/** Tries twice, because cached registry metadata can lack a version that another package already requires. */
+async function install(cwd: string, packages: readonly string[]): Promise<void> {
+  const args = ['install', '--no-audit', '--no-fund', ...packages];
+  try {
+    await run('npm', args, { cwd });
+  } catch {
+    await run('npm', [...args, '--prefer-online'], { cwd });
   }
 }
 
