@@ -172,6 +172,11 @@ describe('an HTTP request', () => {
     boolean: ['yes', '1', 'null', 'TRUE'],
   };
 
+  function listInvalidTexts({ type, minimum = 0 }: Schema): readonly string[] {
+    const texts = INVALID_TEXTS[String(type)] ?? [];
+    return minimum < 0 ? texts.filter((text) => text !== '-1') : texts;
+  }
+
   const toText = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value));
   const toJsonTexts = (values: fc.Arbitrary<unknown>): fc.Arbitrary<string> =>
     values.map((value) => JSON.stringify(value));
@@ -223,9 +228,7 @@ describe('an HTTP request', () => {
       withParameters('bucket', 'a', 'b'),
       ...tooLong(subject).map((text) => valid.map((request) => ({ ...request, subject: text }))),
       ...Object.entries(query).flatMap(([name, schema]) =>
-        [...(INVALID_TEXTS[String(schema.type)] ?? []), ...tooLong(schema)].map((text) =>
-          withParameters(name, text),
-        ),
+        [...listInvalidTexts(schema), ...tooLong(schema)].map((text) => withParameters(name, text)),
       ),
       ...(operation.http?.method === 'GET'
         ? []
