@@ -142,16 +142,18 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
   });
 
   test('destroy ends a session that has not reached the peer', async () => {
-    const [one, other] = [dbA, dbB].map((db) => new RumeurStore(db, { waitMs: 0 }));
+    const one = new RumeurStore(dbA, { waitMs: 0 });
+    const other = new RumeurStore(dbB, { waitMs: 0 });
     pair.proxy.partition();
-    await one?.set('revoked', { ...SESSION });
+    await one.set('revoked', { ...SESSION });
     // The peers order concurrent writes by their clocks, which have a resolution of one millisecond.
     const savedAt = Date.now();
     await eventually('the clock has advanced', () => Date.now() > savedAt + 2);
-    await other?.destroy('revoked');
+    await other.destroy('revoked');
     pair.proxy.heal();
     await pair.sync();
-    expect([await one?.get('revoked'), await other?.get('revoked')]).toEqual([null, null]);
+    expect(await one.get('revoked')).toBeNull();
+    expect(await other.get('revoked')).toBeNull();
   });
 
   test('saving a new session again, or a copy of a loaded one, does not undo a logout', async () => {

@@ -95,8 +95,8 @@ export abstract class HttpMux {
     if (connectionFilter && isPeerRequest(request))
       return this.#reject(response.setHeader('upgrade', TLS_UPGRADE), 426, TLS_UPGRADE_REQUIRED);
     const rejection = this.#findRejection(request);
-    // Without this header, a browser hides the rejection, and the client cannot tell it from a peer that is
-    // down. The body contains only fixed text and parts of the request.
+    // Without this header, a browser hides the rejection, and the client reports an unreachable peer.
+    // The body contains only fixed text and parts of the request.
     if (rejection && isFromClient) response.setHeader('access-control-allow-origin', '*');
     if (rejection) return this.#reject(response, 403, rejection);
     try {

@@ -92,7 +92,7 @@ describe.each(VERSIONS)('version %s', (version) => {
     try {
       const [first, second] = pair.peers;
       const patient = await serve(first, 20_000);
-      const hasty = await serve(first, 5);
+      const requestWithShortWait = await serve(first, 5);
       const other = await serve(second, 0);
       const guest = await patient('', addBook);
       await pair.sync();
@@ -102,7 +102,7 @@ describe.each(VERSIONS)('version %s', (version) => {
       });
       pair.proxy.partition();
       const followUp = patient(guest.cookie, logIn).then(({ cookie }) => other(cookie));
-      expect((await hasty('', logIn)).body).toBe('ada');
+      expect((await requestWithShortWait('', logIn)).body).toBe('ada');
       pair.proxy.heal();
       expect((await followUp).body).toBe('ada');
     } finally {

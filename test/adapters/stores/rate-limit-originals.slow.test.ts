@@ -164,7 +164,8 @@ describe('@fastify/rate-limit', () => {
     ['equal settings', {}, {}],
   ])('limiters with %s have their own counters, which servers share', async (_, first, second) => {
     const store = createStore('counter');
-    const [a, b] = [Fastify(), Fastify()];
+    const a = Fastify();
+    const b = Fastify();
     for (const app of [a, b]) {
       await app.register(fastifyRateLimit, { global: false, max: 1, timeWindow: WINDOW_MS, store });
       app.get('/first', { onRequest: app.rateLimit(first) }, () => 'ok');

@@ -19,7 +19,7 @@ import type { Invalidations } from '../tags/invalidations.js';
 
 /**
  * The time, the timestamp, the number of forgotten removals and the bucket's id at the start of a load. The
- * revision of the invalidations follows only if the clock stands still.
+ * revision of the invalidations follows only if the clock does not advance.
  */
 const GOSSIP_LEASE = /^(\d{1,14})\.([\da-f]{16})\.(\d{1,16})\.(\w+)(?:\.([\w-]+))?$/;
 /** A placeholder expires this long before it is written, so that a peer with a slower clock hides it too. */
