@@ -5,23 +5,20 @@ process.env.AWS_EC2_METADATA_DISABLED = 'true';
 
 const ALL = ['**/*.test.ts'];
 const LONG = ['**/*.long.test.ts'];
-const SYSTEM = ['**/*.system.test.ts', '**/test/browser/**/*.test.ts'];
-/**
- * `npm test` must finish within 180 s on two cores. It runs one real-process suite per feature, from
- * test/smoke. Give any other suite the suffix `.slow.test.ts` if it takes more than about 5 s alone.
- */
-const E2E = ['**/test/e2e/**/*.test.ts', '**/*.slow.test.ts'];
+const SYSTEM = ['**/test/system/**/*.test.ts'];
+/** Give a suite this suffix if it takes more than about 5 s alone, so that `npm test` stays under 2 minutes. */
+const SLOW = ['**/*.slow.test.ts'];
 
 const exclude = (...patterns) => patterns.flat().map((pattern) => `!${pattern}`);
 
 /** The files of each group of tests. scripts/test.mjs selects a group through `RUMEUR_TEST`. */
 const GROUPS = {
   // `npm test`: needs only Node.js.
-  core: [...ALL, ...exclude(E2E, SYSTEM, LONG)],
+  core: [...ALL, ...exclude(SLOW, SYSTEM, LONG)],
   // `npm run test:e2e`: needs other programs, such as a browser or a proxy.
-  e2e: [...E2E, ...SYSTEM, ...exclude(LONG)],
+  e2e: [...SLOW, ...SYSTEM, ...exclude(LONG)],
   // `npm run test:e2e -- --no-system`: needs only Node.js and POSIX utilities, such as cp and mkfifo.
-  'e2e-no-system': [...E2E, ...exclude(SYSTEM, LONG)],
+  'e2e-no-system': [...SLOW, ...exclude(SYSTEM, LONG)],
   // `npm run test:long`: every test, in its long form.
   long: ALL,
 };

@@ -29,7 +29,7 @@ const jest = [
   '--experimental-vm-modules',
   '--disable-warning=ExperimentalWarning',
   'node_modules/jest/bin/jest.js',
-  'test/e2e/chaos.long.test.ts',
+  'test/torture/chaos/chaos.long.test.ts',
 ];
 const env = { RUMEUR_TEST: 'long', RUMEUR_CHAOS_SECONDS: '600', ...process.env, RUMEUR_CHAOS_NET: kind };
 process.exitCode = run(kind === 'namespaces' ? [...UNSHARE, ...jest] : jest, { env }).status ?? 1;

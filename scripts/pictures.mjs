@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { openConnection } from '../dist/cli/connection.js';
-import { launchChromium } from '../dist/test/browser/chromium.js';
+import { launchChromium } from '../dist/test/system/browser/chromium.js';
 
 const resolvePath = (path) => fileURLToPath(new URL(`../${path}`, import.meta.url));
 const CITIES = ['Lyon', 'Nice', 'Lille', 'Rennes', 'Metz', 'Brest', 'Nantes', 'Dijon'];

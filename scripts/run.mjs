@@ -57,7 +57,7 @@ const PROGRAMS = {
       'dist/test/torture/cluster/main.js',
       'every feature and operator action, at random and under faults',
     ],
-    mesh: ['dist/test/e2e/cluster/main.js', 'a mesh of 20 real peers, idle and under kill -9'],
+    mesh: ['dist/test/torture/mesh/main.js', 'a mesh of 20 real peers, idle and under kill -9'],
   },
   generate: {
     'api-docs': ['node_modules/typedoc/bin/typedoc', 'the API reference, in docs/api'],

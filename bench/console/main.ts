@@ -2,7 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { Command } from 'commander';
 import type { Browser } from 'playwright-core';
-import { launchChromium } from '../../test/browser/chromium.js';
+import { launchChromium } from '../../test/system/browser/chromium.js';
 import { parsePositive } from '../../test/tools/parse-positive.js';
 import { describeMachine } from '../machine-info.js';
 import { quantile, formatNumber, formatSummary, summarize } from '../stats.js';

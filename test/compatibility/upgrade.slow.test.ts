@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../../src/client/connect.js';
 import type { ClusterStatus, Database } from '../../src/index.js';
-import { getFinding, runDoctor, waitForCodes } from '../doctor/helpers.js';
+import { getFinding, runDoctor, waitForCodes } from '../integration/doctor/helpers.js';
 import { eventually } from '../tools/eventually.js';
 import { CLI, Cluster, type TestPeer } from '../tools/peer-process.js';
 import { findFreePorts } from '../tools/ports.js';

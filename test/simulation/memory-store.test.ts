@@ -2,8 +2,8 @@ import { expect, test } from '@jest/globals';
 import { Random } from '../../src/model/base/random.js';
 import { SimMemoryStore } from '../../simulator/memory-store.js';
 import { peerId } from '../unit/replica/builders.js';
-import { BUCKETS, expectSame, KEYS } from '../compliance/store.checks.js';
-import { type ModelOp, WRITER_IDS, StoreModel } from '../compliance/store.model.js';
+import { BUCKETS, expectSame, KEYS } from '../integration/compliance/store.checks.js';
+import { type ModelOp, WRITER_IDS, StoreModel } from '../integration/compliance/store.model.js';
 
 /**
  * Generates a random write typical of a large simulation. Sequence numbers increase, with small gaps for lost

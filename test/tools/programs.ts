@@ -67,7 +67,7 @@ export function findProgram(name: string): string | undefined {
 }
 
 /**
- * Returns the absolute path of a program. Call it only from a `*.system.test.ts` or `*.long.test.ts` file.
+ * Returns the absolute path of a program. Call it only from test/system or from a long test.
  *
  * @throws Error if the program is not installed. The message names the package to install.
  * @throws Error if called during `npm test`, which must not depend on external programs.
@@ -75,7 +75,7 @@ export function findProgram(name: string): string | undefined {
 export function requireProgram(name: keyof typeof PACKAGES | keyof typeof CONDA_PACKAGES): string {
   if (process.env['RUMEUR_TEST'] === 'core')
     throw new Error(
-      `npm test must not depend on external programs: move the test that runs ${name} to a *.system.test.ts file`,
+      `npm test must not depend on external programs: move the test that runs ${name} to test/system`,
     );
   const path = findProgram(name);
   if (path !== undefined) return path;

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { Random } from '../../../src/model/base/random.js';
-import { pause } from '../../e2e/chaos/clients.js';
+import { pause } from '../chaos/clients.js';
 import { LoadedCluster } from '../kill/loaded-cluster.js';
 import {
   type CaseResult,

@@ -1,14 +1,14 @@
 import { Random } from '../../../src/model/base/random.js';
-import type { PolicyChecker } from '../../e2e/chaos/checkers/checker.js';
-import { CounterChecker } from '../../e2e/chaos/checkers/counter.js';
-import { FwwChecker } from '../../e2e/chaos/checkers/fww.js';
-import { LwwChecker } from '../../e2e/chaos/checkers/lww.js';
-import { SetChecker } from '../../e2e/chaos/checkers/sets.js';
-import { SiblingsChecker } from '../../e2e/chaos/checkers/siblings.js';
-import { type Attempt, ChaosClient, UnansweredAttempts } from '../../e2e/chaos/clients.js';
-import { BUCKET_NAMES, ChaosTestbed, type PeerSlot } from '../../e2e/chaos/testbed.js';
-import { findErrors } from '../../e2e/chaos/logs.js';
-import { dumpPeer, serializeDump } from '../../e2e/chaos/peer-dump.js';
+import type { PolicyChecker } from '../chaos/checkers/checker.js';
+import { CounterChecker } from '../chaos/checkers/counter.js';
+import { FwwChecker } from '../chaos/checkers/fww.js';
+import { LwwChecker } from '../chaos/checkers/lww.js';
+import { SetChecker } from '../chaos/checkers/sets.js';
+import { SiblingsChecker } from '../chaos/checkers/siblings.js';
+import { type Attempt, ChaosClient, UnansweredAttempts } from '../chaos/clients.js';
+import { BUCKET_NAMES, ChaosTestbed, type PeerSlot } from '../chaos/testbed.js';
+import { findErrors } from '../chaos/logs.js';
+import { dumpPeer, serializeDump } from '../chaos/peer-dump.js';
 import { eventually } from '../../tools/eventually.js';
 import { compiled, scratch } from '../tools/paths.js';
 

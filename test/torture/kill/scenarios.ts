@@ -1,9 +1,9 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Random } from '../../../src/model/base/random.js';
-import { pause } from '../../e2e/chaos/clients.js';
-import { drainPeer } from '../../e2e/chaos/drain-peer.js';
-import type { PeerSlot } from '../../e2e/chaos/testbed.js';
+import { pause } from '../chaos/clients.js';
+import { drainPeer } from '../chaos/drain-peer.js';
+import type { PeerSlot } from '../chaos/testbed.js';
 import { eventually } from '../../tools/eventually.js';
 import { findNewestSegment } from '../tools/segments.js';
 import { EXIT_SIGNAL } from './signal.js';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { ConfigInput } from '../../../src/index.js';
-import type { LinkFault } from '../../e2e/chaos/network.js';
+import type { LinkFault } from '../chaos/network.js';
 import { eventually } from '../../tools/eventually.js';
 import { Cluster, type TestPeer } from '../../tools/peer-process.js';
 import { findFreePorts } from '../../tools/ports.js';

@@ -18,7 +18,7 @@ export interface SuiteResult {
 }
 
 /** The compiled code that determines how a case runs. */
-const FOLDERS = ['src', 'test/torture', 'test/simulation/log', 'test/e2e/chaos', 'test/tools'];
+const FOLDERS = ['src', 'test/torture', 'test/simulation/log', 'test/tools'];
 
 export const buildRunKey = ({ seed }: Pick<TortureOptions, 'seed'>): RunKey => ({
   version: hashCodeVersion(FOLDERS),

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { estimateMinutes, parseOptions } from '../../e2e/cluster/options.js';
+import { estimateMinutes, parseOptions } from '../../torture/mesh/options.js';
 
 const getMessage = (...argv: string[]): string => {
   const options = parseOptions(argv);

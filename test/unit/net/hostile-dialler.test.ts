@@ -10,7 +10,7 @@ import { StandaloneHttpServer } from '../../../src/net/http/standalone-server.js
 import { DIAL_FAILURES } from '../../../src/model/links/dial-failures.js';
 import { CLOSE_REASONS } from '../../../src/net/disconnect-reasons.js';
 import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
-import { TransportRecorder } from '../../compliance/transport.recorder.js';
+import { TransportRecorder } from '../../integration/compliance/transport.recorder.js';
 import { open } from './raw-http.js';
 
 const MAX_MESSAGE_BYTES = 100_000;

@@ -9,7 +9,7 @@ import { StandaloneHttpServer } from '../../../src/net/http/standalone-server.js
 import { DIAL_FAILURES } from '../../../src/model/links/dial-failures.js';
 import { CLOSE_REASONS } from '../../../src/net/disconnect-reasons.js';
 import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
-import { TransportRecorder } from '../../compliance/transport.recorder.js';
+import { TransportRecorder } from '../../integration/compliance/transport.recorder.js';
 
 const disposals: (() => unknown)[] = [];
 afterEach(async () => {

@@ -9,7 +9,7 @@ import { RumeurError } from '../../../src/model/base/errors.js';
 import { StandaloneHttpServer } from '../../../src/net/http/standalone-server.js';
 import { listenError } from '../../../src/net/http/listen-error.js';
 import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
-import { TransportRecorder } from '../../compliance/transport.recorder.js';
+import { TransportRecorder } from '../../integration/compliance/transport.recorder.js';
 import { eventually } from '../../tools/eventually.js';
 import { closing, exchange, open, request, upgrade } from './raw-http.js';
 

@@ -1,7 +1,7 @@
 /** `getOrSet` stores the result of a load that outlasts invalidation rules, unless one of them matched. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { type ConfigInput, Peer } from '../../../../src/index.js';
-import { Fixture } from '../../../ephemeral/fixture.js';
+import { Fixture } from '../../../integration/ephemeral/fixture.js';
 import { eventually } from '../../../tools/eventually.js';
 
 const LOAD_MS = 300_000;

@@ -1,0 +1,29 @@
+import { afterAll, describe } from '@jest/globals';
+import type { AbstractDatabaseOptions } from 'abstract-level';
+import { createRequire } from 'node:module';
+import { RumeurLevel } from '../../../src/integrations/level.js';
+import { connect } from '../../../src/client/connect.js';
+import { Peer } from '../../../src/index.js';
+import { tape } from './tape.js';
+
+/** The abstract-level test suite, which ships without type declarations. */
+const suite = createRequire(import.meta.url)('abstract-level/test') as (options: {
+  test: typeof tape;
+  factory: (options?: AbstractDatabaseOptions<string, string>) => RumeurLevel;
+}) => void;
+
+// Open the peer here instead of in `beforeAll`, because the suite opens a database before any test runs.
+const peer = await Peer.open({ port: 0, log: { level: 'silent' } });
+const client = await connect(peer.url);
+afterAll(async () => {
+  await client.close();
+  await peer.close();
+});
+
+let databases = 0;
+describe.each([
+  ['embedded', peer],
+  ['remote', client],
+])('over the %s database', (_name, db) => {
+  suite({ test: tape, factory: (options) => new RumeurLevel(db, `${databases++}/`, options) });
+});

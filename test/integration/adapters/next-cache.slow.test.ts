@@ -1,0 +1,255 @@
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { randomBytes } from 'node:crypto';
+import { text } from 'node:stream/consumers';
+import { connect } from '../../../src/client/connect.js';
+import { Peer } from '../../../src/index.js';
+import { readNextClock } from '../../../src/integrations/next/cache-store.js';
+import { DatabaseStore } from '../../../src/integrations/next/database-store.js';
+import { createCacheHandler, createUseCacheHandler } from '../../../src/integrations/next/index.js';
+import { DAY_MS } from '../../../src/integrations/next/revalidations.js';
+import type { UseCacheEntry, UseCacheHandler } from '../../../src/integrations/next/use-cache-handler.js';
+import { eventually } from '../../tools/eventually.js';
+import { Proxy } from '../../tools/proxy.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
+
+let peer: Peer;
+let one: UseCacheHandler;
+let other: UseCacheHandler;
+let errors: unknown[];
+let onError: (error: unknown) => void;
+
+/** By default, the render started a second ago. */
+const render = (fields: Partial<UseCacheEntry> = {}): Promise<UseCacheEntry> =>
+  Promise.resolve({
+    value: new Blob(['page']).stream(),
+    tags: ['a'],
+    timestamp: readNextClock() - 1000,
+    stale: 30,
+    revalidate: 60,
+    expire: Infinity,
+    ...fields,
+  });
+
+beforeEach(async () => {
+  // A handler of an earlier test can still report to its own list.
+  const reported: unknown[] = [];
+  errors = reported;
+  onError = (error) => void reported.push(error);
+  peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+  one = createUseCacheHandler(() => peer, { onError, timeoutMs: 20_000 });
+  other = createUseCacheHandler(() => peer, { onError, timeoutMs: 20_000 });
+});
+afterEach(async () => {
+  delete process.env['NEXT_PHASE'];
+  await peer.close();
+});
+
+test('a read waits for a pending write of its key', async () => {
+  void one.set('k', render());
+  const entry = (await one.get('k', [])) as UseCacheEntry;
+  expect(await text(entry.value)).toBe('page');
+});
+
+test('a failed stream is not stored', async () => {
+  const value = new ReadableStream<Uint8Array>({ pull: (controller) => controller.error(new Error('cut')) });
+  await one.set('k', render({ value }));
+  expect(await one.get('k', [])).toBeUndefined();
+});
+
+test('keys and tags may exceed the limits of the database', async () => {
+  const long = 'é'.repeat(5000);
+  const tags = [...Array.from({ length: 1200 }, (_, i) => `tag ${i}`), long];
+  await one.set(long, render({ tags }));
+  expect(await other.get(long, [])).toBeDefined();
+  await one.updateTags([long]);
+  expect(await other.get(long, [])).toBeUndefined();
+  expect(errors).toEqual([]);
+});
+
+test('a soft tag expires an entry only for its own route', async () => {
+  await one.set('k', render());
+  await other.updateTags(['/shop']);
+  expect(await one.get('k', ['/shop'])).toBeUndefined();
+  expect(await one.get('k', ['/blog'])).toBeDefined();
+});
+
+test('a revalidation applies to the renders that were running', async () => {
+  const Handler = createCacheHandler(() => peer);
+  const request = new Handler({ serverDistDir: '' });
+  const entry = render();
+  await other.updateTags(['a']);
+  await one.set('k', entry);
+  await request.set('data', { kind: 'FETCH' }, { tags: ['a'] });
+  expect(await one.get('k', [])).toBeUndefined();
+  expect(await request.get('data', { kind: 'FETCH' })).toBeNull();
+});
+
+test('an entry is stale during the grace period, and then expires', async () => {
+  await one.set('k', render());
+  await other.updateTags(['a'], { expire: 3600 });
+  expect(await one.get('k', [])).toMatchObject({ revalidate: -1 });
+  await other.updateTags(['a'], { expire: 0.05 });
+  await eventually('the entry expires', async () => (await one.get('k', [])) === undefined);
+});
+
+test('a grace period does not revive an expired entry', async () => {
+  await one.set('k', render());
+  await Promise.all([one.updateTags(['a']), other.updateTags(['a'], { expire: 3600 })]);
+  expect(await one.get('k', [])).toBeUndefined();
+});
+
+test('a grace period does not revive an entry whose own grace period has ended', async () => {
+  await one.set('old', render());
+  await other.updateTags(['a'], { expire: 0.05 });
+  await eventually('the entry expires', async () => (await one.get('old', [])) === undefined);
+  await eventually('a new entry is fresh', async () => {
+    await one.set('new', render({ timestamp: readNextClock() }));
+    return (await one.get('new', [])) !== undefined;
+  });
+  await other.updateTags(['a'], { expire: 3600 });
+  await other.updateTags(['a'], { expire: 3600 });
+  expect(await one.get('old', [])).toBeUndefined();
+  expect(await one.get('new', [])).toBeDefined();
+});
+
+test.each([3600, Infinity])('a later grace period of %d s keeps an earlier deadline', async (expire) => {
+  await one.set('k', render());
+  await one.updateTags(['a'], { expire: 0.2 });
+  await other.updateTags(['a'], { expire });
+  await eventually('the entry expires', async () => (await one.get('k', [])) === undefined);
+});
+
+test.each([3600, Infinity])('a grace period of %d s applies only to unexpired entries', async (expire) => {
+  await one.set('old', render());
+  await one.updateTags(['a'], { expire: 0.05 });
+  await eventually('the entry expires', async () => (await one.get('old', [])) === undefined);
+  await eventually('a new entry is stored', async () => {
+    await one.set('new', render({ timestamp: readNextClock() - 5 }));
+    return (await one.get('new', [])) !== undefined;
+  });
+  await other.updateTags(['a'], { expire });
+  expect(await one.get('old', [])).toBeUndefined();
+  expect(await one.get('new', [])).toMatchObject({ revalidate: -1 });
+});
+
+test('an old entry stays expired after the record of its tag is gone', async () => {
+  const timestamp = readNextClock() - 2 * DAY_MS;
+  await one.set('expired', render({ timestamp }));
+  await one.set('kept', render({ timestamp, tags: ['b'] }));
+  await other.updateTags(['a']);
+  await peer.clear({ prefix: 'next:tag/' });
+  expect(await one.get('expired', [])).toBeUndefined();
+  expect(await one.get('kept', [])).toBeDefined();
+});
+
+test('only the hash slots have no TTL', async () => {
+  await one.set('k', render());
+  await one.updateTags(['a']);
+  const entries = await peer.entries().toArray();
+  const permanent = entries.filter(({ expiresAt }) => expiresAt === undefined).map(({ key }) => key);
+  expect(permanent).toEqual([expect.stringMatching(/^next:slot\/\w{4}\/expired$/)]);
+});
+
+test('an entry that is too large is reported, and does not disable the cache', async () => {
+  await one.set('large', render({ value: new Blob([randomBytes(1_000_000)]).stream() }));
+  await one.set('k', render());
+  expect(errors).toMatchObject([{ code: 'VALUE_TOO_LARGE' }]);
+  expect(await one.get('k', [])).toBeDefined();
+});
+
+test('a stalled database costs one timeout, and receives the revalidations later', async () => {
+  const proxy = await Proxy.to(peer.port);
+  const db = await connect(`localhost:${proxy.port}`);
+  try {
+    const stalled = createUseCacheHandler(() => db, { onError, timeoutMs: 50 });
+    await one.set('k', render());
+    proxy.hold('both');
+    expect(await stalled.get('k', [])).toBeUndefined();
+    await stalled.updateTags(['a']);
+    expect(errors).toMatchObject([{ code: 'TIMEOUT' }]);
+    proxy.heal();
+    await eventually('the revalidation arrives', async () => (await one.get('k', [])) === undefined);
+  } finally {
+    await db.close();
+    await proxy.close();
+  }
+});
+
+test('too many revalidations before the database opens expire the whole cache', async () => {
+  const open = jest.fn(() => Promise.resolve(peer)).mockRejectedValueOnce(new Error('down'));
+  const late = createUseCacheHandler(open, { onError });
+  await one.set('k', render());
+  for (let i = 0; i < 11_000; i++) await late.updateTags([`tag ${i}`]);
+  await eventually('the cache expires', async () => (await one.get('k', [])) === undefined);
+});
+
+test('a handler waits until its new peer has synced', async () => {
+  await one.set('k', render());
+  const joined = await Peer.open({
+    port: 0,
+    peers: [peer.port],
+    storage: 'memory',
+    log: { level: 'silent' },
+  });
+  const handler = createUseCacheHandler(() => joined, { timeoutMs: 20_000 });
+  expect(await handler.get('k', []).finally(() => joined.close())).toBeDefined();
+});
+
+test.each([
+  ['has run for a minute', () => Promise.resolve({ inSync: false, uptimeMs: 60_000 })],
+  ['withholds its status', () => Promise.reject(new Error('forbidden'))],
+])('prerendered pages are bypassed while an unsynced peer %s', async (_, status) => {
+  const builtAt = Date.now();
+  await one.updateTags(['a']);
+  const proxy = await Proxy.to(peer.port);
+  proxy.hold('both');
+  const joined = await Peer.open({
+    port: 0,
+    peers: [proxy.port],
+    storage: 'memory',
+    log: { level: 'silent' },
+  });
+  try {
+    const db = Object.create(joined, { status: { value: status } }) as Peer;
+    const store = new DatabaseStore(() => db, { onError, timeoutMs: 300 });
+    expect(await store.check(['a'], builtAt)).toBe('expired');
+    proxy.heal();
+    await eventually('the cache is used', async () => (await store.check(['b'], builtAt)) === 'fresh');
+    expect(await store.check(['a'], builtAt)).toBe('expired');
+  } finally {
+    await joined.close();
+    await proxy.close();
+  }
+});
+
+test('a token for the prefix is enough', async () => {
+  const peers = new SecurePeers();
+  try {
+    const secure = await peers.open('secure');
+    const { token } = await secure.createToken('web', { grants: ['read,write default:next:*'] });
+    const db = await connect(`127.0.0.1:${secure.port}`, {
+      token,
+      tls: { ca: peers.read(secure, 'certificate') },
+    });
+    const handler = createUseCacheHandler(() => db, { timeoutMs: 20_000 });
+    await handler.set('k', render());
+    expect(await handler.get('k', []).finally(() => db.close())).toBeDefined();
+  } finally {
+    await peers.close();
+  }
+});
+
+test('a build caches in memory, and does not open the database', async () => {
+  process.env['NEXT_PHASE'] = 'phase-production-build';
+  const open = jest.fn(() => peer);
+  const handler = createUseCacheHandler(open);
+  await handler.set('k', render());
+  expect(await handler.get('k', [])).toBeDefined();
+  expect(open).not.toHaveBeenCalled();
+});
+
+test('bad arguments are refused by name', () => {
+  expect(() => createCacheHandler(peer as never)).toThrow('expected a function');
+  expect(() => createCacheHandler(() => peer, { ttlMs: 0 })).toThrow('"ttlMs"');
+  expect(() => createCacheHandler(() => peer, { ttl: 1 } as never)).toThrow('unknown option "ttl"');
+});

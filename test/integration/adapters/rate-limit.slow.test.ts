@@ -1,0 +1,166 @@
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import express from 'express';
+import { rateLimit } from 'express-rate-limit';
+import { connect } from '../../../src/client/connect.js';
+import { type Database, Peer } from '../../../src/index.js';
+import { RateLimiter, RumeurRateLimitStore } from '../../../src/integrations/rate-limit.js';
+import { eventually } from '../../tools/eventually.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { openVoters, waitForLeader } from '../../tools/voters.js';
+import { listen } from './express-server.js';
+import { openPair } from './peer-pair.js';
+
+const HOUR_MS = 3_600_000;
+const LIMIT = { limit: 2, windowMs: HOUR_MS };
+
+async function countAllowed(limiters: readonly RateLimiter[], requestsEach: number): Promise<number> {
+  const requests = limiters.flatMap((one) => Array.from({ length: requestsEach }, () => one.consume('ada')));
+  return (await Promise.all(requests)).filter(({ allowed }) => allowed).length;
+}
+
+describe.each([
+  ['embedded', 'counter'],
+  ['embedded', 'leader'],
+  ['remote', 'counter'],
+  ['remote', 'leader'],
+] as const)('the %s database with a %s bucket', (implementation, policy) => {
+  let aheadMs = 0;
+  let peer: Peer;
+  let db: Database;
+  beforeAll(async () => {
+    const [port = 0] = await findFreePorts(1);
+    const buckets = { limits: policy === 'leader' ? { policy, voters: [port] } : { policy } };
+    const config = { port, storage: 'memory', log: { level: 'silent' }, buckets } as const;
+    peer = await Peer.open(config, { clock: () => Date.now() + aheadMs });
+    await peer.whenSynced();
+    db = implementation === 'remote' ? await connect(peer.url) : peer;
+  });
+  afterAll(async () => {
+    await db.close();
+    await peer.close();
+  });
+
+  test('limits requests through express-rate-limit', async () => {
+    const store = new RumeurRateLimitStore(db.bucket('limits'), { prefix: 'http:' });
+    const limiter = rateLimit({ ...LIMIT, store, skipSuccessfulRequests: true, keyGenerator: () => 'ada' });
+    const server = await listen(
+      express()
+        .use(limiter)
+        .get('/:status', (request, response) => response.sendStatus(Number(request.params.status))),
+    );
+    const send = (status: number) => fetch(`${server.url}/${status}`);
+    try {
+      await send(200);
+      await eventually('the success is refunded', async () => (await limiter.getKey('ada'))?.totalHits === 0);
+      const responses = [await send(401), await send(401), await send(401)];
+      expect(responses.map(({ status }) => status)).toEqual([401, 401, 429]);
+      expect(responses.map(({ headers }) => headers.get('x-ratelimit-remaining'))).toEqual(['1', '0', '0']);
+      expect(Number(responses[2]?.headers.get('retry-after'))).toBeGreaterThan(3500);
+      await db.incr('other', 1, { bucket: 'limits' });
+      await store.resetAll();
+      expect(await db.keys({ bucket: 'limits' }).toArray()).toEqual(['other']);
+      expect((await send(401)).status).toBe(401);
+    } finally {
+      server.close();
+    }
+  });
+
+  test('counts costs in a fixed window, which a reset or its expiry ends', async () => {
+    const limiter = new RateLimiter(db.bucket('limits'), { ...LIMIT, limit: 5 });
+    const { resetTime, ...first } = await limiter.consume('cost', 4);
+    expect(first).toEqual({ allowed: true, remaining: 1, totalHits: 4 });
+    expect(await limiter.consume('cost', 2)).toEqual({
+      allowed: false,
+      remaining: 0,
+      totalHits: 6,
+      resetTime,
+    });
+    await limiter.refund('cost', 100);
+    expect(await limiter.consume('cost', 5)).toMatchObject({ allowed: true, totalHits: 5, resetTime });
+    await limiter.reset('cost');
+    expect(await limiter.consume('cost', 3)).toMatchObject({ totalHits: 3 });
+    aheadMs += 2 * HOUR_MS;
+    expect(await limiter.consume('cost')).toMatchObject({ totalHits: 1 });
+  });
+
+  test.each(['before', 'during'])('ignores a refund if the window ends %s it', async (when) => {
+    const bucket = db.bucket('limits');
+    const limiter = new RateLimiter(bucket, LIMIT);
+    await limiter.consume(when);
+    const incr = bucket.incr.bind(bucket);
+    if (when === 'before') aheadMs += 2 * HOUR_MS;
+    else
+      jest.spyOn(bucket, 'incr').mockImplementationOnce((...args) => {
+        aheadMs += 2 * HOUR_MS;
+        return incr(...args);
+      });
+    await limiter.refund(when);
+    expect(await bucket.get(`rate-limit:${when}`)).toBeUndefined();
+  });
+
+  test('counts long and odd keys separately', async () => {
+    const limiter = new RateLimiter(db.bucket('limits'), { ...LIMIT, prefix: '' });
+    const long = 'é'.repeat(100_000);
+    const keys = ['', '\0', '\ud83d', '\ud83e', '#', '::/56', '\u{10ffff}\u{10ffff}', `${long}a`, `${long}b`];
+    for (const totalHits of [1, 2])
+      for (const key of keys) expect(await limiter.consume(key)).toMatchObject({ totalHits });
+  });
+
+  test('rejects bad arguments and a wrong policy by name', async () => {
+    const invalid = { code: 'ARGUMENT_INVALID' };
+    for (const options of [undefined, { limit: 1 }, { ...LIMIT, limit: -1 }, { ...LIMIT, max: 1 }])
+      expect(() => new RateLimiter(db, options as never)).toThrow(expect.objectContaining(invalid));
+    const limiter = new RateLimiter(db, LIMIT);
+    await expect(limiter.consume('a', -1)).rejects.toMatchObject(invalid);
+    await expect(limiter.consume(undefined as never)).rejects.toMatchObject(invalid);
+    await expect(limiter.consume('a')).rejects.toMatchObject({
+      code: 'UNSUPPORTED_BY_POLICY',
+      hint: expect.stringContaining('"leader" (exact)'),
+    });
+  });
+});
+
+test('in a counter bucket, each side of a partition admits the limit until it heals', async () => {
+  const pair = await openPair({ default: { policy: 'counter' } });
+  try {
+    pair.proxy.partition();
+    const limiters = pair.peers.map((peer) => new RateLimiter(peer, { ...LIMIT, limit: 10 }));
+    expect(await countAllowed(limiters, 15)).toBe(20);
+    pair.proxy.heal();
+    await pair.sync();
+    expect(await limiters[0]?.consume('ada')).toMatchObject({ allowed: false, totalHits: 31 });
+  } finally {
+    await pair.close();
+  }
+});
+
+test('in a leader bucket, the limit is exact at the leader, the followers and a client', async () => {
+  const peers = await openVoters();
+  const client = await connect(peers[2].url);
+  try {
+    const limiters = [...peers, client].map((db) => new RateLimiter(db, { ...LIMIT, limit: 10 }));
+    expect(await countAllowed(limiters, 15)).toBe(10);
+  } finally {
+    await client.close();
+    await Promise.all(peers.map((peer) => peer.close()));
+  }
+});
+
+test('a follower that does not forward writes names the missing setting', async () => {
+  const [port = 0] = await findFreePorts(1);
+  const buckets = { default: { policy: 'leader', voters: [port] as number[] } } as const;
+  const config = { storage: 'memory', log: { level: 'silent' }, buckets } as const;
+  const peers = [
+    await Peer.open({ ...config, port }),
+    await Peer.open({ ...config, port: 0, peers: [port] }),
+  ];
+  try {
+    await waitForLeader(peers);
+    await expect(new RateLimiter(peers[1] as Peer, LIMIT).consume('ada')).rejects.toMatchObject({
+      code: 'NOT_LEADER',
+      hint: expect.stringContaining('"forward": true'),
+    });
+  } finally {
+    await Promise.all(peers.map((peer) => peer.close()));
+  }
+});

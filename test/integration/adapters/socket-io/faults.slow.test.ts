@@ -1,0 +1,141 @@
+import { afterEach, expect, test } from '@jest/globals';
+import { spawn } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { connect } from '../../../../src/client/connect.js';
+import { eventually } from '../../../tools/eventually.js';
+import { NODE } from '../../../tools/peer-process.js';
+import { Proxy } from '../../../tools/proxy.js';
+import { SecurePeers } from '../../../tools/secure-peers.js';
+import { AdapterFixture, MODES, PATIENT_MS, readNames, waitForCount } from './fixture.js';
+
+const SERVER = fileURLToPath(new URL('server-main.mjs', import.meta.url));
+/** Without discovery, two peers can reach each other only through the proxy. */
+const GOSSIP = { discovery: false, dialBackoffMs: [50, 200] as [number, number] };
+const fixture = new AdapterFixture();
+afterEach(() => fixture.close());
+
+/** Starts two servers. The second reaches the peer of the first through a proxy. */
+async function startAcrossProxy(mode: (typeof MODES)[number]) {
+  const peer = await fixture.openPeer({ gossip: GOSSIP });
+  const proxy = await Proxy.to(Number(new URL(peer.url).port));
+  fixture.defer(() => proxy.close());
+  const url = `127.0.0.1:${proxy.port}`;
+  const db = await (mode === 'remote'
+    ? fixture.connect(url)
+    : fixture.openPeer({ gossip: GOSSIP, peers: [url] }));
+  const [near, far] = await fixture.startServers([peer, db]);
+  return { proxy, near, far };
+}
+
+test.each(MODES)('requests in flight complete when a server is killed, %s', async (mode) => {
+  const peer = await fixture.openPeer();
+  const [a, b] = await fixture.startServers([peer, await fixture.connect(peer.url)]);
+  const { client, socket } = await fixture.addClient(b);
+  client.on('ask', (ack: (response: string) => void) => ack('client'));
+  b.io.on('ask', (ack: (response: string) => void) => ack('server'));
+  const child = spawn(NODE, [SERVER, mode, peer.url], { stdio: 'inherit' });
+  fixture.defer(() => child.kill('SIGKILL'));
+  await waitForCount([a], 3);
+  a.io.serverSideEmit('freeze');
+  const inFlight = Promise.all([
+    a.io.fetchSockets(),
+    a.io.serverSideEmitWithAck('ask'),
+    a.io.timeout(PATIENT_MS).emitWithAck('ask'),
+  ]);
+  child.kill('SIGKILL');
+  expect(await inFlight).toMatchObject([[{ id: socket.id }], ['server'], ['client']]);
+  expect(await a.io.fetchSockets()).toHaveLength(1);
+  await waitForCount([a, b], 2);
+});
+
+test.each(MODES)('after a partition, servers are counted again and no loss is silent, %s', async (mode) => {
+  const { proxy, near, far } = await startAcrossProxy(mode);
+  const [ann, bob] = [await fixture.addClient(near), await fixture.addClient(far)];
+  await Promise.all([near.io.fetchSockets(), far.io.fetchSockets()]);
+  proxy.partition();
+  await waitForCount([near], 1);
+  expect(await near.io.fetchSockets()).toHaveLength(1);
+  near.io.to(bob.socket.id).emit('during');
+  far.io.to(ann.socket.id).emit('during');
+  await new Promise(setImmediate);
+  proxy.heal();
+  await waitForCount([near, far], 2);
+  for (const [sender, receiver, client] of [
+    [near, far, bob],
+    [far, near, ann],
+  ] as const) {
+    sender.io.to(client.socket.id).emit('end');
+    const names = await readNames(client);
+    // The sender resends for 10 seconds, which a stalled machine can exceed.
+    expect(names).toEqual(receiver.errors.some(({ code }) => code === 'MESSAGES_LOST') ? [] : ['during']);
+  }
+  expect(await near.io.fetchSockets()).toHaveLength(2);
+});
+
+test('a server reports the messages that the sender can no longer resend', async () => {
+  const { proxy, near, far } = await startAcrossProxy('remote');
+  const bob = await fixture.addClient(far);
+  await far.io.fetchSockets();
+  proxy.partition();
+  near.io.emit('lost');
+  // The messages exceed the sender's buffer. The buffer then starts inside the second message.
+  for (let i = 0; i < 3; i++) near.io.to('empty').emit('filler', 'x'.repeat(12 * 2 ** 20));
+  proxy.heal();
+  await eventually('the loss is reported', () => far.errors.some(({ code }) => code === 'MESSAGES_LOST'));
+  near.io.emit('end');
+  expect(await readNames(bob)).toEqual([]);
+  expect(far.errors.filter(({ code }) => code === 'INTERNAL')).toEqual([]);
+});
+
+test('closing the database first is reported, and local broadcasts still work', async () => {
+  const peer = await fixture.openPeer();
+  const [server] = await fixture.startServers([peer]);
+  const client = await fixture.addClient(server);
+  await peer.close();
+  await eventually('the error is reported', () => server.errors.some(({ code }) => code === 'CLOSED'));
+  server.io.emit('end');
+  expect(await readNames(client)).toEqual([]);
+});
+
+test('a server with a cluster client continues at another peer when its peer closes', async () => {
+  const first = await fixture.openPeer();
+  const second = await fixture.openPeer({ peers: [first.url] });
+  const db = await connect({ endpoints: [first.url] });
+  fixture.defer(() => db.close());
+  await eventually('the client discovers the second peer', async () => (await db.endpoints()).length === 2);
+  const [a, b] = await fixture.startServers([second, db]);
+  const [ann, bob] = [await fixture.addClient(a), await fixture.addClient(b)];
+  await first.close();
+  a.io.to(bob.socket.id).emit('end');
+  b.io.to(ann.socket.id).emit('end');
+  await Promise.all([ann, bob].map(readNames));
+  await waitForCount([a, b], 2);
+});
+
+test('the grants in the guide are enough, and a missing grant is reported', async () => {
+  const peers = new SecurePeers();
+  fixture.defer(() => peers.close());
+  const peer = await peers.open('secure');
+  const connectWith = async (...grants: string[]) => {
+    const { token } = await peer.createToken('web', { grants });
+    return fixture.connect(`127.0.0.1:${peer.port}`, { token, tls: { ca: peers.read(peer, 'certificate') } });
+  };
+  const keys = 'read,write default:socket.io/*';
+  const deaf = await fixture.startServer(await connectWith(keys));
+  await eventually('the error is reported', () => deaf.errors.some(({ code }) => code === 'FORBIDDEN'));
+  const [a, b] = await fixture.startServers([peer, await connectWith(keys, 'read,write @topics:socket.io')]);
+  await fixture.addClient(a);
+  expect([(await b.io.fetchSockets()).length, b.errors]).toEqual([1, []]);
+});
+
+test.each(MODES)('a server writes its key again after the bucket is cleared, %s', async (mode) => {
+  const peer = await fixture.openPeer();
+  const [a, b] = await fixture.startServers([
+    peer,
+    mode === 'remote' ? await fixture.connect(peer.url) : peer,
+  ]);
+  await fixture.addClient(b);
+  await peer.clear({ all: true });
+  await eventually('the keys return', async () => (await peer.keys().toArray()).length === 2);
+  await eventually('the socket is found', async () => (await a.io.fetchSockets()).length === 1);
+});

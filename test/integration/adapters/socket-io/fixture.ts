@@ -1,0 +1,150 @@
+import { EventEmitter, once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { deserialize, serialize } from 'node:v8';
+import { Server, type ServerOptions, type Socket } from 'socket.io';
+import { io as dial, type Socket as ClientSocket } from 'socket.io-client';
+import { connect, type ConnectOptions } from '../../../../src/client/connect.js';
+import { type ConfigInput, type Database, Peer, type RumeurError } from '../../../../src/index.js';
+import { type AdapterOptions, createAdapter } from '../../../../src/integrations/socket-io/create-adapter.js';
+import { eventually } from '../../../tools/eventually.js';
+
+export const MODES = ['embedded', 'remote'] as const;
+/** A timeout that a stalled machine does not reach. */
+export const PATIENT_MS = 20_000;
+
+/** A parser that keeps all built-in types. */
+export const CLONING_PARSER = {
+  Encoder: class {
+    encode(packet: unknown): Buffer[] {
+      return [serialize(packet)];
+    }
+  },
+  Decoder: class extends EventEmitter {
+    add(bytes: Buffer): void {
+      this.emit('decoded', deserialize(bytes));
+    }
+
+    destroy(): void {
+      this.removeAllListeners();
+    }
+  },
+};
+
+export interface TestServer {
+  readonly io: Server;
+  readonly url: string;
+  readonly errors: RumeurError[];
+  readonly parser: unknown;
+}
+
+export interface TestClient {
+  readonly client: ClientSocket;
+  /** The server's side of the connection. */
+  readonly socket: Socket;
+  /** The events received so far, each as its name and its arguments. */
+  readonly events: unknown[][];
+}
+
+type Three<T> = [T, T, T];
+
+/** The peers, Socket.IO servers and clients of a test. */
+export class AdapterFixture {
+  readonly #cleanups: (() => unknown)[] = [];
+
+  defer(cleanup: () => unknown): void {
+    this.#cleanups.push(cleanup);
+  }
+
+  async openPeer(config: Partial<ConfigInput> = {}): Promise<Peer> {
+    const peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' }, ...config });
+    this.defer(() => peer.close());
+    return peer;
+  }
+
+  async connect(url: string, options?: ConnectOptions): Promise<Database> {
+    const db = await connect(url, options);
+    this.defer(() => db.close());
+    return db;
+  }
+
+  /** Opens three linked peers. In the mode `remote`, it returns one client of each. */
+  async openDatabases(mode: (typeof MODES)[number]): Promise<Three<Database>> {
+    const peers: Peer[] = [];
+    while (peers.length < 3) peers.push(await this.openPeer({ peers: peers.map(({ url }) => url) }));
+    const dbs = mode === 'embedded' ? peers : await Promise.all(peers.map(({ url }) => this.connect(url)));
+    return dbs as Three<Database>;
+  }
+
+  async startServer(
+    db: Database,
+    options: Partial<ServerOptions> = {},
+    own: AdapterOptions = {},
+  ): Promise<TestServer> {
+    const errors: RumeurError[] = [];
+    const adapter = createAdapter(db, {
+      timeoutMs: PATIENT_MS,
+      onError: (error) => errors.push(error),
+      ...own,
+    });
+    return { ...(await this.listen({ adapter, ...options })), errors };
+  }
+
+  /** Starts a server with any adapter. */
+  async listen(options: Partial<ServerOptions>): Promise<TestServer> {
+    const http = createServer();
+    const io = new Server(http, options);
+    this.defer(() => io.close());
+    await once(http.listen(0, '127.0.0.1'), 'listening');
+    const url = `http://127.0.0.1:${(http.address() as AddressInfo).port}`;
+    return { io, url, errors: [], parser: options.parser };
+  }
+
+  /** Starts one server for each database, and waits until each server counts all of them. */
+  async startServers<D extends Database[]>(
+    dbs: [...D],
+    options: Partial<ServerOptions> = {},
+    own: AdapterOptions = {},
+  ) {
+    const servers = await Promise.all(dbs.map((db) => this.startServer(db, options, own)));
+    await waitForCount(servers, dbs.length);
+    return servers as { [K in keyof D]: TestServer };
+  }
+
+  async addClient({ io, url, parser }: TestServer, nsp = '/', auth: object = {}): Promise<TestClient> {
+    const client = dial(url + nsp, {
+      transports: ['websocket'],
+      forceNew: true,
+      reconnection: false,
+      auth,
+      parser,
+    });
+    this.defer(() => client.close());
+    const events: unknown[][] = [];
+    client.onAny((...event: unknown[]) => events.push(event));
+    await new Promise<void>((resolve, reject) => client.on('connect', resolve).on('connect_error', reject));
+    return { client, events, socket: io.of(nsp).sockets.get(client.id ?? '') as Socket };
+  }
+
+  async close(): Promise<void> {
+    for (const cleanup of this.#cleanups.splice(0).reverse()) await cleanup();
+  }
+}
+
+export async function waitForCount(servers: readonly TestServer[], count: number): Promise<void> {
+  for (const { io } of servers)
+    await eventually(
+      `a server counts ${count}`,
+      async () => (await io.sockets.adapter.serverCount()) === count,
+    );
+}
+
+/** Waits for the event `end`. Removes and returns the events before it. */
+export async function readUntilEnd({ events }: Pick<TestClient, 'events'>): Promise<unknown[][]> {
+  const findEnd = (): number => events.findIndex(([name]) => name === 'end');
+  await eventually('the last event arrives', () => findEnd() >= 0);
+  return events.splice(0, findEnd() + 1).slice(0, -1);
+}
+
+export const readNames = async (client: TestClient): Promise<unknown[]> =>
+  (await readUntilEnd(client)).map(([name]) => name);

@@ -1,0 +1,123 @@
+import { afterEach, expect, test } from '@jest/globals';
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { Server } from 'socket.io';
+import { connect } from '../../../../src/client/connect.js';
+import type { Database, RumeurError } from '../../../../src/index.js';
+import { createAdapter } from '../../../../src/integrations/socket-io/create-adapter.js';
+import { eventually } from '../../../tools/eventually.js';
+import { ROOT } from '../../../tools/markdown.js';
+import { NODE } from '../../../tools/peer-process.js';
+import { AdapterFixture, MODES, PATIENT_MS, type TestServer, waitForCount } from './fixture.js';
+
+const CLIENTS = ['plain', 'cluster'] as const;
+const HOUR_MS = 3_600_000;
+const fixture = new AdapterFixture();
+afterEach(() => fixture.close());
+
+async function openClient(kind: (typeof CLIENTS)[number], url: string): Promise<Database> {
+  const db = await (kind === 'plain' ? connect(url) : connect({ endpoints: [url] }));
+  fixture.defer(() => db.close());
+  return db;
+}
+
+const waitForSocket = ({ io }: TestServer): Promise<unknown> =>
+  eventually('the socket of the other server is found', async () => {
+    const sockets = await io
+      .timeout(1000)
+      .fetchSockets()
+      .catch(() => []);
+    return sockets.length === 1;
+  });
+
+test.each(MODES)('the first requests of a new server include the running servers, %s', async (mode) => {
+  const peer = await fixture.openPeer();
+  const [running] = await fixture.startServers([peer, peer]);
+  const { client } = await fixture.addClient(running);
+  client.on('ask', (ack: (response: string) => void) => ack('yes'));
+  const db = mode === 'remote' ? await fixture.connect(peer.url) : peer;
+  const io = new Server({ adapter: createAdapter(db, { timeoutMs: PATIENT_MS }) });
+  fixture.defer(() => io.sockets.adapter.close());
+  const sockets = io.fetchSockets();
+  const acks = io.timeout(PATIENT_MS).emitWithAck('ask');
+  const localAcks = io.local.timeout(PATIENT_MS).emitWithAck('ask');
+  expect(await sockets).toHaveLength(1);
+  expect(await acks).toEqual(['yes']);
+  expect(await localAcks).toEqual([]);
+});
+
+test('servers may start before their bucket exists, and outlive it', async () => {
+  const peer = await fixture.openPeer();
+  const a = await fixture.startServer(peer, {}, { bucket: 'servers' });
+  const b = await fixture.startServer(await fixture.connect(peer.url), {}, { bucket: 'servers' });
+  await fixture.addClient(b);
+  expect(await b.io.fetchSockets()).toHaveLength(1);
+  await peer.createBucket('servers');
+  await waitForCount([a, b], 2);
+  await peer.deleteBucket('servers');
+  await peer.createBucket('servers');
+  await eventually(
+    'the keys return',
+    async () => (await peer.bucket('servers').keys().toArray()).length === 2,
+  );
+  await waitForSocket(a);
+});
+
+test.each(CLIENTS)(
+  'servers start without their peer, and outlive its data, with a %s client',
+  async (kind) => {
+    const peer = await fixture.openPeer();
+    const { port, url } = peer;
+    const [early] = await fixture.startServers([await openClient(kind, url), await openClient(kind, url)]);
+    const db = await openClient(kind, url);
+    await peer.close();
+    const late = await fixture.startServer(db);
+    await fixture.addClient(late);
+    await fixture.openPeer({ port });
+    fixture.defer(() => Promise.all([early.io.close(), late.io.close()]));
+    await waitForCount([early, late], 3);
+    await waitForSocket(early);
+    expect(early.errors.map(({ code }) => code)).not.toContain('SESSION_BEHIND');
+  },
+);
+
+test('a timeout names the database if this server cannot reach it', async () => {
+  const peer = await fixture.openPeer();
+  const [a] = await fixture.startServers([await fixture.connect(peer.url), await fixture.connect(peer.url)]);
+  await peer.close();
+  await eventually('a timeout names the outage', () =>
+    a.io
+      .timeout(50)
+      .fetchSockets()
+      .then(
+        () => false,
+        (error: unknown) => (error as RumeurError).hint?.includes('access to its database') === true,
+      ),
+  );
+});
+
+test.each(CLIENTS)(
+  'the process exits after close, although the peer of its %s client is gone',
+  async (kind) => {
+    const program = `
+    import { createServer } from 'node:http';
+    import { setTimeout as sleep } from 'node:timers/promises';
+    import { Peer } from 'rumeur';
+    import { connect } from 'rumeur/client';
+    import { createAdapter } from 'rumeur/socket.io';
+    import { Server } from 'socket.io';
+    const peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+    await peer.set('socket.io/silent', 0);
+    const db = await connect(${kind === 'plain' ? 'peer.url' : `{ endpoints: [peer.url], timeoutMs: ${HOUR_MS} }`});
+    const io = new Server(createServer(), { adapter: createAdapter(db, { timeoutMs: ${HOUR_MS} }) });
+    while ((await peer.keys().toArray()).length < 2) await sleep(10);
+    io.serverSideEmit('unheard', () => {});
+    await peer.close();
+    await io.close();
+    await db.close();
+    console.log('closed');`;
+    const args = ['--input-type=module', '--eval', program];
+    const { stdout } = await promisify(execFile)(NODE, args, { cwd: ROOT, timeout: PATIENT_MS });
+    expect(stdout).toBe('closed\n');
+  },
+);

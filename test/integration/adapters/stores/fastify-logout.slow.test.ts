@@ -1,0 +1,102 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { connect } from '../../../../src/client/connect.js';
+import { Peer } from '../../../../src/index.js';
+import type { BucketSource } from '../../../../src/integrations/arguments.js';
+import { RumeurSessionStore } from '../../../../src/integrations/fastify-session.js';
+import { openVoters } from '../../../tools/voters.js';
+import { openPair } from '../peer-pair.js';
+import { createApp, LATE_ACTIONS, logIn, LOGOUTS, type SessionApp, VERSIONS } from './fastify-app.js';
+import { openSharedTwice } from './shared-peer.js';
+
+/** The databases of two servers. */
+interface Deployment {
+  readonly first: BucketSource;
+  readonly second: BucketSource;
+  partition?(): void;
+  /** Heals the partition, and waits for the replication. */
+  sync?(): Promise<void>;
+  close(): Promise<unknown>;
+}
+
+const CONFIG = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
+
+const DEPLOYMENTS: Record<string, () => Promise<Deployment>> = {
+  async 'one server'() {
+    const peer = await Peer.open(CONFIG);
+    return { first: peer, second: peer, close: () => peer.close() };
+  },
+  async 'a sharded bucket, embedded and remote'() {
+    const peer = await Peer.open(CONFIG);
+    await peer.createBucket('sessions', { shards: 4 });
+    const client = await connect(peer.url);
+    const close = () => client.close().then(() => peer.close());
+    return { first: peer.bucket('sessions'), second: client.bucket('sessions'), close };
+  },
+  openShared: openSharedTwice,
+  async 'two partitioned peers'() {
+    const pair = await openPair();
+    const [first, second] = pair.peers;
+    const sync = (): Promise<void> => {
+      pair.proxy.heal();
+      return pair.sync();
+    };
+    return { first, second, partition: () => pair.proxy.partition(), sync, close: () => pair.close() };
+  },
+  async 'two peers of a leader bucket'() {
+    const peers = await openVoters();
+    const [first, second] = peers;
+    return { first, second, close: () => Promise.all(peers.map((peer) => peer.close())) };
+  },
+};
+
+describe.each(Object.entries(DEPLOYMENTS))('%s', (_name, open) => {
+  let deployment: Deployment;
+  beforeAll(async () => {
+    deployment = await open();
+  });
+  afterAll(() => deployment.close());
+
+  const settings = VERSIONS.flatMap((version) => [true, false].map((rolling) => ({ version, rolling })));
+  describe.each(settings)('version $version, rolling: $rolling', ({ version, rolling }) => {
+    let a: SessionApp;
+    let b: SessionApp;
+    beforeAll(async () => {
+      const { first, second } = deployment;
+      const serve = (source: BucketSource) =>
+        createApp(version, { rolling, store: new RumeurSessionStore(source, { waitMs: 1 }) });
+      a = await serve(first);
+      b = second === first ? a : await serve(second);
+    });
+
+    test.each(Object.entries(LOGOUTS))(
+      'no concurrent request undoes a logout by %s',
+      async (_how, logOut) => {
+        const races = [];
+        for (const [name, action] of Object.entries(LATE_ACTIONS)) {
+          const { cookie } = await a('', logIn);
+          races.push({ name, action, cookie, laterCookies: [] as string[] });
+        }
+        await deployment.sync?.();
+        for (const { cookie } of races) expect((await b(cookie)).body).toBe('ada');
+
+        deployment.partition?.();
+        for (const { action, cookie, laterCookies } of races) {
+          let logoutStatus = 0;
+          const late = await b(cookie, async (request) => {
+            const logout = await a(cookie, logOut);
+            logoutStatus = logout.status;
+            laterCookies.push(logout.cookie);
+            await action(request);
+          });
+          laterCookies.push(late.cookie);
+          expect(logoutStatus).toBe(200);
+        }
+        await deployment.sync?.();
+
+        for (const { name, cookie, laterCookies } of races)
+          for (const sent of new Set([cookie, ...laterCookies]))
+            for (const app of [a, b]) expect(`${name}: ${(await app(sent)).body}`).toBe(`${name}: anonymous`);
+      },
+    );
+  });
+});

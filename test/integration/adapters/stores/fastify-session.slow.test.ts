@@ -1,0 +1,171 @@
+import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Peer } from '../../../../src/index.js';
+import { RumeurStore } from '../../../../src/integrations/express-session.js';
+import { RumeurSessionStore } from '../../../../src/integrations/fastify-session.js';
+import { eventually } from '../../../tools/eventually.js';
+import { openPair } from '../peer-pair.js';
+import { createApp, HOUR_MS, logIn, type RequestAction, VERSIONS } from './fastify-app.js';
+import { useMovableClock } from './movable-clock.js';
+
+const clock = useMovableClock();
+const buckets = {
+  hits: { policy: 'counter' },
+  first: { policy: 'fww' },
+  all: { policy: 'siblings' },
+} as const;
+const peer = await Peer.open(
+  { port: 0, storage: 'memory', log: { level: 'silent' }, buckets },
+  { clock: clock.now },
+);
+const store = new RumeurSessionStore(peer, { waitMs: 0 });
+afterEach(() => peer.clear({ all: true }));
+afterAll(() => peer.close());
+
+const addBook: RequestAction = (request) => request.session.set('cart', 'a book');
+const rotate: RequestAction = (request) => request.session.regenerate(['user']);
+
+describe.each(VERSIONS)('version %s', (version) => {
+  test('a rolling session expires an hour after its last request', async () => {
+    const app = await createApp(version, { store });
+    const { cookie } = await app('', logIn);
+    const users = [];
+    for (const hours of [0.8, 0.8, 0.8, 1.1]) {
+      clock.advance(hours * HOUR_MS);
+      users.push((await app(cookie)).body);
+    }
+    expect(users).toEqual(['ada', 'ada', 'ada', 'anonymous']);
+  });
+
+  test('a request that changes nothing keeps a concurrent change', async () => {
+    const app = await createApp(version, { store });
+    const { cookie } = await app('', logIn);
+    await app(cookie, () => app(cookie, (request) => delete request.session.user));
+    expect((await app(cookie)).body).toBe('anonymous');
+  });
+
+  test('a request can save a change and then revert it', async () => {
+    const app = await createApp(version, { store });
+    const { cookie } = await app('', logIn);
+    await app(cookie, async ({ session }) => {
+      session.user = 'bob';
+      await session.save();
+      session.user = 'ada';
+    });
+    expect((await app(cookie)).body).toBe('ada');
+  });
+
+  test('a request from before a login does not undo it', async () => {
+    const app = await createApp(version, { store });
+    const guest = await app('', addBook);
+    let cookie = '';
+    await app(guest.cookie, async (request) => {
+      cookie = (await app(guest.cookie, logIn)).cookie;
+      request.session.cookie.expires = new Date(0);
+    });
+    expect((await app(cookie)).body).toBe('ada');
+  });
+
+  test('a past date ends the session, and leaves no key', async () => {
+    const app = await createApp(version, { store });
+    const { cookie } = await app('', logIn);
+    await app(cookie, (request) => (request.session.cookie.expires = new Date(0)));
+    expect(await peer.keys().toArray()).toEqual([]);
+  });
+
+  test('a session survives an upgrade to 11.2', async () => {
+    const before = await createApp(version, { store });
+    const after = await createApp('11.2', { store });
+    const { cookie } = await before('', logIn);
+    const rotated = await after(cookie, rotate);
+    expect((await after(rotated.cookie)).body).toBe('ada');
+    expect((await after(cookie)).body).toBe('anonymous');
+  });
+
+  test('a login responds once it has reached the other peer, or after waitMs', async () => {
+    const directory = await mkdtemp(join(tmpdir(), 'rumeur-fastify-'));
+    const pair = await openPair({}, directory);
+    const serve = (db: Peer, waitMs: number) =>
+      createApp(version, { store: new RumeurSessionStore(db, { waitMs }) });
+    try {
+      const [first, second] = pair.peers;
+      const patient = await serve(first, 20_000);
+      const requestWithShortWait = await serve(first, 5);
+      const other = await serve(second, 0);
+      const guest = await patient('', addBook);
+      await pair.sync();
+      await eventually('both peers are holders', async () => {
+        const { ackedBy } = await first.set('probe', 1, { acks: 'all' });
+        return ackedBy?.length === 2;
+      });
+      pair.proxy.partition();
+      const followUp = patient(guest.cookie, logIn).then(({ cookie }) => other(cookie));
+      expect((await requestWithShortWait('', logIn)).body).toBe('ada');
+      pair.proxy.heal();
+      expect((await followUp).body).toBe('ada');
+    } finally {
+      await pair.close();
+      await rm(directory, { recursive: true });
+    }
+  });
+});
+
+test('only one of two concurrent regenerations succeeds', async () => {
+  const app = await createApp('11.2', { store });
+  const { cookie } = await app('', logIn);
+  let winner = '';
+  const loser = await app(cookie, async (request) => {
+    winner = (await app(cookie, rotate)).cookie;
+    await rotate(request);
+  });
+  expect(loser.body).toContain('ENOENT');
+  expect((await app(winner)).body).toBe('ada');
+});
+
+test('a concurrent generation stays invalid after the generation of the logout has expired', async () => {
+  const pair = await openPair();
+  const serve = (db: Peer) => createApp('11.2', { store: new RumeurSessionStore(db, { waitMs: 0 }) });
+  try {
+    const a = await serve(pair.peers[0]);
+    const b = await serve(pair.peers[1]);
+    const { cookie } = await a('', logIn);
+    await pair.sync();
+    pair.proxy.partition();
+    await a(cookie, (request) => request.session.regenerate());
+    clock.advance(0.5 * HOUR_MS);
+    const rotated = await b(cookie, rotate);
+    expect(rotated.body).toBe('ada');
+    pair.proxy.heal();
+    await pair.sync();
+    clock.advance(0.7 * HOUR_MS);
+    expect((await b(rotated.cookie)).body).toBe('anonymous');
+  } finally {
+    await pair.close();
+  }
+});
+
+describe('refuses by name', () => {
+  test.each(['11.1.1', '11.1.3'] as const)('regenerate with fields in %s', async (version) => {
+    const app = await createApp(version, { store });
+    const { cookie } = await app('', logIn);
+    expect((await app(cookie, rotate)).body).toMatch(/ARGUMENT_INVALID.*11\.2/);
+  });
+
+  test.each(['11.1.1', '11.1.3'] as const)('the Express store in %s', async (version) => {
+    const app = await createApp(version, { store: new RumeurStore(peer) as never });
+    expect((await app('', logIn)).body).toMatch(/ARGUMENT_INVALID.*express-session/);
+  });
+
+  test('the Express store in 11.2', async () => {
+    await expect(createApp('11.2', { store: new RumeurStore(peer) as never })).rejects.toThrow(
+      'compareAndSet',
+    );
+  });
+
+  test.each(Object.keys(buckets))('the policy of the bucket %s', async (name) => {
+    const app = await createApp('11.2', { store: new RumeurSessionStore(peer.bucket(name)) });
+    expect((await app('', logIn)).body).toContain('UNSUPPORTED_BY_POLICY');
+  });
+});

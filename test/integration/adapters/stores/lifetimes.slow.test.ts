@@ -1,0 +1,175 @@
+/** Deadlines, refunds, large reads and restarts in all stores. */
+import { afterAll, describe, expect, jest, test } from '@jest/globals';
+import express from 'express';
+import session from 'express-session';
+import Keyv from 'keyv';
+import { createStorage } from 'unstorage';
+import { connect } from '../../../../src/client/connect.js';
+import { Peer } from '../../../../src/index.js';
+import { RumeurStore } from '../../../../src/integrations/express-session.js';
+import { RumeurKeyvStore } from '../../../../src/integrations/keyv.js';
+import { RumeurLevel } from '../../../../src/integrations/level.js';
+import { RateLimiter } from '../../../../src/integrations/rate-limit.js';
+import { rumeurDriver } from '../../../../src/integrations/unstorage.js';
+import { eventually } from '../../../tools/eventually.js';
+import { findFreePorts } from '../../../tools/ports.js';
+import { openVoters } from '../../../tools/voters.js';
+import { listen } from '../express-server.js';
+import { openPair } from '../peer-pair.js';
+import { useMovableClock } from './movable-clock.js';
+
+const HOUR_MS = 3_600_000;
+const LIMIT = { limit: 5, windowMs: HOUR_MS };
+const CONFIG = {
+  storage: 'memory',
+  log: { level: 'silent' },
+  buckets: { limits: { policy: 'counter' } },
+} as const;
+const clock = useMovableClock();
+const peer = await Peer.open({ ...CONFIG, port: 0 }, { clock: clock.now });
+afterAll(() => peer.close());
+
+test.each(['before', 'during'])(
+  'a save keeps a session that was renewed for hours %s the request',
+  async (when) => {
+    const store = new RumeurStore(peer, { waitMs: 0 });
+    const options = {
+      store,
+      secret: 's',
+      resave: false,
+      saveUninitialized: true,
+      cookie: { maxAge: HOUR_MS },
+    };
+    const app = express().use(session(options));
+    app.get('/', (request, response) => response.send(request.sessionID));
+    app.get('/save', async (request, response) => {
+      if (when === 'during') await stayActive();
+      request.session.save(() => {
+        clock.advance(HOUR_MS / 2);
+        response.end();
+      });
+    });
+    const server = await listen(app);
+    const first = await fetch(server.url);
+    const id = await first.text();
+    const headers = { cookie: first.headers.get('set-cookie') ?? '' };
+    const browse = async (path: string) => (await fetch(server.url + path, { headers })).text();
+    async function stayActive(): Promise<void> {
+      for (let visits = 0; visits < 4; visits++) {
+        clock.advance(HOUR_MS / 2);
+        await browse('/');
+      }
+    }
+    try {
+      if (when === 'before') await stayActive();
+      await browse('/save');
+      expect(await browse('/')).toBe(id);
+    } finally {
+      server.close();
+    }
+  },
+);
+
+describe('concurrent refunds leave no credit', () => {
+  test('at the leader and its followers', async () => {
+    const peers = await openVoters();
+    try {
+      const limiters = peers.map((db) => new RateLimiter(db, LIMIT));
+      for (const limiter of limiters) await limiter.consume('ada');
+      await Promise.all(limiters.map((limiter) => limiter.refund('ada', 5)));
+      expect(await peers[0].get('rate-limit:ada', { consistency: 'linearizable' })).toBe(0);
+    } finally {
+      await Promise.all(peers.map((db) => db.close()));
+    }
+  });
+
+  test('on both sides of a partition', async () => {
+    const pair = await openPair({ default: { policy: 'counter' } });
+    try {
+      const limiter = new RateLimiter(pair.peers[0], LIMIT);
+      await limiter.consume('ada', 5);
+      await pair.sync();
+      pair.proxy.partition();
+      for (const db of pair.peers) await new RateLimiter(db, LIMIT).refund('ada', 5);
+      pair.proxy.heal();
+      await pair.sync();
+      await limiter.consume('ada', 5);
+      expect(await limiter.consume('ada')).toMatchObject({ allowed: false, totalHits: 6 });
+    } finally {
+      await pair.close();
+    }
+  });
+});
+
+test.each([HOUR_MS + 0.5, Number.MAX_SAFE_INTEGER, Infinity, NaN, -1])(
+  'Keyv treats the TTL %d as with a Map',
+  async (ttl) => {
+    const ours = new Keyv({ store: new RumeurKeyvStore(peer) });
+    const theirs = new Keyv();
+    for (const cache of [ours, theirs]) {
+      await cache.set('a', 'old');
+      await cache.set('a', 'new', ttl);
+    }
+    expect(await ours.get('a')).toBe(await theirs.get('a'));
+  },
+);
+
+test.each([3600.0001, Infinity])('unstorage accepts the TTL %d', async (ttl) => {
+  const storage = createStorage({ driver: rumeurDriver(peer) });
+  await storage.setItem('ttl', 1, { ttl });
+  expect(await storage.getItem('ttl')).toBe(1);
+});
+
+test.each([
+  { count: 1001, length: 4 },
+  { count: 20, length: 500_000 },
+])('Keyv and Level read $count values of $length bytes at once', async ({ count, length }) => {
+  const keys = Array.from({ length: count }, (_, index) => String(index));
+  const cache = new Keyv<string>({ store: new RumeurKeyvStore(peer) });
+  const level = new RumeurLevel(peer, 'level/');
+  await Promise.all(keys.map((key) => cache.set(key, key.padEnd(length))));
+  await Promise.all(keys.map((key) => level.put(key, key.padEnd(length))));
+  const trim = (value: string | undefined) => value?.trim();
+  expect((await cache.getMany<string>(keys)).map(trim)).toEqual(keys);
+  expect((await level.getMany(keys)).map(trim)).toEqual(keys);
+});
+
+test.each(['one URL', 'endpoints'])(
+  'the stores of a client with %s outlive the data of its peer',
+  async (kind) => {
+    const logged = jest.spyOn(console, 'error').mockImplementation(() => undefined);
+    const warned = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    const [port = 0] = await findFreePorts(1);
+    let cache = await Peer.open({ ...CONFIG, port });
+    const options = { timeoutMs: 3000, onWarning: () => undefined };
+    const db = await (kind === 'one URL'
+      ? connect(cache.url, options)
+      : connect({ ...options, endpoints: [cache.url] }));
+    try {
+      const sessions = new RumeurStore(db);
+      const limiter = new RateLimiter(db.bucket('limits'), LIMIT);
+      const storage = createStorage({ driver: rumeurDriver(db) });
+      const events: string[] = [];
+      await limiter.consume('ada');
+      await storage.setItem('lost', 1);
+      await storage.watch((event, key) => events.push(`${event} ${key}`));
+
+      await cache.close();
+      cache = await Peer.open({ ...CONFIG, port });
+
+      await eventually('a login works', async () => {
+        await sessions.set('new', { cookie: {} } as never);
+        return sessions.get('new');
+      });
+      await eventually('the rate limit works', () => limiter.consume('ada'));
+      await eventually('the watch reports the lost key', () => events.includes('remove lost'));
+      await storage.setItem('later', 1);
+      await eventually('the watch continues', () => events.includes('update later'));
+    } finally {
+      await db.close();
+      await cache.close();
+      logged.mockRestore();
+      warned.mockRestore();
+    }
+  },
+);

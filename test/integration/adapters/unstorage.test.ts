@@ -1,0 +1,84 @@
+import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
+import { createStorage } from 'unstorage';
+import { rumeurDriver } from '../../../src/integrations/unstorage.js';
+import { connect } from '../../../src/client/connect.js';
+import { Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+
+/*
+ * unstorage does not publish its driver test suite, so these tests repeat the checks of that suite. They also
+ * check TTLs, and that a watch reports writes from other peers.
+ */
+let aheadMs = 0;
+const peer = await Peer.open({ port: 0, log: { level: 'silent' } }, { clock: () => Date.now() + aheadMs });
+const client = await connect(peer.url);
+afterAll(async () => {
+  await client.close();
+  await peer.close();
+});
+
+describe.each([
+  ['embedded', peer],
+  ['remote', client],
+])('over the %s database', (_name, db) => {
+  const driver = rumeurDriver(db);
+  const storage = createStorage({ driver });
+  afterEach(() => {
+    aheadMs = 0;
+    return storage.clear();
+  });
+
+  test('values of every type round-trip', async () => {
+    const values = { text: 'été', zero: 0, no: false, list: [1, { a: null }], date: new Date(0) };
+    for (const [key, value] of Object.entries(values)) await storage.setItem(key, value);
+    const read = await storage.getItems(Object.keys(values));
+    expect(read.map(({ value }) => value)).toEqual(['été', 0, false, [1, { a: null }], new Date(0).toJSON()]);
+    const bytes = Uint8Array.from({ length: 256 }, (_, i) => i);
+    await storage.setItemRaw('bytes', bytes);
+    expect(await storage.getItemRaw('bytes')).toEqual(bytes);
+  });
+
+  test('a missing or removed value is null', async () => {
+    expect([await storage.getItem('a'), await storage.hasItem('a')]).toEqual([null, false]);
+    await storage.setItem('a', 1);
+    expect([await storage.getItem('a'), await storage.hasItem('a')]).toEqual([1, true]);
+    await storage.removeItem('a');
+    expect([await storage.getItem('a'), await storage.hasItem('a')]).toEqual([null, false]);
+  });
+
+  test('keys are listed by base and depth, and cleared by base', async () => {
+    await storage.setItems(['a', 'a:b', 'a:b:c', 'ab', 'b:c'].map((key) => ({ key, value: key })));
+    expect(await storage.getKeys()).toEqual(['a', 'a:b', 'a:b:c', 'ab', 'b:c']);
+    expect(await storage.getKeys('a')).toEqual(['a:b', 'a:b:c']);
+    expect(await storage.getKeys('', { maxDepth: 1 })).toEqual(['a', 'a:b', 'ab', 'b:c']);
+    await driver.clear?.('a:', {});
+    expect(await storage.getKeys()).toEqual(['a', 'ab', 'b:c']);
+  });
+
+  test('a value with a ttl expires', async () => {
+    await storage.setItem('short', 1, { ttl: 60 });
+    expect(await storage.hasItem('short')).toBe(true);
+    aheadMs = 60_000;
+    await eventually('the value has expired', async () => !(await storage.hasItem('short')));
+  });
+
+  test("a watch reports another peer's writes until it is stopped", async () => {
+    const events: unknown[] = [];
+    const end = await storage.watch((event, key) => events.push([event, key]));
+    const other = await Peer.open({ port: 0, peers: [peer.url], log: { level: 'silent' } });
+    try {
+      await other.set('a:b', 1);
+      await eventually('the update is reported', () => events.length === 1);
+      await other.delete('a:b');
+      await eventually('the delete is reported', () => events.length === 2);
+    } finally {
+      await other.close();
+    }
+    await end();
+    await storage.setItem('c', 1);
+    expect(events).toEqual([
+      ['update', 'a:b'],
+      ['remove', 'a:b'],
+    ]);
+  });
+});

@@ -1,0 +1,82 @@
+import { afterEach, expect, test } from '@jest/globals';
+import { verifyBackup } from '../../../src/backup/format/read-backup.js';
+import { Peer } from '../../../src/index.js';
+import { streamBytes, takeBackup } from '../../tools/backup.js';
+import { eventually } from '../../tools/eventually.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { isLinked, waitUntilLinked } from '../../tools/secure-peers.js';
+import { getOutcomeCode, openVoters } from '../../tools/voters.js';
+import { readCells } from './sample-data.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+
+let peers: Peer[] = [];
+afterEach(() => Promise.all(peers.map((peer) => peer.close())), 60_000);
+
+test('a backup under load has every acknowledged write of other peers, and only whole batches', async () => {
+  const [one, two, three] = (peers = await openVoters());
+  await waitUntilLinked(one, two, three);
+  const keys = Array.from({ length: 20 }, (_, i) => `batch-${i}`);
+  const acknowledged = { default: -1, plain: -1 };
+  const load = { isRunning: true };
+  const writers = (['default', 'plain'] as const).map(async (bucket) => {
+    for (let value = 0; load.isRunning; value++) {
+      const outcome = await getOutcomeCode(two.bucket(bucket).batch(keys.map((key) => ({ key, value }))));
+      if (outcome === 'done') acknowledged[bucket] = value;
+    }
+  });
+  try {
+    for (let round = 0; round < 3; round++) {
+      // Peers announce large values instead of pushing them, so these writes arrive after the status response.
+      const large = keys.map((key) => `${key}-${round}`);
+      await Promise.all(large.map((key) => three.bucket('plain').set(key, 'x'.repeat(200_000))));
+      const before = { ...acknowledged };
+      const cells = await readCells(await takeBackup(one));
+      expect(large.filter((key) => !cells.has(`plain/${key}`))).toEqual([]);
+      for (const [bucket, least] of Object.entries(before)) {
+        const values = new Set(keys.map((key) => Number(cells.get(`${bucket}/${key}`)?.[0]?.value ?? -1)));
+        expect(values.size).toBe(1);
+        expect([...values][0]).toBeGreaterThanOrEqual(least);
+      }
+    }
+  } finally {
+    load.isRunning = false;
+    await Promise.all(writers);
+  }
+}, 120_000);
+
+test('a backup names the unreachable peers and the buckets without a leader', async () => {
+  const [one, two, three] = (peers = await openVoters());
+  await waitUntilLinked(one, two, three);
+  await one.bucket('plain').set('city', 'Lyon');
+  await Promise.all([two.close(), three.close()]);
+  const { header, buckets } = await verifyBackup(streamBytes(await takeBackup(one)));
+  expect(header).toMatchObject({ unreachable: ['node2', 'node3'], unconfirmed: ['default'] });
+  expect(buckets['plain']?.keys).toBe(1);
+}, 120_000);
+
+test('a backup names the buckets of other peers that this peer does not replicate', async () => {
+  const config = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
+  const full = await Peer.open({ cluster: TEST_CLUSTER, ...config, buckets: { orders: { policy: 'lww' } } });
+  const partial = await Peer.open({ cluster: TEST_CLUSTER, ...config, peers: [full.url] });
+  peers = [full, partial];
+  await full.set('first', 1, { bucket: 'orders' });
+  await eventually('the peers are linked', () => isLinked(partial, full));
+  const { header } = await verifyBackup(streamBytes(await takeBackup(partial)));
+  expect(header).toMatchObject({ unreachable: [], unconfirmed: ['orders'] });
+}, 120_000);
+
+test.concurrent(
+  'a peer that has not finished its first sync refuses a backup',
+  async () => {
+    const seeds = await findFreePorts(1);
+    const peer = await Peer.open({
+      cluster: TEST_CLUSTER,
+      port: 0,
+      storage: 'memory',
+      peers: seeds,
+      log: { level: 'silent' },
+    });
+    await expect(takeBackup(peer).finally(() => peer.close())).rejects.toMatchObject({ code: 'CATCHING_UP' });
+  },
+  60_000,
+);

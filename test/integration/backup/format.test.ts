@@ -1,0 +1,46 @@
+import { describe, expect, test } from '@jest/globals';
+import { readFileSync } from 'node:fs';
+import { verifyBackup } from '../../../src/backup/format/read-backup.js';
+import { streamBytes, takeBackup } from '../../tools/backup.js';
+import { openSamplePeer, readCells } from './sample-data.js';
+
+async function backUpSamplePeer(): Promise<Uint8Array> {
+  const peer = await openSamplePeer();
+  return takeBackup(peer).finally(() => peer.close());
+}
+
+describe.each([
+  ['a new backup', backUpSamplePeer],
+  // Never regenerate this file: every later build must read it.
+  ['the golden backup of version 1', () => readFileSync(new URL('golden/v1.backup', import.meta.url))],
+])('%s', (_name, load) => {
+  test('has the policy and the exact entries of each bucket', async () => {
+    const bytes = await load();
+    const { header, buckets, bytes: size } = await verifyBackup(streamBytes(bytes));
+    expect(size).toBe(bytes.length);
+    expect(header).toMatchObject({ peer: { name: 'sample' }, unreachable: [], unconfirmed: [] });
+    expect(header.sections).toEqual({});
+    expect(header.buckets.find(({ name }) => name === 'seats')?.vector.count()).toBeGreaterThan(1);
+    expect(buckets).toMatchObject({
+      default: { policy: 'lww', keys: 3, entries: 5 },
+      names: { policy: 'fww', keys: 1 },
+      carts: { policy: 'siblings', keys: 1, entries: 2 },
+      hits: { policy: 'counter', keys: 1 },
+      groups: { policy: 'set', keys: 2 },
+      seats: { policy: 'leader', keys: 1 },
+    });
+    const cells = await readCells(bytes);
+    const getValues = (name: string): unknown => cells.get(name)?.map(({ value }) => value);
+    expect(getValues('default/city')).toEqual(['"Lyon"']);
+    expect(cells.get('default/city')?.[0]?.meta?.tags).toEqual(['france']);
+    expect(cells.get('default/session')?.at(-1)?.meta?.expiresAt).toBeGreaterThan(
+      header.createdAt + 3_600_000,
+    );
+    expect(cells.get('default/online')?.[0]?.meta?.owner).toBeDefined();
+    expect(getValues('carts/cart')).toEqual(['"tea"', '"milk"']);
+    expect(cells.get('carts/cart')?.[0]?.context?.count()).toBe(1);
+    expect(getValues('groups/admins\u0000bob')).toEqual(['true']);
+    expect(getValues('seats/12')).toEqual(['"ada"']);
+    expect(cells.has('seats/\u0000leader')).toBe(true);
+  });
+});

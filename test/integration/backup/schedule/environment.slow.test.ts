@@ -1,0 +1,92 @@
+/** Backups on a machine with a wrong clock, or without the S3 driver. */
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { listBackups } from '../../../../src/backup/targets/locations.js';
+import { type ConfigInput, parseConfig } from '../../../../src/config/config.js';
+import { RumeurError } from '../../../../src/model/base/errors.js';
+import { PeerNode } from '../../../../src/node/composition-root.js';
+import { RestoreService } from '../../../../src/services/restore/restore-service.js';
+import { eventually } from '../../../tools/eventually.js';
+import { cli } from '../../../tools/peer-process.js';
+
+const YEAR_MS = 365 * 86_400_000;
+const PATIENCE = { withinMs: 40_000, everyMs: 100 };
+jest.setTimeout(90_000);
+jest.unstable_mockModule('@aws-sdk/client-s3', () => {
+  throw new Error('not installed');
+});
+
+let folder: string;
+let node: PeerNode | undefined;
+beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), 'rumeur-schedule-'))));
+afterEach(async () => {
+  jest.restoreAllMocks();
+  await node?.close();
+  node = undefined;
+  rmSync(folder, { recursive: true });
+});
+
+async function open(fields: Partial<ConfigInput>, clock: () => number) {
+  const config = parseConfig({ port: 0, dataDir: join(folder, 'data'), log: { level: 'silent' }, ...fields });
+  node = await PeerNode.open(config, clock, {});
+  return node.services.status;
+}
+
+test('a missing S3 driver fails the start, before the peer creates a file', async () => {
+  await expect(open({ backup: { to: 's3://backups' } }, Date.now)).rejects.toMatchObject({
+    code: 'DRIVER_MISSING',
+    hint: expect.stringContaining('npm install @aws-sdk/client-s3'),
+  });
+  expect(readdirSync(folder)).toEqual([]);
+});
+
+test('the date and the age of a backup do not depend on the clock of the command', async () => {
+  const clock = (): number => Date.now() - YEAR_MS;
+  const service = await open({ backup: { to: join(folder, 'scheduled') } }, clock);
+  const { url } = service.status();
+  await cli(['--url', url, 'backup', 'create', folder]);
+  const [backup] = await listBackups(folder);
+  expect(backup?.createdAt).toBeLessThanOrEqual(clock());
+  await eventually('a backup succeeds', () => service.status().backup?.lastSuccessAt, PATIENCE);
+  const { stdout } = await cli(['--url', url, 'status']);
+  expect(stdout).toMatch(/last good one .* ago\n/);
+});
+
+test('a failure from before the clock was set back does not postpone backups', async () => {
+  const to = join(folder, 'scheduled');
+  writeFileSync(to, 'a file instead of the directory');
+  let offsetMs = YEAR_MS;
+  const service = await open({ backup: { to } }, () => Date.now() + offsetMs);
+  await eventually('a backup fails', () => service.status().backup?.lastError, PATIENCE);
+  rmSync(to);
+  offsetMs = 0;
+  await eventually('a backup succeeds', () => service.status().backup?.lastSuccessAt, PATIENCE);
+  expect(service.status().backup?.lastError).toBeNull();
+});
+
+test('an import keeps a key that has expired only on the clock of the command', async () => {
+  const service = await open({}, () => Date.now() - YEAR_MS);
+  const input = `${JSON.stringify({ key: 'city', value: 'Lyon', expiresAt: Date.now() - 1 })}\n`;
+  const { stdout } = await cli(['--url', service.status().url, 'import', '-', '--json'], { input });
+  expect(JSON.parse(stdout)).toMatchObject({ written: 1, expired: 0 });
+});
+
+async function importWithoutClusterTime(error: RumeurError) {
+  const service = await open({}, Date.now);
+  jest.spyOn(RestoreService.prototype, 'check').mockRejectedValue(error);
+  const input = `${JSON.stringify({ key: 'city', value: 'Lyon', expiresAt: Date.now() - 1 })}\n`;
+  return cli(['--url', service.status().url, 'import', '-', '--json'], { input });
+}
+
+test('an import fails if the request for the time of the cluster fails', async () => {
+  const { code, stdout, stderr } = await importWithoutClusterTime(new RumeurError('TIMEOUT', 'no reply'));
+  expect(code).not.toBe(0);
+  expect(stdout + stderr).toContain('TIMEOUT');
+});
+
+test('an import uses its own clock if its token may not read the time of the cluster', async () => {
+  const { stdout } = await importWithoutClusterTime(new RumeurError('FORBIDDEN', 'write-only token'));
+  expect(JSON.parse(stdout)).toMatchObject({ written: 0, expired: 1 });
+});

@@ -1,0 +1,38 @@
+import { readdirSync } from 'node:fs';
+import { verifyBackup } from '../../../../src/backup/format/read-backup.js';
+import { listBackups, openSource } from '../../../../src/backup/targets/locations.js';
+import { eventually } from '../../../tools/eventually.js';
+import type { TestPeer } from '../../../tools/peer-process.js';
+
+/** Waits for a good backup that started after `time`, and returns its start. */
+export const waitForSuccess = (peer: TestPeer, time = 0): Promise<number> =>
+  eventually(
+    `${peer.name} reports a new backup`,
+    async () => {
+      const at = (await peer.status()).backup?.lastSuccessAt ?? 0;
+      return at > time ? at : 0;
+    },
+    { withinMs: 60_000, everyMs: 100 },
+  );
+
+export const waitForFailure = (peer: TestPeer, text: string): Promise<unknown> =>
+  eventually(
+    `${peer.name} reports ${text}`,
+    async () => {
+      const message = (await peer.status()).backup?.lastError?.message;
+      if (message?.includes(text) !== true) throw new Error(message ?? 'no failure');
+      return true;
+    },
+    { withinMs: 60_000, everyMs: 100 },
+  );
+
+/** Verifies every backup in a location. Returns the number of keys in each, oldest first. */
+export async function verifyAll(location: string): Promise<(number | undefined)[]> {
+  const counts = [];
+  for (const backup of await listBackups(location))
+    counts.push((await verifyBackup((await openSource(backup.location)).read())).buckets['default']?.keys);
+  return counts;
+}
+
+export const listPartial = (directory: string): string[] =>
+  readdirSync(directory).filter((name) => name.endsWith('.tmp'));

@@ -1,0 +1,104 @@
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { createBackupName } from '../../../../src/backup/targets/backup-name.js';
+import { BackupSeries } from '../../../../src/backup/targets/backup-series.js';
+import { DirectoryTarget } from '../../../../src/backup/targets/directory-target.js';
+import type { StoreView } from '../../../../src/replica/state/store-interface.js';
+import { getDelayMs, isDue, readRecords } from '../../../../src/services/backup/schedule/schedule-state.js';
+
+const HOUR_MS = 3_600_000;
+
+describe('the schedule', () => {
+  const self = { peer: 'a', isTemporary: false, startedAt: 0, everyMs: HOUR_MS, leaseMs: 10 };
+  const success = { peer: 'a', at: 100, isEmpty: false };
+  const failure = { peer: 'a', at: 200, message: '' };
+
+  test('is due at once, and then one interval after the last good backup, even if its pruning failed', () => {
+    expect(isDue({}, self, 0)).toBe(true);
+    expect([99, 100].map((ms) => isDue({ success, failure }, self, HOUR_MS + ms))).toEqual([false, true]);
+  });
+
+  test("waits for another peer's lease to expire, but not for its own", () => {
+    expect([109, 110].map((now) => isDue({ lease: { peer: 'b', at: 100 } }, self, now))).toEqual([
+      false,
+      true,
+    ]);
+    expect(isDue({ lease: { peer: 'a', at: 100 } }, self, 100)).toBe(true);
+  });
+
+  test('retries after five minutes, or after a restart', () => {
+    expect([300_199, 300_200].map((now) => isDue({ failure }, self, now))).toEqual([false, true]);
+    expect(isDue({ failure }, { ...self, startedAt: 201 }, 201)).toBe(true);
+  });
+
+  test('prefers the last successful peer, then another after a failure, and temporary peers last', () => {
+    const peers = [self, { ...self, peer: 'b' }, { ...self, peer: 'c', isTemporary: true }];
+    expect(peers.map((peer) => getDelayMs({ success }, peer))).toEqual([0, 10, 30]);
+    expect(peers.map((peer) => getDelayMs({ success, failure }, peer))).toEqual([10, 0, 20]);
+    expect(peers.map((peer) => getDelayMs({ success: { ...success, peer: 'c' } }, peer))).toEqual([
+      10, 10, 20,
+    ]);
+  });
+
+  test('ignores malformed records and records from the future', () => {
+    const stored: Record<string, unknown> = {
+      'backup:lease': [],
+      'backup:success': success,
+      'backup:failure': failure,
+    };
+    const view = { get: (_: string, key: string) => [{ value: JSON.stringify(stored[key]) }] };
+    expect(readRecords(view as unknown as StoreView, 199)).toEqual({ success });
+  });
+});
+
+describe('a series', () => {
+  const OWN = '0000aaaa';
+  let folder: string;
+  let series: BackupSeries;
+  beforeEach(() => {
+    folder = mkdtempSync(join(tmpdir(), 'rumeur-series-'));
+    series = new BackupSeries(new DirectoryTarget(folder), 'shop', OWN);
+  });
+  afterEach(() => rmSync(folder, { recursive: true }));
+
+  const nameAt = (createdAt: number, id = OWN, cluster = 'shop'): string =>
+    createBackupName({ cluster, createdAt, series: id });
+  const create = (...names: string[]): void => names.forEach((name) => writeFileSync(join(folder, name), ''));
+  const expectFiles = (...names: string[]): void => expect(readdirSync(folder).sort()).toEqual(names.sort());
+
+  test('prunes only its own oldest backups, and never the one just added', async () => {
+    const manual = createBackupName({ cluster: 'shop', createdAt: 0 });
+    const foreign = [manual, nameAt(0, '0000bbbb'), nameAt(0, OWN, 'blog'), `${nameAt(0)}.copy`, 'notes'];
+    const [added, newest] = [nameAt(1), nameAt(4)];
+    create(...foreign, added, nameAt(2), nameAt(3), newest);
+    await series.deleteOldest(added, 2);
+    expectFiles(...foreign, added, newest);
+  });
+
+  test('neither deletes nor counts a backup from the future', async () => {
+    const added = nameAt(3);
+    const kept = [nameAt(2), added, nameAt(HOUR_MS)];
+    create(nameAt(1), ...kept);
+    await series.deleteOldest(added, 2, 3);
+    expectFiles(...kept);
+  });
+
+  test('removes only stale partial files of its cluster', async () => {
+    const toPartial = (name: string): string => `.${name}.01234567.tmp`;
+    const now = 48 * HOUR_MS;
+    const recent = [nameAt(now - HOUR_MS), nameAt(now - 2 * HOUR_MS, '0000bbbb')];
+    const kept = [...recent, nameAt(0, OWN, 'blog'), 'notes'].map(toPartial);
+    create(...kept, ...[nameAt(now - 2 * HOUR_MS), nameAt(0, '0000bbbb'), nameAt(2 * now)].map(toPartial));
+    await series.removePartial(now, HOUR_MS);
+    expectFiles(...kept);
+  });
+
+  test('rejects and removes a backup that fails verification', async () => {
+    const added = series.add(0, Readable.from([Buffer.alloc(100)]), (bytes) => bytes);
+    await expect(added).rejects.toMatchObject({ code: 'BACKUP_INVALID' });
+    expectFiles();
+  });
+});

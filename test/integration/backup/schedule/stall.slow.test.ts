@@ -1,0 +1,34 @@
+import { afterEach, expect, jest, test } from '@jest/globals';
+import { DirectoryTarget } from '../../../../src/backup/targets/directory-target.js';
+import { eventually } from '../../../tools/eventually.js';
+import { SecurePeers } from '../../../tools/secure-peers.js';
+
+const MAX_STALL_MS = 600_000;
+const peers = new SecurePeers();
+afterEach(async () => {
+  jest.restoreAllMocks();
+  await peers.close();
+});
+
+test('a retry makes no further call to a hung file system, because each call blocks a pool thread', async () => {
+  const start = setTimeout;
+  jest
+    .spyOn(globalThis, 'setTimeout')
+    .mockImplementation((run, ms, ...args) => start(run, ms === MAX_STALL_MS ? 1 : ms, ...args));
+  const hung = jest.spyOn(DirectoryTarget.prototype, 'list').mockReturnValue(new Promise(() => undefined));
+  const peer = await peers.open('a', {
+    gossip: { pingMs: 1000, pingTimeoutMs: 3000 },
+    backup: { to: peers.folder, everyMs: 1000 },
+  });
+  const waitForTimeout = (after: number): Promise<number> =>
+    eventually(
+      'the backup times out',
+      async () => {
+        const { at = 0, message = '' } = (await peer.status()).backup?.lastError ?? {};
+        return at > after && message.startsWith('TIMEOUT') ? at : 0;
+      },
+      { withinMs: 50_000, everyMs: 100 },
+    );
+  await waitForTimeout(await waitForTimeout(0));
+  expect(hung).toHaveBeenCalledTimes(1);
+}, 120_000);

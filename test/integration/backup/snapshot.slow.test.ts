@@ -1,0 +1,83 @@
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { Buffer } from 'node:buffer';
+import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { Peer } from '../../../src/index.js';
+import { takeBackup } from '../../tools/backup.js';
+import { eventually } from '../../tools/eventually.js';
+import { readCells } from './sample-data.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+
+const KEYS = Array.from({ length: 400 }, (_, i) => `key-${i}`);
+let [dataDir, context, peer] = ['', '', {} as Peer];
+
+beforeEach(async () => {
+  dataDir = mkdtempSync(join(tmpdir(), 'rumeur-backup-'));
+  peer = await Peer.open({
+    cluster: TEST_CLUSTER,
+    port: 0,
+    dataDir,
+    log: { level: 'silent' },
+    buckets: { default: { policy: 'siblings' } },
+  });
+  await peer.set('first', 1);
+  context = (await peer.siblings('first')).context ?? '';
+});
+afterEach(async () => {
+  await peer.close();
+  rmSync(dataDir, { recursive: true, force: true });
+});
+
+/** Writes 10 kB to each key. Every third key gets a sibling in a later frame. */
+async function writeRound(round: number, keys = KEYS): Promise<void> {
+  await Promise.all(keys.map((key) => peer.set(key, `${round} ${key}`.padEnd(10_000))));
+  await Promise.all(keys.filter((_, i) => i % 3 === 0).map(addSibling));
+}
+
+/** The context has seen no write of the key, so the write replaces none. */
+const addSibling = (key: string): Promise<unknown> => peer.set(key, 'sibling', { context });
+
+const describeCells = async (bytes: Uint8Array): Promise<string[]> =>
+  Array.from(await readCells(bytes), ([name, cell]) => `${name} ${cell.map(({ seq }) => seq).join()}`).sort();
+
+const listSegments = (): string[] =>
+  readdirSync(dataDir, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.log'));
+
+test('a slow backup keeps its snapshot during overwrites, deletes and compaction', async () => {
+  await writeRound(0);
+  const expected = await describeCells(await takeBackup(peer));
+  expect(expected.filter((line) => line.includes(',')).length).toBeGreaterThan(100);
+  const segments = listSegments();
+  const bytes = peer.backup()[Symbol.asyncIterator]();
+  const parts = [(await bytes.next()).value as Uint8Array];
+  await Promise.all(KEYS.slice(300, 310).map((key) => peer.delete(key)));
+  await Promise.all(KEYS.slice(310, 320).map(addSibling));
+  await peer.set('newer', 1);
+  // Only compaction moves the keys that these rounds leave alone.
+  for (let round = 1; round <= 30; round++) {
+    await writeRound(round, KEYS.slice(50, 300));
+    parts.push((await bytes.next()).value as Uint8Array);
+  }
+  const size = listSegments().reduce(
+    (sum, name) => sum + (statSync(join(dataDir, name), { throwIfNoEntry: false })?.size ?? 0),
+    0,
+  );
+  expect(size).toBeLessThan(60e6);
+  parts.push(await buffer({ [Symbol.asyncIterator]: () => bytes }));
+  expect(await describeCells(Buffer.concat(parts))).toEqual(expected);
+
+  await eventually('the pinned segments are deleted', async () => {
+    await writeRound(0);
+    return !listSegments().some((name) => segments.includes(name));
+  });
+}, 120_000);
+
+test('a backup fails if its peer closes', async () => {
+  await writeRound(0);
+  const bytes = peer.backup()[Symbol.asyncIterator]();
+  for (let i = 0; i < 3; i++) await bytes.next();
+  await peer.close();
+  await expect(buffer({ [Symbol.asyncIterator]: () => bytes })).rejects.toMatchObject({ code: 'CLOSED' });
+}, 60_000);

@@ -1,0 +1,98 @@
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { createBackupName, parseBackupName } from '../../../../src/backup/targets/backup-name.js';
+import { listBackups, openDestination, openSource } from '../../../../src/backup/targets/locations.js';
+import { streamBytes } from '../../../tools/backup.js';
+
+let folder: string;
+beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), 'rumeur-targets-'))));
+afterEach(() => rmSync(folder, { recursive: true }));
+
+const addBackup = (cluster: string, createdAt: number): void =>
+  writeFileSync(join(folder, createBackupName({ cluster, createdAt })), `${cluster} ${createdAt}`);
+
+test('a backup in a new directory is private, listed, and readable twice', async () => {
+  const directory = join(folder, 'a/b/');
+  const location = await (await openDestination(directory, 'shop')).write(streamBytes('data'));
+  expect(statSync(location).mode & 0o777).toBe(0o600);
+  expect(await listBackups(directory)).toMatchObject([{ location, cluster: 'shop', size: 4 }]);
+  const source = await openSource(location);
+  expect([await text(source.read()), await text(source.read())]).toEqual(['data', 'data']);
+});
+
+test('a backup that replaces a readable file is private', async () => {
+  const file = join(folder, 'nightly');
+  writeFileSync(file, 'old', { mode: 0o644 });
+  await (await openDestination(file)).write(streamBytes('a private key'));
+  expect(statSync(file).mode & 0o777).toBe(0o600);
+});
+
+test('a failed write keeps the existing file and leaves no other', async () => {
+  const file = join(folder, 'nightly');
+  writeFileSync(file, 'old');
+  async function* fail(): AsyncGenerator<Uint8Array> {
+    yield* streamBytes('new');
+    throw new Error('the peer stopped');
+  }
+  await expect((await openDestination(file)).write(fail())).rejects.toThrow('the peer stopped');
+  expect(readdirSync(folder)).toEqual(['nightly']);
+  expect(readFileSync(file, 'utf8')).toBe('old');
+});
+
+test('a directory means its newest backup, and never that of an arbitrary cluster', async () => {
+  writeFileSync(join(folder, 'notes.backup'), '');
+  await expect(openSource(folder)).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  for (const time of [2000, 3000, 1000]) addBackup('shop', time);
+  expect(await text((await openSource(folder)).read())).toBe('shop 3000');
+  addBackup('blog', 4000);
+  await expect(openSource(folder)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+  expect(await text((await openSource(folder, 'shop')).read())).toBe('shop 3000');
+});
+
+test('a name records any cluster name without leaving the directory', () => {
+  const parts = { cluster: '../é -1', createdAt: 1_798_000_000_123, series: '0123abcd' };
+  expect(createBackupName(parts)).not.toContain('/');
+  expect(parseBackupName(createBackupName(parts))).toEqual(parts);
+});
+
+const DAY_MS = 86_400_000;
+
+test('a backup from the future is taken only by its full path', async () => {
+  addBackup('shop', Date.now() + DAY_MS);
+  addBackup('shop', Date.now());
+  const [present = '', future = ''] = (await listBackups(folder)).map(({ location }) => location);
+  await expect(openSource(folder)).rejects.toMatchObject({
+    code: 'CLOCK_DRIFT',
+    message: expect.stringContaining(future),
+    hint: expect.stringContaining(present),
+  });
+  expect((await openSource(future)).location).toBe(future);
+});
+
+test('a backup with an earlier date that was stored last causes a warning', async () => {
+  addBackup('shop', DAY_MS);
+  addBackup('shop', 2 * DAY_MS);
+  expect((await openSource(folder)).warning).toBeUndefined();
+  const [earlier = '', later = ''] = (await listBackups(folder)).map(({ location }) => location);
+  utimesSync(later, 1, 1);
+  expect((await openSource(folder)).warning).toContain(`${earlier} was stored after it`);
+});
+
+test('an unreadable backup does not make an older one the newest', async () => {
+  addBackup('shop', 1000);
+  const loop = join(folder, createBackupName({ cluster: 'shop', createdAt: 2000 }));
+  symlinkSync(loop, loop);
+  await expect(openSource(folder)).rejects.toThrow(`cannot read ${loop}`);
+});

@@ -1,0 +1,284 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import type { Socket } from 'socket.io-client';
+import { getBodyArgument } from '../../../src/server/http/request.js';
+import { HTTP_STATUSES } from '../../../src/server/http/errors.js';
+import { type JsonSchema as Schema, toJsonSchema } from '../../../src/contract/parameter-builders.js';
+import { type Operation, OPERATIONS } from '../../../src/services/dispatcher.js';
+import { type ErrorCode, Peer } from '../../../src/index.js';
+import { ApiValidator } from '../../tools/api-validator.js';
+import { validRecords, validValues, invalidValues, invalidRecords } from '../../tools/schema-arbitraries.js';
+import fc, { scaleRuns } from '../../tools/properties.js';
+import { call, connect } from '../../tools/socket-client.js';
+
+/**
+ * One bucket per policy. The extra bucket `kept` is never used by generated calls, so its data must stay
+ * intact.
+ */
+const BUCKETS = {
+  visits: { policy: 'counter' },
+  tags: { policy: 'set' },
+  carts: { policy: 'siblings' },
+  orders: { policy: 'fww' },
+  locks: { policy: 'leader' },
+  kept: { policy: 'lww' },
+} as const;
+
+/** The peer uses disk storage, because `ackedBy` never lists an in-memory peer. */
+const dataDir = mkdtempSync(join(tmpdir(), 'rumeur-operations-'));
+let peer: Peer;
+let socket: Socket;
+let description: ApiValidator;
+/** Collects the server-pushed messages that do not match the AsyncAPI document. */
+const invalidMessages: string[] = [];
+
+beforeAll(async () => {
+  peer = await Peer.open({ port: 0, dataDir, buckets: BUCKETS, log: { level: 'silent' } });
+  await peer.recoverQuorum({ bucket: 'locks', acceptDataLoss: true });
+  await peer.whenSynced();
+  [socket, description] = await Promise.all([connect(peer.url), ApiValidator.fetch(peer.url)]);
+  socket.onAny((name: string, ...payload) => {
+    const problem = description.validateMessage(name, payload);
+    if (problem !== undefined) invalidMessages.push(`${name}: ${problem}`);
+  });
+  for (const bucket of ['default', 'tags', 'carts']) await call(socket, 'watch', { bucket });
+  await peer.set('before', 'whole', { bucket: 'kept' });
+});
+afterAll(async () => {
+  socket.disconnect();
+  await peer.close();
+  rmSync(dataDir, { recursive: true });
+  expect(invalidMessages).toEqual([]);
+});
+
+/** Returns the state that an invalid call must not change. */
+const readState = async (): Promise<unknown> => {
+  const { buckets, peers, unreachedSeeds } = await peer.status();
+  return [peers, unreachedSeeds, Object.values(buckets).map(({ hash, vector }) => [hash, vector])];
+};
+
+type Schemas = Readonly<Record<string, Schema>>;
+
+/** Generates a random subset of the options, and a bucket that supports the operation. */
+function generateOptions(
+  schemas: Schemas,
+  { options, policies }: Operation,
+): fc.Arbitrary<Record<string, unknown>> {
+  const others = Object.fromEntries(Object.entries(schemas).filter(([name]) => name !== 'bucket'));
+  const buckets = Object.entries(BUCKETS)
+    .filter(([name, bucket]) => (policies ? policies.includes(bucket.policy) : name !== 'kept'))
+    .map(([bucket]) => ({ bucket }));
+  const bucket = 'bucket' in options ? fc.constantFrom({}, ...buckets) : fc.constant({});
+  const some = fc.oneof(fc.constant({}), validRecords(others));
+  // Keep timeouts short, because there are no other peers to wait for.
+  const shortTimeouts = (record: object, where: object): object => {
+    const isLeaderBucket = 'bucket' in where && where.bucket === 'locks';
+    // Locks get a long TTL, because an expiring lock would cause a write that the test does not expect.
+    // Writes to the leader bucket get a longer timeout, because the leader needs time to commit.
+    if ('mode' in options)
+      return { timeoutMs: 1, ...('ttl' in schemas ? { ttl: 3600 } : { ttlMs: 3_600_000 }) };
+    if (isLeaderBucket && 'acks' in schemas) return { timeoutMs: 5000, acks: 'majority' };
+    if (isLeaderBucket && 'timeoutMs' in schemas && 'idempotencyKey' in options) return { timeoutMs: 5000 };
+    return 'acks' in record ? { timeoutMs: 1 } : {};
+  };
+  return fc
+    .tuple(some, bucket)
+    .map(([record, where]) => ({ ...record, ...shortTimeouts(record, where), ...where }));
+}
+
+describe('a Socket.IO event', () => {
+  const getOptionSchemas = ({ options }: Operation): Schemas =>
+    Object.fromEntries(Object.entries(options).map(([name, option]) => [name, toJsonSchema(option)]));
+  const generateArguments = (event: Operation): fc.Arbitrary<unknown[]> =>
+    fc.tuple(...event.args.map((argument) => validValues(toJsonSchema(argument))));
+
+  const validCalls = (event: Operation): fc.Arbitrary<unknown[]> =>
+    fc
+      .tuple(generateArguments(event), generateOptions(getOptionSchemas(event), event))
+      .map(([args, options]) => [...args, options]);
+
+  /** Generates calls that each have exactly one invalid input. */
+  function invalidCalls(event: Operation): fc.Arbitrary<unknown[]> {
+    const args = generateArguments(event);
+    const required = event.args.filter(({ optional }) => !optional).length;
+    const withLast = (last: fc.Arbitrary<unknown>): fc.Arbitrary<unknown[]> =>
+      fc.tuple(args, last).map(([given, value]) => [...given, value]);
+    return fc.oneof(
+      ...event.args.flatMap((argument, at) =>
+        invalidValues(toJsonSchema(argument)).map((values) =>
+          fc.tuple(args, values).map(([given, value]) => given.with(at, value)),
+        ),
+      ),
+      ...invalidRecords(getOptionSchemas(event)).map(withLast),
+      validCalls(event).map((given) => [...given, 'one too many']),
+      ...(required === 0 ? [] : [args.map((given) => given.slice(0, required - 1))]),
+    );
+  }
+
+  async function succeeds(name: string, args: readonly unknown[]): Promise<boolean> {
+    const ack = await call(socket, name, ...args);
+    expect(description.validateMessage(`${name}Response`, ack)).toBeUndefined();
+    if (ack.error) expect(HTTP_STATUSES[ack.error.code as ErrorCode]).toBeLessThan(500);
+    return ack.ok;
+  }
+
+  test.each([
+    ['set', ['k', 1], 'default'],
+    ['delete', ['k'], 'default'],
+    ['incr', ['k'], 'visits'],
+    ['decr', ['k'], 'visits'],
+  ])('%s with acks matches its response schema', async (name, args, bucket) => {
+    expect(await succeeds(name, [...args, { bucket, acks: 'all' }])).toBe(true);
+  });
+
+  test.each(OPERATIONS.map((event) => [event.name, event] as const))(
+    '%s matches its response schema, and rejects a call with one invalid input',
+    async (name, event) => {
+      const before = await readState();
+      const refused = fc.asyncProperty(invalidCalls(event), async (args) =>
+        expect(await succeeds(name, args)).toBe(false),
+      );
+      await fc.assert(refused, { numRuns: scaleRuns(60) });
+      expect(await readState()).toEqual(before);
+      if (event.access === 'admin') return;
+      const accepted = fc.asyncProperty(validCalls(event), async (args) => {
+        await succeeds(name, args);
+      });
+      await fc.assert(accepted, { numRuns: scaleRuns(30) });
+      expect(await peer.get('before', { bucket: 'kept' })).toBe('whole');
+    },
+  );
+});
+
+describe('an HTTP request', () => {
+  interface Request {
+    /** The value of the path parameter. */
+    readonly subject: string;
+    readonly query: readonly (readonly [name: string, text: string])[];
+    readonly body: string | undefined;
+  }
+  interface Parameter {
+    readonly name: string;
+    readonly in: 'path' | 'query' | 'header';
+    readonly schema: Schema;
+  }
+
+  /** Invalid strings for each parameter type. */
+  const INVALID_TEXTS: Readonly<Record<string, readonly string[]>> = {
+    integer: ['', 'x', '1.5', '-1', '1e3', '0x10', '9'.repeat(400)],
+    number: ['', 'x', '-1', '1,5', 'NaN', 'Infinity', '9'.repeat(400)],
+    boolean: ['yes', '1', 'null', 'TRUE'],
+  };
+
+  function listInvalidTexts({ type, minimum = 0 }: Schema): readonly string[] {
+    const texts = INVALID_TEXTS[String(type)] ?? [];
+    return minimum < 0 ? texts.filter((text) => text !== '-1') : texts;
+  }
+
+  const toText = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value));
+  const toJsonTexts = (values: fc.Arbitrary<unknown>): fc.Arbitrary<string> =>
+    values.map((value) => JSON.stringify(value));
+
+  /** Returns the OpenAPI schemas of the path parameter and of the query parameters. */
+  function getParameterSchemas({ http }: Operation): { readonly subject: Schema; readonly query: Schemas } {
+    type Paths = Record<string, Record<string, { readonly parameters: Parameter[] }>>;
+    const { paths } = description.openApi as { readonly paths: Paths };
+    const all = paths[http?.path ?? '']?.[http?.method.toLowerCase() ?? '']?.parameters ?? [];
+    const query = all.filter((one) => one.in === 'query' && one.name !== 'key');
+    return {
+      subject: all.find((one) => one.in === 'path')?.schema ?? {},
+      query: Object.fromEntries(query.map(({ name, schema }) => [name, schema])),
+    };
+  }
+
+  function validRequests(operation: Operation): fc.Arbitrary<Request> {
+    const { subject, query } = getParameterSchemas(operation);
+    const argument = getBodyArgument(operation);
+    return fc.record({
+      // URL normalization would turn a path such as `/trace/..` into a request for the console. Generate `.`
+      // and `..` only for keys, which can be passed in the query string instead.
+      subject: validValues(subject)
+        .map(toText)
+        .filter((text) => !/^\.{1,2}$/.test(text) || operation.args[0]?.name === 'key'),
+      query: generateOptions(query, operation).map((record) =>
+        Object.entries(record).map(([name, value]) => [name, toText(value)] as const),
+      ),
+      body:
+        argument === undefined ? fc.constant(undefined) : toJsonTexts(validValues(toJsonSchema(argument))),
+    });
+  }
+
+  /** Generates requests that each have exactly one invalid input. */
+  function invalidRequests(operation: Operation): fc.Arbitrary<Request> {
+    const { subject, query } = getParameterSchemas(operation);
+    const argument = getBodyArgument(operation);
+    const valid = validRequests(operation);
+    const withBody = (bodies: fc.Arbitrary<string | undefined>): fc.Arbitrary<Request> =>
+      fc.tuple(valid, bodies).map(([request, body]) => ({ ...request, body }));
+    const withParameters = (name: string, ...texts: string[]): fc.Arbitrary<Request> =>
+      valid.map((request) => {
+        const others = request.query.filter(([other]) => other !== name);
+        return { ...request, query: [...others, ...texts.map((text) => [name, text] as const)] };
+      });
+    const tooLong = ({ maxLength }: Schema): string[] => (maxLength ? ['k'.repeat(maxLength + 1)] : []);
+    return fc.oneof(
+      withParameters('unheard-of', ''),
+      withParameters('bucket', 'a', 'b'),
+      ...tooLong(subject).map((text) => valid.map((request) => ({ ...request, subject: text }))),
+      ...Object.entries(query).flatMap(([name, schema]) =>
+        [...listInvalidTexts(schema), ...tooLong(schema)].map((text) => withParameters(name, text)),
+      ),
+      ...(operation.http?.method === 'GET'
+        ? []
+        : [withBody(fc.constantFrom('{', '[1,]', '\ufeff1', '['.repeat(5000)))]),
+      ...(argument === undefined
+        ? []
+        : invalidValues(toJsonSchema(argument)).map((values) => withBody(toJsonTexts(values)))),
+      ...(argument === undefined || argument.optional ? [] : [withBody(fc.constant(undefined))]),
+    );
+  }
+
+  async function succeeds({ http }: Operation, { subject, query, body }: Request): Promise<boolean> {
+    const { method = 'GET', path = '' } = http ?? {};
+    // Pass the keys '', '.' and '..' in the query string, because `fetch` would normalize them out of the
+    // path.
+    const isNormalized = /^\.{0,2}$/.test(subject) && path.includes('{key}');
+    const pathname = path.replace(/\{\w+\}/, isNormalized ? '' : encodeURIComponent(subject.toWellFormed()));
+    const parameters = new URLSearchParams();
+    for (const [name, text] of [...query, ...(isNormalized ? [['key', subject] as const] : [])])
+      parameters.append(name, text);
+    const response = await fetch(`${peer.url}${pathname}?${parameters.toString()}`, {
+      method,
+      headers: { 'content-type': 'application/json' },
+      ...(body === undefined ? {} : { body }),
+    });
+    const isJson = response.headers.get('content-type')?.startsWith('application/json') === true;
+    const parsed = (isJson ? await response.json() : await response.text()) as { readonly code: ErrorCode };
+    expect(response.status).toBeLessThan(500);
+    expect(response.ok || response.status === HTTP_STATUSES[parsed.code]).toBe(true);
+    // Skip schema validation for a raw value, which can be any JSON.
+    if (isJson && !(response.ok && parameters.get('raw') === 'true'))
+      expect(description.validateResponse(method, pathname, response.status, parsed)).toBeUndefined();
+    return response.ok;
+  }
+
+  test.each(OPERATIONS.filter(({ http }) => http).map((operation) => [operation.name, operation] as const))(
+    'for %s matches its response schema, and is rejected with one invalid input',
+    async (_name, operation) => {
+      const before = await readState();
+      const refused = fc.asyncProperty(invalidRequests(operation), async (request) =>
+        expect(await succeeds(operation, request)).toBe(false),
+      );
+      await fc.assert(refused, { numRuns: scaleRuns(60) });
+      expect(await readState()).toEqual(before);
+      if (operation.access === 'admin') return;
+      const accepted = fc.asyncProperty(validRequests(operation), async (request) => {
+        await succeeds(operation, request);
+      });
+      await fc.assert(accepted, { numRuns: scaleRuns(30) });
+      expect(await peer.get('before', { bucket: 'kept' })).toBe('whole');
+    },
+  );
+});

@@ -1,0 +1,185 @@
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { nanoid } from 'nanoid';
+import type { LinkId } from '../../../src/model/base/ids.js';
+import { encodeMessage } from '../../../src/protocol/codec.js';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-server.js';
+import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
+import { eventually } from '../../tools/eventually.js';
+import { cli, Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { RawPeer } from '../../tools/raw-peer.js';
+
+/** How long the test counts connection attempts, in milliseconds. */
+const WATCHED_MS = 2000;
+/**
+ * The most connection attempts that the test accepts. The default backoff starts at 0.2 s and doubles, with
+ * jitter. Without backoff, a peer would dial hundreds of times.
+ */
+const MAX_DIALS = 12;
+
+let cluster: Cluster;
+let peer: TestPeer;
+beforeEach(async () => {
+  cluster = new Cluster();
+  peer = await cluster.start('one', { port: 0 });
+  await peer.set('before', 'whole');
+});
+afterEach(async () => {
+  try {
+    expect(await peer.get('before')).toBe('whole');
+    await peer.set('after', 'alive');
+    expect(peer.log).not.toMatch(/"level":(50|60)/);
+  } finally {
+    await cluster.stop();
+  }
+});
+
+const INVALID_ADDRESSES = [
+  '',
+  ' ',
+  'rubbish',
+  'localhost',
+  'localhost:0',
+  '65536',
+  '-1',
+  'http://',
+  'ftp://localhost:1',
+  'http://a b:1',
+  'http://localhost:1/path',
+  'http://user@localhost:1',
+  'http://localhost:1?q',
+  '::1:3001',
+  'http://[::1:1',
+  '\u0000:1',
+  'x'.repeat(5000),
+  `${'a'.repeat(300)}:1`,
+];
+
+describe('addPeer and removePeer', () => {
+  test('reject garbage as an invalid address or an unknown name', async () => {
+    for (const rubbish of INVALID_ADDRESSES) {
+      const isName = typeof rubbish === 'string' && /^[^\s/:]{1,64}$/.test(rubbish) && !/^\d+$/.test(rubbish);
+      for (const event of ['addPeer', 'removePeer']) {
+        const { ok, error } = await peer.call(event, rubbish);
+        const code = isName && event === 'removePeer' ? 'NOT_FOUND' : 'ARGUMENT_INVALID';
+        expect([event, rubbish, ok, error?.code]).toEqual([event, rubbish, false, code]);
+        expect(error?.message.length).toBeLessThan(500);
+      }
+    }
+    expect(await peer.getPeers()).toEqual([]);
+  });
+
+  test('reject an unknown address, an unknown id and the peer itself', async () => {
+    expect((await peer.call('removePeer', 'localhost:3999')).error).toMatchObject({ code: 'NOT_FOUND' });
+    expect((await peer.call('removePeer', nanoid())).error).toMatchObject({ code: 'NOT_FOUND' });
+    expect((await peer.call('removePeer', peer.id)).error).toMatchObject({ code: 'ARGUMENT_INVALID' });
+    for (const url of [peer.url, peer.url.replace('127.0.0.1', 'localhost')])
+      expect((await peer.call('addPeer', url)).error).toMatchObject({ code: 'ARGUMENT_INVALID' });
+    expect(await peer.getPeers()).toEqual([]);
+  });
+
+  test('exit with the documented codes on the command line', async () => {
+    const base = ['--url', peer.url];
+    expect(await cli([...base, 'addPeer', 'rubbish'])).toMatchObject({
+      code: 2,
+      stdout: '',
+      stderr: expect.stringMatching(/ARGUMENT_INVALID/),
+    });
+    expect(await cli([...base, 'removePeer', 'localhost:3999'])).toMatchObject({ code: 1, stdout: '' });
+  });
+
+  test('do not link a peer to itself through another address', async () => {
+    const everywhere = await cluster.start('everywhere', {
+      port: 0,
+      host: '0.0.0.0',
+      security: { mode: 'off' },
+    });
+    await everywhere.value('addPeer', `http://127.0.0.2:${new URL(everywhere.url).port}`);
+    await eventually(
+      'the peer recognizes its own address',
+      async () => (await everywhere.getPeers()).length === 0,
+    );
+  });
+
+  test('report an unreachable address as not connected, without affecting other links', async () => {
+    const two = await cluster.start('two', { port: 0, peers: [peer.url] });
+    const [closed = 0] = await findFreePorts(1);
+    await peer.value('addPeer', closed);
+    await two.connected(1);
+    await two.set('k', 1);
+    await eventually('writes arrive', async () => (await peer.get('k')) === 1);
+    const unreachable = (await peer.getPeers()).find(({ url }) => url?.endsWith(`:${closed}`));
+    expect(unreachable).toMatchObject({ id: null, rttMs: null });
+    expect(unreachable?.state).not.toBe('connected');
+  });
+});
+
+describe('a peer with another protocol version', () => {
+  test('is rejected with a reason when it dials', async () => {
+    const raw = await RawPeer.join(peer.url, { protocol: [13, 13] });
+    expect(await raw.waitFor('goodbye')).toMatchObject({
+      code: 'PROTOCOL_MISMATCH',
+      reason: expect.stringMatching(/13 to 13.*12 to 12/),
+    });
+    await raw.waitForClose();
+    await eventually('the mismatch is logged', () => peer.log.includes('PROTOCOL_MISMATCH'));
+    expect(await peer.getPeers()).toEqual([]);
+  });
+
+  test('is rejected when it is dialled, and is not redialled in a loop', async () => {
+    const future = await FuturePeer.listen();
+    await peer.value('addPeer', future.url);
+    await eventually('the peer has dialled', () => future.dials > 0);
+    await new Promise((resolve) => setTimeout(resolve, WATCHED_MS));
+    expect(future.dials).toBeLessThan(MAX_DIALS);
+    await eventually('the mismatch is logged', () => peer.log.includes('PROTOCOL_MISMATCH'));
+    expect((await peer.getPeers()).map(({ state }) => state)).not.toContain('connected');
+    await future.close();
+  });
+
+  test('is accepted if the version ranges overlap', async () => {
+    const raw = await RawPeer.join(peer.url, { protocol: [1, 13] });
+    await peer.connected(1);
+    raw.destroy();
+  });
+});
+
+/**
+ * A peer from a future release. It accepts connections and sends a HELLO with an unknown protocol version.
+ */
+class FuturePeer {
+  dials = 0;
+  readonly #server = new StandaloneHttpServer({ host: '127.0.0.1' });
+  readonly #transport: SocketIoTransport;
+
+  private constructor(hello: Uint8Array) {
+    const ignore = (): void => undefined;
+    this.#transport = new SocketIoTransport(
+      { server: this.#server },
+      {
+        opened: (link: LinkId) => {
+          this.dials++;
+          this.#transport.send(link, hello);
+        },
+        received: ignore,
+        closed: ignore,
+        dialFailed: ignore,
+      },
+    );
+  }
+
+  static async listen(): Promise<FuturePeer> {
+    const future = new FuturePeer(encodeMessage(RawPeer.buildHello({ protocol: [13, 13] })));
+    await future.#server.listen('127.0.0.1', 0);
+    return future;
+  }
+
+  get url(): string {
+    return `http://127.0.0.1:${this.#server.port}`;
+  }
+
+  async close(): Promise<void> {
+    await this.#transport.stop();
+    await this.#server.close();
+  }
+}

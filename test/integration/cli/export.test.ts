@@ -1,0 +1,195 @@
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type ConfigInput, Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { cli, type CliResult, Cluster } from '../../tools/peer-process.js';
+import { findFreePorts } from '../../tools/ports.js';
+
+const BYTES = Uint8Array.of(0, 255, 10);
+const BOM = '\uFEFF';
+const folder = new Cluster();
+const path = (name: string): string => join(folder.folder, name);
+const peers: Peer[] = [];
+let source: Peer;
+let backup: string;
+
+/** Opens a standalone peer, with one bucket per policy unless `buckets` is given. */
+async function open(buckets?: ConfigInput['buckets']): Promise<Peer> {
+  const [port = 0] = await findFreePorts(1);
+  const all = {
+    orders: { policy: 'fww' },
+    carts: { policy: 'siblings' },
+    visits: { policy: 'counter' },
+    groups: { policy: 'set' },
+    seats: { policy: 'leader', voters: [port] },
+    unused: {},
+  } as const;
+  const peer = await Peer.open({
+    port,
+    storage: 'memory',
+    log: { level: 'silent' },
+    buckets: buckets ?? all,
+  });
+  peers.push(peer);
+  if (!buckets)
+    await eventually(
+      'the peer is the leader',
+      async () => (await peer.voters({ bucket: 'seats' })).role === 'leader',
+    );
+  return peer;
+}
+
+const run = (peer: Peer, args: readonly string[], input = ''): Promise<CliResult> =>
+  cli(['--url', peer.url, ...args], { input });
+
+const countKeys = async (peer: Peer): Promise<number> => (await peer.entries().toArray()).length;
+
+beforeAll(async () => {
+  source = await open();
+  for (const bucket of ['default', 'seats']) {
+    await source.set('plain', { a: 1 }, { bucket });
+    await source.set('page', 'Ada', { bucket, tags: ['user:7', 'a,"b"'], ttlMs: 3_600_000 });
+    await source.set('renewed', 1, { bucket, tags: ['kept'] });
+    await source.touch('renewed', { bucket, ttlMs: 7_200_000 });
+  }
+  await source.set('logo', BYTES, { bucket: 'seats', tags: ['image'], ttlMs: 3_600_000 });
+  await source.set('17', 'paid', { bucket: 'orders' });
+  await source.set('cart', 'former', { bucket: 'carts' });
+  const { context } = await source.siblings('cart', { bucket: 'carts' });
+  for (const value of ['a', BYTES]) await source.set('cart', value, { bucket: 'carts', context });
+  await source.incr('home', 3, { bucket: 'visits' });
+  for (const bucket of ['visits', 'seats']) await source.incr('window', 5, { bucket, ttlMs: 3_600_000 });
+  for (const by of [1, -1]) await source.incr('zero', by, { bucket: 'visits' });
+  for (const page of ['a', 'b']) {
+    const members = Array.from({ length: 600 }, (_, i) => `${page}${i}`);
+    await source.sadd('all', members, { bucket: 'groups' });
+  }
+  backup = (await run(source, ['export', '-', '--consistency', 'linearizable'])).stdout;
+});
+
+afterAll(async () => {
+  await Promise.all(peers.map((peer) => peer.close()));
+  await folder.stop();
+});
+
+test('export and import reproduce every bucket with its metadata, even if the import runs twice', async () => {
+  const target = await open();
+  const read = async (peer: Peer, bucket: string): Promise<object[]> =>
+    (await peer.entries({ bucket }).toArray()).map((row) => ({ ...row, version: '', timestamp: '' }));
+  // The import must remove the expiry from the counter `home` and add an expiry to the counter `window`.
+  await target.incr('home', 1, { bucket: 'visits', ttlMs: 60_000 });
+  await target.incr('window', 1, { bucket: 'visits' });
+  for (let i = 0; i < 2; i++) {
+    expect(await run(target, ['import', '-'], backup)).toMatchObject({ code: 0 });
+    for (const bucket of ['default', 'orders', 'carts', 'visits', 'groups', 'seats'])
+      expect(await read(target, bucket)).toEqual(await read(source, bucket));
+  }
+  expect((await run(target, ['export', '-'])).stdout).toBe(backup);
+  for (const bucket of ['default', 'seats']) {
+    await target.invalidate({ tag: 'user:7', bucket });
+    expect(await target.get('page', { bucket })).toBeUndefined();
+  }
+});
+
+test('entry, entries and the feed return tags', async () => {
+  const page = { key: 'page', tags: ['user:7', 'a,"b"'], expiresAt: expect.any(Number) };
+  expect(await source.entry('page')).toMatchObject(page);
+  expect(await source.entries({ prefix: 'page' }).toArray()).toMatchObject([page]);
+  await using changes = source.changes({ prefix: 'page', since: 'start' });
+  expect((await changes.next()).value).toMatchObject(page);
+  expect(await source.entry('plain')).not.toHaveProperty('tags');
+});
+
+test('a batch rejects an expiresAt that is combined with ttlMs or exceeds the maximum TTL', async () => {
+  for (const expiry of [{ expiresAt: Date.now(), ttlMs: 1 }, { expiresAt: 2 ** 52 }])
+    await expect(source.batch([{ key: 'k', value: 1, ...expiry }])).rejects.toMatchObject({
+      code: 'ARGUMENT_INVALID',
+    });
+});
+
+test('a truncated export is rejected before the first write', async () => {
+  const target = await open();
+  const lines = backup.split(/(?<=\n)/);
+  const truncated = [
+    '',
+    lines.slice(0, -1).join(''),
+    backup.slice(0, backup.length / 2),
+    backup.slice(0, -5),
+    backup.slice(0, 30),
+    lines.toSpliced(2, 1).join(''),
+    lines.slice(0, 3).join('') + backup,
+  ];
+  for (const text of truncated) {
+    await writeFile(path('cut.ndjson'), text);
+    for (const file of ['-', path('cut.ndjson')])
+      expect(await run(target, ['import', file], text)).toMatchObject({
+        code: 2,
+        stderr: expect.stringMatching(/is empty|export is incomplete/),
+      });
+  }
+  expect(await countKeys(target)).toBe(0);
+});
+
+test('import reports missing buckets and policy mismatches, and writes nothing', async () => {
+  const target = await open({ orders: {}, copy: {} });
+  const { code, stderr } = await run(target, ['import', '-'], backup);
+  expect(code).toBe(2);
+  expect(stderr).toMatch(/orders with the policy "fww" differs.*"lww".*carts .* is missing/);
+  expect(await run(target, ['import', '-', '--bucket', 'copy'], backup)).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('--from-bucket'),
+  });
+  expect(await countKeys(target)).toBe(0);
+});
+
+test('importing into a bucket with a different policy warns, and reports each record that would lose data', async () => {
+  const target = await open({ plain: {}, carts: { policy: 'siblings' } });
+  const convert = (from: string, to: string): Promise<CliResult> =>
+    run(target, ['import', '-', '--from-bucket', from, '--bucket', to], backup);
+  expect(await convert('orders', 'plain')).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/^warning/),
+  });
+  expect(await target.get('17', { bucket: 'plain' })).toBe('paid');
+  for (const [from, to, lost] of [
+    ['default', 'carts', 'tags'],
+    ['carts', 'plain', 'a second value'],
+    ['groups', 'plain', 'further members'],
+  ] as const)
+    expect(await convert(from, to)).toMatchObject({
+      code: 4,
+      stderr: expect.stringContaining(`cannot store ${lost}`),
+    });
+});
+
+test('a JSON export reports the data that it omits', async () => {
+  const { code, stderr } = await run(source, ['export', path('data.json')]);
+  expect(code).toBe(0);
+  expect(stderr).toMatch(/leaves out the buckets (\w+, ){4}\w+;[^]*expiry times.*"page"[^]*tags.*"page"/);
+  expect((await run(source, ['export', '-', '--format', 'json', '--bucket', 'carts'])).stderr).toMatch(
+    /policy "siblings"[^]*concurrent values/,
+  );
+});
+
+test('a failed export keeps the previous file', async () => {
+  await writeFile(path('good.json'), '{"good":1}');
+  expect(await run(source, ['export', path('good.json'), '--bucket', 'seats'])).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('"logo" holds bytes'),
+  });
+  expect(await readFile(path('good.json'), 'utf8')).toBe('{"good":1}');
+  expect((await readdir(folder.folder)).filter((name) => name.endsWith('.tmp'))).toEqual([]);
+});
+
+test('strips a byte order mark from a text value, but keeps it with --bytes', async () => {
+  const target = await open();
+  await writeFile(path('value.json'), `${BOM}{"a":1}\r\n`);
+  await run(target, ['set', 'file', '--file', path('value.json')]);
+  await run(target, ['set', 'bytes', '--file', path('value.json'), '--bytes']);
+  await run(target, ['set', 'stdin', '-', '--string'], `${BOM}text`);
+  await run(target, ['import', path('value.json')]);
+  expect(await run(target, ['import', '-'], BOM + backup)).toMatchObject({ code: 0 });
+  expect(await target.getMany(['file', 'stdin', 'a'])).toEqual([{ a: 1 }, 'text', 1]);
+  expect(await target.get('bytes')).toHaveLength(12);
+});

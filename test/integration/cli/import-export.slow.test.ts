@@ -1,0 +1,251 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { lstat, mkdir, readdir, readFile, stat, symlink, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { BucketPolicy } from '../../../src/index.js';
+import { extractRecords } from '../../tools/export-file.js';
+import { call, connect, callForValue } from '../../tools/socket-client.js';
+import { cli, Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { findFreePorts } from '../../tools/ports.js';
+
+const CLI = fileURLToPath(new URL('../../../cli.js', import.meta.url));
+
+describe('import and export', () => {
+  let cluster: Cluster;
+  let peer: TestPeer;
+  const run = (...args: string[]) => peer.cli(...args);
+  /** Returns the records of a bucket's export, without their `bucket` property. */
+  const extractBucketRecords = (text: string, bucket: string) =>
+    extractRecords(text).replaceAll(`{"bucket":"${bucket}",`, '{');
+  const exportRecords = async (bucket: string) =>
+    extractBucketRecords((await run('export', '-', '--bucket', bucket)).stdout, bucket);
+  const path = (name: string) => join(cluster.folder, name);
+
+  beforeAll(async () => {
+    cluster = new Cluster();
+    const [port = 0] = await findFreePorts(1);
+    const buckets: Record<string, { policy?: BucketPolicy }> = Object.fromEntries(
+      ['trip', 'ends', 'bad', 'strict', 'json', 'stdin', 'pipe', 'limits', 'raw', 'raw2'].map((name) => [
+        name,
+        {},
+      ]),
+    );
+    for (const policy of ['counter', 'set', 'siblings', 'fww'] as const)
+      for (const name of [policy, `${policy}2`]) buckets[name] = { policy };
+    peer = await cluster.start('one', { port, buckets, limits: { valueBytes: 2000 } });
+  });
+  afterAll(() => cluster.stop());
+
+  test('a round trip preserves every digit, sorts by key, and replaces the file atomically', async () => {
+    const lines = [
+      '{"key":"\\u0001","value":"\\ud800"}',
+      '{"key":"__proto__","value":{"__proto__":1,"constructor":[]}}',
+      '{"key":"a","value":1.10}',
+      '{"key":"b","value":[123456789012345678901,-0,1e400]}',
+      ...Array.from(
+        { length: 5000 },
+        (_, i) => `{"key":"k${String(i).padStart(5, '0')}","value":{"n":${i}}}`,
+      ),
+      '{"key":"\uff5e","value":"é\u2028"}',
+      '{"key":"\u{1f393}","value":null}',
+    ];
+    await writeFile(path('in.ndjson'), lines.toReversed().join('\r\n'));
+    await writeFile(path('out.ndjson'), 'previous content');
+    const imported = await run('import', path('in.ndjson'), '--bucket', 'trip', '--json');
+    expect(imported).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching(/^5,006 keys written in \d+ s\n$/),
+    });
+    expect(JSON.parse(imported.stdout)).toMatchObject({ written: 5006, bad: 0 });
+
+    const exported = await run('export', path('out.ndjson'), '--bucket', 'trip');
+    expect(exported).toMatchObject({
+      code: 0,
+      stdout: '',
+      stderr: expect.stringMatching(/^5,006 keys exported/),
+    });
+    expect(extractBucketRecords(await readFile(path('out.ndjson'), 'utf8'), 'trip')).toBe(
+      `${lines.join('\n')}\n`,
+    );
+    expect(await exportRecords('trip')).toBe(`${lines.join('\n')}\n`);
+    expect((await readdir(cluster.folder)).filter((name) => name.endsWith('.tmp'))).toEqual([]);
+  });
+
+  test('an import preserves expiry times and skips expired keys', async () => {
+    const expiresAt = Date.now() + 3_600_000;
+    const lines = [
+      `{"key":"a","expiresAt":${expiresAt},"value":1.10}`,
+      '{"key":"b","expiresAt":1000,"value":2}',
+      '{"key":"c","value":3}',
+    ];
+    await writeFile(path('ends.ndjson'), lines.join('\n'));
+    expect(await run('import', path('ends.ndjson'), '--bucket', 'ends')).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching(/^2 keys written .*, 1 expired key skipped/),
+    });
+    expect(await exportRecords('ends')).toBe(`${lines[0]}\n${lines[2]}\n`);
+    expect((await run('explain', 'a', '--bucket', 'ends')).stdout).toMatch(/^ +expires +\d{4}-/m);
+  });
+
+  const BAD = [
+    '{"key":"one","value":1}',
+    'not json',
+    '',
+    '{"key":"","value":1}',
+    `{"key":"${'k'.repeat(1025)}","value":1}`,
+    '{"key":"two","value":2,"value":3}',
+    `{"key":"large","value":"${'x'.repeat(2000)}"}`,
+    '{"key":"three","value":3}',
+  ].join('\n');
+
+  test('reports invalid lines by number, imports the rest, and exits with 4', async () => {
+    await writeFile(path('bad.ndjson'), BAD);
+    const { code, stdout, stderr } = await run('import', path('bad.ndjson'), '--bucket', 'bad');
+    expect({ code, stdout }).toEqual({ code: 4, stdout: '' });
+    expect(stderr.match(/^line \d+/gm)).toEqual(['line 2', 'line 4', 'line 5', 'line 6', 'line 7']);
+    expect(stderr).toMatch(/2 keys written in \d+ s, 5 bad lines skipped\n$/);
+    expect((await run('keys', '--bucket', 'bad')).stdout).toBe('one\nthree\n');
+  });
+
+  test("reports a value that passes the CLI's default size limit but exceeds the peer's limit", async () => {
+    await writeFile(path('limits.ndjson'), BAD);
+    // With --url, the CLI does not read the config, so only the peer can detect the oversized value.
+    const { code, stderr } = await cli([
+      '--url',
+      peer.url,
+      'import',
+      path('limits.ndjson'),
+      '--bucket',
+      'limits',
+    ]);
+    expect(code).toBe(4);
+    expect(stderr).toMatch(/^line 7: .*VALUE_TOO_LARGE/m);
+    expect((await run('keys', '--bucket', 'limits')).stdout).toBe('one\nthree\n');
+  });
+
+  test('--strict writes nothing if any line is invalid, whether it reads a file or stdin', async () => {
+    await writeFile(path('strict.ndjson'), BAD);
+    const fromFile = await run('import', path('strict.ndjson'), '--strict', '--bucket', 'strict');
+    const fromStdin = await cli([peer.config, 'import', '-', '--strict', '--bucket', 'strict'], {
+      input: BAD,
+    });
+    for (const { code, stderr } of [fromFile, fromStdin]) {
+      expect(code).toBe(4);
+      expect(stderr).toMatch(/^nothing was written: 5 bad lines$/m);
+    }
+    expect((await run('keys', '--bucket', 'strict')).stdout).toBe('');
+    const good = '{"key":"a","value":1}\n';
+    expect(
+      await cli([peer.config, 'import', '-', '--strict', '--bucket', 'strict'], { input: good }),
+    ).toMatchObject({ code: 0 });
+    expect((await run('keys', '--bucket', 'strict')).stdout).toBe('a\n');
+    const pipe = path('pipe.ndjson');
+    execFileSync('mkfifo', [pipe]);
+    const fromPipe = run('import', pipe, '--strict', '--bucket', 'strict');
+    await writeFile(pipe, '{"key":"b","value":1}\n');
+    expect(await fromPipe).toMatchObject({ code: 0, stderr: expect.stringContaining('1 key written') });
+  });
+
+  test('the JSON format is one object that maps keys to values', async () => {
+    await writeFile(path('in.json'), '{ "b": 1.10, "1": [1, 2], "a": {"x": null} }');
+    expect(await run('import', path('in.json'), '--bucket', 'json')).toMatchObject({ code: 0 });
+    expect(await run('export', path('out.json'), '--bucket', 'json')).toMatchObject({ code: 0 });
+    expect(await readFile(path('out.json'), 'utf8')).toBe('{\n"1":[1,2],\n"a":{"x":null},\n"b":1.10\n}\n');
+    await writeFile(path('none.json'), '[1]');
+    expect(await run('import', path('none.json'), '--bucket', 'json')).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining('not a JSON object that maps keys to values'),
+    });
+    expect((await run('export', '-', '--format', 'json', '--bucket', 'pipe')).stdout).toBe('{}\n');
+  });
+
+  test('imports from stdin, and an export exits cleanly when its reader closes the pipe', async () => {
+    const lines = Array.from(
+      { length: 20_000 },
+      (_, i) => `{"key":"k${i}","value":"${'x'.repeat(100)}"}`,
+    ).join('\n');
+    const imported = await cli([peer.config, 'import', '-', '--bucket', 'stdin'], { input: lines });
+    expect(imported).toMatchObject({ code: 0, stdout: '' });
+    const child = spawn(process.execPath, [CLI, peer.config, 'export', '-', '--bucket', 'stdin'], {
+      stdio: ['ignore', 'pipe', 'pipe'],
+    });
+    let stderr = '';
+    child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text));
+    await once(child.stdout, 'data');
+    child.stdout.destroy();
+    expect([await once(child, 'close'), stderr]).toEqual([[0, null], '']);
+  });
+
+  test('raw text, counters, sets and siblings survive a round trip', async () => {
+    const socket = await connect(peer.url);
+    const set = (...args: unknown[]) => callForValue(socket, 'set', ...args);
+    await set('pretty', '{\n  "a": 1.10\r\n}', { raw: true, bucket: 'raw' });
+    await set('twice', '{"a":1,"a":2}', { raw: true, bucket: 'raw' });
+    await callForValue(socket, 'incr', 'c', 12, { bucket: 'counter' });
+    await callForValue(socket, 'decr', 'below', 3, { bucket: 'counter' });
+    await callForValue(socket, 'sadd', 's', ['x', 'y\n'], { bucket: 'set' });
+    // Build a set that is too large for a single response.
+    for (let i = 0; i < 10; i++)
+      await callForValue(socket, 'sadd', 'large', manyMembers(i), { bucket: 'set' });
+    await set('f', 'first', { bucket: 'fww' });
+    await set('k', 'former', { bucket: 'siblings' });
+    const { context } = await call(socket, 'get', 'k', { siblings: true, bucket: 'siblings' });
+    await set('k', 'a', { bucket: 'siblings', context });
+    await set('k', 'b', { bucket: 'siblings', context });
+    for (const bucket of ['raw', 'counter', 'set', 'fww', 'siblings']) {
+      const file = path(`${bucket}.ndjson`);
+      const there = `${bucket}2`;
+      expect(await run('export', file, '--bucket', bucket)).toMatchObject({ code: 0 });
+      // Import twice, as a user would after an interrupted import.
+      for (let i = bucket === 'set' ? 1 : 0; i < 2; i++)
+        expect(await run('import', file, '--bucket', there)).toMatchObject({
+          code: 0,
+          stderr: expect.not.stringContaining('bad'),
+        });
+      const [before, after] = await Promise.all([bucket, there].map(exportRecords));
+      expect(after).toBe(before);
+      expect(after).not.toBe('');
+    }
+    expect(await callForValue(socket, 'get', 'pretty', { bucket: 'raw2' })).toEqual({ a: 1.1 });
+    expect((await call(socket, 'get', 'k', { siblings: true, bucket: 'siblings2' })).value).toEqual([
+      'a',
+      'b',
+    ]);
+    socket.disconnect();
+  });
+
+  test('an export follows symlinks, and can write to a FIFO', async () => {
+    await run('set', 'a', '1', '--bucket', 'pipe');
+    await mkdir(path('nas'));
+    await writeFile(path('nas/b.ndjson'), 'old', { mode: 0o600 });
+    await symlink('nas/b.ndjson', path('b.ndjson'));
+    await symlink('nas/new.ndjson', path('new.ndjson'));
+    const lines = (await run('export', '-', '--bucket', 'pipe')).stdout;
+    expect(extractBucketRecords(lines, 'pipe')).toBe('{"key":"a","value":1}\n');
+    for (const name of ['b.ndjson', 'new.ndjson']) {
+      expect(await run('export', path(name), '--bucket', 'pipe')).toMatchObject({ code: 0 });
+      expect((await lstat(path(name))).isSymbolicLink()).toBe(true);
+      expect(await readFile(path(`nas/${name}`), 'utf8')).toBe(lines);
+    }
+    expect((await stat(path('nas/b.ndjson'))).mode & 0o777).toBe(0o600);
+    execFileSync('mkfifo', [path('fifo.ndjson')]);
+    const [read, exported] = await Promise.all([
+      readFile(path('fifo.ndjson'), 'utf8'),
+      run('export', path('fifo.ndjson'), '--bucket', 'pipe'),
+    ]);
+    expect([read, exported.code, (await stat(path('fifo.ndjson'))).isFIFO()]).toEqual([lines, 0, true]);
+  });
+
+  test('an export to a missing folder fails with a clear error', async () => {
+    expect(await run('export', join(cluster.folder, 'none', 'x.ndjson'))).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining('no such file or directory'),
+    });
+  });
+});
+
+/** Returns 1,000 set members with a total size of 900 kB. */
+const manyMembers = (round: number): string[] =>
+  Array.from({ length: 1000 }, (_, i) => `${round} ${i} ${'x'.repeat(900)}`);

@@ -1,0 +1,170 @@
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { spawn, type ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { eventually } from '../../tools/eventually.js';
+import { cli, Cluster } from '../../tools/peer-process.js';
+import { findFreePorts } from '../../tools/ports.js';
+
+const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+
+let cluster: Cluster;
+/** The process groups to kill after each test. */
+let groups: ChildProcess[];
+
+beforeEach(() => {
+  cluster = new Cluster();
+  groups = [];
+});
+
+afterEach(async () => {
+  for (const { pid, exitCode, signalCode } of groups) {
+    if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid, 'SIGKILL');
+  }
+  await cluster.stop();
+});
+
+/** Starts a program in its own process group, as a shell does. */
+function spawnInGroup(
+  args: readonly string[],
+  env: NodeJS.ProcessEnv = {},
+): {
+  child: ChildProcess;
+  output: () => string;
+  end: Promise<unknown[]>;
+} {
+  const child = spawn(process.execPath, args, {
+    cwd: ROOT,
+    env: { ...process.env, ...env },
+    detached: true,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
+  groups.push(child);
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.setEncoding('utf8').on('data', (text: string) => (output += text));
+  }
+  return { child, output: () => output, end: once(child, 'close') };
+}
+
+/** Whether a thread has spent a quarter of a second in the kernel. */
+const isBusyInKernel = (stat: string): boolean => Number(readFileSync(stat, 'utf8').split(' ')[14]) > 25;
+
+describe('start', () => {
+  test('ignores unrelated RUMEUR_ variables, and warns about a typo', async () => {
+    const env = { RUMEUR_VERSION: '1.2', RUMEUR_TOKEN: 'secret', RUMEUR_PEER: '3002' };
+    const { output } = spawnInGroup(['cli.js', cluster.configure('one', { port: 0 }).config, 'start'], env);
+    await eventually('the peer is ready', () => /^ready /m.test(output()));
+    expect(output().match(/^warning.*/gm)).toEqual([
+      'warning: ignoring the unknown variable RUMEUR_PEER; did you mean RUMEUR_PEERS?',
+    ]);
+  });
+
+  test('prints one line on stdout with the OS-assigned port, and exits cleanly on Ctrl-C', async () => {
+    const peer = cluster.configure('one', { port: 0 });
+    const { child, output, end } = spawnInGroup(['cli.js', peer.config, 'start', '--json']);
+    const ready = await eventually('the peer is ready', () =>
+      output()
+        .split('\n')
+        .find((line) => line.includes('"ready"')),
+    );
+    expect(JSON.parse(ready ?? '')).toEqual({
+      ready: true,
+      name: 'one',
+      url: expect.stringMatching(/^http:\/\/127\.0\.0\.1:\d+$/),
+      id: expect.stringMatching(/^[\w-]{21}$/),
+    });
+    expect(await peer.cli('get', 'k')).toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(/port 0.*--url/),
+    });
+    // Ctrl-C can arrive twice, for example through npm.
+    child.kill('SIGINT');
+    child.kill('SIGINT');
+    expect(await end).toEqual([0, null]);
+  });
+
+  test('exits on SIGTERM even if the file system hangs', async () => {
+    // Creating a folder in /proc always fails, and Node.js retries forever. This simulates a hung file
+    // system.
+    const peer = cluster.configure('one', { port: 0, dataDir: '/proc/rumeur' });
+    const { child, end } = spawnInGroup(['cli.js', peer.config, 'start']);
+    const opening = `/proc/${String(child.pid)}/task`;
+    await eventually('the peer is stuck creating the folder', () =>
+      readdirSync(opening).some((task) => isBusyInKernel(`${opening}/${task}/stat`)),
+    );
+    child.kill('SIGTERM');
+    expect(await end).toEqual([4, null]);
+  });
+
+  test('rejects a data directory or port that is in use, and an invalid config', async () => {
+    const [port = 0] = await findFreePorts(1);
+    const one = await cluster.start('one', { port });
+    expect(await one.cli('start')).toMatchObject({
+      code: 4,
+      stdout: '',
+      stderr: expect.stringContaining('(IN_USE)'),
+    });
+    const two = cluster.configure('two', { port });
+    expect(await two.cli('start')).toMatchObject({
+      code: 4,
+      stdout: '',
+      stderr: expect.stringContaining('(IN_USE)'),
+    });
+    const wrong = join(cluster.folder, 'wrong.json');
+    writeFileSync(wrong, '{ "port": "x", "hots": "y" }');
+    const { code, stdout, stderr } = await cli([wrong, 'start']);
+    expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
+    expect(stderr.split('\n')).toEqual([
+      expect.stringMatching(/wrong\.json: 2 problems \(CONFIG_INVALID\); /),
+      expect.stringMatching(/^ {2}port: found "x"/),
+      expect.stringMatching(/^ {2}hots: unknown field; did you mean host\?/),
+      '',
+    ]);
+  });
+});
+
+describe('npm start', () => {
+  const START = join('scripts', 'start.mjs');
+
+  test('runs several peers, reports when they are connected, and stops them all on Ctrl-C', async () => {
+    const ports = await findFreePorts(3);
+    const peers = ports.map((port, i) =>
+      cluster.configure(`p${i}`, { port, peers: ports.filter((other) => other !== port) }),
+    );
+    const { child, output, end } = spawnInGroup([START, ...peers.map(({ config }) => config)]);
+    await eventually('the peers are connected', () => output().includes('all 3 peers are connected'), {
+      withinMs: 60_000,
+    });
+    for (const name of ['p0', 'p1', 'p2']) expect(output()).toContain(`${name} | ready ${name} `);
+    expect(output()).toContain('node cli.js p0 set city Lyon');
+    expect((await peers[0]?.cli('set', 'city', 'Lyon'))?.code).toBe(0);
+    process.kill(-(child.pid ?? 0), 'SIGINT');
+    expect(await end).toEqual([0, null]);
+    for (const peer of peers) expect((await peer.cli('get', 'city')).code).toBe(3);
+    // The shutdown was clean, so the next start logs no warning.
+    await peers[0]?.start();
+    expect(peers[0]?.log).not.toContain('not closed cleanly');
+    expect(await peers[0]?.get('city')).toBe('Lyon');
+  }, 90_000);
+
+  test('stops all peers and exits with 1 when one fails to start', async () => {
+    const [free = 0, taken = 0] = await findFreePorts(2);
+    await cluster.start('holder', { port: taken });
+    const fine = cluster.configure('fine', { port: free });
+    const broken = cluster.configure('broken', { port: taken });
+    const { output, end } = spawnInGroup([START, fine.config, broken.config]);
+    expect(await end).toEqual([1, null]);
+    expect(output()).toMatch(/broken \| rumeur: .*IN_USE/);
+    expect(output()).toContain('broken exited with code 4; stopping the others');
+    expect((await fine.cli('status')).code).toBe(3);
+  }, 90_000);
+
+  test('exits with 2 when a config does not exist', async () => {
+    const { output, end } = spawnInGroup([START, 'nowhere']);
+    expect(await end).toEqual([2, null]);
+    expect(output()).toContain('no config "nowhere"');
+  }, 90_000);
+});

@@ -1,0 +1,144 @@
+import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
+import { spawn, type ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { fileURLToPath } from 'node:url';
+import { eventually } from '../../tools/eventually.js';
+import { Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { findFreePorts } from '../../tools/ports.js';
+
+const CLI = fileURLToPath(new URL('../../../cli.js', import.meta.url));
+
+let cluster: Cluster;
+let peer: TestPeer;
+let watching: ChildProcess | undefined;
+
+beforeAll(async () => {
+  cluster = new Cluster();
+  const [port = 0] = await findFreePorts(1);
+  peer = await cluster.start('one', { port });
+});
+
+afterEach(() => {
+  watching?.kill('SIGKILL');
+});
+afterAll(() => cluster.stop());
+
+async function watch(...args: string[]) {
+  const child = spawn(process.execPath, [CLI, peer.config, 'watch', ...args], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
+  watching = child;
+  const seen = { out: '', err: '' };
+  child.stdout.setEncoding('utf8').on('data', (text: string) => (seen.out += text));
+  child.stderr.setEncoding('utf8').on('data', (text: string) => (seen.err += text));
+  await eventually('the watch has started', () => seen.err.includes('watching '));
+  return { child, seen };
+}
+
+test('prints one line per change under the prefix, until interrupted', async () => {
+  const { child, seen } = await watch('c');
+  await peer.set('city', 'Lyon');
+  await peer.set('other', 1);
+  await peer.value('set', 'cost', '1.10', { raw: true });
+  // The feed sends only the latest state of a key, so an early delete would hide the first write.
+  await eventually('both writes are printed', () => seen.out.split('\n').length === 3);
+  await peer.value('delete', 'city');
+  await eventually('all changes are printed', () => seen.out.split('\n').length === 4);
+  expect(seen.out).toBe('set city "Lyon"\nset cost 1.10\ndelete city\n');
+  const closed = once(child, 'close');
+  child.kill('SIGINT');
+  expect(await closed).toEqual([0, null]);
+});
+
+test('reconnects when the peer restarts, and reports the reconnect', async () => {
+  const { seen } = await watch('--json');
+  await peer.set('before', 1);
+  await eventually('the change is printed', () => seen.out.includes('"before"'));
+  for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
+    seen.err = '';
+    await peer.kill(signal);
+    await eventually('the disconnect is reported', () => seen.err.includes('lost the connection'));
+    await peer.start();
+    await eventually('the watch has resumed', () => /reconnected to [^]*watching all keys/.test(seen.err));
+    await peer.set(`after ${signal}`, 2);
+    await eventually('the change is printed', () => seen.out.includes(`after ${signal}`));
+  }
+  const changes = seen.out.trim().split('\n');
+  expect(changes).toHaveLength(3);
+  expect(JSON.parse(changes[2] ?? '')).toEqual({
+    bucket: 'default',
+    key: 'after SIGKILL',
+    value: 2,
+    version: expect.stringMatching(/\.\d+$/),
+    timestamp: expect.stringMatching(/^[0-9a-f]{16}$/),
+    cursor: expect.any(String),
+  });
+});
+
+test('resumes after a reconnect, and from the cursor of an earlier run', async () => {
+  const { child, seen } = await watch('--json', 'on:');
+  await peer.set('on:1', 1);
+  await eventually('the change is printed', () => seen.out.includes('on:1'));
+  child.kill('SIGINT');
+  await peer.set('on:2', 2);
+  await peer.set('on:3', 3);
+  const { cursor } = JSON.parse(seen.out.split('\n', 1)[0] ?? '') as { cursor: string };
+  const later = await watch('--json', 'on:', '--since', cursor);
+  await eventually('the watch is up to date', () => later.seen.out.includes('upToDate'));
+  const keys = later.seen.out
+    .trim()
+    .split('\n')
+    .map((line) => (JSON.parse(line) as { key?: string }).key);
+  expect(keys).toEqual(['on:2', 'on:3', undefined]);
+  // Changes made while the connection is down are printed after the reconnect.
+  await peer.kill('SIGTERM');
+  await eventually('the disconnect is reported', () => later.seen.err.includes('lost the connection'));
+  await peer.start();
+  await peer.set('on:4', 4);
+  await eventually('the change is printed', () => later.seen.out.includes('on:4'));
+});
+
+test('pauses while its output is not read, and then prints every change exactly once', async () => {
+  const { child, seen } = await watch('slow:');
+  child.stdout.pause();
+  const keys = Array.from({ length: 60 }, (_, i) => `slow:${i}`);
+  for (const key of keys) await peer.set(key, 'x'.repeat(100_000));
+  // Drop the connection while the watch still has a backlog.
+  await peer.kill();
+  await peer.start();
+  child.stdout.resume();
+  await eventually('all changes are printed', () => seen.out.split('\n').length > keys.length);
+  expect(seen.out.match(/slow:\d+/g)?.sort()).toEqual(keys.sort());
+});
+
+test('subscribe drops messages with a warning instead of buffering them for a stalled reader', async () => {
+  const child = spawn(process.execPath, [CLI, peer.config, 'subscribe', 'flood']);
+  watching = child;
+  let [bytes, err] = [0, ''];
+  child.stderr.on('data', (text) => (err += String(text)));
+  await eventually('the subscription has started', () => err.includes('listening to'));
+  for (let i = 0; i < 800; i++) await peer.value('publish', 'flood', 'x'.repeat(50_000));
+  child.stdout.on('data', (chunk: Buffer) => (bytes += chunk.length));
+  await eventually('the command has resubscribed', () => /messages were dropped[^]*listening to/.test(err));
+  expect(bytes).toBeLessThan(800 * 50_000);
+});
+
+test('supports publish, subscribe, invalidate --tag and set --acks', async () => {
+  const child = spawn(process.execPath, [CLI, peer.config, 'subscribe', 'orders.*'], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
+  watching = child;
+  let [out, err] = ['', ''];
+  child.stdout.on('data', (text) => (out += String(text)));
+  child.stderr.on('data', (text) => (err += String(text)));
+  await eventually('the subscription has started', () => err.includes('listening to'));
+  expect(await peer.cli('publish', 'orders.new', '{"id": 42}')).toMatchObject({ code: 0, stdout: 'OK\n' });
+  await eventually('the message is printed', () => out === 'orders.new {"id":42}\n');
+  await peer.value('set', 'cached', 1, { tags: ['t'] });
+  expect(await peer.cli('invalidate', '--tag', 't')).toMatchObject({ code: 0, stdout: '1\n' });
+  expect(await peer.cli('set', 'kept', 'x', '--acks', '1')).toMatchObject({ code: 0, stdout: 'OK\n' });
+  expect(await peer.cli('set', 'kept', 'x', '--acks', '2', '--timeout', '500')).toMatchObject({
+    code: 5,
+    stderr: expect.stringContaining('QUORUM_NOT_REACHED'),
+  });
+});

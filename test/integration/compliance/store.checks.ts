@@ -1,0 +1,70 @@
+import { expect } from '@jest/globals';
+import { type BucketName, DEFAULT_BUCKET, type WriterId } from '../../../src/model/base/ids.js';
+import type { IndexRange } from '../../../src/model/key-range.js';
+import type { StoreView } from '../../../src/replica/state/store-interface.js';
+import { WRITER_IDS, plain, plainRow, type StoreModel } from './store.model.js';
+
+export const BUCKETS = [DEFAULT_BUCKET, 'other' as BucketName];
+/**
+ * The test keys. They include keys that sort differently in UTF-16 and UTF-8, keys at prefix boundaries, and
+ * a key of the maximum length.
+ */
+export const KEYS = [
+  'a',
+  'ab',
+  'abc',
+  'b',
+  'é',
+  '\ue000',
+  '\uffff',
+  '\u{10000}',
+  '\u{10ffff}',
+  '\u{10ffff}a',
+  'k'.repeat(1024),
+];
+const RANGES: IndexRange[] = ['', 'a', 'ab', '\uffff', '\u{10ffff}', 'zzz'].flatMap((prefix) =>
+  ['', 'a', 'abc', '\ue000', '\u{10ffff}', 'zz'].flatMap((bound) => [
+    { prefix, after: bound },
+    { prefix, from: bound },
+    { prefix, to: bound },
+    { prefix, after: bound, reverse: true },
+    { prefix, from: bound, reverse: true },
+    { prefix, to: bound, reverse: true },
+  ]),
+);
+const ALL = Number.MAX_SAFE_INTEGER;
+const SEQS = [
+  [1, ALL],
+  [2, 5],
+  [4, 4],
+  [5, 2],
+  [60_000, 140_000],
+] as const;
+
+/** Asserts that every kind of read returns the same result from the store as from the model. */
+export function expectSame(
+  store: StoreView,
+  model: StoreModel,
+  ranges: readonly IndexRange[] = RANGES,
+): void {
+  for (const bucket of BUCKETS) {
+    for (const key of KEYS) expect(plain(store.get(bucket, key))).toEqual(plain(model.get(bucket, key)));
+    for (const range of ranges) {
+      expect([...store.cells(bucket, range)].map(plain)).toEqual(model.cells(bucket, range).map(plain));
+    }
+    for (const writerId of WRITER_IDS) expectSameDots(store, model, bucket, writerId);
+  }
+}
+
+function expectSameDots(store: StoreView, model: StoreModel, bucket: BucketName, writerId: WriterId): void {
+  for (const [lo, hi] of SEQS) {
+    for (const order of ['falling', 'rising'] as const) {
+      expect([...store.dots(bucket, writerId, lo, hi, order)].map(plainRow)).toEqual(
+        model.dots(bucket, writerId, lo, hi, order),
+      );
+    }
+    expect([...store.tombstones(bucket, writerId, lo, hi)].map(plainRow)).toEqual(
+      model.tombstones(bucket, writerId, lo, hi),
+    );
+  }
+}

@@ -1,0 +1,68 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, test } from '@jest/globals';
+import fc from '../../tools/properties.js';
+import type { Store } from '../../../src/storage/store-types.js';
+import { BUCKETS, expectSame, KEYS } from './store.checks.js';
+import { comparable, WRITER_IDS, StoreModel } from './store.model.js';
+import type { StoreUnderTest } from './store.suite.js';
+
+const OPS = fc.record({
+  bucket: fc.constantFrom(...BUCKETS),
+  writerId: fc.constantFrom(...WRITER_IDS),
+  key: fc.constantFrom(...KEYS),
+  value: fc.option(fc.string({ unit: 'grapheme', minLength: 1, maxLength: 20 })),
+  kind: fc.constantFrom('replace', 'replace', 'beside', 'drop'),
+  /**
+   * How many sequence numbers to skip before this write. The values test three cases: staying within one hash
+   * block, crossing a block boundary at each level of the hash tree, and exceeding 32 bits.
+   */
+  skip: fc.constantFrom(0, 0, 0, 3, 17, 1_000, 70_000, 2 ** 33),
+  hasContext: fc.boolean(),
+});
+
+const STEP = fc.oneof(
+  {
+    weight: 8,
+    arbitrary: fc.record({ kind: fc.constant('commit' as const), ops: fc.array(OPS, { maxLength: 6 }) }),
+  },
+  {
+    weight: 4,
+    arbitrary: fc.record({
+      kind: fc.constantFrom('turn' as const, 'flush' as const, 'compact' as const, 'check' as const),
+    }),
+  },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constant('reopen' as const) }) },
+);
+
+/**
+ * Applies random batches to a store and compares every kind of read with a simple model, even while batches
+ * are still being written to disk.
+ */
+export function testRandomBatches(engine: () => Promise<StoreUnderTest>, runs: number): void {
+  test('random batches, scans and restarts agree with a plain model', async () => {
+    await fc.assert(
+      fc.asyncProperty(fc.array(STEP, { minLength: 5, maxLength: 40 }), async (steps) => {
+        const run = await engine();
+        let store: Store = await run.open();
+        const expected = new StoreModel();
+        try {
+          for (const each of steps) {
+            if (each.kind === 'commit') store.commit(expected.batch(each.ops));
+            else if (each.kind === 'turn') await nextTurn();
+            else if (each.kind === 'flush') await store.flushed();
+            else if (each.kind === 'compact') await store.compact();
+            else if (each.kind === 'reopen') store = await run.reopen(store);
+            else expectSame(store.view, expected, [{}, { prefix: 'a' }, { after: 'ab' }]);
+          }
+          expectSame(store.view, expected);
+          store = await run.reopen(store);
+          if (run.isPersistent) expect(comparable(store.initial)).toEqual(expected.stored());
+          expectSame(store.view, expected);
+        } finally {
+          await run.dispose(store);
+        }
+      }),
+      { numRuns: runs },
+    );
+  });
+}

@@ -1,0 +1,33 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { newId } from '../../../src/runtime/new-id.js';
+import { openMemory, openStore } from '../../../src/storage/open-store.js';
+import type { Store } from '../../../src/storage/store-types.js';
+import { storeCompliance } from './store.suite.js';
+
+storeCompliance('on disk', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'rumeur-store-'));
+  const open = async (): Promise<Store> => (await openStore({ directory, newId })).begin();
+  return {
+    isPersistent: true,
+    open,
+    reopen: async (store) => {
+      await store.close();
+      return open();
+    },
+    dispose: async (store) => {
+      await store.close();
+      await rm(directory, { recursive: true });
+    },
+  };
+});
+
+storeCompliance('in memory', () =>
+  Promise.resolve({
+    isPersistent: false,
+    open: async () => (await openMemory(newId)).begin(),
+    reopen: (store) => Promise.resolve(store),
+    dispose: (store) => store.close(),
+  }),
+);

@@ -1,0 +1,293 @@
+import { setImmediate as nextTurn, setTimeout } from 'node:timers/promises';
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { DEFAULT_BUCKET, type BucketName, type WriterId, type PeerId } from '../../../src/model/base/ids.js';
+import type { Stamp } from '../../../src/model/timestamp.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import type { MemberRecord } from '../../../src/protocol/member-records.js';
+import type { StoreBatch } from '../../../src/replica/state/store-interface.js';
+import type { Store } from '../../../src/storage/store-types.js';
+import { BUCKETS, expectSame, KEYS } from './store.checks.js';
+import { comparable, type ModelOp, WRITER_IDS, StoreModel } from './store.model.js';
+import { testRandomBatches } from './store.random.js';
+import { isLong } from '../../tools/long.js';
+
+/** Opens, reopens and disposes of one store at a time. */
+export interface StoreUnderTest {
+  open(): Promise<Store>;
+  /** Whether the data survives a close. */
+  readonly isPersistent: boolean;
+  /**
+   * Closes the store cleanly and opens the same data again. Does nothing for a store that is not persistent.
+   */
+  reopen(store: Store): Promise<Store>;
+  /** Closes the store if it is still open, and removes its data. */
+  dispose(store: Store): Promise<void>;
+}
+
+const [BUCKET, WRITER_ID, OTHER] = [DEFAULT_BUCKET, WRITER_IDS[0] as WriterId, WRITER_IDS[1] as WriterId];
+const op = (key: string, value: string | null, more: Partial<ModelOp> = {}): ModelOp => ({
+  bucket: BUCKET,
+  writerId: WRITER_ID,
+  key,
+  value,
+  ...more,
+});
+const EMPTY_BATCH: StoreBatch = { puts: [], vectors: [], gcWatermarks: [], dropped: [], members: [] };
+
+/**
+ * Checks the `Store` contract, for any file system.
+ * @param randomRuns the number of random histories to run
+ */
+export function storeCompliance(
+  name: string,
+  engine: () => Promise<StoreUnderTest>,
+  randomRuns = isLong ? 40 : 8,
+): void {
+  describe(`${name} store`, () => {
+    let fixture: StoreUnderTest;
+    let store: Store;
+    let model: StoreModel;
+
+    const commit = (...ops: ModelOp[]): void => store.commit(model.batch(ops));
+
+    beforeEach(async () => {
+      fixture = await engine();
+      store = await fixture.open();
+      model = new StoreModel();
+    });
+    afterEach(() => fixture.dispose(store));
+
+    test('a new store is empty', () => {
+      expect(store.provenance).toBe('new');
+      expect(comparable(store.initial)).toEqual({ clock: 0n, buckets: [] });
+      expect(store.initial.addresses).toEqual([]);
+      expectSame(store.view, model);
+    });
+
+    test('a batch is visible when commit returns, and after it is flushed', async () => {
+      commit(op('a', '1'), op('b', '2'));
+      expectSame(store.view, model);
+      await store.flushed();
+      expectSame(store.view, model);
+    });
+
+    test('overwriting a key moves its row in the dot index, and a delete is stored as a tombstone entry', async () => {
+      commit(op('a', '1'), op('b', '2'));
+      await store.flushed();
+      commit(op('a', '3', { writerId: OTHER }), op('b', null));
+      expect([...store.view.dots(BUCKET, WRITER_ID, 1, 9, 'rising')].map((row) => row.seq)).toEqual([3]);
+      expect([...store.view.tombstones(BUCKET, WRITER_ID, 1, 9)].map((row) => row.seq)).toEqual([3]);
+      expect(store.view.get(BUCKET, 'b')[0]?.value).toBeNull();
+      expectSame(store.view, model);
+      await store.flushed();
+      expectSame(store.view, model);
+    });
+
+    test('the last write to a key is always visible while earlier batches are being flushed', async () => {
+      for (let round = 0; round < 20; round++) {
+        commit(op('a', `first ${round}`), op('b', `${round}`));
+        commit(op('a', `second ${round}`));
+        const written = store.flushed();
+        await nextTurn();
+        commit(op('a', `third ${round}`));
+        expectSame(store.view, model, [{}]);
+        await written;
+        expectSame(store.view, model, [{}]);
+      }
+      await store.flushed();
+      expectSame(store.view, model);
+    });
+
+    test('keys are returned in byte order', async () => {
+      for (const key of [...KEYS].reverse()) commit(op(key, key.slice(0, 3)));
+      expectSame(store.view, model);
+      await store.flushed();
+      expectSame(store.view, model);
+      for (const key of KEYS) commit(op(key, 'again'));
+      expectSame(store.view, model);
+    });
+
+    test('an abandoned scan does not affect later reads and writes', async () => {
+      commit(...KEYS.map((key) => op(key, '1')));
+      await store.flushed();
+      for (let round = 0; round < 50; round++) {
+        for (const cell of store.view.cells(BUCKET, {})) if (cell[0]?.key === 'ab') break;
+        for (const row of store.view.dots(BUCKET, WRITER_ID, 1, 99, 'falling')) if (row.seq % 3 === 0) break;
+        commit(op('ab', `${round}`));
+        if (round % 7 === 0) await store.flushed();
+      }
+      expectSame(store.view, model);
+    });
+
+    test('values of any size are returned exactly, and do not change after they are read', async () => {
+      const sizes = [2, 1, 100, 4000, 40_000, 1_048_576, 33_000];
+      const values = sizes.map((size, i) => `${i}`.repeat(size));
+      values.forEach((value, i) =>
+        commit(op(KEYS[i] as string, null), op(KEYS[i] as string, null, { value })),
+      );
+      const read = () => values.map((_, i) => store.view.get(BUCKET, KEYS[i] as string)[0]?.value);
+      const before = read();
+      await store.flushed();
+      const after = read();
+      const scanned = [...store.view.cells(BUCKET, {})].flat();
+      commit(...values.map((_, i) => op(KEYS[i] as string, 'other')));
+      await store.flushed();
+      values.forEach((value, i) => {
+        const entry = scanned.find(({ key }) => key === KEYS[i]);
+        // Compare booleans, so that a failure does not print a 1 MiB diff.
+        expect([before[i], after[i], entry?.value].map((each) => each === value)).toEqual([true, true, true]);
+      });
+    });
+
+    test('concurrent flushes are shared, and a flush resolves at once when nothing is pending', async () => {
+      await Promise.all([store.committed(), store.flushed()]);
+      for (let i = 0; i < 300; i++) commit(op(`key ${i % 10}`, `${i}`));
+      await Promise.all(Array.from({ length: 300 }, () => store.flushed()));
+      expect([...store.view.cells(BUCKET, { prefix: 'key' })]).toHaveLength(10);
+    });
+
+    test('stored data survives a reopen', async () => {
+      if (!fixture.isPersistent) return;
+      const addresses = [
+        { url: 'http://a:1', source: 'added', id: 'P'.repeat(21) as PeerId, removed: true },
+      ] as const;
+      commit(op('a', '1'), op('b', null), op('a', '2', { bucket: BUCKETS[1] as BucketName }));
+      store.commit({ ...EMPTY_BATCH, addresses });
+      await store.flushed();
+      commit(op('c', '3', { writerId: WRITER_IDS[2] as WriterId }));
+      const { peerId, writerId } = store.initial;
+      store = await fixture.reopen(store);
+      expect(store.provenance).toBe('untouched');
+      expect(store.initial).toMatchObject({ peerId, writerId, addresses });
+      expect(comparable(store.initial)).toEqual(model.stored());
+      expectSame(store.view, model);
+    });
+
+    test('a changed writer id is used after a reopen', async () => {
+      if (!fixture.isPersistent) return;
+      const writerId = 'N'.repeat(21) as WriterId;
+      store.commit({ ...EMPTY_BATCH, writerId });
+      store = await fixture.reopen(store);
+      expect(store.initial.writerId).toBe(writerId);
+    });
+
+    test('the reported sizes grow with the content', async () => {
+      const before = store.sizes();
+      if (before === undefined) return;
+      commit(...KEYS.map((key) => op(key, 'v'.repeat(30_000))));
+      await store.flushed();
+      const { fileBytes, liveBytes, freeBytes } = store.sizes() ?? before;
+      expect(liveBytes - before.liveBytes).toBeGreaterThanOrEqual(KEYS.length * 30_000);
+      expect(fileBytes).toBeGreaterThanOrEqual(liveBytes);
+      expect(freeBytes).toBeLessThanOrEqual(fileBytes - liveBytes);
+    });
+
+    test('a closed store rejects commits, and closing it again does nothing', async () => {
+      await store.close();
+      await store.close();
+      expect(() => commit(op('a', '1'))).toThrow('closed');
+    });
+
+    test('stores siblings with their contexts, and replaces or removes them', async () => {
+      const [a, b] = [op('a', '1', { writerId: OTHER }), op('a', '2', { kind: 'beside', hasContext: true })];
+      commit(a, b, op('a', null, { kind: 'beside', hasContext: true }), op('b', '1', { hasContext: true }));
+      expect(store.view.get(BUCKET, 'a')).toHaveLength(3);
+      // The store must distinguish an empty context from a missing context.
+      expect(store.view.get(BUCKET, 'b')[0]?.context?.size).toBe(0);
+      expectSame(store.view, model);
+      await store.flushed();
+      expectSame(store.view, model);
+      commit(op('a', '3', { writerId: OTHER, hasContext: true }), op('b', '', { kind: 'drop' }));
+      expectSame(store.view, model);
+      store = await fixture.reopen(store);
+      expectSame(store.view, model);
+    });
+
+    test('range hashes count each write once, whether it is pending or flushed', async () => {
+      for (let round = 0; round < 60; round++) {
+        commit(
+          ...KEYS.map((key, i) => op(key, round % 5 === i ? null : `${round}`, { skip: (round * i) % 90 })),
+        );
+        if (round % 3 === 0) void store.flushed();
+        await (round % 4 === 0 ? store.flushed() : setTimeout(round % 3));
+        expectSame(store.view, model, []);
+      }
+    });
+
+    test('a removed cell leaves no index rows', async () => {
+      commit(op('a', '1'), op('b', null));
+      await store.flushed();
+      commit(op('a', '', { kind: 'drop' }), op('b', '', { kind: 'drop' }));
+      await store.flushed();
+      expect([...store.view.cells(BUCKET, {})]).toEqual([]);
+      expect([...store.view.dots(BUCKET, WRITER_ID, 1, 9, 'rising')]).toEqual([]);
+      expect([...store.view.tombstones(BUCKET, WRITER_ID, 1, 9)]).toEqual([]);
+      expectSame(store.view, model);
+    });
+
+    test('GC watermarks and members survive a reopen, but removed vector rows and removed members stay removed', async () => {
+      if (!fixture.isPersistent) return;
+      const vector = new VersionVector(
+        WRITER_IDS.map((writerId) => [writerId, Array.from({ length: 2_000 }, (_, i) => 5 * i + 1)] as const),
+      );
+      vector.add(WRITER_ID, 2 ** 52, 2 ** 53 - 1);
+      const record: MemberRecord = {
+        peer: 'P'.repeat(21) as PeerId,
+        name: 'Zoë',
+        url: 'http://zoe.example:3001',
+        number: 0xffff_ffff_ffff_ffffn as Stamp,
+        writerIds: WRITER_IDS,
+        vectors: BUCKETS.map((bucket) => [bucket, vector.clone()] as const),
+        evictedUpTo: 1n as Stamp,
+        downUpTo: 2n as Stamp,
+        bannedAt: 4n as Stamp,
+        readmittedAt: 3n as Stamp,
+      };
+      const rows = (intervals: number[]) => [{ bucket: BUCKET, writerId: WRITER_ID, intervals }];
+      const upTo = 0xffff_ffff_ffff_ffffn as Stamp;
+      store.commit({
+        ...EMPTY_BATCH,
+        vectors: rows([1, 5]),
+        gcWatermarks: rows([2, 3]),
+        dropped: [{ bucket: BUCKET, upTo }],
+        members: [{ ...record, number: 1n as Stamp }, record, { ...record, peer: 'Q'.repeat(21) as PeerId }],
+      });
+      // The store must not be affected if the caller later modifies a vector that it passed in.
+      record.vectors[0]?.[1].add(OTHER, 1, 100_000);
+      store = await fixture.reopen(store);
+      const storedRows = (): object => {
+        const { vector: covered, gcWatermark, droppedUpTo } = store.initial.buckets.get(BUCKET) ?? {};
+        return {
+          vector: covered && [...covered.entries()],
+          gcWatermark: gcWatermark && [...gcWatermark.entries()],
+          droppedUpTo,
+        };
+      };
+      expect(storedRows()).toMatchObject({
+        vector: [[WRITER_ID, [1, 5]]],
+        gcWatermark: [[WRITER_ID, [2, 3]]],
+        droppedUpTo: upTo,
+      });
+      const text = ({ vectors, ...rest }: MemberRecord): unknown => ({
+        ...rest,
+        vectors: vectors.map(([bucket, each]) => [bucket, each.toText()]),
+      });
+      const expected = { ...record, vectors: BUCKETS.map((bucket) => [bucket, vector] as const) };
+      expect(store.initial.members.map(text)).toEqual(
+        [expected, { ...expected, peer: 'Q'.repeat(21) as PeerId }].map(text),
+      );
+      store.commit({
+        ...EMPTY_BATCH,
+        vectors: rows([]),
+        removedMembers: [record.peer],
+      });
+      store = await fixture.reopen(store);
+      // GC watermarks never decrease.
+      const left = { vector: [], gcWatermark: [[WRITER_ID, [2, 3]]] };
+      expect(storedRows()).toMatchObject(left);
+      expect(store.initial.members.map(({ peer }) => peer)).toEqual(['Q'.repeat(21)]);
+    });
+
+    testRandomBatches(engine, randomRuns);
+  });
+}

@@ -1,0 +1,76 @@
+import { expect, test } from '@jest/globals';
+import { decodeExact, encodeExact } from '../../../src/connectors/exact-values.js';
+import { type ConnectorTransform, listDeadLetters, retryDeadLetters } from '../../../src/connectors/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { MemoryTarget } from './memory-target.js';
+import { SinkFixture } from './sinks/sink.suite.js';
+
+const LONG = '[9007199254740993,-0.12345678901234567890123,1e400,1e-400,"9007199254740993"]';
+const ODD = String.raw`"__proto__":{"isLosslessNumber":true,"value":"1"},"s":"\ud800\u0000$&"`;
+const SOURCE = `{"long":${LONG},${ODD},"price": 1.10}`;
+
+const fixture = new SinkFixture({
+  createTarget: () =>
+    Promise.resolve({ to: { type: 'rumeur', bucket: 'suite-b' }, read: () => Promise.resolve(new Map()) }),
+});
+
+/** The test uses HTTP, which shares no conversion with the connector. */
+const toUrl = (bucket: string): string => `${fixture.source.url}/key/${fixture.connector}?bucket=${bucket}`;
+
+async function writeSource(): Promise<void> {
+  const headers = { 'content-type': 'application/json' };
+  const response = await fetch(toUrl('suite-a'), { method: 'PUT', headers, body: SOURCE });
+  expect(response.ok).toBe(true);
+}
+
+const waitForDeadLetter = () =>
+  eventually('a dead letter', async () => (await listDeadLetters(fixture.source, fixture.connector))[0]);
+
+test.each<[string, ConnectorTransform | undefined, string]>([
+  ['no transform', undefined, SOURCE],
+  ['a filter', (record) => record, SOURCE],
+  ['a new value', ({ value }) => ({ value: [value] }), `[{"long":${LONG},${ODD},"price":1.1}]`],
+  [
+    'a change in place',
+    ({ value }) => ({ value: Object.assign(value as object, { price: 2 }) }),
+    `{"long":${LONG},${ODD},"price":2}`,
+  ],
+])('a value stays exact with %s', async (_, transform, expected) => {
+  await writeSource();
+  fixture.run({ transform });
+  await eventually('the copy exists', () => fixture.source.has(fixture.connector, { bucket: 'suite-b' }));
+  expect(await (await fetch(toUrl('suite-b'))).text()).toContain(expected);
+});
+
+test('a sink of the user receives the exact text when a dead letter is retried', async () => {
+  const target = new MemoryTarget();
+  target.rejects = () => true;
+  await writeSource();
+  fixture.run({ to: target.createSink() });
+  await waitForDeadLetter();
+  target.rejects = () => false;
+  await retryDeadLetters(fixture.source, fixture.connector);
+  const record = await eventually('the record arrives', () => target.written.find(({ json }) => json));
+  expect(record?.json).toBe(SOURCE);
+});
+
+test('a bucket of the same peer applies its limits to the text', async () => {
+  await writeSource();
+  fixture.run({ transform: () => ({ value: 'x'.repeat(2 ** 22) }) });
+  expect((await waitForDeadLetter())?.error.code).toBe('RECORD_REJECTED');
+});
+
+test.each([0.1 + 0.2, 2 ** 53, 1e20, 1e21, Number.MAX_VALUE, Number.MIN_VALUE])(
+  '%d stays a plain number',
+  (number) => {
+    expect(decodeExact(JSON.stringify(number))).toBe(number);
+  },
+);
+
+test('a long number is not rounded by accident', () => {
+  const id = decodeExact('9007199254740993');
+  expect(encodeExact(id)).toBe('9007199254740993');
+  expect(JSON.stringify(id)).toBe('"9007199254740993"');
+  expect(() => (id as number) + 1).toThrow('BigInt');
+  expect(() => structuredClone(id)).toThrow();
+});

@@ -1,0 +1,56 @@
+import type { RecordKey, Sink, SinkRecord } from '../../../src/connectors/index.js';
+import { RumeurError } from '../../../src/index.js';
+
+/** A target in memory that commits records, checkpoint and fence together, as PostgreSQL does. */
+export class MemoryTarget {
+  /** The values, by `bucket/key`. */
+  readonly rows = new Map<string, unknown>();
+  readonly written: SinkRecord[] = [];
+  fence = { scope: '', token: 0 };
+  checkpoint: string | undefined;
+  /** Runs before each write, and may throw or wait. */
+  beforeWrite: (records: readonly SinkRecord[]) => unknown = () => undefined;
+  rejects: (record: SinkRecord) => boolean = () => false;
+
+  get content(): Record<string, unknown> {
+    return Object.fromEntries(this.rows);
+  }
+
+  createSink(): Sink {
+    const toId = ({ bucket, key }: RecordKey): string => `${bucket}/${key}`;
+    const listKeys = (): Promise<RecordKey[]> =>
+      Promise.resolve(
+        [...this.rows.keys()].map((id) => ({ bucket: id.replace(/\/.*/, ''), key: id.replace(/.*?\//, '') })),
+      );
+    return {
+      storesCheckpoint: true,
+      open: ({ fence, isTakeover }) => {
+        const { scope, token } = this.fence;
+        if (fence && scope !== '' && (fence.scope === scope ? fence.token < token : !isTakeover))
+          throw new RumeurError('CONNECTOR_FENCED', 'another runner uses the target');
+        this.fence = fence ?? this.fence;
+        return Promise.resolve(this.checkpoint);
+      },
+      write: async ({ records, checkpoint }) => {
+        await this.beforeWrite(records);
+        const rejected = records.filter(this.rejects);
+        if (rejected.length > 0) return rejected.map((record) => ({ record, error: new Error('too large') }));
+        for (const record of records)
+          if (record.value === undefined) this.rows.delete(toId(record));
+          else this.rows.set(toId(record), record.value);
+        this.written.push(...records);
+        this.checkpoint = checkpoint;
+        return undefined;
+      },
+      async *scan() {
+        yield await listKeys();
+      },
+      compare: (records) =>
+        Promise.resolve(
+          records
+            .filter((record) => JSON.stringify(this.rows.get(toId(record))) !== JSON.stringify(record.value))
+            .map((record) => ({ record, isMissing: !this.rows.has(toId(record)) })),
+        ),
+    };
+  }
+}

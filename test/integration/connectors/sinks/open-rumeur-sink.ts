@@ -1,0 +1,17 @@
+import { parseConnector } from '../../../../src/connectors/definition.js';
+import { loadSink } from '../../../../src/connectors/load-sink.js';
+import type { Sink } from '../../../../src/connectors/sink.js';
+import { TargetSession } from '../../../../src/connectors/target.js';
+import type { Database } from '../../../../src/index.js';
+import type { Fixture } from '../../ephemeral/fixture.js';
+
+/** Opens a sink to a bucket of `source`. */
+export async function openRumeurSink(fixture: Fixture, source: Database, bucket: string): Promise<Sink> {
+  const connector = parseConnector('c', {
+    from: { bucket: 'origin' },
+    to: { type: 'rumeur', bucket, acks: 1 },
+  });
+  const target = fixture.track(new TargetSession(await loadSink(connector), connector));
+  await target.open({ source, readSecret: () => Promise.resolve(''), isTakeover: false });
+  return target.sink;
+}

@@ -1,0 +1,170 @@
+import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
+import {
+  type ConnectorDefinition,
+  getConnector,
+  runConnector,
+  verifyConnector,
+} from '../../../../src/connectors/index.js';
+import type { Peer } from '../../../../src/index.js';
+import { eventually } from '../../../tools/eventually.js';
+import { findFreePorts } from '../../../tools/ports.js';
+import { SecurePeers } from '../../../tools/secure-peers.js';
+import { describeSink, WRONG_SECRET } from './sink.suite.js';
+
+const peers = new SecurePeers();
+afterAll(() => peers.close());
+
+let secure: Peer;
+let port: number;
+let count = 0;
+const openSecure = (): Promise<Peer> => peers.open('target', { port, limits: { valueBytes: 500_000 } });
+
+beforeAll(async () => {
+  [port = 0] = await findFreePorts(1);
+  secure = await openSecure();
+});
+
+describeSink('rumeur', {
+  storesCheckpoint: false,
+  canScan: true,
+  async createTarget() {
+    const bucket = `copy${count++}`;
+    await secure.createBucket(bucket);
+    const grants = [`read,write ${bucket}:*`, 'read @cluster:*'];
+    const tokenFile = peers.write(bucket, (await secure.createToken(bucket, { grants })).token);
+    const { fingerprint } = await secure.status();
+    const to = { type: 'rumeur', endpoints: [`127.0.0.1:${port}`], bucket, tokenFile, fingerprint };
+    return {
+      to,
+      toWithWrongSecret: { ...to, tokenFile: peers.write('wrong', WRONG_SECRET) },
+      maxKeyBytes: 1024 - 'suite-a/'.length,
+      rejectedValue: 'x'.repeat(600_000),
+      async read() {
+        const entries = await secure.entries({ bucket }).toArray();
+        return new Map(
+          entries.map(({ key, value, tags = [] }) => {
+            const source = tags[0]?.split(':')[3] ?? '';
+            return [`${source}:${key.replace(`${source}/`, '')}`, value];
+          }),
+        );
+      },
+    };
+  },
+  async interrupt(during) {
+    await secure.close();
+    await during().finally(async () => (secure = await openSecure()));
+  },
+});
+
+describe('clusters that are linked by connectors', () => {
+  const running: [AbortController, Promise<void>][] = [];
+  afterEach(async () => {
+    for (const [controller] of running) controller.abort();
+    await Promise.all(running.splice(0).map(([, ended]) => ended));
+  });
+
+  /** All clusters have the same name and the same bucket. */
+  const openCluster = (): Promise<Peer> => peers.open(`peer${count++}`, { security: { mode: 'off' } });
+
+  /** All connectors have the same name too. */
+  function link(source: Peer, target: Peer, extra: Partial<ConnectorDefinition> = {}): ConnectorDefinition {
+    const definition: ConnectorDefinition = {
+      from: { bucket: 'default' },
+      to: { type: 'rumeur', endpoints: [target.url], bucket: 'default' },
+      ...extra,
+    };
+    const controller = new AbortController();
+    running.push([controller, runConnector(source, 'up', definition, { signal: controller.signal })]);
+    return definition;
+  }
+  const waitForValue = (peer: Peer, key: string, value: unknown, bucket = 'default'): Promise<unknown> =>
+    eventually(`${key} is ${String(value)}`, async () => (await peer.get(key, { bucket })) === value);
+  const waitForError = async (peer: Peer, code: string): Promise<unknown> =>
+    eventually(code, async () => {
+      const { lastError } = await getConnector(peer, 'up');
+      return lastError?.code === code && lastError.message;
+    });
+
+  test('form a cascade with a transform at each step, and a loop stops before it writes', async () => {
+    const [shop, region, head] = [await openCluster(), await openCluster(), await openCluster()];
+    const transform: ConnectorDefinition['transform'] = ({ value }) => ({ value: Number(value) * 10 });
+    link(shop, region, { transform });
+    link(region, head, { transform });
+    await shop.set('gone', 1);
+    const { version } = await shop.set('total', 2, { ttlMs: 3_600_000 });
+    await waitForValue(head, 'total', 200);
+    expect((await head.entry('total'))?.expiresAt).toBe((await shop.entry('total'))?.expiresAt);
+    await shop.delete('gone');
+    await waitForValue(head, 'gone', undefined);
+
+    link(head, shop);
+    expect(await waitForError(head, 'CONNECTOR_LOOP')).toBe(
+      'the key "total" would return to a bucket that it came from: default -(up)-> default -(up)-> default -(up)-> default',
+    );
+    expect(await shop.entry('total')).toMatchObject({ value: 2, version });
+  }, 60_000);
+
+  test('may exchange different prefixes, and delete only the keys that they have copied', async () => {
+    const [shop, head] = [await openCluster(), await openCluster()];
+    await head.setMany([
+      ['price/tea', 3],
+      ['order/manual', 1],
+      ['order/filtered', 1],
+    ]);
+    await shop.setMany([
+      ['order/filtered', 0],
+      ['order/paid', 7],
+    ]);
+    const definition = link(shop, head, {
+      from: { bucket: 'default', prefix: 'order/' },
+      transform: (record) => (record.value === 0 ? undefined : record),
+    });
+    link(head, shop, { from: { bucket: 'default', prefix: 'price/' } });
+    await waitForValue(shop, 'price/tea', 3);
+    await waitForValue(head, 'order/paid', 7);
+    expect((await verifyConnector(shop, 'up', definition, { repair: true })).differences).toEqual([]);
+    expect(await head.getMany(['order/manual', 'order/filtered'])).toEqual([1, 1]);
+  }, 60_000);
+
+  test('write a pattern into a sharded bucket of their own cluster, until the pattern matches that', async () => {
+    const peer = await openCluster();
+    await peer.createBucket('orders-lyon');
+    await peer.createBucket('all', { shards: 4, replicas: 1 });
+    await peer.setMany(
+      Array.from('abcdefgh', (key) => [key, key] as const),
+      { bucket: 'orders-lyon' },
+    );
+    link(peer, peer, { from: { bucket: '*l*' }, to: { type: 'rumeur', bucket: 'all', keyPrefix: 'eu/' } });
+    await waitForValue(peer, 'eu/orders-lyon/h', 'h', 'all');
+    expect(await waitForError(peer, 'CONNECTOR_LOOP')).toMatch(/orders-lyon -\(up\)-> all -\(up\)-> all$/);
+    expect(await peer.keys({ bucket: 'all' }).toArray()).toHaveLength(8);
+  }, 60_000);
+
+  test('continue past a single key that loops', async () => {
+    const shop = await openCluster();
+    const head = await openCluster();
+    await shop.set('a', 1, { tags: [`via:0:up:default:${(await head.status()).id}`] });
+    link(shop, head);
+    await waitForError(shop, 'CONNECTOR_LOOP');
+    await shop.set('b', 2);
+    await waitForValue(head, 'b', 2);
+    expect(await head.has('a')).toBe(false);
+  }, 60_000);
+
+  test('name the option that makes them trust a certificate', async () => {
+    const shop = await openCluster();
+    link(shop, secure, {
+      to: { type: 'rumeur', endpoints: [`https://127.0.0.1:${port}`], bucket: 'default' },
+    });
+    await waitForError(shop, 'TARGET_INVALID');
+    expect((await getConnector(shop, 'up')).lastError?.hint).toContain('to.fingerprint');
+  }, 60_000);
+
+  test('refuse a target bucket without tags', async () => {
+    const peer = await openCluster();
+    await peer.createBucket('first', { policy: 'fww' });
+    await peer.set('key', 1);
+    link(peer, peer, { to: { type: 'rumeur', bucket: 'first' } });
+    expect(await waitForError(peer, 'TARGET_INVALID')).toContain('UNSUPPORTED_BY_POLICY');
+  }, 60_000);
+});

@@ -1,0 +1,152 @@
+/** The config, the `connector` command, the metrics and `doctor`, with real processes. */
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ConnectorStatus } from '../../../../src/index.js';
+import { eventually } from '../../../tools/eventually.js';
+import { ROOT } from '../../../tools/markdown.js';
+import { CLI, cli, Cluster, NODE, type TestPeer } from '../../../tools/peer-process.js';
+import { findFreePorts } from '../../../tools/ports.js';
+
+/** A sink that stores the records in a JSON file. It rejects the key "bad" while the file "strict" exists. */
+const SINK = `import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+  const at = (name) => new URL(name, import.meta.url);
+  const read = () => JSON.parse(readFileSync(at('target.json')));
+  export default () => ({
+    async write({ records }) {
+      const record = existsSync(at('strict')) && records.find(({ key }) => key === 'bad');
+      if (record) return [{ record, error: new Error('the target refuses this key') }];
+      if (records.length === 0) return;
+      const all = read();
+      for (const { key, value } of records) all[key] = value;
+      writeFileSync(at('next.json'), JSON.stringify(all));
+      renameSync(at('next.json'), at('target.json'));
+    },
+    async *scan() { yield Object.keys(read()).map((key) => ({ bucket: 'default', key })); },
+    compare: async (records) => records
+      .filter(({ key, value }) => read()[key] !== value)
+      .map((record) => ({ record, isMissing: !(record.key in read()) })),
+  });`;
+const FILE = {
+  from: { bucket: 'default' },
+  transform: './double.mjs',
+  to: { type: 'module', module: './sink.mjs' },
+} as const;
+
+jest.setTimeout(120_000);
+let cluster: Cluster;
+let port: number;
+const at = (name: string): string => join(cluster.folder, name);
+beforeEach(async () => {
+  cluster = new Cluster();
+  [port = 0] = await findFreePorts(1);
+  writeFileSync(at('sink.mjs'), SINK);
+  writeFileSync(at('double.mjs'), 'export default ({ value }) => ({ value: 2 * value });');
+  writeFileSync(at('target.json'), '{}');
+});
+afterEach(() => cluster.stop());
+
+const readTarget = (): Record<string, number> =>
+  JSON.parse(readFileSync(at('target.json'), 'utf8')) as Record<string, number>;
+const waitForTarget = (key: string, value: number): Promise<unknown> =>
+  eventually(`the target has ${key}`, () => readTarget()[key] === value, { withinMs: 40_000 });
+const waitForStatus = (peer: TestPeer, name: string, fields: Partial<ConnectorStatus>): Promise<unknown> =>
+  eventually(
+    `the status of ${name}`,
+    async () => {
+      expect(JSON.parse((await peer.cli('connector', 'status', name, '--json')).stdout)).toMatchObject(
+        fields,
+      );
+      return true;
+    },
+    { withinMs: 40_000, everyMs: 250 },
+  );
+
+test('a peer runs its connectors, and an operator sees and controls them', async () => {
+  writeFileSync(at('strict'), '');
+  const peer = await cluster.start('one', { port, connectors: { file: FILE } });
+  await peer.set('a', 1);
+  await peer.set('bad', 2);
+  await waitForTarget('a', 2);
+  await waitForStatus(peer, 'file', { state: 'streaming', runner: 'one', deadLetters: 1 });
+  expect((await peer.cli('connector', 'list')).stdout).toMatch(/^file +streaming +default +module +one /m);
+  expect((await peer.cli('connector', 'status')).stdout).toMatch(
+    /dead letter default bad: .*refuses this key/,
+  );
+  expect(await (await fetch(`${peer.url}/metrics`)).text()).toContain(
+    'rumeur_connector_dead_letters{connector="file"} 1',
+  );
+  expect((await peer.cli('doctor')).stdout).toContain('(CONNECTOR_DEAD_LETTERS)');
+  expect((await peer.cli('connector', 'remove', 'file')).stderr).toContain('(INVALID_STATE)');
+  expect((await peer.cli('connector', 'pause', 'typo')).code).toBe(1);
+
+  rmSync(at('strict'));
+  await peer.cli('connector', 'retry', 'file');
+  await waitForStatus(peer, 'file', { deadLetters: 0 });
+  await peer.cli('connector', 'pause', 'file');
+  await waitForStatus(peer, 'file', { state: 'paused' });
+  expect((await peer.cli('connector', 'retry', 'file')).stderr).toContain('is paused');
+  await peer.cli('connector', 'resume', 'file');
+  await waitForStatus(peer, 'file', { state: 'streaming' });
+
+  writeFileSync(at('target.json'), '{"a":7,"bad":4,"extra":1}');
+  expect(await peer.cli('connector', 'verify', 'file')).toMatchObject({
+    code: 4,
+    stdout: expect.stringContaining('2 differences'),
+  });
+  expect((await peer.cli('connector', 'verify', 'file', '--repair')).code).toBe(0);
+  await waitForTarget('a', 2);
+  await eventually('the extra key is deleted', () => !('extra' in readTarget()));
+  expect(await peer.kill('SIGTERM')).toBe(0);
+});
+
+test('a broken connector stops neither the peer nor another connector', async () => {
+  const broken = { ...FILE, transform: './absent.mjs' };
+  const peer = await cluster.start('one', { port, connectors: { broken, file: FILE } });
+  await peer.set('a', 1);
+  await waitForTarget('a', 2);
+  await eventually('doctor names the module', async () =>
+    /absent\.mjs[^]*CONNECTOR_FAILING/.test((await peer.cli('doctor')).stdout),
+  );
+});
+
+test('an invalid definition fails at startup, without printing its password', async () => {
+  const url = 'postgres://user:s3cr3t@localhost/shop';
+  for (const file of [url, { from: {}, to: url }]) {
+    const { code, stderr } = await cluster
+      .configure('one', { port, connectors: { file: file as never } })
+      .cli('start');
+    expect([code, stderr.includes('CONFIG_INVALID'), stderr.includes('s3cr3t')]).toEqual([2, true, false]);
+  }
+});
+
+test('`connector run` delivers from a secure peer, and `remove` forgets the connector', async () => {
+  const peer = await cluster.start('one', { port, security: { mode: 'required' } });
+  writeFileSync(at('connectors.json'), JSON.stringify({ connectors: { file: FILE } }));
+  expect((await cli(['--url', peer.url, 'connector', 'run'])).stderr).toContain('--file');
+  const runner = spawn(NODE, [CLI, peer.config, 'connector', 'run', '--file', at('connectors.json')], {
+    stdio: 'ignore',
+  });
+  try {
+    await peer.cli('set', 'a', '4');
+    await waitForTarget('a', 8);
+    await waitForStatus(peer, 'file', { state: 'streaming' });
+    runner.kill('SIGTERM');
+    expect(await once(runner, 'exit')).toEqual([0, null]);
+  } finally {
+    runner.kill('SIGKILL');
+  }
+  await waitForStatus(peer, 'file', { state: 'stopped' });
+  expect((await peer.cli('doctor')).stdout).toContain('(CONNECTOR_STOPPED)');
+  expect((await peer.cli('connector', 'remove', 'file')).code).toBe(0);
+  expect((await peer.cli('connector', 'list', '--json')).stdout).toBe('[]\n');
+});
+
+test("the CommonJS bundle loads a user's ES modules", async () => {
+  const program = `require(${JSON.stringify(join(ROOT, 'dist/index.cjs'))}).Peer
+    .open({ port: 0, connectors: { file: ${JSON.stringify(FILE)} } }).then((peer) => peer.set('a', 3));`;
+  const child = spawn(NODE, ['-e', program], { cwd: cluster.folder, stdio: 'ignore' });
+  await waitForTarget('a', 6).finally(() => child.kill('SIGKILL'));
+});

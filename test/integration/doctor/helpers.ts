@@ -1,0 +1,58 @@
+import type { Finding } from '../../../cli/doctor/findings.js';
+import type { ConfigInput } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { cli, type Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { findFreePorts } from '../../tools/ports.js';
+
+export interface DoctorReport {
+  readonly exitCode: number;
+  readonly healthy: boolean;
+  readonly passed: string[];
+  readonly findings: Finding[];
+  /** The sorted codes of the errors and warnings. */
+  readonly codes: string[];
+}
+
+/** Codes that a busy test machine can cause at any time. A test sees one only if it expects it. */
+const DEPENDS_ON_LOAD = ['DISK_SLOW'];
+
+export async function runDoctor(
+  target: readonly string[],
+  env: NodeJS.ProcessEnv = {},
+): Promise<DoctorReport> {
+  const { code, stdout, stderr } = await cli([...target, 'doctor', '--json'], { env });
+  if (stdout === '') throw new Error(stderr);
+  const report = JSON.parse(stdout) as DoctorReport;
+  const problems = report.findings.filter(({ severity }) => severity !== 'skipped');
+  return { ...report, exitCode: code, codes: [...new Set(problems.map((one) => one.code))].sort() };
+}
+
+/** Waits until `doctor` reports exactly these codes. */
+export function waitForCodes(peer: TestPeer | readonly string[], ...codes: string[]): Promise<DoctorReport> {
+  const probe = async (): Promise<DoctorReport> => {
+    const report = await runDoctor('config' in peer ? [peer.config] : peer);
+    const found = report.codes.filter((code) => codes.includes(code) || !DEPENDS_ON_LOAD.includes(code));
+    if (found.join() !== codes.toSorted().join()) throw new Error(JSON.stringify(report.findings));
+    return report;
+  };
+  return eventually(`doctor reports [${codes.join()}]`, probe, { everyMs: 500, withinMs: 25_000 });
+}
+
+export const getFinding = ({ findings }: DoctorReport, code: string): Finding | undefined =>
+  findings.find((finding) => finding.code === code);
+
+/** Configures the peers `one` and `two`, which list each other. It does not start them. */
+export async function configurePair(
+  cluster: Cluster,
+  first: Partial<ConfigInput> = {},
+  second: Partial<ConfigInput> = {},
+): Promise<[TestPeer, TestPeer]> {
+  const [p1 = 0, p2 = 0] = await findFreePorts(2);
+  return [
+    cluster.configure('one', { port: p1, peers: [p2], ...first }),
+    cluster.configure('two', { port: p2, peers: [p1], ...second }),
+  ];
+}
+
+export const startAll = (peers: readonly TestPeer[]): Promise<unknown> =>
+  Promise.all(peers.map((peer) => peer.start()));

@@ -1,0 +1,180 @@
+/** Ephemeral keys of remote clients, and the requests that are rejected. */
+import { expect, test } from '@jest/globals';
+import { connect } from '../../../src/client/connect.js';
+import { eventually } from '../../tools/eventually.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
+import { callForError, callForValue, connect as connectSocket } from '../../tools/socket-client.js';
+import { EPHEMERAL, Mirror, readTableSize, waitForValue, withFixture } from './fixture.js';
+
+test(
+  'the keys of an unresponsive client disappear, and return when it reconnects',
+  withFixture(async (fixture) => {
+    const peer = await fixture.open();
+    const { db, proxy } = await fixture.connect(peer);
+    const watch = new Mirror().follow(peer.watch());
+    await db.set('k', 1, { ...EPHEMERAL, ttlMs: 600_000, tags: ['t'] });
+    await watch.waitForKeys('k');
+    proxy.hold('both');
+    await watch.waitForKeys();
+    proxy.partition();
+    proxy.heal();
+    await watch.waitForKeys('k');
+    expect(await peer.entry('k')).toMatchObject({ tags: ['t'], expiresAt: expect.any(Number) });
+    await db.close();
+    await watch.waitForKeys();
+    expect(await readTableSize(peer, 'ephemeral_keys')).toBe(0);
+  }),
+);
+
+test(
+  'a reconnect restores no key that was deleted or overwritten',
+  withFixture(async (fixture) => {
+    const peer = await fixture.open();
+    const { db, proxy } = await fixture.connect(peer);
+    const keys = ['own delete', 'own batch', 'deleted', 'invalidated', 'deleted later', 'set later', 'kept'];
+    for (const key of keys) await db.set(key, 1, { ...EPHEMERAL, tags: [key] });
+    await db.delete('own delete');
+    await db.batch([{ key: 'own batch', value: 2 }]);
+    await expect(db.delete('kept', { ifVersion: null })).rejects.toThrow('precondition');
+    await peer.delete('deleted');
+    await peer.invalidate({ tag: 'invalidated' });
+    for (let round = 0; round < 2; round++) {
+      proxy.partition();
+      await waitForValue(peer, 'kept', undefined);
+      await peer.delete('deleted later');
+      await peer.set('set later', 2);
+      proxy.heal();
+      // The client restores its keys in order, so `kept` returns last.
+      await waitForValue(peer, 'kept', 1);
+      expect(await peer.getMany(keys)).toEqual([undefined, 2, undefined, undefined, undefined, 2, 1]);
+    }
+  }),
+);
+
+test(
+  'a client does not restore a key whose tombstone was collected while it was connected',
+  withFixture(async (fixture) => {
+    const peer = await fixture.open({ gossip: { durableWatermarkIntervalMs: 1_000, evictAfterMs: 6_000 } });
+    const { db, proxy } = await fixture.connect(peer);
+    for (const key of ['deleted', 'kept']) await db.set(key, 1, EPHEMERAL);
+    await peer.delete('deleted');
+    await eventually(
+      'the tombstone is collected',
+      async () => (await peer.explain('deleted')).writes.length === 0,
+    );
+    proxy.partition();
+    await waitForValue(peer, 'kept', undefined);
+    proxy.heal();
+    await waitForValue(peer, 'kept', 1);
+    expect(await peer.get('deleted')).toBeUndefined();
+  }),
+);
+
+test(
+  'a cluster client moves its keys to another peer when their host closes',
+  withFixture(async (fixture) => {
+    const observer = await fixture.open();
+    const hosts = [
+      await fixture.open({ peers: [observer.url] }),
+      await fixture.open({ peers: [observer.url] }),
+    ];
+    const db = fixture.track(await connect({ endpoints: hosts.map(({ url }) => url), discover: false }));
+    const findHost = async () => {
+      const { ephemeral } = (await observer.explain('k')).writes[0] ?? {};
+      return hosts.find(({ id }) => ephemeral?.state === 'live' && id === ephemeral.host.id);
+    };
+    await db.set('k', 1, EPHEMERAL);
+    const first = await eventually('the key has a host', findHost);
+    await first?.close();
+    await eventually('the key has moved', async () => ![first, undefined].includes(await findHost()));
+    await db.close();
+    await waitForValue(observer, 'k', undefined);
+  }),
+);
+
+test(
+  'a plain Socket.IO client moves its key to another peer',
+  withFixture(async (fixture) => {
+    const first = await fixture.open();
+    const { peer: second } = await fixture.openBehindProxy(first);
+    const [old, next] = [
+      fixture.track(await connectSocket(first.url)),
+      fixture.track(await connectSocket(second.url)),
+    ];
+    const written = (await callForValue(old, 'set', 'k', 1, EPHEMERAL)) as Record<string, string>;
+    const restore = { ...EPHEMERAL, restores: written['restoreToken'] };
+    await eventually('the second peer accepts the restore', () => callForValue(next, 'set', 'k', 1, restore));
+    old.close();
+    await eventually(
+      'the first peer hosts no key',
+      async () => (await readTableSize(first, 'ephemeral_keys')) === 0,
+    );
+    await waitForValue(first, 'k', 1);
+    expect(await callForError(next, 'set', 'k', 1, { ...EPHEMERAL, restores: 'x' })).toMatchObject({
+      code: 'ARGUMENT_INVALID',
+    });
+    next.close();
+    await waitForValue(first, 'k', undefined);
+  }),
+);
+
+test(
+  'HTTP, batches and other policies reject ephemeral keys, and a TTL ends one',
+  withFixture(async (fixture) => {
+    const peer = await fixture.open({ buckets: { default: { policy: 'lww' }, first: { policy: 'fww' } } });
+    const response = await fetch(`${peer.url}/key/k?ephemeral=true`, {
+      method: 'PUT',
+      headers: { 'content-type': 'application/json' },
+      body: '1',
+    });
+    expect([response.status, await response.text()]).toEqual([400, expect.stringContaining('lasting')]);
+    await expect(peer.setMany([['k', 1]], EPHEMERAL as object)).rejects.toMatchObject({
+      code: 'ARGUMENT_INVALID',
+    });
+    await expect(peer.bucket('first').set('k', 1, EPHEMERAL)).rejects.toMatchObject({
+      code: 'UNSUPPORTED_BY_POLICY',
+    });
+    await peer.set('k', 1, { ...EPHEMERAL, ttlMs: 50 });
+    await eventually('the key is forgotten', async () => (await readTableSize(peer, 'ephemeral_keys')) === 0);
+  }),
+);
+
+test(
+  'a token that may only write one prefix keeps its keys across a restart of the peer',
+  withFixture(async (fixture) => {
+    const peers = fixture.track(new SecurePeers());
+    const peer = await peers.open('a');
+    const { token } = await peer.createToken('app', { grants: ['write default:online/*'] });
+    const db = fixture.track(await connect(`127.0.0.1:${peer.port}`, { token }));
+    await expect(db.set('other', 1, EPHEMERAL)).rejects.toMatchObject({ code: 'FORBIDDEN' });
+    await db.set('online/a', 1, EPHEMERAL);
+    await peer.close();
+    await waitForValue(await peers.open('a', { port: peer.port }), 'online/a', 1);
+  }),
+);
+
+test(
+  'a reconnect does not restore a key that the client tried to delete during the outage',
+  withFixture(async (fixture) => {
+    const peer = await fixture.open();
+    const { db, proxy } = await fixture.connect(peer);
+    for (const key of ['deleted', 'kept']) await db.set(key, 1, EPHEMERAL);
+    proxy.partition();
+    await waitForValue(peer, 'kept', undefined);
+    await expect(db.get('kept')).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' });
+    await expect(db.delete('deleted')).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' });
+    proxy.heal();
+    await waitForValue(peer, 'kept', 1);
+    expect(await peer.get('deleted')).toBeUndefined();
+  }),
+);
+
+test(
+  'an idempotency key is rejected, because a retry over a new connection would succeed without a key',
+  withFixture(async (fixture) => {
+    const { db } = await fixture.connect(await fixture.open());
+    await expect(db.set('k', 1, { ...EPHEMERAL, idempotencyKey: 'once' })).rejects.toMatchObject({
+      code: 'ARGUMENT_INVALID',
+    });
+  }),
+);

@@ -1,0 +1,93 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { connect, type Database, type RumeurError } from '../../../src/client/connect.js';
+import { type ConfigInput, Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { Proxy } from '../../tools/proxy.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+
+export const EPHEMERAL = { ephemeral: true } as const;
+
+/** Opens peers, proxies and clients in this process, and closes them in reverse order. */
+export class Fixture {
+  readonly folder = mkdtempSync(join(tmpdir(), 'rumeur-ephemeral-'));
+  readonly #opened: { close(): unknown }[] = [];
+
+  track<T extends { close(): unknown }>(resource: T): T {
+    this.#opened.unshift(resource);
+    return resource;
+  }
+
+  /** Peers do not discover each other, so a proxy between two of them carries their only link. */
+  async open(config: Partial<ConfigInput> = {}): Promise<Peer> {
+    const gossip = { discovery: false, dialBackoffMs: [20, 200] as [number, number], ...config.gossip };
+    const storage = config.dataDir === undefined && ({ storage: 'memory' } as const);
+    return this.track(
+      await Peer.open({
+        cluster: TEST_CLUSTER,
+        port: 0,
+        log: { level: 'silent' },
+        ...storage,
+        ...config,
+        gossip,
+      }),
+    );
+  }
+
+  async openBehindProxy(to: Peer, config?: Partial<ConfigInput>): Promise<{ peer: Peer; proxy: Proxy }> {
+    const proxy = this.track(await Proxy.to(to.port));
+    return { proxy, peer: await this.open({ ...config, peers: [`127.0.0.1:${proxy.port}`] }) };
+  }
+
+  async connect(to: Peer): Promise<{ db: Database; proxy: Proxy; warnings: RumeurError[] }> {
+    const proxy = this.track(await Proxy.to(to.port));
+    const warnings: RumeurError[] = [];
+    const onWarning = (error: RumeurError): void => void warnings.push(error);
+    return { proxy, warnings, db: this.track(await connect(`127.0.0.1:${proxy.port}`, { onWarning })) };
+  }
+
+  async close(): Promise<void> {
+    for (const resource of this.#opened.splice(0)) await resource.close();
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+}
+
+/** Returns a test body that runs with a fixture of its own. */
+export const withFixture = (body: (fixture: Fixture) => Promise<void>) => async (): Promise<void> => {
+  const fixture = new Fixture();
+  await body(fixture).finally(() => fixture.close());
+};
+
+export const waitForValue = (db: Database, key: string, value: unknown): Promise<boolean> =>
+  eventually(`${key} is ${JSON.stringify(value)}`, async () => (await db.get(key)) === value);
+
+/** Applies the changes of a watch or feed to a map, and remembers the last cursor. */
+export class Mirror {
+  readonly values = new Map<string, unknown>();
+  cursor = '';
+
+  follow(changes: AsyncIterable<object>): this {
+    void (async () => {
+      for await (const change of changes) {
+        const { key, value, cursor } = change as { key?: string; value?: unknown; cursor?: string };
+        if (key !== undefined && value === undefined) this.values.delete(key);
+        else if (key !== undefined) this.values.set(key, value);
+        this.cursor = cursor ?? this.cursor;
+      }
+    })();
+    return this;
+  }
+
+  waitForKeys(...keys: string[]): Promise<boolean> {
+    return eventually(
+      `the stream has [${keys.join()}]`,
+      () => [...this.values.keys()].sort().join() === keys.join(),
+    );
+  }
+}
+
+export async function readTableSize({ url }: { url: string }, table: string): Promise<number> {
+  const metrics = await (await fetch(`${url}/metrics`)).text();
+  return Number(new RegExp(`^rumeur_table_size\\{table="${table}"\\} (\\d+)$`, 'm').exec(metrics)?.[1]);
+}

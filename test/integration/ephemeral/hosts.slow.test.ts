@@ -1,0 +1,148 @@
+/** Ephemeral keys whose host closes, crashes or is partitioned away. */
+import { expect, test } from '@jest/globals';
+import { join } from 'node:path';
+import type { Database } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { flipBit } from '../../tools/flip-bit.js';
+import { cli, Cluster } from '../../tools/peer-process.js';
+import { EPHEMERAL, Mirror, waitForValue, withFixture } from './fixture.js';
+
+const waitForState = (db: Database, key: string, state: string): Promise<boolean> =>
+  eventually(`${key} is ${state}`, async () => (await db.explain(key)).writes[0]?.ephemeral?.state === state);
+
+test(
+  'a closing peer releases its keys, except those that were overwritten',
+  withFixture(async (fixture) => {
+    const other = await fixture.open();
+    const { peer } = await fixture.openBehindProxy(other);
+    const watch = new Mirror().follow(other.watch());
+    for (const key of ['gone', 'permanent', 'taken']) await peer.set(key, 1, { ...EPHEMERAL, tags: ['t'] });
+    await watch.waitForKeys('gone', 'permanent', 'taken');
+    await other.touch('gone');
+    await other.set('permanent', 2);
+    await other.set('taken', 2, EPHEMERAL);
+    const entry = await peer.entry('gone');
+    expect(entry).toMatchObject({ ephemeral: true, tags: ['t'] });
+    expect(entry).not.toHaveProperty('expiresAt');
+    await peer.close();
+    await waitForState(other, 'gone', 'released');
+    await watch.waitForKeys('permanent', 'taken');
+    expect(await other.getMany(['gone', 'permanent', 'taken'])).toEqual([undefined, 2, 2]);
+  }),
+);
+
+test(
+  'a partition hides keys from every kind of read, and they return when it heals',
+  withFixture(async (fixture) => {
+    const other = await fixture.open();
+    const { peer: host, proxy } = await fixture.openBehindProxy(other);
+    const { peer: indirect } = await fixture.openBehindProxy(other);
+    const streams = [other.watch(), indirect.watch(), other.changes({ prefix: 'k', since: 'start' })];
+    const mirrors = streams.map((stream) => new Mirror().follow(stream));
+    for (const key of ['k', 'k-claimed', 'k-deleted']) await host.set(key, 1, EPHEMERAL);
+    for (const mirror of mirrors) await mirror.waitForKeys('k', 'k-claimed', 'k-deleted');
+    const snapshot = fixture.track(await other.snapshot());
+    const { version } = (await host.entry('k')) ?? {};
+
+    proxy.partition();
+    for (const mirror of mirrors) await mirror.waitForKeys();
+    await waitForState(other, 'k', 'unreachable');
+    expect([await other.get('k'), await snapshot.get('k'), await host.get('k')]).toEqual([undefined, 1, 1]);
+    expect((await other.keys().next()).done).toBe(true);
+    expect((await other.buckets())['default']).toMatchObject({ keys: 0 });
+    await expect(other.set('k', 2, { ifVersion: version })).rejects.toThrow('the key has no value');
+    expect(await other.touch('k')).toEqual({ found: false });
+    await other.set('k-claimed', 2, { ifVersion: null });
+    expect(await other.delete('k-deleted')).toMatchObject({ found: false });
+
+    proxy.heal();
+    for (const mirror of mirrors) await mirror.waitForKeys('k', 'k-claimed');
+    await waitForValue(host, 'k-deleted', undefined);
+    await waitForValue(host, 'k-claimed', 2);
+    expect(await other.entry('k')).toMatchObject({ version });
+  }),
+);
+
+test(
+  'a resumed feed learns of keys that were hidden or shown in the meantime',
+  withFixture(async (fixture) => {
+    const other = await fixture.open();
+    const { peer: host, proxy } = await fixture.openBehindProxy(other);
+    await host.set('k', 1, EPHEMERAL);
+    const mirror = new Mirror();
+    const resume = async (db: Database, ...keys: string[]): Promise<void> => {
+      const feed = db.changes({ since: mirror.cursor || 'start' });
+      await mirror.follow(feed).waitForKeys(...keys);
+      await feed.return();
+    };
+    await resume(other, 'k');
+    proxy.partition();
+    await waitForValue(other, 'k', undefined);
+    await resume(other);
+    await resume(host, 'k');
+  }),
+);
+
+test(
+  'other peers release the keys of a silent host, which restores them if it returns',
+  withFixture(async (fixture) => {
+    const other = await fixture.open({ gossip: { evictAfterMs: 6_000 } });
+    const { peer: host, proxy } = await fixture.openBehindProxy(other);
+    await host.set('k', 1, EPHEMERAL);
+    await waitForValue(other, 'k', 1);
+    proxy.partition();
+    await waitForState(other, 'k', 'released');
+    proxy.heal();
+    await waitForValue(other, 'k', 1);
+  }),
+);
+
+test(
+  'after kill -9, a new peer hides the keys, an export omits them, and the restarted host releases them',
+  withFixture(async (fixture) => {
+    const cluster = new Cluster();
+    fixture.track({ close: () => cluster.stop() });
+    const other = await fixture.open();
+    const host = await cluster.start('host', { port: 0, peers: [other.url] });
+    await host.value('set', 'permanent', 1);
+    await host.value('set', 'k', 1, EPHEMERAL);
+    await waitForValue(other, 'k', 1);
+    const { stdout } = await cli(['--url', host.url, 'export', '-']);
+    expect([stdout.includes('"permanent"'), stdout.includes('"k"')]).toEqual([true, false]);
+    // Kill the process first, because `kill` closes the client's connection before it sends the signal.
+    process.kill(host.pid as number, 'SIGKILL');
+    await host.kill();
+    await waitForState(other, 'k', 'unreachable');
+    const { peer: joined } = await fixture.openBehindProxy(other);
+    await waitForState(joined, 'k', 'unreachable');
+    await host.start();
+    expect((await host.call('get', 'k')).value).toBeNull();
+    await eventually('k is released, or its tombstone is already collected', async () =>
+      (await joined.explain('k')).writes.every(({ ephemeral }) => ephemeral?.state === 'released'),
+    );
+  }),
+);
+
+test(
+  'a corrupt entry ends the watch when its host goes down, and does not crash the process',
+  withFixture(async (fixture) => {
+    const host = await fixture.open();
+    const dataDir = join(fixture.folder, 'other');
+    const { peer: earlier } = await fixture.openBehindProxy(host, { dataDir });
+    await host.set('k', 1, { ...EPHEMERAL, tags: ['Lyon'] });
+    await waitForValue(earlier, 'k', 1);
+    await earlier.set('other', 1, { tags: ['t'] });
+    // After a restart, the peer reads entries from the disk. It caches only the last one.
+    await earlier.close();
+    // The long interval keeps the tombstone collector from finding the corruption first.
+    const gossip = { durableWatermarkIntervalMs: 600_000 };
+    const { peer, proxy } = await fixture.openBehindProxy(host, { dataDir, gossip });
+    await waitForValue(peer, 'k', 1);
+    await eventually('k is indexed', async () => (await peer.buckets())['default']?.keys === 2);
+    await peer.entry('other');
+    const changes = peer.watch().toArray();
+    flipBit(dataDir, 'Lyon');
+    proxy.partition();
+    await expect(changes).rejects.toMatchObject({ code: 'DISK_FAILED' });
+  }),
+);

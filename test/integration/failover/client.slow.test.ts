@@ -1,0 +1,262 @@
+/** The cluster client against peers in this process, behind proxies. */
+import { afterEach, expect, test } from '@jest/globals';
+import type * as Esbuild from 'esbuild';
+import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { promisify } from 'node:util';
+import { connect, type ConnectOptions, type EndpointOptions } from '../../../src/client/connect.js';
+import { type ConfigInput, Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { longTest } from '../../tools/long.js';
+import { ROOT } from '../../tools/markdown.js';
+import { Proxy } from '../../tools/proxy.js';
+import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
+import { getOutcomeCode, openVoters, waitForLeader } from '../../tools/voters.js';
+import { collect, countRequests, waitForStates } from './helpers.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+
+const opened: { close(): Promise<void> }[] = [];
+const track = <T extends (typeof opened)[number]>(resource: T): T => (opened.unshift(resource), resource);
+afterEach(async () => {
+  for (const resource of opened.splice(0)) await resource.close();
+});
+
+const openPeer = async (config: Partial<ConfigInput> = {}): Promise<Peer> =>
+  track(
+    await Peer.open({
+      cluster: TEST_CLUSTER,
+      port: 0,
+      storage: 'memory',
+      log: { level: 'silent' },
+      ...config,
+    }),
+  );
+const open = async (options: EndpointOptions & ConnectOptions) => track(await connect(options));
+
+async function openPeers(count: number): Promise<[Peer, Peer, ...Peer[]]> {
+  const peers = [await openPeer()];
+  while (peers.length < count) peers.push(await openPeer({ peers: peers.map(({ url }) => url) }));
+  await waitUntilLinked(...peers);
+  return peers as [Peer, Peer];
+}
+
+/** Connects to two peers in turn. The first call goes to the first peer. */
+async function openProxied(options: ConnectOptions = {}) {
+  const peers = await openPeers(2);
+  const proxies = [track(await Proxy.to(peers[0].port)), track(await Proxy.to(peers[1].port))] as const;
+  const endpoints = proxies.map(({ port }) => `127.0.0.1:${port}`);
+  const db = await open({ endpoints, balance: 'round-robin', discover: false, ...options });
+  await waitForStates(db, 'healthy', 'healthy');
+  return { peers, proxies, db };
+}
+
+test('bad input gets a named error', async () => {
+  const [{ url }, stranger, renamed] = [
+    await openPeer(),
+    await openPeer(),
+    await openPeer({ cluster: 'other' }),
+  ];
+  const invalid = [
+    {},
+    { endpoints: [] },
+    { endpoints: [5] },
+    { endpoints: [url, url] },
+    { endpoints: [{ url, weight: 0 }] },
+    { endpoints: [url], balance: 'random' },
+    { endpoints: [url], discovre: false },
+    { endpoints: [url, 'http://db.invalid:1'], token: 't' },
+  ];
+  for (const options of invalid)
+    expect(await getOutcomeCode(connect(options as never))).toBe('ARGUMENT_INVALID');
+  for (const other of [stranger, renamed])
+    expect(await getOutcomeCode(connect({ endpoints: [url, other.url] }))).toBe('CLUSTER_MISMATCH');
+  await stranger.close();
+  expect(await getOutcomeCode(connect({ endpoints: [stranger.url], waitForReady: false }))).toBe(
+    'PEER_UNREACHABLE',
+  );
+  await waitForStates(await open({ endpoints: [stranger.url, url] }), 'down', 'healthy');
+});
+
+test('weights 1, 2 and 3 give shares within 5%, and caller errors open no circuit', async () => {
+  const endpoints = (await openPeers(3)).map(({ url }, i) => ({ url, weight: i + 1 }));
+  const db = await open({ endpoints, balance: 'weighted' });
+  await waitForStates(db, 'healthy', 'healthy', 'healthy');
+  const codes = await Promise.all(Array.from({ length: 600 }, () => getOutcomeCode(db.get(''))));
+  expect(new Set(codes)).toEqual(new Set(['KEY_EMPTY']));
+  expect(await countRequests(db)).toEqual([100, 200, 300]);
+  expect((await db.endpoints()).map(({ circuit }) => circuit)).toEqual(['closed', 'closed', 'closed']);
+});
+
+test('the client discovers the leader, and sends writes straight to it', async () => {
+  const voters = (await openVoters()).map(track);
+  const leader = await waitForLeader(voters);
+  const db = await open({ endpoints: [voters.find((peer) => peer !== leader)?.url ?? ''] });
+  await waitForStates(db, 'healthy', 'healthy', 'healthy');
+  await eventually('only the leader gets the writes', async () => {
+    const [before, current] = [await countRequests(db), await waitForLeader(voters)];
+    await Promise.all(['a', 'b', 'c'].map((key) => db.set(key, 1)));
+    return (await db.endpoints()).every(
+      ({ url, requests }, i) => requests - (before[i] ?? 0) === (url === current.url ? 3 : 0),
+    );
+  });
+});
+
+longTest(
+  'a lock outlives its TTL after its leader has left, and the client drops that endpoint',
+  async () => {
+    const voters = (await openVoters()).map(track);
+    const leader = await waitForLeader(voters);
+    const db = await open({ endpoints: [voters.find((peer) => peer !== leader)?.url ?? ''] });
+    await waitForStates(db, 'healthy', 'healthy', 'healthy');
+    await db.locks.request('job', { ttlMs: 15_000 }, async ({ signal, fencingToken }) => {
+      await leader.close();
+      await eventually('the endpoint is dropped', async () => (await db.endpoints()).length === 2, {
+        withinMs: 60_000,
+        everyMs: 250,
+      });
+      expect(signal.aborted).toBe(false);
+      expect((await db.locks.query()).held).toMatchObject([{ fencingToken }]);
+    });
+  },
+  90_000,
+);
+
+test('a narrow token discovers a secure cluster over TLS, and refusals have their own codes', async () => {
+  const peers = track(new SecurePeers());
+  const a = await peers.open('a');
+  const b = await peers.openInvited('b', a);
+  const { token } = await a.createToken('web', { grants: ['read,write default:web/*'] });
+  const [endpoints, ca] = [
+    [`https://127.0.0.1:${a.port}`],
+    [a, b].map((peer) => peers.read(peer, 'certificate')),
+  ];
+  expect(await getOutcomeCode(connect({ endpoints, token, tls: { ca: ca.slice(1) } }))).toBe('PEER_REFUSED');
+  expect(await getOutcomeCode(connect({ endpoints, tls: { ca } }))).toBe('UNAUTHENTICATED');
+  await eventually('the token has replicated', async () =>
+    (await b.tokens()).some(({ name }) => name === 'web'),
+  );
+  const db = await open({ endpoints, token, tls: { ca } });
+  await waitForStates(db, 'healthy', 'healthy');
+  expect((await db.endpoints())[1]).toMatchObject({ url: `https://127.0.0.1:${b.port}`, discovered: true });
+  await a.revokeToken('web');
+  await eventually(
+    'calls are refused',
+    async () => (await getOutcomeCode(db.get('web/1'))) === 'UNAUTHENTICATED',
+  );
+});
+
+test('an open circuit sends only probes, and closes when the peer returns', async () => {
+  const { proxies, db } = await openProxied();
+  proxies[0].partition();
+  await eventually('the circuit opens', async () => (await db.endpoints())[0]?.circuit === 'open');
+  for (let i = 0; i < 10; i++) await db.set('k', i);
+  expect(await countRequests(db)).toEqual([0, 10]);
+  proxies[0].heal();
+  await waitForStates(db, 'healthy', 'healthy');
+});
+
+test('calls of one key keep their order across peers and retries', async () => {
+  const { proxies, db } = await openProxied();
+  proxies[0].delayMs = 20;
+  const calls = Array.from({ length: 10 }, (_, i) => [db.set('k', i), db.get('k')][1] as Promise<unknown>);
+  expect(await Promise.all(calls)).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+});
+
+test('a peer rejects a write that the network delivers after the client has given up', async () => {
+  const { peers, proxies, db } = await openProxied();
+  proxies[0].hold('both');
+  expect(await getOutcomeCode(db.set('k', 'old'))).toBe('OUTCOME_UNKNOWN');
+  await db.set('k', 'new');
+  proxies[0].heal();
+  await waitForStates(db, 'healthy', 'healthy');
+  await waitUntilLinked(...peers);
+  await eventually('the first peer has the new value', async () => (await peers[0].get('k')) === 'new');
+  expect((await peers[0].explain('k')).writes).toHaveLength(1);
+});
+
+test('a stalled client, and peers that are all silent, lose no connection', async () => {
+  const { proxies, db } = await openProxied({ timeoutMs: 25_000 });
+  for (const proxy of proxies) proxy.hold('back');
+  const write = db.incr('', 1).catch((error: unknown) => error);
+  await waitForStates(db, 'degraded', 'degraded');
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2500);
+  for (const proxy of proxies) proxy.heal();
+  expect(await write).toMatchObject({ code: 'KEY_EMPTY' });
+});
+
+test('calls, long calls and streams end when no peer responds', async () => {
+  const { proxies, db } = await openProxied({ timeoutMs: 3000 });
+  const watch = db.watch();
+  await db.get('k');
+  for (const proxy of proxies) proxy.hold('both');
+  const calls = [db.set('a', 1), db.clear({ prefix: 'b' }), db.get('c'), watch.next()];
+  expect(await Promise.all(calls.map(getOutcomeCode))).toEqual([
+    'OUTCOME_UNKNOWN',
+    'OUTCOME_UNKNOWN',
+    expect.stringMatching(/TIMEOUT|PEER_UNREACHABLE/),
+    'PEER_UNREACHABLE',
+  ]);
+});
+
+test('messages stay in order on one connection, and a stopping peer passes on its last write', async () => {
+  const { peers, db } = await openProxied();
+  const messages = collect(peers[1].subscribe('n'));
+  const numbers = Array.from({ length: 20 }, (_, i) => i);
+  await Promise.all(numbers.map((n) => db.publish('n', n)));
+  expect(await countRequests(db)).toEqual([20, 0]);
+  await eventually('all messages arrive', () => messages.items.length === 20);
+  expect(messages.items.map(({ message }) => message)).toEqual(numbers);
+  await Promise.all([peers[0].set('last', 1), peers[0].close()]);
+  await db.publish('n', 20);
+  await eventually('the write has arrived', () => peers[1].has('last'));
+});
+
+test('a session stays with the only peer that has its write, and fails by name without that peer', async () => {
+  const { peers, proxies, db } = await openProxied();
+  await peers[0].removePeer(peers[1].id);
+  await db.set('k', 1);
+  await eventually('reads skip the second peer', async () => {
+    const [, before] = await countRequests(db);
+    const values = await Promise.all([db.get('k'), db.get('k')]);
+    return values.every((value) => value === 1) && (await countRequests(db))[1] === before;
+  });
+  proxies[0].partition();
+  await waitForStates(db, 'down', 'healthy');
+  expect(await getOutcomeCode(db.get('k'))).toBe('SESSION_BEHIND');
+});
+
+test('the client writes its ephemeral keys again when the pinned connection moves', async () => {
+  const { peers, db } = await openProxied();
+  await db.set('online', 1, { ephemeral: true });
+  const { version } = await db.set('online', 2, { ephemeral: true });
+  expect(await countRequests(db)).toEqual([expect.any(Number), 0]);
+  await peers[0].close();
+  await eventually('the other peer hosts the key', async () => {
+    const entry = await peers[1].entry('online');
+    return entry?.value === 2 && entry.version !== version;
+  });
+});
+
+test('the code of docs/guides/failover.md runs, prints what its comments say, and lets the process exit', async () => {
+  const peers = (await openVoters()).map(track);
+  const { folder } = track(new SecurePeers());
+  const guide = readFileSync(`${ROOT}/docs/guides/failover.md`, 'utf8');
+  const code = [...guide.matchAll(/^```js\n(.*?)^```/gms)].map(([, block]) => block).join('');
+  const contents = code
+    .replace(/localhost:300(\d)/g, (_, n: string) => peers[Number(n) - 1]?.url ?? '')
+    .replaceAll("'seats'", "'default'");
+  await (createRequire(import.meta.url)('esbuild') as typeof Esbuild).build({
+    stdin: { contents, resolveDir: ROOT },
+    alias: { 'rumeur/client': `${ROOT}/src/client/connect.ts` },
+    banner: { js: "const require = (await import('node:module')).createRequire(import.meta.url);" },
+    platform: 'node',
+    format: 'esm',
+    bundle: true,
+    outfile: `${folder}/guide.mjs`,
+  });
+  const { stdout } = await promisify(execFile)(process.execPath, [`${folder}/guide.mjs`]);
+  expect(stdout.trimEnd().split('\n')).toEqual(
+    [...code.matchAll(/console\.log\(.*\); \/\/ (.*)/g)].map(([, line]) => line),
+  );
+});

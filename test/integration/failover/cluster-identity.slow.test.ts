@@ -1,0 +1,100 @@
+/** All peers of these tests have the same cluster name, unless a test says otherwise. */
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { Failover } from '../../../cli/failover.js';
+import { connect, type Database } from '../../../src/client/connect.js';
+import { TestCluster } from '../placement/router/cluster.js';
+import { eventually } from '../../tools/eventually.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { waitUntilLinked } from '../../tools/secure-peers.js';
+import { getOutcomeCode } from '../../tools/voters.js';
+
+jest.setTimeout(60_000);
+let peers: TestCluster;
+beforeEach(() => void (peers = new TestCluster()));
+afterEach(() => peers.close());
+
+const CLIENTS: [string, (url: string) => Promise<Database>][] = [
+  ['one URL', (url) => connect(url)],
+  ['endpoints', (url) => connect({ endpoints: [url] })],
+];
+
+const waitForCode = (code: string, call: () => Promise<unknown>): Promise<unknown> =>
+  eventually(`the call fails with ${code}`, async () => (await getOutcomeCode(call())) === code);
+
+test('connect refuses two clusters, although one of them misses a peer', async () => {
+  const a = await peers.open('a');
+  const b = await peers.open('b', [a]);
+  const stranger = await peers.open('stranger');
+  await waitUntilLinked(a, b);
+  await b.close();
+  await waitForCode('CLUSTER_MISMATCH', async () =>
+    (await connect({ endpoints: [a.url, stranger.url] })).close(),
+  );
+});
+
+test.each(CLIENTS)(
+  'a client with %s refuses a stranger at its address until it is reset',
+  async (_, open) => {
+    const [port = 0] = await findFreePorts(1);
+    const own = await peers.open('own', [], { port });
+    await using db = await open(own.url);
+    await own.close();
+    const stranger = await peers.open('stranger', [], { port });
+    await waitForCode('CLUSTER_MISMATCH', () => db.set('k', 1));
+    expect(await stranger.has('k')).toBe(false);
+    db.resetSession();
+    await eventually('the client uses the new cluster', () => db.set('k', 1));
+  },
+);
+
+test.each(CLIENTS)('a client with %s accepts a temporary peer that has restarted', async (_, open) => {
+  const hub = await peers.open('hub');
+  const [port = 0] = await findFreePorts(1);
+  const config = { port, storage: 'memory', temporary: true } as const;
+  const web = await peers.open('web', [hub], config);
+  await hub.set('k', 1);
+  await web.whenSynced();
+  await using db = await open(web.url);
+  await web.close();
+  await peers.open('web', [hub], config);
+  await eventually('the client works again', () => db.get('k'));
+});
+
+test('peers that were started apart refuse the tokens of each other, until addPeer joins them', async () => {
+  const a = await peers.open('a');
+  const b = await peers.open('b');
+  await using db = await connect({ endpoints: [a.url] });
+  await waitForCode('SESSION_INVALID', async () => {
+    await db.set('k', 1);
+    return b.session(db.sessionToken()).get('k');
+  });
+  await a.addPeer(b.url);
+  expect(await eventually('b serves the token', () => b.session(db.sessionToken()).get('k'))).toBe(1);
+  await eventually('the client uses b', async () => (await db.endpoints())[1]?.state === 'healthy');
+  await a.close();
+  expect(await db.get('k')).toBe(1);
+});
+
+test('a command fails over within its cluster, and stops if only another cluster answers', async () => {
+  const a = await peers.open('a');
+  const b = await peers.open('b', [a]);
+  const stranger = await peers.open('stranger');
+  await waitUntilLinked(a, b);
+  const failover = new Failover([{ url: a.url }, { url: stranger.url }, { url: b.url }], 20_000);
+  const outcomes: string[] = [];
+  try {
+    const connection = await failover.open(a.url);
+    failover.keepConnected(connection, {
+      onRestored: ({ url }) => outcomes.push(url),
+      onRefused: ({ code }) => outcomes.push(code),
+    });
+    await connection.call('whoami', {});
+    await a.close();
+    await eventually('it fails over', () => outcomes.length === 1);
+    await b.close();
+    await eventually('it stops', () => outcomes.length === 2);
+    expect(outcomes).toEqual([b.url, 'CLUSTER_MISMATCH']);
+  } finally {
+    failover.close();
+  }
+});

@@ -1,0 +1,256 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type FeedItem, type FeedOptions, Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+
+let [one, two]: Peer[] = [];
+const buckets = {
+  tags: { policy: 'set' },
+  carts: { policy: 'siblings' },
+  visits: { policy: 'counter' },
+} as const;
+beforeAll(async () => {
+  const own = { port: 0, storage: 'memory', buckets, log: { level: 'silent' } } as const;
+  one = await Peer.open({ ...own, name: 'one' });
+  two = await Peer.open({ ...own, name: 'two', peers: [one.url] });
+  await eventually(
+    'the peers are linked',
+    async () => (await two?.status())?.peers[0]?.state === 'connected',
+  );
+});
+afterAll(() => Promise.all([one?.close(), two?.close()]));
+
+/** Reads the feed until it is up to date. Returns the items and the last cursor. */
+async function readUntilUpToDate(
+  peer: Peer | undefined,
+  options: FeedOptions,
+): Promise<[FeedItem[], string]> {
+  const items: FeedItem[] = [];
+  for await (const item of peer?.changes(options) ?? []) {
+    if (item.upToDate) return [items, item.cursor];
+    items.push(item);
+  }
+  throw new Error('the feed has ended');
+}
+
+const summarize = (items: readonly FeedItem[]): unknown[] =>
+  items.map(({ key, value, deleted, member, added }) => [
+    key,
+    deleted ?? value ?? `${added ? '+' : '-'}${member}`,
+  ]);
+
+describe('change feed', () => {
+  test('starts with the existing data, and resumes on another peer without gaps or duplicates', async () => {
+    await one?.setMany([
+      ['f/a', 1],
+      ['f/b', 2],
+      ['f/c', 3],
+      ['other', 4],
+    ]);
+    await one?.delete('f/c');
+    await one?.set('f/a', 10);
+    const [first, since] = await readUntilUpToDate(one, { prefix: 'f/', since: 'start' });
+    expect(summarize(first)).toEqual([
+      ['f/b', 2],
+      ['f/a', 10],
+    ]);
+    expect(since.length).toBeLessThan(150);
+    await one?.set('f/b', 20);
+    await one?.set('f/b', 21);
+    await one?.delete('f/a');
+    await one?.set('f/d', 4);
+    const [next, later] = await readUntilUpToDate(two, { prefix: 'f/', since });
+    // Writes that peer two had not yet received appear in the next read.
+    const [rest, last] = await readUntilUpToDate(one, { prefix: 'f/', since: later });
+    expect(summarize([...next, ...rest])).toEqual([
+      ['f/b', 21],
+      ['f/a', true],
+      ['f/d', 4],
+    ]);
+    expect(await readUntilUpToDate(two, { prefix: 'f/', since: last })).toEqual([[], last]);
+  });
+
+  test('never goes back in time: a lagging peer returns nothing until it has caught up', async () => {
+    const open = (name: string): Promise<Peer> =>
+      Peer.open({ port: 0, name, storage: 'memory', log: { level: 'silent' } });
+    const [here, there] = await Promise.all([open('here'), open('there')]);
+    try {
+      const { timestamp } = await there.set('k', 'old');
+      while ((await here.set('k', 'new')).timestamp <= timestamp);
+      const [, since] = await readUntilUpToDate(here, { since: 'start' });
+      const next = readUntilUpToDate(there, { since });
+      await there.set('k2', 'later');
+      await there.addPeer(here.url);
+      expect(summarize((await next)[0])).toEqual([['k2', 'later']]);
+      expect(await there.get('k')).toBe('new');
+    } finally {
+      await Promise.all([here.close(), there.close()]);
+    }
+  });
+
+  test('streams changes from any peer, and ends when the reader returns or the peer closes', async () => {
+    const feed = two?.changes({ prefix: 'live/' }) as AsyncIterableIterator<FeedItem>;
+    expect((await feed.next()).value).toEqual({ upToDate: true, cursor: expect.any(String) });
+    for (const [i, peer] of [one, two, one].entries()) {
+      await peer?.set('live/k', i);
+      expect((await feed.next()).value).toMatchObject({
+        key: 'live/k',
+        value: i,
+        cursor: expect.any(String),
+      });
+    }
+    const waiting = feed.next();
+    await feed.return?.();
+    expect(await waiting).toEqual({ done: true, value: undefined });
+    const third = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+    const open = third.changes({ since: 'start' });
+    await open.next();
+    const end = open.next();
+    await third.close();
+    expect((await end).done).toBe(true);
+  });
+
+  test('reports the current state of a key under every policy', async () => {
+    const start = async (bucket: string): Promise<unknown[]> =>
+      summarize((await readUntilUpToDate(one, { bucket, since: 'start' }))[0]);
+    await one?.sadd('t', ['x', 'y'], { bucket: 'tags' });
+    await one?.srem('t', ['x'], { bucket: 'tags' });
+    expect(await start('tags')).toEqual([['t', '+y']]);
+    await one?.incr('v', 2, { bucket: 'visits' });
+    await eventually(
+      'peer two has the increment',
+      async () => (await two?.get('v', { bucket: 'visits' })) === 2,
+    );
+    await two?.incr('v', 3, { bucket: 'visits' });
+    await eventually(
+      'peer one has the increment',
+      async () => (await one?.get('v', { bucket: 'visits' })) === 5,
+    );
+    expect(await start('visits')).toEqual([['v', 5]]);
+    await one?.set('c', 'milk', { bucket: 'carts' });
+    expect(await start('carts')).toEqual([['c', 'milk']]);
+  });
+
+  test('returns many keys in pages, and stays correct when writes happen between pages', async () => {
+    const changes = Array.from({ length: 5000 }, (_, i) => [`many/${i}`, i] as const);
+    for (let i = 0; i < 5; i++) await one?.setMany(changes.slice(i * 1000, i * 1000 + 1000));
+    const state = new Map<string, unknown>();
+    let items = 0;
+    for await (const { key, value, upToDate } of one?.changes({ prefix: 'many/', since: 'start' }) ?? []) {
+      if (upToDate) break;
+      // Repeatedly overwrite the same few keys during the read.
+      if (items++ % 500 === 0) await one?.set(`many/${4999 - (items % 7)}`, 'new');
+      state.set(key, value);
+    }
+    for (const [key, value] of state) expect([key, await one?.get(key)]).toEqual([key, value]);
+    expect(state.size).toBe(5000);
+  });
+
+  test('reports a delete whose tombstone was garbage-collected, followed by later writes', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'rumeur-feed-'));
+    const config = {
+      port: 0,
+      name: 'p',
+      dataDir: folder,
+      gossip: { durableWatermarkIntervalMs: 100 },
+    } as const;
+    const peer = await Peer.open({ ...config, log: { level: 'silent' } });
+    try {
+      await peer.setMany([
+        ['a', 1],
+        ['b', 2],
+      ]);
+      const [, since] = await readUntilUpToDate(peer, { since: 'start' });
+      await peer.delete('a');
+      await eventually(
+        'the tombstone is collected',
+        async () => (await peer.status()).buckets['default']?.tombstones === 0,
+      );
+      await peer.set('b', 3);
+      const [items, later] = await readUntilUpToDate(peer, { since });
+      expect(summarize(items)).toEqual([
+        ['a', true],
+        ['b', 3],
+      ]);
+      expect((await readUntilUpToDate(peer, { since: later }))[0]).toEqual([]);
+      // A new peer never receives the garbage-collected tombstone, only the GC watermark. A reader that
+      // starts from the beginning of the new peer's feed therefore sees no delete.
+      const newcomer = await Peer.open({
+        port: 0,
+        storage: 'memory',
+        peers: [peer.url],
+        log: { level: 'silent' },
+      });
+      const seen: unknown[] = [];
+      try {
+        for await (const { key, value } of newcomer.changes({ since: 'start' })) {
+          if (key !== undefined) seen.push([key, value]);
+          if (key === 'b') break;
+        }
+      } finally {
+        await newcomer.close();
+      }
+      expect(seen).toEqual([['b', 3]]);
+    } finally {
+      await peer.close();
+      rmSync(folder, { recursive: true });
+    }
+  });
+
+  test('rejects an invalid cursor or an unknown bucket', async () => {
+    for (const since of ['', 'begin', 'AAAAAAAAAA', 'x'.repeat(2_000_000)])
+      await expect(one?.changes({ since }).next()).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+    await expect(one?.changes({ bucket: 'none' }).next()).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
+  });
+});
+
+describe('over HTTP', () => {
+  /** Reads a response until the feed is up to date. */
+  async function read(query: string, headers: Record<string, string> = {}): Promise<string> {
+    const ending = new AbortController();
+    const response = await fetch(`${one?.url}/changes?${query}`, { headers, signal: ending.signal });
+    if (!response.ok || !response.body) return `${response.status} ${await response.text()}`;
+    let text = '';
+    for await (const chunk of response.body) {
+      text += Buffer.from(chunk).toString();
+      if (/"upToDate"|event: up-to-date[^]*id: .+\n\n/.test(text)) break;
+    }
+    ending.abort();
+    return text;
+  }
+
+  test('sends one change per line, even if a value contains line breaks', async () => {
+    await fetch(`${one?.url}/key/http%2Fa`, {
+      method: 'PUT',
+      headers: { 'content-type': 'application/json' },
+      body: '{\n  "n": 1.10\n}',
+    });
+    const lines = (await read('prefix=http/&since=start')).trim().split('\n');
+    expect(lines[0]).toMatch(
+      /^\{"bucket":"default","key":"http\/a","value":\{ {3}"n": 1.10 \},"version":.*"cursor":/,
+    );
+    const { cursor } = JSON.parse(lines[1] ?? '') as { cursor: string };
+    await one?.delete('http/a');
+    expect(await read(`prefix=http/&since=${cursor}`)).toMatch(
+      /^\{[^\n]*"deleted":true[^\n]*\}\n\{"upToDate"/,
+    );
+    expect(await read('since=nothing')).toMatch(/^400 .*ARGUMENT_INVALID/);
+    const entries = await fetch(`${one?.url}/entries`, { headers: { accept: 'application/x-ndjson' } });
+    for (const line of (await entries.text()).trim().split('\n')) JSON.parse(line);
+  });
+
+  test('sends server-sent events, and resumes from Last-Event-ID', async () => {
+    const accept = 'text/event-stream';
+    await one?.set('sse/a', 1);
+    const first = await read('prefix=sse/&since=start', { accept });
+    expect(first).toMatch(
+      /^event: reset\ndata: \{\}\nid: start\n\ndata: \{.*"key":"sse\/a","value":1.*\}\nid: \S+\n\nevent: up-to-date\ndata: \{\}\nid: \S+\n\n$/,
+    );
+    await one?.set('sse/b', 2);
+    const id = /id: (\S+)\n\n$/.exec(first)?.[1] ?? '';
+    const next = await read('prefix=sse/&since=start', { accept, 'last-event-id': id });
+    expect(next.match(/"key":"[^"]*"/g)).toEqual(['"key":"sse/b"']);
+  });
+});

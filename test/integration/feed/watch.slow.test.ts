@@ -1,0 +1,77 @@
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { type FeedItem, Peer, type RumeurError } from '../../../src/index.js';
+import { call, connect, nextEvent, setReading } from '../../tools/socket-client.js';
+
+let peer: Peer;
+beforeEach(async () => {
+  peer = await Peer.open({
+    port: 0,
+    storage: 'memory',
+    buckets: { tags: { policy: 'set' } },
+    log: { level: 'silent' },
+  });
+});
+afterEach(() => peer.close());
+
+async function readKeysUntilUpToDate(items: AsyncIterable<FeedItem>): Promise<string[]> {
+  const keys: string[] = [];
+  for await (const item of items) {
+    if (item.upToDate) break;
+    keys.push(item.key);
+  }
+  return keys;
+}
+
+test('a watch with since reads the change feed', async () => {
+  await peer.set('before', 1);
+  expect(await readKeysUntilUpToDate(peer.watch({ since: 'start' }))).toEqual(['before']);
+  expect(await readKeysUntilUpToDate(peer.bucket('default').watch({ since: 'start' }))).toEqual(['before']);
+});
+
+test.each([3, 300])('a feed with a prefix misses none of %i changes among other keys', async (count) => {
+  const items = peer.changes({ bucket: 'tags', prefix: 'mine', signal: AbortSignal.timeout(10_000) });
+  await items.next();
+  const members = Array.from({ length: count }, (_, i) => `m${i}`);
+  for (const key of ['before', 'mine', 'after']) await peer.sadd(key, members, { bucket: 'tags' });
+  for (const member of members) expect((await items.next()).value).toMatchObject({ key: 'mine', member });
+});
+
+test('the feed reports an expiry once', async () => {
+  const items = peer.changes({ signal: AbortSignal.timeout(10_000) });
+  await items.next();
+  await peer.set('session', 1, { ttlMs: 200 });
+  // Skip ahead to the expiry. The write comes first, unless the key has already expired when the feed is
+  // read.
+  while (((await items.next()).value as FeedItem).deleted !== true);
+  await peer.set('later', 2);
+  expect((await items.next()).value).toMatchObject({ key: 'later' });
+});
+
+test('a watch that overflows fails with a cursor, which resumes with no gaps and few duplicates', async () => {
+  const socket = await connect(peer.url, { transports: ['websocket'] });
+  const [byEvent, inLoop]: [string[], string[]] = [[], []];
+  socket.on('change', ({ key }: { key: string }) => byEvent.push(key));
+  await call(socket, 'watch');
+  setReading(socket, false);
+  const changes = peer.watch();
+  await peer.setMany(Array.from({ length: 1000 }, (_, i) => [`small${i}`, i] as const));
+  for (let i = 0; i < 70; i++) await peer.set(`large${i}`, 'x'.repeat(2 ** 20 - 2));
+
+  const failed = nextEvent(socket, 'failed') as Promise<{ error: RumeurError }>;
+  setReading(socket, true);
+  const { error } = await failed;
+  socket.close();
+  const thrown = await (async () => {
+    for await (const { key } of changes) inLoop.push(key);
+  })().catch((one: unknown) => one);
+
+  for (const [{ code, details }, received] of [
+    [error, byEvent],
+    [thrown as RumeurError, inLoop],
+  ] as const) {
+    expect(code).toBe('WATCH_OVERFLOW');
+    const rest = await readKeysUntilUpToDate(peer.changes({ since: String(details?.['cursor']) }));
+    expect(new Set([...received, ...rest]).size).toBe(1070);
+    expect(rest.length).toBeLessThanOrEqual(70);
+  }
+});

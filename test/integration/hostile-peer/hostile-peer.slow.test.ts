@@ -1,0 +1,368 @@
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { randomBytes } from 'node:crypto';
+import { nanoid } from 'nanoid';
+import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.js';
+import { STAMP_ZERO } from '../../../src/model/timestamp.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { encodeMessage } from '../../../src/protocol/codec.js';
+import { packList } from '../../../src/protocol/codec/msgpack.js';
+import { Frame } from '../../../src/protocol/frame/write-frame.js';
+import { eventually } from '../../tools/eventually.js';
+import {
+  BUCKET,
+  FAST_GOSSIP,
+  MAX_SEQ,
+  HostilePeerFixture,
+  buildWrite,
+  buildPush,
+  buildVector,
+} from '../../tools/hostile-peer-fixture.js';
+import type { Cluster, TestPeer } from '../../tools/peer-process.js';
+import {
+  buildBlock,
+  buildCompare,
+  buildMemberVersion,
+  buildValidMessages,
+} from '../../tools/sample-messages.js';
+import type { Ack } from '../../tools/socket-client.js';
+import { RawPeer } from '../../tools/raw-peer.js';
+
+const CARTS = 'carts' as BucketName;
+const HOUR = 3_600_000;
+
+describe('a hostile peer', () => {
+  let fixture: HostilePeerFixture;
+  let cluster: Cluster;
+  let victim: TestPeer;
+  let friend: TestPeer;
+  let writerId: WriterId;
+  let raw: RawPeer;
+  const newLog = (): string => fixture.newLog;
+
+  beforeAll(async () => {
+    fixture = await HostilePeerFixture.open();
+    ({ cluster, victim, friend } = fixture);
+  });
+  afterAll(() => cluster.stop());
+
+  beforeEach(async () => {
+    await fixture.begin();
+    ({ writerId, raw } = fixture);
+  });
+  afterEach(async () => {
+    raw.destroy();
+    await fixture.end(['the stored value is not JSON']);
+  });
+
+  const malformedMessages: [string, () => Uint8Array, RegExp][] = [
+    ['random bytes', () => Buffer.concat([Buffer.from([0xc1]), randomBytes(200)]), /malformed/],
+    ['an empty message', () => new Uint8Array(0), /truncated/],
+    [
+      'a name with terminal escape codes',
+      () => {
+        const addresses = [{ url: 'http://127.0.0.1:9', id: nanoid<PeerId>(), name: '\u001b[31mred' }];
+        return encodeMessage({ type: 'peers', addresses });
+      },
+      /control characters/,
+    ],
+    [
+      'a list of four billion items',
+      () => Buffer.from([0xdd, 0xff, 0xff, 0xff, 0xff]),
+      /too many elements|truncated/,
+    ],
+    ['excessive nesting', () => Buffer.alloc(100_000, 0x91), /nested too deep/],
+    ['an unknown message type', () => packList([99, 1]), /unknown message type 99/],
+    ['a message with missing fields', () => packList([7, 1, 'default']), /a field is missing/],
+    ['a second HELLO', () => encodeMessage(raw.hello()), /duplicate hello/],
+    [
+      'a block that does not exist',
+      () => encodeMessage(buildCompare([{ ...buildBlock(nanoid<WriterId>()), level: 3 }])),
+      /block level or index is out of range/,
+    ],
+    [
+      'a duplicate block',
+      () => encodeMessage(buildCompare([buildBlock(writerId), buildBlock(writerId)])),
+      /a block is listed twice/,
+    ],
+    [
+      'a repair response with a duplicate version',
+      () => {
+        const frame = Frame.of(BUCKET, [buildWrite(writerId, 1, 'k')]);
+        const frames = [frame, frame];
+        return encodeMessage({ type: 'answer', request: 1, n: 1, drop: [], frames, answered: 1 });
+      },
+      /out of order/,
+    ],
+    [
+      'a context with too many intervals',
+      () => {
+        const context = new VersionVector();
+        for (let i = 0; i < 4097; i++) context.add(writerId, 2 * i + 1, 2 * i + 1);
+        return encodeMessage(buildPush([buildWrite(nanoid<WriterId>(), 1, 'cart', { context })], CARTS));
+      },
+      /context has too many intervals/,
+    ],
+    [
+      'a duplicate member',
+      () => {
+        const twice = buildMemberVersion();
+        return encodeMessage({ type: 'roster', full: true, members: [twice, twice] });
+      },
+      /a member is listed twice/,
+    ],
+    [
+      'a push out of order',
+      () => {
+        const stranger = nanoid<WriterId>();
+        return encodeMessage(
+          buildPush([1, 5, 4].map((seq, counter) => buildWrite(stranger, seq, 'a', { counter }))),
+        );
+      },
+      /out of order/,
+    ],
+    [
+      'a push with decreasing timestamps',
+      () =>
+        encodeMessage(
+          buildPush([
+            buildWrite(nanoid<WriterId>(), 1, 'a', { counter: 1 }),
+            buildWrite(nanoid<WriterId>(), 2, 'b', { ms: 5 }),
+          ]),
+        ),
+      /out of order/,
+    ],
+    [
+      'a truncated push',
+      () => encodeMessage(buildPush([buildWrite(nanoid<WriterId>(), 1, 'a')])).subarray(0, -1),
+      /a wrong length/,
+    ],
+    ['an empty key', () => encodeMessage(buildPush([buildWrite(nanoid<WriterId>(), 1, '')])), /invalid keys/],
+    [
+      'an oversized key',
+      () => encodeMessage(buildPush([buildWrite(nanoid<WriterId>(), 1, 'k'.repeat(1025))])),
+      /invalid keys/,
+    ],
+    [
+      'a seq of zero',
+      () => encodeMessage(buildPush([buildWrite(nanoid<WriterId>(), 0, 'a')])),
+      /an invalid sequence number/,
+    ],
+  ];
+  test.each(malformedMessages)('%s closes the link with a reason', async (_name, bytes, reason) => {
+    raw.sendBytes(bytes());
+    await raw.waitForClose();
+    expect(await raw.waitFor('goodbye')).toMatchObject({
+      code: 'PROTOCOL_MISMATCH',
+      reason: expect.stringMatching(reason),
+    });
+    await eventually('the rejection is logged', () => newLog().includes('malformed message'));
+  });
+
+  test('truncated or bit-flipped messages do no harm beyond closing the link', async () => {
+    let links = 1;
+    for (let round = 0; round < 150; round++) {
+      for (const message of buildValidMessages()) {
+        const bytes = Buffer.from(encodeMessage(message));
+        const at = Math.floor(Math.random() * bytes.length);
+        bytes[at] = (bytes[at] ?? 0) ^ (1 << Math.floor(Math.random() * 8));
+        raw.sendBytes(round % 3 === 0 ? bytes.subarray(0, at) : bytes);
+      }
+      if (round % 5 > 0) continue;
+      raw.send({ type: 'ping', id: round, clock: Date.now() });
+      await eventually(
+        'the victim has processed the messages',
+        () => raw.closed || raw.received.some((m) => m.type === 'pong' && m.id === round),
+      );
+      if (!raw.closed) continue;
+      raw = await RawPeer.join(victim.url);
+      links++;
+    }
+    expect(links).toBeGreaterThan(10);
+  });
+
+  test('messages before HELLO are rejected', async () => {
+    for (const message of [
+      buildPush([buildWrite(nanoid<WriterId>(), 1, 'too early')]),
+      ...buildValidMessages(),
+    ]) {
+      const early = await RawPeer.dial(victim.url);
+      early.send(message);
+      await early.waitForClose();
+      expect(await early.waitFor('goodbye')).toMatchObject({
+        reason: expect.stringContaining('before hello'),
+      });
+    }
+    expect(await victim.call('get', 'too early')).toMatchObject({ found: false });
+  });
+
+  test('unsolicited responses are ignored', async () => {
+    const stranger = nanoid<WriterId>();
+    const frames = [Frame.of(BUCKET, [buildWrite(stranger, 7, 'unsolicited')])];
+    raw.send({
+      type: 'chunk',
+      request: 7,
+      n: 0,
+      frames,
+      claims: buildVector([stranger, 1, MAX_SEQ]),
+      exact: false,
+      last: true,
+      deferredUntil: 0,
+      seenUpTo: STAMP_ZERO,
+    });
+    raw.send({ type: 'same', round: 99 });
+    raw.send({ type: 'pong', id: 99, clock: 0 });
+    raw.send({ type: 'credit', request: 99, chunks: 5 });
+    raw.send({ type: 'cancel', request: 99, reason: 'never' });
+    raw.send({ type: 'repairRequired', request: 99 });
+    raw.send({ type: 'differ', request: 99, n: 0, blocks: [], start: null });
+    raw.send({ type: 'answer', request: 99, n: 0, drop: [0], frames, answered: 1 });
+    await fixture.drain();
+    expect(await victim.call('get', 'unsolicited')).toMatchObject({ found: false });
+    expect((await victim.status()).buckets['default']?.vector).not.toHaveProperty([stranger]);
+    expect(raw.closed).toBe(false);
+  });
+
+  test('an out-of-order delta chunk closes the link', async () => {
+    const stranger = nanoid<WriterId>();
+    raw.send({ type: 'vectors', reply: false, buckets: [[BUCKET, buildVector([stranger, 1, 9])]] });
+    const { request } = await raw.waitFor('deltaRequest');
+    raw.send({
+      type: 'chunk',
+      request,
+      n: 3,
+      frames: [Frame.of(BUCKET, [buildWrite(stranger, 9, 'k')])],
+      claims: buildVector([stranger, 1, 9]),
+      exact: false,
+      last: false,
+      deferredUntil: 0,
+      seenUpTo: STAMP_ZERO,
+    });
+    await raw.waitForClose();
+    expect(await victim.call('get', 'k')).toMatchObject({ found: false });
+  });
+
+  test('a flood of delta requests does not block writes', async () => {
+    const from = performance.now();
+    for (let request = 1; request <= 5000; request++) {
+      raw.send({
+        type: 'deltaRequest',
+        request,
+        bucket: BUCKET,
+        vector: new VersionVector(),
+        gcWatermark: new VersionVector(),
+        horizon: MAX_SEQ,
+        credit: MAX_SEQ,
+      });
+    }
+    expect(await victim.set('meanwhile', 1)).toHaveProperty('version');
+    expect(performance.now() - from).toBeLessThan(10_000);
+    await raw.waitFor('chunk');
+  });
+
+  test('sequence numbers up to 2^53 - 1 and timestamps from 1970 are accepted', async () => {
+    const stranger = nanoid<WriterId>();
+    raw.send(buildPush([buildWrite(stranger, 1, 'before', { json: '"from 1970"', ms: 0 })]));
+    raw.send(buildPush([buildWrite(stranger, MAX_SEQ, 'last seq', { json: '"yes"' })]));
+    await eventually(
+      'both peers have the write',
+      async () => (await victim.get('last seq')) === 'yes' && (await friend.get('last seq')) === 'yes',
+    );
+  });
+
+  test('timestamps from the far future are deferred', async () => {
+    for (const ms of [Date.now() + HOUR, 2 ** 48 - 1]) {
+      const stranger = nanoid<WriterId>();
+      raw.send(
+        buildPush([buildWrite(stranger, 1, 'before', { json: '"from the future"', ms, counter: 65_535 })]),
+      );
+    }
+    raw.send({ type: 'ping', id: 1, clock: Date.now() });
+    await eventually('the victim has processed the messages', () =>
+      raw.received.some((m) => m.type === 'pong' && m.id === 1),
+    );
+    expect(await victim.get('before')).toBe('whole');
+  });
+
+  test('timestamps at the clock drift limit block local writes only briefly', async () => {
+    const stranger = nanoid<WriterId>();
+    const responses: Promise<Ack>[] = [];
+    for (let seq = 1; seq <= 300; seq++) {
+      const at = { ms: Date.now() + 60_000 - 2 + (seq % 4), counter: 65_535 };
+      raw.send(buildPush([buildWrite(stranger, seq, 'edge', at)]));
+      responses.push(victim.call('set', 'mine', seq));
+      if (seq % 10 === 0) await Promise.all(responses);
+    }
+    const codes = (await Promise.all(responses)).map(({ ok, error }) => (ok ? 'ok' : error?.code));
+    expect(codes).toContain('ok');
+    expect(codes.filter((code) => code !== 'ok' && code !== 'CLOCK_DRIFT')).toEqual([]);
+    await eventually(
+      'writes are accepted again',
+      async () => (await victim.call('set', 'mine', 'passed')).ok,
+    );
+  });
+
+  const claims: [string, () => void | Promise<void>][] = [
+    ['a push', () => raw.send(buildPush([buildWrite(writerId, 500, 'forged')]))],
+    ['a push at 2^53 - 1', () => raw.send(buildPush([buildWrite(writerId, MAX_SEQ, 'forged')]))],
+    [
+      'vectors',
+      () => raw.send({ type: 'vectors', reply: false, buckets: [[BUCKET, buildVector([writerId, 1, 500])]] }),
+    ],
+    [
+      'a delta',
+      async () => {
+        const stranger = nanoid<WriterId>();
+        raw.send({ type: 'vectors', reply: false, buckets: [[BUCKET, buildVector([stranger, 1, 1])]] });
+        const { request } = await raw.waitFor('deltaRequest');
+        const claimed = buildVector([stranger, 1, 1]);
+        claimed.add(writerId, 7, 500);
+        raw.send({
+          type: 'chunk',
+          request,
+          n: 0,
+          frames: [Frame.of(BUCKET, [buildWrite(stranger, 1, 'lure')])],
+          claims: claimed,
+          exact: false,
+          last: true,
+          deferredUntil: 0,
+          seenUpTo: STAMP_ZERO,
+        });
+      },
+    ],
+  ];
+  test.each(claims)(
+    "a false claim (in %s) about the victim's own writes makes the victim rewrite its data under a new writer id",
+    async (_name, claim) => {
+      await claim();
+      await eventually('the new writer id is logged', () => newLog().includes('switched to a new writer id'));
+      const { version } = await victim.set('next', 1);
+      expect(version.slice(0, 21)).not.toBe(writerId);
+      const rows = (await victim.value('entries', { prefix: 'before' })) as { version: string }[];
+      expect(rows).toHaveLength(6);
+      for (const row of rows) expect(row.version.slice(0, 21)).toBe(version.slice(0, 21));
+    },
+  );
+
+  test('a value that is not JSON is either rejected or can be deleted, and the peer keeps running', async () => {
+    raw.send(buildPush([buildWrite(nanoid<WriterId>(), 1, 'no json', { json: '{"a":' })]));
+    await eventually('the push is processed', async () => {
+      const ack = await victim.call('get', 'no json');
+      return raw.closed || ack.error?.code === 'INTERNAL';
+    });
+    await victim.value('delete', 'no json');
+    await victim.value('keys');
+  });
+
+  test('after all attacks, a new peer receives everything and the victim restarts with all its data', async () => {
+    const late = await cluster.start('late', { port: 0, peers: [friend.url], gossip: FAST_GOSSIP });
+    raw.destroy();
+    const hash = await cluster.converged();
+    expect(await late.get('last seq')).toBe('yes');
+    expect(await late.get('before')).toBe('whole');
+    await victim.kill('SIGTERM');
+    await victim.start();
+    expect((await victim.status()).buckets['default']?.hash).toBe(hash);
+    expect(newLog()).not.toContain('not closed cleanly');
+    await friend.value('addPeer', victim.url);
+  });
+});

@@ -1,0 +1,31 @@
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { nanoid } from 'nanoid';
+import type { WriterId } from '../../../src/model/base/ids.js';
+import { Peer } from '../../../src/index.js';
+import { buildWrite, buildPush } from '../../tools/hostile-peer-fixture.js';
+import { RawPeer } from '../../tools/raw-peer.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+
+describe('a hostile peer that links to an embedded peer', () => {
+  let peer: Peer;
+  let raw: RawPeer;
+  beforeEach(async () => {
+    peer = await Peer.open({ cluster: TEST_CLUSTER, port: 0, storage: 'memory', log: { level: 'silent' } });
+    raw = await RawPeer.join(peer.url);
+  });
+  afterEach(async () => {
+    raw.destroy();
+    await peer.close();
+  });
+
+  test('a value that is not JSON closes the link, and watches keep working', async () => {
+    const changes = peer.watch();
+    raw.send(buildPush([buildWrite(nanoid<WriterId>(), 1, 'no json', { json: '{"a":' })]));
+    expect(await raw.waitFor('goodbye')).toMatchObject({ code: 'PROTOCOL_MISMATCH' });
+    await raw.waitForClose();
+
+    expect(await peer.get('no json')).toBeUndefined();
+    await peer.set('no json', 'sound');
+    expect(await changes.next()).toMatchObject({ value: { key: 'no json', value: 'sound' } });
+  });
+});

@@ -1,0 +1,219 @@
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { randomBytes } from 'node:crypto';
+import { nanoid } from 'nanoid';
+import type { WriterId } from '../../../src/model/base/ids.js';
+import { STAMP_ZERO } from '../../../src/model/timestamp.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { MAX_BLOCKS, MAX_LISTED_ENTRIES } from '../../../src/protocol/limits.js';
+import type { CompareMessage, DifferMessage, PeerMessage } from '../../../src/protocol/messages.js';
+import { eventually } from '../../tools/eventually.js';
+import {
+  BUCKET,
+  FAST_GOSSIP,
+  MAX_SEQ,
+  HostilePeerFixture,
+  buildWrite,
+  buildVector,
+} from '../../tools/hostile-peer-fixture.js';
+import { longTest } from '../../tools/long.js';
+
+/**
+ * The maximum memory growth that a flood may cause. This is a small fraction of the data that the flood
+ * sends.
+ */
+const MAX_RETAINED_BYTES = 16 * 2 ** 20;
+/** Other peers must be served within this time during an attack, even on a busy machine. */
+const TIMEOUT_MS = 15_000;
+
+const buildBlocks = (writerId: WriterId, count: number): CompareMessage['blocks'] =>
+  Array.from({ length: count }, (_, index) => ({ writerId, level: 0, index, sum: randomBytes(8) }));
+
+describe('a hostile peer during repair', () => {
+  let fixture: HostilePeerFixture;
+  beforeAll(async () => {
+    fixture = await HostilePeerFixture.open();
+  });
+  afterAll(() => fixture.cluster.stop());
+  beforeEach(() => fixture.begin());
+  afterEach(() => fixture.end());
+
+  /** A version vector that advertises writes which no real peer has. */
+  const covered = buildVector([nanoid<WriterId>(), 1, 9]);
+
+  /** Makes the victim request a delta, and returns the request id. */
+  async function triggerDeltaRequest(): Promise<number> {
+    fixture.raw.send({ type: 'vectors', reply: false, buckets: [[BUCKET, covered]] });
+    return (await fixture.raw.waitFor('deltaRequest')).request;
+  }
+
+  /**
+   * Makes the victim start a repair. The scripted attacker claims that it has already garbage-collected
+   * tombstones that the victim has not received.
+   */
+  async function triggerCompare(): Promise<CompareMessage> {
+    fixture.raw.send({ type: 'repairRequired', request: await triggerDeltaRequest() });
+    return fixture.raw.waitFor('compare');
+  }
+
+  const differ = ({ request }: CompareMessage, changes: Partial<DifferMessage> = {}): PeerMessage => ({
+    type: 'differ',
+    request,
+    n: 0,
+    blocks: [],
+    start: { vector: new VersionVector(), gcWatermark: new VersionVector() },
+    ...changes,
+  });
+
+  test.each([
+    ['repairRequired', (i: number): PeerMessage => ({ type: 'repairRequired', request: i })],
+    ['differ', (i: number): PeerMessage => ({ type: 'differ', request: i, n: 0, blocks: [], start: null })],
+    [
+      'answer',
+      (i: number): PeerMessage => ({ type: 'answer', request: i, n: 1, drop: [0], frames: [], answered: 1 }),
+    ],
+    [
+      'chunk',
+      (i: number): PeerMessage => ({
+        type: 'chunk',
+        request: i,
+        n: 0,
+        frames: [],
+        claims: buildVector([nanoid<WriterId>(), 1, MAX_SEQ]),
+        exact: false,
+        last: true,
+        deferredUntil: 0,
+        seenUpTo: STAMP_ZERO,
+      }),
+    ],
+  ])('repeated unsolicited %s messages close the link', async (type, message) => {
+    await fixture.flood(message, 5000);
+    await fixture.expectProtocolViolation(new RegExp(`repeated abuse: unsolicited ${type} message`));
+  });
+
+  test('repeatedly demanding a repair and cancelling it does not starve other peers', async () => {
+    const from = performance.now();
+    let rounds = 0;
+    await triggerDeltaRequest();
+    while (performance.now() - from < 1500 && !fixture.raw.closed) {
+      for (const message of fixture.raw.received.splice(0)) {
+        if (message.type === 'deltaRequest') {
+          fixture.raw.send({ type: 'repairRequired', request: message.request });
+        } else if (message.type === 'compare') {
+          rounds++;
+          fixture.raw.send({ type: 'cancel', request: message.request, reason: 'no' });
+        }
+      }
+      await fixture.drain();
+      fixture.raw.send({ type: 'vectors', reply: false, buckets: [[BUCKET, covered]] });
+    }
+    expect(rounds).toBeGreaterThan(0);
+    expect(await fixture.timeReplication()).toBeLessThan(TIMEOUT_MS);
+  });
+
+  test('a GC watermark above all writes removes no data, and a new peer receives everything', async () => {
+    const { victim, friend, cluster, writerId } = fixture;
+    const everything = buildVector([writerId, 1, MAX_SEQ], [nanoid<WriterId>(), 1, MAX_SEQ]);
+    const compare = await triggerCompare();
+    fixture.raw.send(differ(compare, { start: { vector: everything, gcWatermark: everything } }));
+    await fixture.drain();
+    await victim.set('then', 'written');
+    await friend.set('then too', 'written');
+    await friend.value('delete', 'before 4');
+    const late = await cluster.start('late', { port: 0, peers: [friend.url], gossip: FAST_GOSSIP });
+    for (const key of ['then', 'then too'])
+      await eventually(`the new peer has ${key}`, async () => (await late.get(key)) === 'written');
+    expect(await late.get('before')).toBe('whole');
+    await late.kill('SIGTERM');
+    await victim.set('before 4', { i: 4 });
+  });
+
+  test('reporting blocks that were not compared closes the link', async () => {
+    fixture.raw.send(differ(await triggerCompare(), { blocks: [MAX_BLOCKS - 1] }));
+    await fixture.raw.waitForClose();
+    expect(await fixture.raw.waitFor('goodbye')).toMatchObject({
+      reason: expect.stringMatching(/not queried/),
+    });
+  });
+
+  test('a response of the wrong type to a comparison closes the link', async () => {
+    const { request } = await triggerCompare();
+    fixture.raw.send({ type: 'answer', request, n: 0, drop: [], frames: [], answered: 1 });
+    await fixture.raw.waitForClose();
+    expect(await fixture.raw.waitFor('goodbye')).toMatchObject({
+      reason: expect.stringMatching(/does not match the query/),
+    });
+  });
+
+  test('a response that asks to drop an entry that the victim did not list closes the link and removes nothing', async () => {
+    const compare = await triggerCompare();
+    fixture.raw.send(
+      differ(compare, {
+        blocks: [...compare.blocks.keys()],
+        start: { vector: buildVector([fixture.writerId, 1, MAX_SEQ]), gcWatermark: new VersionVector() },
+      }),
+    );
+    // Report that every block differs, at every level of the hash tree.
+    let n = 0;
+    const listing = await eventually('the victim sends a listing', () => {
+      const last = fixture.raw.received.findLast(({ type }) => type === 'compare' || type === 'listing');
+      if (last?.type === 'listing') return last;
+      if (last?.type !== 'compare' || last.n === n) return undefined;
+      n = last.n;
+      fixture.raw.send(differ(last, { n, blocks: [...last.blocks.keys()], start: null }));
+      return undefined;
+    });
+    if (!listing) throw new Error('nothing was listed');
+    const { request } = listing;
+    const answered = listing.items.length;
+    fixture.raw.send({ type: 'answer', request, n: listing.n, drop: [answered], frames: [], answered });
+    await fixture.raw.waitForClose();
+    expect(await fixture.raw.waitFor('goodbye')).toMatchObject({
+      reason: expect.stringMatching(/not listed/),
+    });
+  });
+
+  test('a flood of comparisons and listings retains little memory, and other peers are served', async () => {
+    const before = await fixture.retainedMemory();
+    const compare: PeerMessage = {
+      type: 'compare',
+      request: 1,
+      n: 1,
+      bucket: BUCKET,
+      blocks: buildBlocks(fixture.writerId, MAX_BLOCKS),
+    };
+    const listed = Array.from({ length: MAX_LISTED_ENTRIES }, (_, i) => ({
+      ...buildWrite(fixture.writerId, i + 1, `before ${i}`),
+      check: randomBytes(4).readUInt32LE(),
+    }));
+    const listing: PeerMessage = { type: 'listing', request: 2, n: 2, bucket: BUCKET, items: listed };
+    const flood = fixture.flood((i) => (i % 2 === 0 ? compare : listing), 200);
+    expect(await fixture.timeReplication()).toBeLessThan(TIMEOUT_MS);
+    await flood;
+    await fixture.drain();
+    expect((await fixture.retainedMemory()) - before).toBeLessThan(MAX_RETAINED_BYTES);
+  });
+
+  longTest(
+    'requests with huge version vectors retain little memory, and other peers are served',
+    async () => {
+      const before = await fixture.retainedMemory();
+      const huge = new VersionVector([
+        [nanoid<WriterId>(), Array.from({ length: 400_000 }, (_, i) => 3 * i + 1 + (i % 2))],
+      ]);
+      const request = (i: number): PeerMessage => ({
+        type: 'deltaRequest',
+        request: i,
+        bucket: BUCKET,
+        vector: huge,
+        gcWatermark: new VersionVector(),
+        horizon: MAX_SEQ,
+        credit: MAX_SEQ,
+      });
+      const flood = fixture.flood(request, 20);
+      expect(await fixture.timeReplication()).toBeLessThan(TIMEOUT_MS);
+      await flood;
+      await fixture.drain();
+      expect((await fixture.retainedMemory()) - before).toBeLessThan(MAX_RETAINED_BYTES);
+    },
+  );
+});

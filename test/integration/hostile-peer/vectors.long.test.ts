@@ -1,0 +1,100 @@
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { nanoid } from 'nanoid';
+import type { WriterId } from '../../../src/model/base/ids.js';
+import { STAMP_ZERO } from '../../../src/model/timestamp.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { eventually } from '../../tools/eventually.js';
+import {
+  BUCKET,
+  FAST_GOSSIP,
+  MAX_SEQ,
+  HostilePeerFixture,
+  buildVector,
+} from '../../tools/hostile-peer-fixture.js';
+
+const TIMEOUT_MS = 15_000;
+/**
+ * The number of intervals in each forged response. After five such responses, the merged version vector would
+ * be too large for one message.
+ */
+const MANY = 200_000;
+const TIMES = 6;
+
+/** Builds a version vector for an unknown writer, with many gaps in its sequence numbers. */
+const gaps = (count: number): VersionVector =>
+  new VersionVector([[nanoid<WriterId>(), Array.from({ length: 2 * count }, (_, i) => 3 * i + 1 - (i % 2))]]);
+
+describe('a hostile peer that sends fragmented version vectors', () => {
+  let fixture: HostilePeerFixture;
+  beforeAll(async () => {
+    fixture = await HostilePeerFixture.open();
+  });
+  afterAll(() => fixture.cluster.stop());
+  beforeEach(() => fixture.begin());
+  afterEach(() => fixture.end());
+
+  /**
+   * Checks that a new peer can sync with the victim. Syncing works only if each of the following still fits
+   * in one message: the victim's delta request, its version vector and its GC watermark.
+   */
+  async function expectNewPeerSyncs(name: string): Promise<void> {
+    const late = await fixture.cluster.start(name, {
+      port: 0,
+      peers: [fixture.victim.url],
+      gossip: FAST_GOSSIP,
+    });
+    await eventually('the new peer has the data', async () => (await late.get('before')) === 'whole');
+    await late.set('by the newcomer', name);
+    await eventually(
+      'the victim has the write',
+      async () => (await fixture.victim.get('by the newcomer')) === name,
+    );
+    await late.kill('SIGTERM');
+  }
+
+  test('delta responses that advertise many gaps do not stop the victim from syncing with new peers', async () => {
+    for (let i = 0; i < TIMES && !fixture.raw.closed; i++) {
+      fixture.raw.received.length = 0;
+      fixture.raw.send({
+        type: 'vectors',
+        reply: false,
+        buckets: [[BUCKET, buildVector([nanoid<WriterId>(), 1, MAX_SEQ])]],
+      });
+      const { request } = await fixture.raw.waitFor('deltaRequest');
+      fixture.raw.send({
+        type: 'chunk',
+        request,
+        n: 0,
+        frames: [],
+        claims: gaps(MANY),
+        exact: false,
+        last: true,
+        deferredUntil: 0,
+        seenUpTo: STAMP_ZERO,
+      });
+      await fixture.drain();
+    }
+    expect(await fixture.timeReplication()).toBeLessThan(TIMEOUT_MS);
+    await expectNewPeerSyncs('after claims');
+  });
+
+  test('GC watermarks with many gaps do not stop the victim from syncing with new peers', async () => {
+    for (let i = 0; i < TIMES && !fixture.raw.closed; i++) {
+      fixture.raw.received.length = 0;
+      fixture.raw.send({
+        type: 'vectors',
+        reply: false,
+        buckets: [[BUCKET, buildVector([nanoid<WriterId>(), 1, MAX_SEQ])]],
+      });
+      const delta = await fixture.raw.waitFor('deltaRequest');
+      fixture.raw.send({ type: 'repairRequired', request: delta.request });
+      const { request } = await fixture.raw.waitFor('compare');
+      const start = { vector: new VersionVector(), gcWatermark: gaps(MANY) };
+      fixture.raw.send({ type: 'differ', request, n: 0, blocks: [], start });
+      await fixture.drain();
+      fixture.raw.send({ type: 'cancel', request: delta.request, reason: '' });
+    }
+    expect(await fixture.timeReplication()).toBeLessThan(TIMEOUT_MS);
+    await expectNewPeerSyncs('after watermarks');
+  });
+});

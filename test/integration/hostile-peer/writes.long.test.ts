@@ -1,0 +1,247 @@
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { nanoid } from 'nanoid';
+import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { MAX_CONTEXT_INTERVALS } from '../../../src/protocol/limits.js';
+import { eventually } from '../../tools/eventually.js';
+import {
+  BUCKET,
+  MAX_SEQ,
+  HostilePeerFixture,
+  buildWrite,
+  buildPush,
+  buildVector,
+} from '../../tools/hostile-peer-fixture.js';
+import type { TestPeer } from '../../tools/peer-process.js';
+import { RawPeer } from '../../tools/raw-peer.js';
+import type { Ack } from '../../tools/socket-client.js';
+import { longTest } from '../../tools/long.js';
+
+const CARTS = 'carts' as BucketName;
+const SUMS = 'sums' as BucketName;
+const TAGS = 'tags' as BucketName;
+const HOUR = 3_600_000;
+/**
+ * The maximum number of intervals allowed in the victim's version vector. The test checks this limit after
+ * sending push messages with gaps in their sequence numbers. The limit includes some slack for other writers.
+ */
+const GAPS = 5000;
+
+describe('a hostile peer that writes', () => {
+  let fixture: HostilePeerFixture;
+  beforeAll(async () => {
+    fixture = await HostilePeerFixture.open();
+  });
+  afterAll(() => fixture.cluster.stop());
+  beforeEach(() => fixture.begin());
+  /**
+   * Two errors are expected in the log: one for a version that arrives with two different contents, and one
+   * for the divergence that results.
+   */
+  afterEach(() => fixture.end(['duplicate-write-id', 'divergence']));
+
+  const readSiblings = async (key: string): Promise<unknown> =>
+    fixture.victim.value('get', key, { bucket: CARTS, siblings: true });
+
+  test('contexts that contain their own version or unknown versions remove no other sibling', async () => {
+    const stranger = nanoid<WriterId>();
+    const own = buildVector([stranger, 1, MAX_SEQ]);
+    const unknown = buildVector([stranger, 1, 2], [nanoid<WriterId>(), 1, MAX_SEQ]);
+    const ops = [
+      buildWrite(stranger, 1, 'cart', { json: '"own"', context: own }),
+      buildWrite(stranger, 2, 'cart', { json: '"own too"', context: own, counter: 1 }),
+      buildWrite(stranger, 3, 'elsewhere', { json: '"unknown"', context: unknown, counter: 2 }),
+    ];
+    fixture.raw.send(buildPush(ops, CARTS));
+    await eventually(
+      'the write has arrived',
+      async () => JSON.stringify(await readSiblings('elsewhere')) === '["unknown"]',
+    );
+    expect(await readSiblings('cart')).toEqual(expect.arrayContaining([['whole']]));
+    await fixture.converged();
+    // Restore the cart for the next test.
+    const { context } = await fixture.victim.call('get', 'cart', { bucket: CARTS, siblings: true });
+    await fixture.victim.value('set', 'cart', ['whole'], { bucket: CARTS, context });
+  });
+
+  test('deletes dated 1970 or far in the future remove nothing, even if their context includes every write', async () => {
+    for (const ms of [0, Date.now() + HOUR]) {
+      const context = buildVector([fixture.writerId, 1, MAX_SEQ]);
+      for (const bucket of [BUCKET, CARTS, SUMS, TAGS])
+        for (const key of ['before', 'cart'])
+          fixture.raw.send(
+            buildPush([buildWrite(nanoid<WriterId>(), 1, key, { json: null, ms, context })], bucket),
+          );
+    }
+    await fixture.drain();
+    expect(await readSiblings('cart')).toEqual([['whole']]);
+    expect(await fixture.victim.get('before')).toBe('whole');
+  });
+
+  test('many writes with contexts of the maximum size do not starve other peers', async () => {
+    const stranger = nanoid<WriterId>();
+    const context = new VersionVector([
+      [stranger, Array.from({ length: 8000 }, (_, i) => 3 * i + 100_000 + (i % 2))],
+    ]);
+    await fixture.flood(
+      (i) => buildPush([buildWrite(stranger, i + 1, `large ${i}`, { context, counter: i })], CARTS),
+      300,
+    );
+    await fixture.timeReplication();
+    await eventually(
+      'all writes have arrived',
+      async () => (await fixture.victim.value('get', 'large 299', { bucket: CARTS })) === 1,
+      {
+        withinMs: 20_000,
+      },
+    );
+    await fixture.converged();
+  });
+
+  test('a key with an oversized context stays readable and writable', async () => {
+    const bucket = CARTS;
+    const stranger = nanoid<WriterId>();
+    const context = new VersionVector([
+      [stranger, Array.from({ length: 2 * MAX_CONTEXT_INTERVALS }, (_, i) => 3 * i + 1 - (i % 2))],
+    ]);
+    await fixture.victim.value('set', 'basket', 'bread', { bucket });
+    fixture.raw.send(
+      buildPush([buildWrite(nanoid<WriterId>(), 1, 'basket', { json: '"forged"', context })], bucket),
+    );
+    const read = (peer: TestPeer): Promise<Ack> => peer.call('get', 'basket', { bucket, siblings: true });
+    await eventually('the write has arrived', async () =>
+      String((await read(fixture.friend)).value).includes('forged'),
+    );
+    const ack = await read(fixture.victim);
+    expect(ack).toMatchObject({ ok: true, value: expect.arrayContaining(['bread', 'forged']) });
+    await fixture.victim.value('set', 'basket', 'milk', { bucket, context: ack.context });
+    expect((await read(fixture.victim)).value).toEqual(expect.not.arrayContaining(['bread']));
+    await fixture.victim.value('set', 'basket', 'eggs', { bucket });
+    expect(new Set((await read(fixture.victim)).value as string[])).toEqual(new Set(['forged', 'eggs']));
+    expect(await fixture.victim.call('delete', 'basket', { bucket })).toMatchObject({
+      error: { code: 'INVALID_STATE' },
+    });
+    await fixture.converged();
+  });
+
+  test('invalid or overflowing counter totals leave the same valid sum on every peer', async () => {
+    await fixture.victim.value('incr', 'sum', 5, { bucket: SUMS });
+    const totals = [
+      '"text"',
+      '[1]',
+      '[1e308,0]',
+      `[${MAX_SEQ},0]`,
+      `[-${MAX_SEQ},0]`,
+      '[7,0,[["x",1,1]]]',
+      '{"total":1}',
+    ];
+    for (const json of totals)
+      fixture.raw.send(buildPush([buildWrite(nanoid<WriterId>(), 1, 'sum', { json })], SUMS));
+    await fixture.drain();
+    expect(await fixture.victim.value('get', 'sum', { bucket: SUMS })).toBe(5);
+    await fixture.converged();
+  });
+
+  test('malformed set keys and members can still be read', async () => {
+    const stranger = nanoid<WriterId>();
+    const keys = ['no separator', '\u0000', 'key\u0000', '\u0000member', 'a\u0000b\u0000c'];
+    fixture.raw.send(
+      buildPush(
+        keys.map((key, i) => buildWrite(stranger, i + 1, key, { counter: i })),
+        TAGS,
+      ),
+    );
+    await eventually('the write has arrived', async () => {
+      const page = (await fixture.friend.value('entries', { bucket: TAGS })) as { key: string }[];
+      return page.some(({ key }) => key === 'a');
+    });
+    expect(await fixture.victim.value('smembers', 'a', { bucket: TAGS })).toEqual(['b\u0000c']);
+  });
+
+  test('two peers that receive different contents for one version converge', async () => {
+    const other = await RawPeer.join(fixture.friend.url);
+    const stranger = nanoid<WriterId>();
+    const ms = Date.now();
+    const keys = Array.from({ length: 20 }, (_, i) => `twin ${i}`);
+    for (const bucket of [BUCKET, CARTS]) {
+      const twins = (json: string): ReturnType<typeof buildPush> =>
+        buildPush(
+          keys.map((key, i) => buildWrite(stranger, i + 1, key, { json, ms, counter: i })),
+          bucket,
+        );
+      other.send(twins('"one"'));
+      fixture.raw.send(twins('"two"'));
+    }
+    await Promise.all([fixture.drain(), fixture.drain(other)]);
+    await fixture.converged();
+    for (const key of keys) expect(await fixture.friend.get(key)).toBe(await fixture.victim.get(key));
+    other.destroy();
+  });
+
+  test('forged contents for versions that the victim already has are ignored', async () => {
+    const { version } = await fixture.friend.set('of a friend', 'true');
+    await eventually(
+      'the victim has the write',
+      async () => (await fixture.victim.get('of a friend')) === 'true',
+    );
+    const [friend = '', seq] = version.split('.');
+    fixture.raw.send(
+      buildPush([buildWrite(friend as WriterId, Number(seq), 'of a friend', { json: '"forged"' })]),
+    );
+    fixture.raw.send(buildPush([buildWrite(fixture.writerId, 1, 'before', { json: '"forged"' })]));
+    await fixture.drain();
+    expect(await fixture.victim.get('of a friend')).toBe('true');
+  });
+
+  test('repeatedly advertising writes that the victim never made under its own writer id closes the link', async () => {
+    for (let i = 0; i < 50 && !fixture.raw.closed; i++) {
+      const { version } = await fixture.victim.set('mine', i);
+      const covered = buildVector([version.slice(0, 21) as WriterId, 1, MAX_SEQ]);
+      fixture.raw.send({ type: 'vectors', reply: false, buckets: [[BUCKET, covered]] });
+      await fixture.drain();
+    }
+    await fixture.expectProtocolViolation(
+      /repeated abuse: writes that this peer never made under its writer id/,
+    );
+  });
+
+  test('a peer that advertises many writes but delivers none does not block replication from other peers', async () => {
+    const stranger = nanoid<WriterId>();
+    let requests = 0;
+    const from = performance.now();
+    while (performance.now() - from < 1000) {
+      fixture.raw.send({
+        type: 'vectors',
+        reply: false,
+        buckets: [[BUCKET, buildVector([stranger, 1, MAX_SEQ])]],
+      });
+      await fixture.drain();
+      for (const message of fixture.raw.received.splice(0)) {
+        if (message.type !== 'deltaRequest') continue;
+        requests++;
+        const { request } = message;
+        fixture.raw.send({ type: 'cancel', request, reason: 'nothing for you' });
+      }
+    }
+    expect(requests).toBeGreaterThan(0);
+    await fixture.friend.set('replicated', from);
+    await eventually(
+      'the victim has the write',
+      async () => (await fixture.victim.get('replicated')) === from,
+    );
+  });
+
+  longTest('a stream of only even sequence numbers leaves a bounded number of gaps', async () => {
+    const stranger = nanoid<WriterId>();
+    for (const times of [1, 2]) {
+      await fixture.flood((i) => {
+        const seq = 2 * (i + 5000 * (times - 1)) + 2;
+        return buildPush([buildWrite(stranger, seq, 'gaps', { ms: 1, counter: seq })]);
+      }, 5000);
+    }
+    await fixture.drain();
+    const intervals = (await fixture.victim.status()).buckets['default']?.vector[stranger] ?? '';
+    expect(intervals.split(',').length).toBeGreaterThan(100);
+    expect(intervals.split(',').length).toBeLessThan(GAPS);
+  });
+});

@@ -1,0 +1,254 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { randomUUID } from 'node:crypto';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { RECORD_PREFIX } from '../../../src/model/idempotency-record-keys.js';
+import { Peer } from '../../../src/index.js';
+import { compactStore } from '../../../src/storage/offline-maintenance.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
+import { eventually } from '../../tools/eventually.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { getOutcomeCode, waitForLeader, openVoters } from '../../tools/voters.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+
+const BUCKETS = {
+  default: {},
+  fww: { policy: 'fww' },
+  siblings: { policy: 'siblings' },
+  counter: { policy: 'counter' },
+  set: { policy: 'set' },
+} as const;
+
+type Request = (peer: Peer, idempotencyKey: string) => Promise<unknown>;
+
+/** Resolves with the result of a request, or with its error code. */
+const settle = (request: Promise<unknown>): Promise<unknown> =>
+  request.catch((error: unknown) => (error as { code: string }).code);
+
+async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const all: T[] = [];
+  for await (const item of items) all.push(item);
+  return all;
+}
+
+describe('in buckets without a leader', () => {
+  let folder: string;
+  let ports: number[];
+  let a: Peer;
+  let b: Peer;
+
+  const open = (i: number): Promise<Peer> =>
+    Peer.open({
+      cluster: TEST_CLUSTER,
+      port: ports[i] as number,
+      name: `p${i}`,
+      peers: ports,
+      dataDir: join(folder, `p${i}`),
+      buckets: BUCKETS,
+      limits: { siblings: 1 },
+      gossip: { dialBackoffMs: [20, 200] },
+      log: { level: 'silent' },
+    });
+
+  const readVectors = async (peer: Peer): Promise<unknown[]> =>
+    Object.values((await peer.status()).buckets).map(({ vector }) => Object.entries(vector).sort());
+  const waitForSync = (): Promise<unknown> =>
+    eventually('both peers cover the same writes', async () => {
+      return JSON.stringify(await readVectors(a)) === JSON.stringify(await readVectors(b));
+    });
+
+  /**
+   * Each case has a name, a request and a later write. The later write either overwrites the request's value
+   * or would change the outcome if the request were executed again.
+   */
+  // prettier-ignore
+  const CASES: readonly (readonly [string, Request, (peer: Peer) => Promise<unknown>])[] = [
+    ['set', (p, idempotencyKey) => p.set('k', 1, { idempotencyKey, ttlMs: 60_000, tags: ['t'] }), (p) => p.set('k', 2)],
+    ['delete', (p, idempotencyKey) => p.delete('k', { idempotencyKey }), (p) => p.set('k', 3)],
+    ['no-op', (p, idempotencyKey) => p.delete('absent', { idempotencyKey, ifVersion: null }), (p) => p.set('absent', 1)],
+    ['PRECONDITION_FAILED', (p, idempotencyKey) => p.set('k', 4, { idempotencyKey, ifVersion: null }), (p) => p.delete('k')],
+    ['batch', (p, idempotencyKey) => p.setMany([['x', 1], ['y', 1]], { idempotencyKey }), (p) => p.delete('x')],
+    ['fww', (p, idempotencyKey) => p.set('k', 1, { idempotencyKey, bucket: 'fww' }), (p) => p.set('l', 1, { bucket: 'fww' })],
+    ['EXISTS', (p, idempotencyKey) => p.set('k', 2, { idempotencyKey, bucket: 'fww' }), (p) => p.set('m', 1, { bucket: 'fww' })],
+    ['siblings', (p, idempotencyKey) => p.set('k', 1, { idempotencyKey, bucket: 'siblings' }), (p) => p.set('k', 2, { bucket: 'siblings' })],
+    ['incr', (p, idempotencyKey) => p.incr('n', 5, { idempotencyKey, ttlMs: 60_000, bucket: 'counter' }), (p) => p.incr('n', 1, { bucket: 'counter' })],
+    ['sadd', (p, idempotencyKey) => p.sadd('s', ['x', 'y'], { idempotencyKey, bucket: 'set' }), (p) => p.srem('s', 'x', { bucket: 'set' })],
+    ['srem', (p, idempotencyKey) => p.srem('s', 'y', { idempotencyKey, bucket: 'set' }), (p) => p.sadd('s', 'y', { bucket: 'set' })],
+  ];
+
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'rumeur-idempotency-'));
+    ports = await findFreePorts(2);
+    a = await open(0);
+  });
+  afterAll(async () => {
+    await Promise.all([a, b].map((peer) => peer.close()));
+    await rm(folder, { recursive: true, force: true });
+  });
+
+  test('a peer that catches up after an overwrite answers a retry with the original outcome, even after compaction', async () => {
+    const outcomes: Record<string, unknown> = {};
+    for (const [name, request, overwrite] of CASES) {
+      outcomes[name] = await settle(request(a, name));
+      await overwrite(a);
+    }
+    expect(outcomes).toMatchObject({
+      PRECONDITION_FAILED: 'PRECONDITION_FAILED',
+      EXISTS: 'EXISTS',
+      'no-op': { found: false },
+    });
+    b = await open(1);
+    await waitForSync();
+    const vectors = await readVectors(b);
+    const expectReplays = async (peer: Peer): Promise<void> => {
+      for (const [name, request] of CASES)
+        expect([name, await settle(request(peer, name))]).toEqual([name, outcomes[name]]);
+      expect(await readVectors(peer)).toEqual(vectors);
+    };
+    await expectReplays(b);
+    await b.close();
+    await compactStore(join(folder, 'p1'), () => randomUUID().slice(0, 21));
+    b = await open(1);
+    await expectReplays(b);
+    await expectReplays(a);
+  });
+
+  test('idempotency records do not appear in reads, feeds or counts', async () => {
+    const expected = { default: ['absent', 'y'], fww: ['k', 'l', 'm'], counter: ['n'], set: ['s'] };
+    for (const [bucket, keys] of Object.entries(expected)) {
+      expect(await collect(b.keys({ bucket }))).toEqual(keys);
+      expect(await collect(b.keys({ bucket, reverse: true }))).toEqual(keys.toReversed());
+    }
+    expect((await b.status()).buckets['fww']).toMatchObject({ keys: 3, tombstones: 0 });
+    const seen: string[] = [];
+    for await (const item of b.watch({ bucket: 'fww', since: 'start' })) {
+      if (!('key' in item)) break;
+      seen.push(item.key);
+    }
+    expect(seen).toEqual(expected.fww);
+    expect(await getOutcomeCode(b.set(`${RECORD_PREFIX}x`, 1))).toBe('KEY_INVALID');
+  });
+
+  test.each([{ ttlMs: 5_000 }, { tags: ['other'] }, { ifVersion: null }])(
+    'reusing an idempotency key with %j is rejected as a different request',
+    async (changed) => {
+      const options = { idempotencyKey: 'terms', ttlMs: 60_000, tags: ['t'] };
+      await a.set('terms', 1, options);
+      expect(await getOutcomeCode(a.set('terms', 1, { ...options, ...changed }))).toBe('ARGUMENT_INVALID');
+    },
+  );
+
+  test('two values with the same CRC-32 are different requests', async () => {
+    await a.set('crc', 'plumless', { idempotencyKey: 'crc' });
+    expect(await getOutcomeCode(a.set('crc', 'buckeroo', { idempotencyKey: 'crc' }))).toBe(
+      'ARGUMENT_INVALID',
+    );
+  });
+
+  test('a retry succeeds even if the written key has reached the sibling limit', async () => {
+    const bucket = 'siblings';
+    await a.set('full', 1, { bucket });
+    const { context } = await a.siblings('full', { bucket });
+    const options = { bucket, idempotencyKey: 'full', context: context as string };
+    const first = await a.set('full', 2, options);
+    expect(await a.set('full', 2, options)).toEqual(first);
+  });
+
+  test('a retry waits for its quorum again', async () => {
+    await waitForSync();
+    await b.close();
+    const options = { bucket: 'counter', idempotencyKey: 'quorum', acks: 2 };
+    const attempt = (): Promise<string> => getOutcomeCode(a.incr('q', 1, { ...options, timeoutMs: 50 }));
+    expect([await attempt(), await attempt()]).toEqual(['QUORUM_NOT_REACHED', 'QUORUM_NOT_REACHED']);
+    b = await open(1);
+    await waitForSync();
+    expect(await b.incr('q', 1, options)).toMatchObject({ value: 1, ackedBy: [{}, {}] });
+  });
+
+  test('the acks option also waits for the idempotency record of a no-op to be replicated', async () => {
+    const options = { idempotencyKey: 'confirmed no-op', acks: 2, ifVersion: null };
+    await a.delete('never set', options);
+    await b.set('never set', 1);
+    expect(await b.delete('never set', options)).toMatchObject({ found: false });
+  });
+
+  test.each(['POST /key/k/touch', 'DELETE /keys?prefix=k', 'POST /invalidate?tag=t', 'POST /topics/t'])(
+    '%s rejects an idempotency key instead of ignoring it',
+    async (request) => {
+      const [method, path] = request.split(' ') as [string, string];
+      const headers = { 'idempotency-key': 'x' };
+      const response = await fetch(a.url + path, { method, headers });
+      expect(await response.json()).toMatchObject({ error: expect.stringContaining('idempotencyKey') });
+    },
+  );
+});
+
+describe('in a leader bucket', () => {
+  let peers: Peer[];
+  beforeAll(async () => void (peers = await openVoters()));
+  afterAll(() => Promise.all(peers.map((peer) => peer.close())));
+
+  test('retrying a rejected write, a no-op or a write with a TTL returns the original outcome on every peer', async () => {
+    const leader = await waitForLeader(peers);
+    const expiresAt = Date.now() + 60_000;
+    const attempt = async (peer: Peer): Promise<unknown[]> => [
+      await settle(peer.set('seat', 'Bob', { idempotencyKey: 'rejected', ifVersion: null })),
+      await settle(peer.delete('absent', { idempotencyKey: 'no-op' })),
+      await settle(peer.set('session', 1, { idempotencyKey: 'ttl', ttlMs: 60_000 })),
+      await settle(
+        peer.batch([{ key: 'session', value: 2, expiresAt, tags: ['t'] }], { idempotencyKey: 'expiry' }),
+      ),
+    ];
+    await leader.set('seat', 'Ada');
+    const first = await attempt(leader);
+    expect(first).toMatchObject([
+      'PRECONDITION_FAILED',
+      { found: false },
+      { version: expect.any(String) },
+      [{ found: true }],
+    ]);
+    await leader.delete('seat');
+    await leader.set('absent', 1);
+    for (const peer of peers) expect(await attempt(peer)).toEqual(first);
+    expect(await collect(leader.keys({ consistency: 'linearizable' }))).toEqual(['absent', 'session']);
+  });
+});
+
+describe.each(['counter', 'leader'] as const)('the idempotency memory limit in a %s bucket', (policy) => {
+  const secure = new SecurePeers();
+  afterAll(() => secure.close());
+
+  test('rejects new idempotency keys from a token that exceeds its share of memory, and evicts no records', async () => {
+    const [port = 0] = await findFreePorts(1);
+    const peer = await secure.open('alpha', {
+      port,
+      storage: 'memory',
+      limits: { idempotencyBytes: 65_536 },
+      leader: { heartbeatMs: 10, electionTimeoutMs: 50 },
+      buckets: { default: policy === 'leader' ? { policy, voters: [port] } : { policy } },
+    });
+    await peer.whenSynced();
+    const createCaller = async (name: string): Promise<(key: string) => Promise<object>> => {
+      const { token } = await peer.createToken(name, { grants: ['read,write default:*'] });
+      return async (key) => {
+        const headers = { authorization: `Bearer ${token}`, 'idempotency-key': key };
+        const response = await fetch(`${peer.url}/key/${name}/incr`, { method: 'POST', headers });
+        return { status: response.status, ...((await response.json()) as object) };
+      };
+    };
+    const [bank, guest] = [await createCaller('bank'), await createCaller('guest')];
+    const paid = await bank('0');
+    const responses: object[] = [];
+    for (let i = 0; i < 40; i++) responses.push(await guest(`${i}`));
+    expect(responses[30]).toMatchObject({ status: 200, value: 31 });
+    expect(responses.at(-1)).toMatchObject({ status: 429, code: 'IDEMPOTENCY_LIMIT', retryable: true });
+    expect(await guest('0')).toEqual(responses[0]);
+    expect(await bank('0')).toEqual(paid);
+    expect(await bank('1')).toMatchObject({ status: 200, value: 2 });
+    const authorization = `Bearer ${secure.read(peer, 'adminToken')}`;
+    const metrics = await (await fetch(`${peer.url}/metrics`, { headers: { authorization } })).text();
+    expect(metrics).toMatch(/^rumeur_table_size\{table="idempotency_bytes"\} 3\d{4}$/m);
+    expect(metrics).toMatch(/^rumeur_table_limit\{table="idempotency_bytes"\} 65536$/m);
+  });
+});

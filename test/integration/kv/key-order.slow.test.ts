@@ -1,0 +1,126 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { Peer } from '../../../src/index.js';
+import { BucketIndex } from '../../../src/storage/index/bucket-index.js';
+import { eventually } from '../../tools/eventually.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { temporaryFolder } from '../../unit/storage/folder.js';
+
+const KEYS = Array.from({ length: 30_000 }, (_, i) => `k${String(i).padStart(5, '0')}`);
+const [port = 0] = await findFreePorts(1);
+const buckets = { tags: { policy: 'set' }, locks: { policy: 'leader', voters: [port] } } as const;
+// Registered first, so that the peer closes before its folder is removed.
+afterEach(() => peer.close());
+const folder = temporaryFolder();
+const runStep = Reflect.get(BucketIndex.prototype, 'buildOrder');
+/** Each unfinished step takes at least a millisecond, so that a build needs several slices on any machine. */
+const buildOrder = jest.spyOn(BucketIndex.prototype, 'buildOrder').mockImplementation(function (
+  this: BucketIndex,
+) {
+  const isComplete = runStep.call(this);
+  if (!isComplete) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
+  return isComplete;
+});
+let peer: Peer;
+
+async function open(): Promise<void> {
+  peer = await Peer.open({ port, dataDir: folder(), buckets, log: { level: 'silent' } });
+}
+
+const waitForLeader = (): Promise<unknown> =>
+  eventually('the peer is the leader', () => peer.set('a', 1, { bucket: 'locks' }));
+
+async function fill(write: (keys: string[]) => Promise<unknown>): Promise<void> {
+  for (let i = 0; i < KEYS.length; i += 1_000) await write(KEYS.slice(i, i + 1_000));
+}
+
+const setKeys = (keys: string[]): Promise<unknown> => peer.setMany(keys.map((key) => [key, 1]));
+/** Returns the number of build steps that have run on the index of the large bucket. */
+const countSteps = (): number =>
+  (buildOrder.mock.contexts as BucketIndex[]).filter(({ slots }) => slots.size > 1_000).length;
+
+/** Runs `read`, and checks that the event loop ran between two steps of the build. */
+async function expectSliced<T>(read: () => Promise<T>): Promise<T> {
+  const seen = new Set<number>();
+  const sample = (): void => {
+    seen.add(countSteps());
+    immediate = setImmediate(sample);
+  };
+  let immediate = setImmediate(sample);
+  const result = await read().finally(() => clearImmediate(immediate));
+  expect([...seen].filter((steps) => steps > 0 && steps < KEYS.length / 1_024)).not.toEqual([]);
+  return result;
+}
+
+beforeEach(async () => {
+  buildOrder.mockClear();
+  await open();
+});
+
+test('reads, writes, TTLs, watchers, locks and restarts do not build the key order', async () => {
+  await fill(setKeys);
+  await waitForLeader();
+  await fill((keys) =>
+    peer.setMany(
+      keys.slice(0, 100).map((key) => [key, 1]),
+      { bucket: 'locks' },
+    ),
+  );
+  for (const run of ['first', 'second']) {
+    const changes = peer.watch();
+    const change = changes.next();
+    await peer.set('a', 1, { ttlMs: 60_000, idempotencyKey: run, acks: 1 });
+    await change;
+    await changes.return();
+    await peer.get('a');
+    await peer.delete('a');
+    await peer.setMany([]);
+    await peer.locks.request('job', { bucket: 'locks' }, () => undefined);
+    await peer.status();
+    await peer.close();
+    await open();
+    await waitForLeader();
+  }
+  expect(countSteps()).toBe(0);
+});
+
+test('the first scan lets other work run, and sees the writes issued before it', async () => {
+  await fill(setKeys);
+  const [, keys] = await expectSliced(() => Promise.all([peer.set('z', 1), peer.keys().toArray()]));
+  expect(keys).toEqual([...KEYS, 'z']);
+});
+
+test('the first invalidation by tag lets other work run', async () => {
+  await fill(setKeys);
+  await peer.set('a', 1, { tags: ['t'] });
+  expect(await expectSliced(() => peer.invalidate({ tag: 't' }))).toBe(1);
+});
+
+test('the first read of a set lets other work run, and precedes a later delete', async () => {
+  await fill((members) => peer.sadd('large', members, { bucket: 'tags' }));
+  const tags = peer.bucket('tags');
+  await tags.sadd('small', 'x');
+  const [members] = await expectSliced(() => Promise.all([tags.get('small'), tags.delete('small')]));
+  expect(members).toEqual(['x']);
+});
+
+test('a snapshot hides writes made during the build, even if it is closed meanwhile', async () => {
+  await fill(setKeys);
+  const snapshot = await peer.snapshot();
+  const first = await expectSliced(async () => {
+    const read = snapshot.keys({ limit: 1 }).next();
+    const written = peer.set('a', 1);
+    snapshot.close();
+    await written;
+    return read;
+  });
+  expect(first.value).toBe(KEYS[0]);
+});
+
+test('closing the peer stops the build and rejects the scan', async () => {
+  await fill(setKeys);
+  const scan = peer.keys().toArray();
+  while (countSteps() === 0) await nextTurn();
+  await Promise.all([expect(scan).rejects.toMatchObject({ code: 'CLOSED' }), peer.close()]);
+  expect(countSteps()).toBeLessThan(KEYS.length / 1_024);
+});

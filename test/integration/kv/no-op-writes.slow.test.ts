@@ -1,0 +1,143 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { getOutcomeCode, http } from '../../tools/voters.js';
+
+const BUCKETS = ['default', 'visits', 'tags', 'carts', 'seats'];
+let folder: string;
+let peers: [Peer, Peer, Peer];
+
+beforeAll(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'rumeur-no-op-'));
+  const ports = await findFreePorts(3);
+  const buckets = {
+    visits: { policy: 'counter' },
+    tags: { policy: 'set' },
+    carts: { policy: 'siblings' },
+    seats: { policy: 'leader', forward: true, voters: ports.slice(0, 1) },
+  } as const;
+  const common = { peers: ports, buckets, log: { level: 'silent' } } as const;
+  peers = (await Promise.all(
+    ports.map((port, i) => Peer.open({ ...common, port, name: `p${i}`, dataDir: join(folder, `p${i}`) })),
+  )) as typeof peers;
+  await eventually('the quorum is three peers', async () => {
+    const results = await Promise.all(peers.map((peer) => peer.set('k', 1, { bucket: 'seats', acks: 3 })));
+    return results.length > 0;
+  });
+});
+afterAll(async () => {
+  await Promise.all(peers.map((peer) => peer.close()));
+  await rm(folder, { recursive: true, force: true });
+});
+
+describe('explain', () => {
+  const explain = async (key: string, bucket: string): Promise<string> =>
+    JSON.stringify(await peers[0].explain(key, { bucket }));
+  const waitForExpiry = (key: string, bucket: string): Promise<boolean> =>
+    eventually('the value expires', async () => (await peers[0].get(key, { bucket })) === undefined);
+
+  test.each(['default', 'seats'])(
+    'hides an expired value in %s, even after the key is set again',
+    async (bucket) => {
+      await peers[0].set('otp', 'SECRET-1', { bucket });
+      await peers[0].set('otp', 'SECRET-2', { bucket, ttlMs: 30 });
+      await waitForExpiry('otp', bucket);
+      expect(await explain('otp', bucket)).not.toContain('SECRET');
+      expect((await peers[0].explain('otp', { bucket })).writes).toMatchObject([{ deleted: true, ttlMs: 0 }]);
+      await peers[0].set('otp', 'public', { bucket });
+      expect(await explain('otp', bucket)).not.toContain('SECRET');
+    },
+  );
+
+  test.each(['default', 'seats'])(
+    'hides a value in %s that was removed by touch or invalidate',
+    async (bucket) => {
+      for (const key of ['touched', 'tagged'])
+        for (const value of ['SECRET-1', 'SECRET-2']) await peers[0].set(key, value, { bucket, tags: [key] });
+      await peers[0].touch('touched', { bucket, ttlMs: 30 });
+      await peers[0].invalidate({ bucket, tag: 'tagged' });
+      for (const key of ['touched', 'tagged']) {
+        await waitForExpiry(key, bucket);
+        expect(await explain(key, bucket)).not.toContain('SECRET');
+        await peers[0].set(key, 'public', { bucket });
+        expect(await explain(key, bucket)).not.toContain('SECRET');
+      }
+    },
+  );
+
+  test.each(['default', 'carts', 'seats'])('erases the previews of a deleted key in %s', async (bucket) => {
+    for (const value of ['SECRET-1', 'SECRET-2']) await peers[0].set('card', value, { bucket });
+    expect(await explain('card', bucket)).toContain('SECRET-1');
+    await peers[0].delete('card', { bucket });
+    expect(await explain('card', bucket)).not.toContain('SECRET');
+    await peers[0].set('card', 'public', { bucket });
+    expect(await explain('card', bucket)).not.toContain('SECRET');
+  });
+});
+
+describe('a write that changes nothing', () => {
+  test.each(BUCKETS)('returns the peers that confirmed it in %s', async (bucket) => {
+    const deleted = await peers[1].delete('unknown', { bucket, acks: 'all' });
+    expect(deleted).toEqual({
+      found: false,
+      ...(bucket === 'default' && { version: expect.any(String), timestamp: expect.any(String) }),
+      ackedBy: [expect.anything(), expect.anything(), expect.anything()],
+    });
+  });
+
+  test.each<[string, string, (peer: Peer) => Promise<unknown>]>([
+    ['clear', 'default', (peer) => peer.clear({ prefix: 'pending' })],
+    ['invalidate', 'default', (peer) => peer.invalidate({ prefix: 'pending' })],
+    ['deleting a set', 'tags', (peer) => peer.delete('pending', { bucket: 'tags' })],
+  ])('%s resolves only after an earlier delete of the same key is durable', async (_name, bucket, repeat) => {
+    const [peer] = peers;
+    await (bucket === 'tags' ? peer.sadd('pending', 'a', { bucket }) : peer.set('pending', 1));
+    const order: string[] = [];
+    // The large value keeps the disk busy.
+    const large = peer.set('large', 'x'.repeat(500_000));
+    const first = bucket === 'tags' ? peer.srem('pending', 'a', { bucket }) : peer.delete('pending');
+    await Promise.all([
+      large,
+      first.then(() => order.push('first')),
+      repeat(peer).then(() => order.push('no-op')),
+    ]);
+    expect(order).toEqual(['first', 'no-op']);
+  });
+
+  test('rejects the acks option, instead of ignoring it, in operations that cannot wait for a quorum', async () => {
+    const paths = ['POST /key/k/touch?', 'POST /invalidate?tag=t&', 'DELETE /keys?prefix=x&'];
+    for (const [method = '', path] of paths.map((line) => line.split(' ')))
+      expect((await http(method, `${peers[0].url}${path}acks=all`))[0]).toBe(400);
+    for (const path of ['members', 'members/remove'])
+      expect((await http('POST', `${peers[0].url}/key/k/${path}?bucket=tags&acks=all`, ['a']))[0]).toBe(400);
+  });
+
+  test('waits for the quorum like any other write', async () => {
+    const [, peer, away] = peers;
+    await peer.incr('gone', 1, { bucket: 'visits' });
+    await peer.sadd('gone', ['a', 'b'], { bucket: 'tags' });
+    for (const bucket of ['default', 'carts', 'seats']) await peer.set('gone', 1, { bucket });
+    await away.close();
+    const codes = BUCKETS.map(async (bucket) => {
+      const options = { bucket, acks: 'all', timeoutMs: 1_500 } as const;
+      await peer.delete('gone', { bucket });
+      const retried = bucket === 'tags' ? options : { ...options, idempotencyKey: `retry-${bucket}` };
+      return [
+        await getOutcomeCode(peer.delete('gone', retried)),
+        ...(await Promise.all([
+          getOutcomeCode(peer.delete('gone', retried)),
+          getOutcomeCode(peer.delete('unknown', { ...options, acks: 3 })),
+          getOutcomeCode(peer.batch([{ key: 'gone', deleted: true }], options)),
+          getOutcomeCode(peer.batch([], options)),
+        ])),
+      ];
+    });
+    expect(new Set((await Promise.all(codes)).flat())).toEqual(new Set(['QUORUM_NOT_REACHED']));
+    const [status, body] = await http('POST', `${peer.url}/batch?acks=all&timeoutMs=100`, []);
+    expect([status, body['hint']]).toEqual([202, expect.stringMatching(/p2 \(.*removePeer <id> --evict/)]);
+  });
+});

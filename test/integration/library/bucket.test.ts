@@ -1,0 +1,126 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import * as z from 'zod';
+import { Peer, type Bucket, type StandardSchema } from '../../../src/index.js';
+
+let peer: Peer;
+beforeAll(async () => {
+  const buckets = { users: {}, seats: {}, tags: { policy: 'set' }, carts: { policy: 'siblings' } } as const;
+  peer = await Peer.open({ port: 0, storage: 'memory', buckets, log: { level: 'silent' } });
+});
+afterAll(() => peer.close());
+
+async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const list: T[] = [];
+  for await (const item of items) list.push(item);
+  return list;
+}
+
+const user = z.object({ name: z.string().trim(), age: z.int().default(0), born: z.coerce.date().optional() });
+
+describe('a bucket with a schema', () => {
+  let users: Bucket<z.output<typeof user>, z.input<typeof user>>;
+  beforeAll(() => {
+    users = peer.bucket('users', { schema: user });
+  });
+
+  test("stores the schema's output, and returns typed values", async () => {
+    await users.set('ada', { name: ' Ada ', born: new Date('1815-12-10') });
+    expect(await peer.get('ada', { bucket: 'users' })).toEqual({
+      name: 'Ada',
+      age: 0,
+      born: '1815-12-10T00:00:00.000Z',
+    });
+    const ada = await users.get('ada');
+    const born: Date | undefined = ada?.born;
+    expect([ada?.name, born?.getFullYear()]).toEqual(['Ada', 1815]);
+    expect(await users.get('missing')).toBeUndefined();
+    // @ts-expect-error a name is a string
+    await expect(users.set('bob', { name: 5 })).rejects.toMatchObject({
+      code: 'VALUE_INVALID',
+      message: expect.stringMatching(/the value of "bob" does not match the schema: \$\.name: .*string/),
+    });
+  });
+
+  test('writes nothing if one value of a batch fails validation', async () => {
+    const rows = [
+      ['eve', { name: 'Eve' }],
+      ['bad', { name: 'Bad', age: 0.5 }],
+    ] as const;
+    await expect(users.setMany(rows)).rejects.toThrow(/"bad" .* \$\.age/);
+    expect(await users.has('eve')).toBe(false);
+    await users.setMany(rows.slice(0, 1));
+    await users.batch([
+      { key: 'eve', deleted: true },
+      { key: 'max', value: { name: ' Max ' } },
+    ]);
+    expect(await users.getMany(['eve', 'max'])).toEqual([undefined, { name: 'Max', age: 0 }]);
+  });
+
+  test('rejects reads of an invalid stored value, and ends iterators with the error', async () => {
+    const changes = users.watch({ prefix: 'odd' });
+    const seen = users.changes({ prefix: 'odd', since: 'start' });
+    await peer.set('odd', { name: null }, { bucket: 'users' });
+    const invalid = { code: 'VALUE_INVALID', message: expect.stringContaining('the value of "odd"') };
+    await expect(users.get('odd')).rejects.toMatchObject(invalid);
+    await expect(users.entry('odd')).rejects.toMatchObject(invalid);
+    await expect(all(users.entries({ from: 'odd' }))).rejects.toMatchObject(invalid);
+    await expect(all(changes)).rejects.toMatchObject(invalid);
+    await expect(all(seen)).rejects.toMatchObject(invalid);
+    expect(await changes.next()).toEqual({ done: true, value: undefined });
+    await users.delete('odd');
+    expect((await all(users.entries({ from: 'm' }))).map(({ value }) => value.name)).toEqual(['Max']);
+  });
+});
+
+test('supports asynchronous schemas from any Standard Schema library', async () => {
+  const free = new Set([1, 2]);
+  const seat: StandardSchema<number, number> = {
+    '~standard': {
+      version: 1,
+      vendor: 'ourselves',
+      validate: async (value) => {
+        await Promise.resolve();
+        return free.has(value as number)
+          ? { value: value as number }
+          : { issues: [{ message: 'no such seat', path: [{ key: 'row' }, 3] }] };
+      },
+    },
+  };
+  const seats = peer.bucket('seats', { schema: seat });
+  await seats.set('Ada', 2);
+  const taken: number | undefined = await seats.get('Ada');
+  expect(taken).toBe(2);
+  await expect(seats.set('Bob', 9)).rejects.toThrow(
+    /"Bob" does not match the schema: \$\.row\[3\]: no such seat/,
+  );
+});
+
+test('a bucket without a schema uses its type argument', async () => {
+  const seats = peer.bucket<{ row: number }>('seats');
+  const written = seats.set('Eve', { row: 3 });
+  // A read sees earlier writes, even if they were not awaited.
+  expect((await seats.get('Eve'))?.row).toBe(3);
+  const { version } = await written;
+  await expect(seats.set('Eve', { row: 4 }, { ifVersion: null })).rejects.toMatchObject({
+    code: 'PRECONDITION_FAILED',
+  });
+  await seats.set('Eve', { row: 4 }, { ifVersion: version });
+  expect(await all(seats.keys({ prefix: 'E' }))).toEqual(['Eve']);
+  expect(await seats.clear({ prefix: 'E' })).toBe(1);
+});
+
+test('typed bucket handles also support sets and siblings', async () => {
+  const tags = peer.bucket('tags');
+  expect(await tags.sadd('article', ['b', 'a'])).toBe(2);
+  expect(await all(tags.smembers('article'))).toEqual(['a', 'b']);
+  const carts = peer.bucket('carts', { schema: z.string() });
+  await carts.set('ada', 'milk');
+  expect((await carts.siblings('ada')).values).toMatchObject([{ value: 'milk' }]);
+});
+
+test('rejects an unknown bucket, an invalid schema and a conflicting bucket option', async () => {
+  await expect(peer.bucket('nosuch').get('k')).rejects.toThrow(/unknown bucket 'nosuch'/);
+  expect(() => peer.bucket('users', { schema: {} as never })).toThrow(/must be a Standard Schema/);
+  const elsewhere = { bucket: 'seats' } as object;
+  await expect(peer.bucket('users').get('k', elsewhere)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+});

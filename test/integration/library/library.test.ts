@@ -1,0 +1,340 @@
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import {
+  Peer,
+  RumeurError,
+  type ConfigInput,
+  type Json,
+  type OpenOptions,
+  type PeerChange,
+} from '../../../src/index.js';
+import { KvService } from '../../../src/services/kv/kv-service.js';
+import { Replica } from '../../../src/replica/replica.js';
+import { eventually } from '../../tools/eventually.js';
+import { findFreePorts } from '../../tools/ports.js';
+
+/** Tests the library API the way an application that embeds a peer would use it. */
+describe('Peer', () => {
+  let folder: string;
+  const open: Peer[] = [];
+  beforeEach(() => {
+    folder = mkdtempSync(join(tmpdir(), 'rumeur-library-'));
+  });
+  afterEach(async () => {
+    await Promise.all(open.splice(0).map((peer) => peer.close()));
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  async function start(
+    name: string,
+    config: Partial<ConfigInput> = {},
+    options: OpenOptions = {},
+  ): Promise<Peer> {
+    const own = { port: 0, name, dataDir: join(folder, name), log: { level: 'fatal' } } as const;
+    const peer = await Peer.open({ ...own, ...config }, options);
+    open.push(peer);
+    return peer;
+  }
+
+  test('sets, gets and deletes values, and keeps them across a restart', async () => {
+    const peer = await start('one');
+    const value: Json = { list: [1, 'two', null, { deep: true }], __proto__: 3 };
+    const { version, timestamp } = await peer.set('city', value);
+    expect(version).toMatch(/^[\w-]{21}\.1$/);
+    expect(timestamp).toMatch(/^[0-9a-f]{16}$/);
+    expect(await peer.get('city')).toEqual(value);
+    expect(await peer.get('nothing')).toBeUndefined();
+    expect(await peer.delete('nothing')).toEqual({
+      found: false,
+      version: expect.any(String),
+      timestamp: expect.any(String),
+    });
+    await peer.set('gone', 1);
+    expect(await peer.delete('gone')).toMatchObject({ found: true });
+    await peer.close();
+
+    const again = await start('one');
+    expect(again.id).toBe(peer.id);
+    expect(await again.get('city')).toEqual(value);
+    expect(await again.get('gone')).toBeUndefined();
+    expect((await again.set('next', 1)).version).toMatch(new RegExp(`^${version.slice(0, 21)}\\.5$`));
+  });
+
+  test('iterates over any number of keys and entries in byte order', async () => {
+    const peer = await start('one', { storage: 'memory' });
+    const keys = Array.from({ length: 2500 }, (_, i) => `k${String(i).padStart(4, '0')}`);
+    const rows = [...keys].reverse().map((key, i) => [key, i] as const);
+    for (let i = 0; i < rows.length; i += 1000) await peer.setMany(rows.slice(i, i + 1000));
+    await peer.setMany([
+      ['\u{1f600}', 'astral'],
+      ['\uffee', 'below it in bytes, above it in UTF-16'],
+    ]);
+    const seen: string[] = [];
+    for await (const key of peer.keys()) seen.push(key);
+    expect(seen).toEqual([...keys, '\uffee', '\u{1f600}']);
+    const some: Json[] = [];
+    for await (const { value } of peer.entries({ prefix: 'k000', after: 'k0007' })) some.push(value);
+    expect(some).toEqual([2491, 2490]);
+  });
+
+  test('limits a page of large values by its size in bytes, long before the limit of 1,000 rows', async () => {
+    const peer = await start('one', { storage: 'memory' });
+    const value = 'x'.repeat(2 ** 18);
+    for (let i = 0; i < 20; i++) await peer.set(`k${i}`, value);
+    await peer.set('l', 'y'.repeat(2 ** 20 - 2));
+    const scan = jest.spyOn(KvService.prototype, 'scan');
+    const seen: string[] = [];
+    for await (const { key } of peer.entries()) seen.push(key);
+    const pages = await Promise.all(
+      scan.mock.results.map(
+        async ({ value }) => (await (value as ReturnType<KvService['scan']>)).rows.length,
+      ),
+    );
+    scan.mockRestore();
+    expect(seen).toHaveLength(21);
+    expect(pages).toEqual([3, 3, 3, 3, 3, 3, 2, 1]);
+  });
+
+  test('setMany is atomic', async () => {
+    const peer = await start('one');
+    const rows: [string, Json][] = [
+      ['a', 1],
+      ['a', 2],
+      ['', 3],
+    ];
+    await expect(peer.setMany(rows)).rejects.toMatchObject({ code: 'KEY_EMPTY' });
+    expect(await peer.get('a')).toBeUndefined();
+    const written = await peer.setMany(rows.slice(0, 2));
+    expect(written.map(({ version }) => version.split('.')[1])).toEqual(['1', '2']);
+    expect(await peer.get('a')).toBe(2);
+  });
+
+  test('watch reports local and remote changes until the loop exits', async () => {
+    const one = await start('one');
+    const two = await start('two', { peers: [one.url] });
+    const changes: PeerChange[] = [];
+    const watching = (async () => {
+      for await (const change of two.watch({ prefix: 'c' })) {
+        changes.push(change);
+        if (change.deleted) break;
+      }
+    })();
+    await one.set('city', 'Lyon');
+    await one.set('other', 1);
+    // On a new link, a pushed write can arrive before the initial sync delivers an earlier write.
+    await eventually('both writes are replicated', async () =>
+      (await two.getMany(['city', 'other'])).every(Boolean),
+    );
+    await two.set('colour', null);
+    await two.delete('city');
+    await watching;
+    expect(changes.map(({ key, value, deleted }) => [key, value, deleted])).toEqual([
+      ['city', 'Lyon', undefined],
+      ['colour', null, undefined],
+      ['city', undefined, true],
+    ]);
+  });
+
+  test('an unread watch ends with WATCH_OVERFLOW instead of buffering without limit', async () => {
+    const peer = await start('one', { storage: 'memory' });
+    const changes = peer.watch();
+    for (let i = 0; i < 70; i++) await peer.set('k', 'x'.repeat(2 ** 20 - 2));
+    const read = async (): Promise<void> => {
+      while (!(await changes.next()).done);
+    };
+    await expect(read()).rejects.toMatchObject({ code: 'WATCH_OVERFLOW' });
+    expect(await changes.next()).toEqual({ done: true, value: undefined });
+  });
+
+  test('rejects invalid input asynchronously, with an error code', async () => {
+    const peer = await start('one');
+    await expect(peer.set('k', undefined as unknown as Json)).rejects.toMatchObject({
+      code: 'VALUE_INVALID',
+    });
+    await expect(peer.set('k', Number.NaN)).rejects.toMatchObject({ code: 'VALUE_INVALID' });
+    await expect(peer.set(7 as unknown as string, 1)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+    await expect(peer.get('k', { bucket: 'no such' })).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
+    for (const wrong of [{ buckt: 'x' }, 'x', { bucket: 'default', prefix: '' }]) {
+      await expect(peer.set('k', 1, wrong as object)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+      await expect(peer.get('k', wrong as object)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+    }
+    await expect(peer.watch('zz' as unknown as object).next()).rejects.toThrow(
+      /got a string instead of an options object/,
+    );
+    await expect(peer.keys({ prefx: 'a' } as object).next()).rejects.toThrow(/unknown option "prefx"/);
+    await expect(peer.setMany({ m: 1 } as never)).rejects.toThrow(/list of \[key, value\] pairs/);
+    await expect(peer.setMany([['a']] as never)).rejects.toThrow(/pair 0/);
+    await expect(peer.addPeer('ftp://x')).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+    await expect(peer.addPeer(peer.url)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+    await expect(peer.removePeer('localhost:9')).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    await expect(Peer.open({ port: -1 })).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
+    await expect(Peer.open(join(folder, 'none.json'))).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
+  });
+
+  test.each<[what: string, act: (peer: Peer) => unknown, code: string]>([
+    ['after, too long', (peer) => all(peer.entries({ after: 'x'.repeat(5000) })), 'KEY_TOO_LONG'],
+    ['after, a number', (peer) => all(peer.keys({ after: 5 as never })), 'ARGUMENT_INVALID'],
+    ['prefix, a number', (peer) => all(peer.keys({ prefix: 5 as never })), 'ARGUMENT_INVALID'],
+    ['prefix of a watch, a number', (peer) => peer.watch({ prefix: 5 as never }).next(), 'ARGUMENT_INVALID'],
+    ['addPeer, null', (peer) => peer.addPeer(null as never), 'ARGUMENT_INVALID'],
+    ['removePeer, a fraction', (peer) => peer.removePeer(30.01 as never), 'ARGUMENT_INVALID'],
+    ['setMany, null', (peer) => peer.setMany(null as never), 'ARGUMENT_INVALID'],
+    ['options of get, null', (peer) => peer.get('k', null as never), 'ARGUMENT_INVALID'],
+    ['options of set, null', (peer) => peer.set('k', 1, null as never), 'ARGUMENT_INVALID'],
+    ['options of delete, null', (peer) => peer.delete('k', null as never), 'ARGUMENT_INVALID'],
+    ['options of setMany, null', (peer) => peer.setMany([['k', 1]], null as never), 'ARGUMENT_INVALID'],
+    ['options of entries, null', (peer) => all(peer.entries(null as never)), 'ARGUMENT_INVALID'],
+    ['options of watch, null', (peer) => peer.watch(null as never).next(), 'ARGUMENT_INVALID'],
+  ])('throws a RumeurError for an invalid argument: %s', async (_what, act, code) => {
+    const peer = await start('one', { storage: 'memory' });
+    const thrown = await Promise.resolve()
+      .then(() => act(peer))
+      .catch((error: unknown) => error);
+    expect(thrown).toBeInstanceOf(RumeurError);
+    expect(thrown).toMatchObject({ code });
+  });
+
+  test('a port or data directory in use fails with IN_USE and leaves nothing behind', async () => {
+    const peer = await start('one');
+    await expect(start('two', { port: peer.port })).rejects.toMatchObject({ code: 'IN_USE' });
+    expect(readdirSync(join(folder, 'two')).filter((name) => name.endsWith('.log'))).toEqual([]);
+    await expect(start('three', { dataDir: join(folder, 'one') })).rejects.toMatchObject({ code: 'IN_USE' });
+    await start('two');
+  });
+
+  test('reports that a peer is already open in this process', async () => {
+    const peer = await start('one');
+    const twice = {
+      code: 'IN_USE',
+      message: expect.stringContaining('this peer is already open in this process'),
+    };
+    await expect(start('one')).rejects.toMatchObject(twice);
+    await peer.close();
+    await start('one');
+  });
+
+  test('a peer on port 0 without a name or dataDir uses memory storage', async () => {
+    const peer = await Peer.open({ port: 0, log: { level: 'fatal' } });
+    open.push(peer);
+    expect(await peer.status()).toMatchObject({ storage: 'memory', durability: 'memory' });
+  });
+
+  test('close ends watches, keeps acknowledged writes, and can be called twice', async () => {
+    const peer = await start('one');
+    const changes = peer.watch();
+    const writes = Array.from({ length: 500 }, (_, i) => peer.set(`k${i}`, i).then(() => i));
+    const [outcomes] = await Promise.all([Promise.allSettled(writes), peer.close(), peer.close()]);
+    let more = true;
+    while (more) more = !(await changes.next()).done;
+    await expect(peer.get('k')).rejects.toMatchObject({ code: 'CLOSED' });
+    await expect(peer.watch().next()).rejects.toThrow(/closed/);
+    const again = await start('one');
+    for (const outcome of outcomes) {
+      if (outcome.status === 'fulfilled') expect(await again.get(`k${outcome.value}`)).toBe(outcome.value);
+    }
+  });
+
+  test('a peer reports that it is out of sync when it loses its last link', async () => {
+    const one = await start('one');
+    expect((await one.status()).inSync).toBe(true);
+    const two = await start('two', { peers: [one.url] });
+    await eventually(
+      'the peers are in sync',
+      async () => (await one.status()).inSync && (await two.status()).inSync,
+    );
+    await one.close();
+    await eventually('the peer is out of sync', async () => !(await two.status()).inSync);
+  });
+
+  test('after an internal error, a peer stays readable, reports that it is unlinked and out of sync, and recovers', async () => {
+    const one = await start('one');
+    const two = await start('two', { peers: [one.url], log: { level: 'silent' } });
+    await start('three', { peers: [two.url] });
+    await two.set('k', 1);
+    const states = async (): Promise<string[]> => (await two.getPeers()).map(({ state }) => state);
+    await eventually(
+      'all are in sync',
+      async () => (await two.status()).inSync && (await states()).length === 2,
+    );
+    await eventually('both are linked', async () => (await states()).every((state) => state === 'connected'));
+    const restore = breakReplica(two.id);
+    await expect(two.set('k', 2)).rejects.toMatchObject({ code: 'INTERNAL' });
+    expect(await two.status()).toMatchObject({
+      readOnly: true,
+      failure: { code: 'INTERNAL', message: 'broken' },
+      disk: { state: 'ok' },
+      inSync: false,
+      buckets: { default: { inSync: false } },
+    });
+    expect((await states()).filter((state) => state === 'connected')).toEqual([]);
+    expect((await two.status()).peers.filter(({ traffic }) => traffic !== undefined)).toEqual([]);
+    await eventually('the peer is readable', async () => (await two.get('k').catch(() => undefined)) === 1);
+    restore();
+    await eventually('the peer is writable', async () => !(await two.status()).readOnly);
+    await two.set('k', 3);
+    await eventually('the write is replicated', async () => (await one.get('k')) === 3);
+  });
+
+  test('a leader whose replica has failed reports that there is no leader, in its status and the cluster status', async () => {
+    const [port = 0] = await findFreePorts(1);
+    const buckets = { default: { policy: 'leader', voters: [port] } } as const;
+    const peer = await start('one', { port, buckets, log: { level: 'silent' } });
+    await eventually('the peer is the leader', () => peer.set('k', 1));
+    const restore = breakReplica(peer.id);
+    await expect(peer.set('k', 2)).rejects.toMatchObject({ code: 'INTERNAL' });
+    const failed = {
+      leadership: { role: 'follower', leader: null, failureTolerance: -1 },
+      writeError: { code: 'INTERNAL' },
+    };
+    const [{ buckets: status }, clusterStatus] = [await peer.status(), peer.clusterStatus()];
+    expect(status['default']).toMatchObject(failed);
+    expect((await clusterStatus).peers[0]?.status?.buckets['default']).toMatchObject(failed);
+    restore();
+  });
+
+  test('a standalone in-memory peer also recovers from an internal error', async () => {
+    const peer = await start('one', { storage: 'memory', log: { level: 'silent' } });
+    await peer.set('k', 1);
+    const restore = breakReplica(peer.id);
+    await expect(peer.set('k', 2)).rejects.toMatchObject({ code: 'INTERNAL' });
+    expect(await peer.status()).toMatchObject({ readOnly: true, inSync: false, peers: [] });
+    restore();
+    await eventually('the peer is writable', async () => !(await peer.status()).readOnly);
+    expect(await peer.get('k')).toBe(1);
+  });
+
+  test('buckets have separate key spaces, which stay separate after replication', async () => {
+    const buckets = { notes: { policy: 'lww' as const } };
+    const one = await start('one', { buckets });
+    const two = await start('two', { buckets, peers: [one.url] });
+    await one.set('k', 'in default');
+    await one.set('k', 'in notes', { bucket: 'notes' });
+    await eventually('both have arrived', async () => {
+      return (
+        (await two.get('k')) === 'in default' && (await two.get('k', { bucket: 'notes' })) === 'in notes'
+      );
+    });
+  });
+});
+
+async function all(items: AsyncIterable<unknown>): Promise<unknown[]> {
+  const read: unknown[] = [];
+  for await (const item of items) read.push(item);
+  return read;
+}
+
+/**
+ * Makes the peer's replica throw on every event that it handles.
+ * @returns a function that restores the replica
+ */
+function breakReplica(peer: string): () => void {
+  // eslint-disable-next-line @typescript-eslint/unbound-method -- called with an explicit `this` below
+  const { handle } = Replica.prototype;
+  const spy = jest.spyOn(Replica.prototype, 'handle').mockImplementation(function (this: Replica, ...args) {
+    if (this.peerId === peer) throw new Error('broken');
+    return handle.apply(this, args);
+  });
+  return () => spy.mockRestore();
+}

@@ -1,0 +1,204 @@
+/**
+ * Tests that are specific to the remote client. test/integration/compliance/database.test.ts covers the API that the
+ * client shares with `Peer`.
+ */
+import { afterEach, describe, expect, test } from '@jest/globals';
+import type * as Esbuild from 'esbuild';
+import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { basename } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { gzipSync } from 'node:zlib';
+import { connect, type ConnectOptions, type Database } from '../../../src/client/connect.js';
+import { Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { Proxy } from '../../tools/proxy.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
+
+const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const { build } = createRequire(import.meta.url)('esbuild') as typeof Esbuild;
+
+const opened: { close(): Promise<void> }[] = [];
+const track = <T extends (typeof opened)[number]>(resource: T): T => (opened.unshift(resource), resource);
+afterEach(async () => {
+  for (const resource of opened.splice(0)) await resource.close();
+});
+
+async function openPeer(): Promise<Peer> {
+  const [port = 0] = await findFreePorts(1);
+  const buckets = { users: { policy: 'lww' }, locks: { policy: 'leader', voters: [port] } } as const;
+  return track(await Peer.open({ port, storage: 'memory', log: { level: 'silent' }, buckets }));
+}
+
+async function openThroughProxy(
+  options?: ConnectOptions,
+): Promise<{ peer: Peer; proxy: Proxy; db: Database }> {
+  const peer = await openPeer();
+  const proxy = track(await Proxy.to(peer.port));
+  return { peer, proxy, db: track(await connect(`127.0.0.1:${proxy.port}`, options)) };
+}
+
+const getCode = (call: Promise<unknown>): Promise<unknown> =>
+  call.then(
+    () => 'ok',
+    (error: unknown) => (error as { code?: string }).code,
+  );
+
+describe('when the connection drops', () => {
+  test('in-flight calls and streams reject with an error code, and the next call reconnects', async () => {
+    const { peer, proxy, db } = await openThroughProxy();
+    const streams = [db.watch({ prefix: 'x' }), db.subscribe('*')].map((stream) => getCode(stream.next()));
+    await db.get('k');
+    proxy.hold('back');
+    const calls = [db.get('k'), db.verify(), db.set('k', 1)].map(getCode);
+    await eventually('the peer has applied the write', () => peer.has('k'));
+    proxy.partition();
+    expect(await Promise.all(calls)).toEqual(['PEER_UNREACHABLE', 'PEER_UNREACHABLE', 'OUTCOME_UNKNOWN']);
+    expect(await Promise.all(streams)).toEqual(['PEER_UNREACHABLE', 'PEER_UNREACHABLE']);
+    // This write is never sent, so the error is PEER_UNREACHABLE instead of OUTCOME_UNKNOWN.
+    expect(await getCode(db.set('k', 2))).toBe('PEER_UNREACHABLE');
+    expect(await getCode(db.watch().next())).toBe('PEER_UNREACHABLE');
+    proxy.heal();
+    const changes = db.watch();
+    expect((await Promise.all([db.get('k'), db.set('k', 3)]))[0]).toBe(1);
+    expect((await changes.next()).value).toMatchObject({ key: 'k', value: 3 });
+  });
+
+  test('calls reject after timeoutMs if the drop is silent', async () => {
+    const { proxy, db } = await openThroughProxy({ timeoutMs: 2000 });
+    proxy.hold('both');
+    expect(await Promise.all([db.get('k'), db.set('k', 1)].map(getCode))).toEqual([
+      'TIMEOUT',
+      'OUTCOME_UNKNOWN',
+    ]);
+  });
+
+  test('a lock is kept across a reconnect, and lost if the peer stays unreachable', async () => {
+    const { proxy, db } = await openThroughProxy();
+    await db.locks.request('job', { ttlMs: 3000 }, async (lock) => {
+      proxy.partition();
+      expect(await getCode(db.get('k'))).toBe('PEER_UNREACHABLE');
+      proxy.heal();
+      expect((await db.locks.query()).held).toMatchObject([{ fencingToken: lock.fencingToken }]);
+      expect(lock.signal.aborted).toBe(false);
+      proxy.partition();
+      await eventually('the lock is lost', () => lock.signal.aborted);
+      expect(lock.signal.reason).toMatchObject({ code: 'LOCK_LOST' });
+    });
+  });
+});
+
+test('a slow reader loses no feed items, and can resume a watch that overflowed', async () => {
+  const peer = await openPeer();
+  const db = track(await connect(peer.url));
+  const [feed, watch] = [db.changes(), db.watch()];
+  const keys = Array.from({ length: 70 }, (_, i) => `k${i}`);
+  for (const key of keys) await db.set(key, 'x'.repeat(1_000_000));
+  const seen = new Set<string>();
+  for await (const { key } of feed) if (key !== undefined && seen.add(key).size === keys.length) break;
+  const error = (await watch.toArray().catch((thrown: unknown) => thrown)) as { details: { cursor: string } };
+  expect(error).toMatchObject({ code: 'WATCH_OVERFLOW' });
+  expect((await db.changes({ since: error.details.cursor }).next()).value).toHaveProperty('key');
+}, 60_000);
+
+test('a batch above the message limit is rejected, and the connection stays open', async () => {
+  const db = track(await connect((await openPeer()).url));
+  const changes = db.watch();
+  const rows = Array.from({ length: 6 }, (_, i) => [`k${i}`, 'x'.repeat(1_000_000)] as const);
+  expect(await getCode(db.setMany(rows))).toBe('BATCH_TOO_LARGE');
+  await db.set('small', 1);
+  expect((await changes.next()).value).toMatchObject({ key: 'small' });
+});
+
+test('connect rejects bad options, an absent peer, and a token without TLS', async () => {
+  const peer = await openPeer();
+  const { url } = peer;
+  expect(await getCode(connect(url, { tokne: 't' } as never))).toBe('ARGUMENT_INVALID');
+  expect(await getCode(connect(url, { tls: { rejectUnauthorized: false } as never }))).toBe(
+    'ARGUMENT_INVALID',
+  );
+  expect(await getCode(connect('http://db.invalid:3001', { token: 't' }))).toBe('ARGUMENT_INVALID');
+  await peer.close();
+  expect(await getCode(connect(url, { waitForReady: false }))).toBe('PEER_UNREACHABLE');
+});
+
+test('connecting to a secure peer requires a trusted certificate and a token, whose grants are enforced', async () => {
+  const peers = track(new SecurePeers());
+  const peer = await peers.open('a');
+  const { token } = await peer.createToken('web', { grants: ['read,write default:web/*'] });
+  const [url, tls] = [`127.0.0.1:${peer.port}`, { ca: peers.read(peer, 'certificate') }];
+  expect(await getCode(connect(`https://${url}`, { token }))).toBe('PEER_REFUSED');
+  expect(await getCode(connect(url, { tls }))).toBe('UNAUTHENTICATED');
+  const db = track(await connect(url, { token, tls }));
+  await db.set('web/1', 1);
+  expect(await db.getMany(['web/1'])).toEqual([1]);
+  expect(await getCode(db.getMany(['web/1', 'secret']))).toBe('FORBIDDEN');
+  const ended = getCode(db.watch({ prefix: 'web/' }).next());
+  await db.get('web/1');
+  await peer.revokeToken('web');
+  expect(await ended).toBe('PEER_UNREACHABLE');
+  expect(await getCode(db.get('web/1'))).toBe('UNAUTHENTICATED');
+});
+
+test('the browser bundle contains no engine code, loads the cluster client on demand, and is at most 30 kB gzipped', async () => {
+  const { outputFiles, metafile } = await build({
+    absWorkingDir: ROOT,
+    entryPoints: ['src/client/connect.ts'],
+    // With this platform, any `node:` import makes the build fail.
+    platform: 'browser',
+    format: 'esm',
+    bundle: true,
+    minify: true,
+    splitting: true,
+    outdir: 'bundle',
+    write: false,
+    metafile: true,
+  });
+  const allowed =
+    /^src\/(client|contract|model\/base)\/|node_modules\/(@socket\.io|socket\.io|engine\.io|cockatiel)[-/]/;
+  expect(Object.keys(metafile.inputs).filter((path) => !allowed.test(path))).toEqual([]);
+  const chunks = Object.entries(metafile.outputs).map(([path, { entryPoint, inputs }]) => ({
+    isLazy: entryPoint === 'src/client/on-demand.ts',
+    isPlatform: entryPoint === 'src/client/platform/on-demand.ts',
+    inputs: Object.keys(inputs),
+    bytes: gzipSync(outputFiles.find((file) => file.path.endsWith(basename(path)))?.contents ?? '').length,
+  }));
+  const eager = chunks.filter(({ isLazy, isPlatform }) => !isLazy && !isPlatform);
+  expect(
+    eager.flatMap(({ inputs }) => inputs).filter((path) => /cockatiel|client\/cluster/.test(path)),
+  ).toEqual([]);
+  expect(eager.reduce((total, { bytes }) => total + bytes, 0)).toBeLessThanOrEqual(30_000);
+  expect(chunks.find(({ isLazy }) => isLazy)?.bytes).toBeLessThanOrEqual(14_000);
+  // A browser loads this chunk only after a failed attempt to connect.
+  expect(chunks.find(({ isPlatform }) => isPlatform)?.bytes).toBeLessThanOrEqual(2_000);
+});
+
+test('the code of docs/guides/client.md runs, prints what its comments say, and lets the process exit', async () => {
+  const peer = await openPeer();
+  const peers = track(new SecurePeers());
+  const secure = await peers.open('a');
+  const { token } = await secure.createToken('web', { grants: ['read default:*'] });
+  const guide = readFileSync(`${ROOT}docs/guides/client.md`, 'utf8');
+  const code = [...guide.matchAll(/^```js\n(.*?)^```/gms)].map(([, block]) => block).join('');
+  const contents = code
+    .replaceAll('localhost:3001', `localhost:${peer.port}`)
+    .replaceAll('10.0.0.1:3031', `127.0.0.1:${secure.port}`);
+  const outfile = `${peers.folder}/guide.mjs`;
+  await build({
+    stdin: { contents, resolveDir: ROOT },
+    alias: { 'rumeur/client': `${ROOT}src/client/connect.ts`, 'rumeur/tls': `${ROOT}src/tls.ts` },
+    banner: { js: "const require = (await import('node:module')).createRequire(import.meta.url);" },
+    platform: 'node',
+    format: 'esm',
+    bundle: true,
+    outfile,
+  });
+  const env = { RUMEUR_TOKEN: token, RUMEUR_FINGERPRINT: `cluster.${(await secure.status()).fingerprint}` };
+  const { stdout } = await promisify(execFile)(process.execPath, [outfile], { cwd: peers.folder, env });
+  const expected = [...code.matchAll(/console\.log\(.*\); \/\/ (.*)/g)].map(([, line]) => line);
+  expect(expected.length).toBeGreaterThan(5);
+  expect(stdout.trimEnd().split('\n')).toEqual(expected);
+});

@@ -1,0 +1,176 @@
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { once } from 'node:events';
+import { createServer, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import { Server as SocketIoServer } from 'socket.io';
+import { io } from 'socket.io-client';
+import { WebSocket, WebSocketServer } from 'ws';
+import { Peer, type AttachedServerConfig } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { cli } from '../../tools/peer-process.js';
+
+/**
+ * The host application: an HTTP server that responds to every request, and a WebSocket server that accepts
+ * every upgrade.
+ */
+let server: Server;
+let sockets: WebSocketServer;
+const open: Peer[] = [];
+beforeEach(() => {
+  server = createServer((request, response) => response.end(`the app at ${request.url}`));
+  sockets = new WebSocketServer({ server });
+  sockets.on('connection', (socket) => socket.send('the app'));
+});
+afterEach(async () => {
+  await Promise.all(open.splice(0).map((peer) => peer.close()));
+  sockets.close();
+  server.closeAllConnections();
+  server.close();
+});
+
+async function share(config: Omit<AttachedServerConfig, 'server'> = {}): Promise<Peer> {
+  const peer = await Peer.open({ storage: 'memory', log: { level: 'silent' }, ...config, server });
+  open.push(peer);
+  return peer;
+}
+
+async function listen(host?: string): Promise<string> {
+  await once(server.listen(0, host), 'listening');
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+const fetchText = async (url: string, init: RequestInit = {}): Promise<[status: number, text: string]> => {
+  const response = await fetch(`http://${url}`, init);
+  return [response.status, await response.text()];
+};
+
+describe("a peer that shares an application's HTTP server", () => {
+  test('serves Socket.IO, HTTP and other peers, even if the server starts listening later', async () => {
+    const other = await Peer.open({ port: 0, log: { level: 'silent' } });
+    open.push(other);
+    const peer = await share({ name: 'shared', peers: [other.url] });
+    expect([peer.port, peer.url]).toEqual([0, '']);
+    const host = await listen();
+    expect(peer.url).toBe(`http://${host}`);
+    await eventually('the other peer learns its address', async () =>
+      (await other.getPeers()).some(({ url }) => url === peer.url),
+    );
+
+    expect((await fetchText(`${host}/rumeur/key/city`, { method: 'PUT', body: 'Lyon' }))[0]).toBe(200);
+    expect(await fetchText(`${host}/rumeur/key/city?raw`)).toEqual([200, 'Lyon']);
+    expect((await fetchText(`${host}/rumeur/openapi.json`))[1]).toContain(`"url":"http://${host}/rumeur"`);
+    const client = io(`http://${host}`, { path: '/rumeur/socket.io/' });
+    expect(await client.emitWithAck('get', 'city')).toMatchObject({ ok: true, value: 'Lyon' });
+    client.disconnect();
+
+    const third = await Peer.open({ port: 0, peers: [peer.url], log: { level: 'silent' } });
+    open.push(third);
+    await third.whenSynced();
+    expect(await third.get('city')).toBe('Lyon');
+  });
+
+  test.each(['before', 'after'])(
+    "keeps the application's own Socket.IO server working when that is attached %s the peer",
+    async (order) => {
+      sockets.close();
+      const attach = (): SocketIoServer => {
+        const own = new SocketIoServer(server);
+        own.on('connection', (socket) => {
+          socket.on('get', (_key: string, reply: (text: string) => void) => reply('app: get'));
+        });
+        return own;
+      };
+      const early = order === 'before' ? attach() : undefined;
+      const peer = await share();
+      const app = early ?? attach();
+      const url = `http://${await listen()}`;
+      await peer.set('session', 'secret');
+      for (const transport of ['polling', 'websocket']) {
+        const options = { transports: [transport], forceNew: true };
+        const [chat, database] = [io(url, options), io(url, { ...options, path: '/rumeur/socket.io/' })];
+        expect(await chat.emitWithAck('get', 'session')).toBe('app: get');
+        expect(await database.emitWithAck('get', 'session')).toMatchObject({ value: 'secret' });
+        chat.disconnect();
+        database.disconnect();
+      }
+      for (const address of [url, `${url}/rumeur/`])
+        expect(await cli(['--url', address, 'get', 'session'])).toMatchObject({
+          code: 0,
+          stdout: 'secret\n',
+        });
+      await app.close();
+    },
+  );
+
+  test('documents its own paths', async () => {
+    const host = await listen();
+    await share();
+    const [, greeting] = await fetchText(`${host}/rumeur/`);
+    expect(greeting).toContain(`io("http://${host}", { path: "/rumeur/socket.io/" })`);
+    expect(greeting).toContain(`Other peers list http://${host} in`);
+    expect((await fetchText(`${host}/rumeur/asyncapi.json`))[1]).toContain('"pathname":"/rumeur/socket.io"');
+    expect((await fetchText(`${host}/rumeur/docs`))[1]).not.toContain('href="/');
+    expect((await fetchText(`${host}/rumeur/socket.io/socket.io.js`))[1]).toContain('Socket.IO v4');
+  });
+
+  test('leaves other paths to the application, and restores the server on close', async () => {
+    const found = server.eventNames().map((name) => [name, server.listeners(name)]);
+    const host = await listen();
+    const peer = await share();
+    for (const path of ['/', '/key/city', '/status', '/rumeur', '/socket.io/'])
+      expect(await fetchText(host + path)).toEqual([200, `the app at ${path}`]);
+    const socket = new WebSocket(`ws://${host}/own`);
+    expect(String((await once(socket, 'message'))[0])).toBe('the app');
+
+    const feed = await fetch(`http://${host}/rumeur/changes?since=start`);
+    expect(feed.status).toBe(200);
+    await Promise.all([peer.close(), feed.text().catch(() => undefined)]);
+    expect(server.eventNames().map((name) => [name, server.listeners(name)])).toEqual(found);
+    expect(Object.hasOwn(server, 'emit')).toBe(false);
+    expect(await fetchText(`${host}/rumeur/status`)).toEqual([200, 'the app at /rumeur/status']);
+    expect(socket.readyState).toBe(WebSocket.OPEN);
+    socket.close();
+  });
+
+  test('checks access only on its own paths, and rejects other machines unless security is explicitly off', async () => {
+    const host = await listen();
+    const peer = await share();
+    const foreign = { headers: { origin: 'http://evil.example' } };
+    expect((await fetchText(`${host}/rumeur/status`, foreign))[0]).toBe(403);
+    expect((await fetchText(`${host}/rumeur/socket.io/?EIO=4&transport=polling`, foreign))[0]).toBe(403);
+    expect((await fetchText(host, foreign))[0]).toBe(200);
+
+    const outer = Object.values(networkInterfaces())
+      .flatMap((addresses = []) => addresses)
+      .find(({ internal, family }) => !internal && family === 'IPv4');
+    if (!outer) return;
+    const remoteHost = `${outer.address}:${peer.port}`;
+    expect(await fetchText(remoteHost)).toEqual([200, 'the app at /']);
+    expect((await fetchText(`${remoteHost}/rumeur/status`))[1]).toContain('this peer has no authentication');
+    await peer.close();
+    await share({ security: { mode: 'off' } });
+    expect((await fetchText(`${remoteHost}/rumeur/status`))[0]).toBe(200);
+  });
+
+  test('rejects a second peer, a port option and an invalid server', async () => {
+    await share({ name: 'one' });
+    await expect(share({ name: 'two' })).rejects.toMatchObject({ code: 'IN_USE' });
+    await expect(share({ port: 3001 } as object)).rejects.toThrow(
+      /port: not allowed together with the "server" option/,
+    );
+    const app = Object.assign(() => undefined, { listen: () => undefined });
+    await expect(Peer.open({ server: app as never })).rejects.toThrow(/expected a server of node:http/);
+  });
+});
+
+test('an unhandled upgrade gets 404 when the application has no upgrade listener', async () => {
+  sockets.close();
+  server.removeAllListeners('upgrade');
+  const host = await listen();
+  await share();
+  const socket = new WebSocket(`ws://${host}/nowhere`);
+  const [, response] = (await once(socket, 'unexpected-response')) as [unknown, { statusCode: number }];
+  expect(response.statusCode).toBe(404);
+  await eventually('the socket is closed', () => socket.readyState !== WebSocket.OPEN);
+});

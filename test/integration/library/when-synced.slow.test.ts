@@ -1,0 +1,47 @@
+import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
+import { type AddressInfo, createServer, type Server } from 'node:net';
+import { once } from 'node:events';
+import { type ConfigInput, Peer } from '../../../src/index.js';
+
+const open: Peer[] = [];
+async function start(config: Partial<ConfigInput> = {}): Promise<Peer> {
+  const peer = await Peer.open({ port: 0, log: { level: 'silent' }, ...config });
+  open.push(peer);
+  return peer;
+}
+afterEach(() => Promise.all(open.splice(0).map((peer) => peer.close())));
+
+/** Accepts connections and never responds. */
+let mute: Server;
+beforeAll(async () => {
+  mute = createServer((socket) => socket.on('error', () => undefined)).listen(0, '127.0.0.1');
+  await once(mute, 'listening');
+});
+afterAll(() => void mute.close());
+
+test('whenSynced resolves immediately on a standalone peer', async () => {
+  await (await start()).whenSynced({ timeoutMs: 1 });
+});
+
+test("a joining peer has the cluster's data when whenSynced resolves", async () => {
+  const first = await start();
+  for (let at = 0; at < 5000; at += 1000)
+    await first.setMany(Array.from({ length: 1000 }, (_, i) => [`k${at + i}`, 'x'.repeat(100)] as const));
+  const second = await start({ peers: [first.url] });
+  await Promise.all([second.whenSynced(), second.whenSynced()]);
+  expect((await second.buckets())['default']?.keys).toBe(5000);
+});
+
+test('whenSynced with a silent seed rejects on timeout, on abort and on close', async () => {
+  const peer = await start({ peers: [(mute.address() as AddressInfo).port] });
+  await expect(peer.whenSynced({ timeoutMs: 30 })).rejects.toMatchObject({
+    code: 'TIMEOUT',
+    message: expect.stringContaining('still catching up'),
+  });
+  await expect(peer.whenSynced({ timeoutMs: 0 })).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+  await expect(peer.whenSynced({ signal: AbortSignal.timeout(30) })).rejects.toMatchObject({
+    name: 'TimeoutError',
+  });
+  const waiting = peer.whenSynced();
+  await Promise.all([expect(waiting).rejects.toMatchObject({ code: 'CLOSED' }), peer.close()]);
+});

@@ -1,0 +1,195 @@
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { cpSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { connect } from '../../../src/client/connect.js';
+import type { ConfigInput, Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { cli, type CliResult } from '../../tools/peer-process.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { Proxy } from '../../tools/proxy.js';
+import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
+import { http, waitForLeader } from '../../tools/voters.js';
+import { withTestCluster } from '../../tools/cluster-name.js';
+
+let peers: SecurePeers;
+let ports: number[];
+
+beforeEach(async () => {
+  [peers, ports] = [new SecurePeers(), await findFreePorts(4)];
+});
+afterEach(() => peers.close());
+
+/** Opens `p<index>`. The first `voters` peers are the voters of `locks`, and the seeds. */
+function open(index: number, voters: number, more: Partial<ConfigInput> = {}): Promise<Peer> {
+  const buckets = { locks: { policy: 'leader', voters: ports.slice(0, voters), forward: true } } as const;
+  return peers.open(`p${index}`, {
+    security: { mode: 'off' },
+    port: ports[index] as number,
+    buckets,
+    ...more,
+  });
+}
+
+async function openAll(count: number, voters: number): Promise<[Peer, Peer, Peer, Peer]> {
+  const all = await Promise.all(Array.from({ length: count }, (_, i) => open(i, voters)));
+  await waitUntilAllAreMembers(all);
+  await eventually('the bucket has a leader', () => all[0]?.set('seat', 'Ada', { bucket: 'locks' }));
+  return all as [Peer, Peer, Peer, Peer];
+}
+
+async function waitUntilAllAreMembers(all: readonly Peer[]): Promise<void> {
+  await waitUntilLinked(...all);
+  for (const peer of all) await peer.set('member', peer.name, { acks: all.length, timeoutMs: 20_000 });
+}
+
+const decommission = (at: Peer, ...words: string[]): Promise<CliResult> =>
+  cli(['--url', at.url, 'decommission', ...words]);
+const listVoters = async (peer: Peer): Promise<string> =>
+  (await peer.voters()).voters
+    .map(({ name }) => name)
+    .sort()
+    .join();
+
+const waitUntilForgotten = (gone: Peer, others: readonly Peer[]): Promise<unknown> =>
+  eventually(`${gone.name} is forgotten`, async () => {
+    for (const peer of others) {
+      const rows = [...(await peer.getPeers()), ...(await peer.clusterStatus()).peers];
+      if (rows.some(({ name }) => name === gone.name) || !(await peer.status()).inSync) return false;
+    }
+    return true;
+  });
+
+test('the leader retires under load, stays out after a restart, and joins again when emptied', async () => {
+  const all = await openAll(4, 3);
+  const leader = await waitForLeader(all);
+  const [index, others] = [all.indexOf(leader), all.filter((peer) => peer !== leader)];
+  const names = others.map(({ name }) => name).join();
+  expect((await decommission(leader, '--dry-run')).stdout).toMatch(
+    /would decommission[^]*voters of 'locks'.*p3/,
+  );
+
+  let acknowledged = 0;
+  const writing = (async () => {
+    for (;;) await leader.set('count', acknowledged + 1).then(() => acknowledged++);
+  })().catch((error: unknown) => error);
+  // The command goes to another peer, so the CLI must find the leader by itself.
+  const { code, stdout } = await decommission(all[3], leader.name, '--json');
+  expect([code, JSON.parse(stdout)]).toMatchObject([0, { id: leader.id, remaining: [] }]);
+  expect(await writing).toMatchObject({ code: 'READ_ONLY' });
+  await waitUntilForgotten(leader, others);
+  expect(await all[3].get('count')).toBe(acknowledged);
+  await eventually('p3 has the vote', async () => (await listVoters(all[3])) === names);
+  expect((await all[3].set('key', 1, { acks: 'all' })).ackedBy).toHaveLength(3);
+
+  await leader.close();
+  const restarted = await open(index, 3);
+  expect(await (await fetch(`${restarted.url}/readyz`)).text()).toContain('this peer was decommissioned');
+  expect((await fetch(`${restarted.url}/livez`)).status).toBe(200);
+  for (const again of [await decommission(restarted), await decommission(all[3], leader.name)])
+    expect(again).toMatchObject({ code: 0, stdout: `${leader.name} is decommissioned\n` });
+
+  await restarted.close();
+  rmSync(join(peers.folder, leader.name), { recursive: true });
+  await waitUntilAllAreMembers([...others, await open(index, 3)]);
+}, 90_000);
+
+test('an interrupted decommission survives a restart, and the command completes it', async () => {
+  const [first, second] = await openAll(2, 1);
+  await first.set('key', 1);
+  await http('POST', `${first.url}/peers/p0/decommission`);
+  await first.close();
+  const restarted = await open(0, 1);
+  await expect(restarted.set('key', 2)).rejects.toMatchObject({ code: 'READ_ONLY' });
+  await waitUntilLinked(restarted, second);
+  expect(await decommission(restarted)).toMatchObject({ code: 0 });
+  await waitUntilForgotten(first, [second]);
+  expect([await listVoters(second), await second.get('key')]).toEqual(['p1', 1]);
+  expect(await second.get('seat', { bucket: 'locks', consistency: 'linearizable' })).toBe('Ada');
+}, 90_000);
+
+test('the last copy and the last voter are refused, and the peer stays in service', async () => {
+  const only = await open(0, 1);
+  await only.whenSynced();
+  expect(await decommission(only)).toMatchObject({ code: 4, stderr: expect.stringContaining('last voter') });
+  const plain = await open(1, 1, { buckets: {} });
+  await open(2, 1, { buckets: {}, peers: [plain.url], storage: 'memory' });
+  expect(await decommission(plain)).toMatchObject({ code: 4, stderr: expect.stringContaining('last copy') });
+  await Promise.all([only.set('key', 1), plain.set('key', 1)]);
+});
+
+test('a dead voter is replaced and evicted, with a warning', async () => {
+  const [first, second, dead, spare] = await openAll(4, 3);
+  await dead.close();
+  await eventually('the link has closed', async () =>
+    (await first.getPeers()).some(({ id, state }) => id === dead.id && state === 'down'),
+  );
+  expect(await decommission(first, 'p2')).toMatchObject({ code: 0, stderr: expect.stringContaining('lost') });
+  await waitUntilForgotten(dead, [first, second, spare]);
+  expect(await listVoters(first)).toBe('p0,p1,p3');
+}, 90_000);
+
+test('a secure peer revokes its key, and the members and tokens that it admitted stay valid', async () => {
+  const inviter = await peers.open('inviter', { port: ports[0] as number });
+  const [one, two] = [await peers.openInvited('one', inviter), await peers.openInvited('two', inviter)];
+  await waitUntilAllAreMembers([inviter, one, two]);
+  const { token } = await inviter.createToken('app', { grants: ['read *:*', 'write *:*'] });
+  const { fingerprint = '' } = await inviter.status();
+  const config = { name: 'inviter', port: ports[0], dataDir: 'inviter', security: { mode: 'required' } };
+  const path = peers.write('inviter.json', JSON.stringify(withTestCluster(config)));
+  expect(await cli([path, 'decommission'])).toMatchObject({ code: 0 });
+  await waitUntilForgotten(inviter, [one, two]);
+  await eventually('the key is evicted', () =>
+    peers.read(two, 'trustStore').includes(`\\"evict\\",\\"subject\\":\\"${fingerprint}`),
+  );
+  const client = await connect(two.url, { token });
+  expect((await client.set('key', 1, { acks: 'all' })).ackedBy).toHaveLength(2);
+  await client.close();
+  await inviter.close();
+  const audit = readFileSync(join(peers.folder, 'inviter', 'audit', 'administration.ndjson'), 'utf8');
+  expect(audit).toContain('"act":"decommission"');
+}, 90_000);
+
+test.each(['running', 'dead'])(
+  'a %s copy of a secure peer retires, and the original stays',
+  async (state) => {
+    const original = await peers.open('original');
+    const other = await peers.openInvited('other', original);
+    cpSync(join(peers.folder, 'original', 'keys'), join(peers.folder, 'copy', 'keys'), { recursive: true });
+    const copy = await peers.open('copy', { peers: [original.url, other.url] });
+    await waitUntilAllAreMembers([original, other, copy]);
+    if (state === 'dead') await copy.close();
+    const at = state === 'dead' ? other : copy;
+    const config = { name: at.name, port: at.port, dataDir: at.name, security: { mode: 'required' } };
+    const path = peers.write('at.json', JSON.stringify(withTestCluster(config)));
+    await eventually(
+      'the command succeeds',
+      async () => (await cli([path, 'decommission', 'copy'])).code === 0,
+    );
+    expect(peers.read(at, 'trustStore')).not.toContain('evict');
+    await waitUntilForgotten(copy, [other]);
+    await waitUntilAllAreMembers([original, other]);
+  },
+  90_000,
+);
+
+test('a peer is not evicted while no other member has its last write', async () => {
+  const config = { buckets: {}, gossip: { discovery: false } };
+  const stayer = await open(0, 1, config);
+  const proxy = await Proxy.to(stayer.port);
+  try {
+    const leaver = await open(1, 1, { ...config, peers: [proxy.port] });
+    await waitUntilAllAreMembers([stayer, leaver]);
+    proxy.hold('both');
+    await leaver.set('last', 'write');
+    const step = async (): Promise<string> =>
+      (await fetch(`${leaver.url}/peers/p1/decommission`, { method: 'POST' })).text();
+    expect(await step()).toContain('last copy');
+    // The link can also fail after the checks have passed.
+    await leaver.close();
+    peers.write('p1/decommissioned', 'draining');
+    await open(1, 1, { ...config, peers: [proxy.port] });
+    expect(await step()).toContain('QUORUM_NOT_REACHED');
+  } finally {
+    await proxy.close();
+  }
+}, 90_000);

@@ -1,0 +1,24 @@
+import { afterAll, expect, test } from '@jest/globals';
+import { TestCluster, waitForHolders } from '../placement/router/cluster.js';
+import { eventually } from '../../tools/eventually.js';
+import { waitUntilLinked } from '../../tools/secure-peers.js';
+
+const cluster = new TestCluster();
+afterAll(() => cluster.close());
+
+test('a forwarded write moves to another holder when its holder drains', async () => {
+  const holder = { labels: { role: 'store' } };
+  const draining = await cluster.open('draining', [], holder);
+  const front = await cluster.open('front', [draining]);
+  await draining.createBucket('orders', { on: ['role=store'] });
+  await eventually('the front has a route', () => front.bucket('orders').set('first', 1));
+  const other = await cluster.open('other', [draining, front], holder);
+  await waitUntilLinked(draining, front, other);
+  for (const peer of [draining, front]) await waitForHolders(peer, 'orders', 2);
+
+  // Each request performs one step.
+  const response = await fetch(`${draining.url}/peers/draining/decommission`, { method: 'POST' });
+  expect(await response.text()).toContain('"performed":"drain');
+  await front.bucket('orders').set('second', 2);
+  expect(await other.bucket('orders').get('second')).toBe(2);
+});

@@ -1,0 +1,72 @@
+import { join } from 'node:path';
+import type { ConfigInput, Peer } from '../../../src/index.js';
+import { waitForHolders } from '../placement/router/cluster.js';
+import { withTestCluster } from '../../tools/cluster-name.js';
+import { eventually } from '../../tools/eventually.js';
+import { cli, type CliResult } from '../../tools/peer-process.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
+
+/** Secure peers that keep their port and their config when they restart. */
+export class RemovalCluster {
+  readonly #peers = new SecurePeers();
+  readonly #configs = new Map<string, Partial<ConfigInput>>();
+
+  async open(name: string, more: Partial<ConfigInput> = {}): Promise<Peer> {
+    const [port = 0] = await findFreePorts(1);
+    const gossip = { dialBackoffMs: [20, 200], durableWatermarkIntervalMs: 50, ...more.gossip } as const;
+    const config = this.#configs.get(name) ?? { ...more, port, gossip };
+    this.#configs.set(name, config);
+    return this.#peers.open(name, config);
+  }
+
+  async invite(name: string, by: Peer, more: Partial<ConfigInput> = {}): Promise<Peer> {
+    const peer = await this.open(name, more);
+    const { invitation } = await by.invite();
+    await peer.join(invitation);
+    return peer;
+  }
+
+  /** Opens a full mesh of admins. Each has the label `name=<its name>`. */
+  async openMesh<const N extends readonly string[]>(...names: N): Promise<{ [I in keyof N]: Peer }> {
+    const all: Peer[] = [];
+    for (const name of names) {
+      const config = { labels: { name } };
+      all.push(await (all[0] ? this.invite(name, all[0], config) : this.open(name, config)));
+    }
+    for (const peer of all) await waitForHolders(peer, 'default', all.length);
+    await waitUntilLinked(...all);
+    return all as { [I in keyof N]: Peer };
+  }
+
+  /** Runs a command with the admin token of a peer. */
+  run({ name, port }: Peer, ...words: string[]): Promise<CliResult> {
+    const config = withTestCluster({ name, port, dataDir: name, security: { mode: 'required' } });
+    return cli([this.#peers.write(`${name}.json`, JSON.stringify(config)), ...words]);
+  }
+
+  getPath(file: string): string {
+    return join(this.#peers.folder, file);
+  }
+
+  close(): Promise<void> {
+    return this.#peers.close();
+  }
+}
+
+/** Stops a peer, and waits until `witness` has no link to it. */
+export async function stop(peer: Peer, witness: Peer): Promise<void> {
+  const { id } = peer;
+  await peer.close();
+  await eventually('the link has closed', async () => {
+    const rows = await witness.getPeers();
+    return rows.every((row) => row.id !== id || row.direction === null);
+  });
+}
+
+export const waitForVoters = (peer: Peer, names: string): Promise<unknown> =>
+  eventually(`the voters are ${names}`, async () => {
+    const { voters, nextVoters } = await peer.voters({ bucket: 'locks' });
+    const current = voters.map(({ name }) => name).sort();
+    return !nextVoters && current.join() === names;
+  });

@@ -1,0 +1,143 @@
+import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import type { Peer } from '../../../src/index.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { eventually } from '../../tools/eventually.js';
+import { ROOT } from '../../tools/markdown.js';
+import { NODE } from '../../tools/peer-process.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
+
+/** Generous for a loaded machine, but shorter than the timeouts of Engine.IO, ws and the TLS handshake. */
+const MAX_EXIT_MS = 8_000;
+const SECRET = '0f8b1c6e5d2a49738c1e7b90a4d35f62c8e1b7a09d4f3526';
+
+const peers = new SecurePeers();
+const cluster = { name: TEST_CLUSTER, secretFile: peers.write('secret', SECRET) };
+const cleanups: (() => unknown)[] = [];
+let peer: Peer;
+let credentials: Record<string, object>;
+
+beforeAll(async () => {
+  const buckets = { locks: { policy: 'leader', voters: 1 } } as const;
+  peer = await peers.open('a', { cluster, buckets, security: { mode: 'permissive' } });
+  const { fingerprint } = await peer.status();
+  credentials = { 'TLS with a CA': { ca: peers.read(peer, 'certificate') }, 'pinned TLS': { fingerprint } };
+});
+afterEach(() => {
+  for (const cleanup of cleanups.splice(0)) cleanup();
+});
+afterAll(() => peers.close());
+
+/** Forwards to the peer. After `freeze`, it neither reads nor closes any socket, like a stopped process. */
+async function startRelay(allowsWebSocket = true) {
+  const sockets: Socket[] = [];
+  const track = (socket: Socket): unknown => sockets.push(socket.on('error', () => undefined));
+  const state = { isFrozen: false, stalledDials: 0 };
+  const server = createServer({ allowHalfOpen: true }, (near) => {
+    track(near);
+    near.once('data', (head: Buffer) => {
+      if (state.isFrozen) state.stalledDials++;
+      else if (!allowsWebSocket && head.includes('transport=websocket')) near.destroy();
+      else {
+        const far = connect(peer.port, '127.0.0.1');
+        track(far);
+        far.write(head);
+        near.pipe(far).pipe(near);
+      }
+    });
+  });
+  const reset = (): void => sockets.forEach((socket) => socket.destroy());
+  const freeze = (): void => {
+    state.isFrozen = true;
+    for (const socket of sockets) socket.unpipe();
+  };
+  cleanups.push(reset, () => server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return { url: `127.0.0.1:${(server.address() as AddressInfo).port}`, state, freeze, reset };
+}
+
+async function startApp(settings: object) {
+  const options = { execPath: NODE, execArgv: [] };
+  const child = fork(`${ROOT}test/integration/links/closing-app.mjs`, [JSON.stringify(settings)], options);
+  cleanups.push(() => child.kill('SIGKILL'));
+  const [{ port }] = (await once(child, 'message')) as [{ port: number }];
+  const proceed = async (): Promise<void> => {
+    child.send('continue');
+    await once(child, 'message');
+  };
+  const close = async (): Promise<number | null> => {
+    await proceed();
+    await eventually('the process has exited', () => child.exitCode !== null, { withinMs: MAX_EXIT_MS });
+    return child.exitCode;
+  };
+  return { port, startCalls: proceed, close };
+}
+
+describe.each([
+  ['one peer', 'WebSocket'],
+  ['one peer', 'polling'],
+  ['one peer', 'pinned TLS'],
+  ['a cluster', 'TLS with a CA'],
+  ['a cluster', 'polling'],
+])('a process exits after closing the client of %s over %s', (kind, transport) => {
+  async function start() {
+    const relay = await startRelay(transport !== 'polling');
+    const target = kind === 'one peer' ? { url: relay.url } : { endpoints: [relay.url] };
+    return { relay, app: await startApp({ ...target, ...credentials[transport] }) };
+  }
+
+  test('if the peer is frozen', async () => {
+    const { relay, app } = await start();
+    relay.freeze();
+    await app.startCalls();
+    expect(await app.close()).toBe(0);
+  });
+
+  test('during a handshake', async () => {
+    const { relay, app } = await start();
+    relay.freeze();
+    relay.reset();
+    await app.startCalls();
+    await eventually('the client dials again', () => relay.state.stalledDials > 0);
+    expect(await app.close()).toBe(0);
+  });
+});
+
+test.each(['off', 'required'])(
+  'a process exits after closing a Peer with security %s, whose links, dials and clients are frozen',
+  async (mode) => {
+    const linked = await startRelay();
+    const silent = await startRelay();
+    silent.freeze();
+    const config = {
+      port: 0,
+      dataDir: `${peers.folder}/${mode}`,
+      cluster: mode === 'off' ? TEST_CLUSTER : cluster,
+      security: { mode },
+      peers: [linked.url, silent.url],
+      advertise: `http://${silent.url.replace('127.0.0.1', 'localhost')}`,
+      buckets: { locks: { policy: 'leader' } },
+      gossip: { dialTimeoutMs: 60_000 },
+      log: { level: 'silent' },
+    };
+    const app = await startApp({ config });
+    const upgrade = 'connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\n';
+    const key = 'sec-websocket-key: dGhlIHNhbXBsZSBub25jZQ==\r\n';
+    for (const request of [
+      'GET /socket.io/?EIO=4&transport=polling HTTP/1.1\r\n',
+      `GET /socket.io/?EIO=4&transport=websocket HTTP/1.1\r\n${upgrade}${key}`,
+      `GET /rumeur/?EIO=4&transport=websocket HTTP/1.1\r\n${upgrade}${key}`,
+    ]) {
+      const client = connect({ port: app.port, host: '127.0.0.1', allowHalfOpen: true });
+      cleanups.push(() => client.destroy());
+      client.on('error', () => undefined).write(`${request}host: localhost\r\n\r\n`);
+      await once(client, 'data');
+    }
+    linked.freeze();
+    await app.startCalls();
+    expect(await app.close()).toBe(0);
+  },
+  60_000,
+);

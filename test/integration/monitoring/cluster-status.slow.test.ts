@@ -1,0 +1,172 @@
+import { afterAll, afterEach, expect, test } from '@jest/globals';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { WebSocketServer } from 'ws';
+import { runHealthChecks } from '../../../console/network/health-checks.js';
+import { type ConfigInput, Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { cli, Cluster } from '../../tools/peer-process.js';
+import { RawPeer } from '../../tools/raw-peer.js';
+import { SmallDisk } from '../../tools/small-disk.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+
+const peers: Peer[] = [];
+afterEach(() => Promise.all(peers.splice(0).map((peer) => peer.close())));
+
+/** Opens a peer with discovery disabled, and connects it to the peers in `to`. */
+async function open(
+  name: string,
+  to: Peer[] = [],
+  config: Partial<ConfigInput> = {},
+  clock = Date.now,
+): Promise<Peer> {
+  const peer = await Peer.open(
+    {
+      cluster: TEST_CLUSTER,
+      name,
+      port: 0,
+      storage: 'memory',
+      log: { level: 'fatal' },
+      gossip: { discovery: false },
+      peers: to.map(({ url }) => url),
+      ...config,
+    },
+    { clock },
+  );
+  peers.push(peer);
+  await eventually(
+    'the peer is linked',
+    async () =>
+      (
+        await Promise.all(to.map(async (other) => (await other.getPeers()).some(({ id }) => id === peer.id)))
+      ).every(Boolean) && (await peer.getPeers()).every(({ state }) => state === 'connected'),
+  );
+  return peer;
+}
+
+const expectHeadline = (peer: Peer, sentence: RegExp): Promise<boolean> =>
+  eventually('the headline matches', async () => {
+    expect(runHealthChecks(await peer.clusterStatus())[0].sentence).toMatch(sentence);
+    return true;
+  });
+
+test('the peer at one end of a chain reports on all peers, and traces an earlier write across the chain', async () => {
+  const a = await open('a');
+  const b = await open('b', [a]);
+  const c = await open('c', [b]);
+  const { version } = await c.set('city', 'Lyon');
+  await eventually('the write has arrived', () => a.get('city'));
+  expect(await a.trace(version)).toMatchObject({
+    key: 'city',
+    by: c.id,
+    arrivals: [
+      { peer: c.id, via: 'written', hops: 0, ms: 0 },
+      { peer: b.id, from: c.id, hops: 1 },
+      { peer: a.id, from: b.id, hops: 2 },
+    ],
+  });
+  await expectHeadline(a, /^All 3 peers hold the same data$/);
+  expect((await cli(['--url', a.url, 'status', '--cluster'])).stdout).toMatch(
+    /^All 3 peers hold the same data\n[^]*\nb +\S+ +in sync +a c\n/,
+  );
+  expect((await cli(['--url', a.url, 'trace', 'city'])).stdout).toMatch(/\na +\d+ ms +\w+ +b +2\n/);
+  expect(
+    await eventually(
+      'the convergence latency is measured',
+      async () => (await a.recentMetrics()).convergenceLatency,
+    ),
+  ).toMatchObject({
+    count: 1,
+  });
+  await expect(a.trace('city')).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+});
+
+test('reports a wrong clock, a mismatched policy and a stopped peer', async () => {
+  const a = await open('a');
+  const b = await open('b', [a]);
+  await open('c', [a], {}, () => Date.now() + 300_000);
+  await expectHeadline(b, /^The clock of c is 5 min ahead$/);
+  const d = await open('d', [a], { buckets: { default: { policy: 'fww' } } });
+  await expectHeadline(b, /^d has a different policy for the bucket default$/);
+  await a.addPeer(d.url);
+  await eventually('the address is stored', async () =>
+    (await a.getPeers()).some(({ id, discoveredVia }) => id === d.id && discoveredVia === 'added'),
+  );
+  await d.close();
+  await expectHeadline(a, /^d is down, for/);
+  await expectHeadline(b, /^d is unreachable, for/);
+});
+
+const disk = SmallDisk.mount(8);
+afterAll(() => disk?.unmount());
+
+(disk ? test : test.skip)(
+  'reports a peer whose disk is full, even though that peer has closed its links',
+  async () => {
+    const a = await open('a');
+    const b = await open('b', [a], { storage: 'disk', dataDir: `${disk?.path}/b` });
+    // A peer remembers a disconnected neighbour only if it has received that neighbour's member record.
+    await eventually('b is a member', async () =>
+      (await a.showBucket('default')).placement.some(({ holders }) =>
+        holders.some(({ name }) => name === 'b'),
+      ),
+    );
+    disk?.fill(0);
+    await expect(b.set('large', 'x'.repeat(500_000))).rejects.toMatchObject({ code: 'DISK_FULL' });
+    await expectHeadline(a, /^The disk of b is full$/);
+  },
+);
+
+test('1,000 concurrent callers share one status request, and an invalid response is treated as no response', async () => {
+  const a = await open('a');
+  const raw = await RawPeer.join(a.url);
+  await eventually('the peer is linked', async () => (await a.getPeers()).length === 1);
+  const statuses = Promise.all(Array.from({ length: 1_000 }, () => a.clusterStatus()));
+  const { sender: to, round } = await raw.waitFor('statusRequest');
+  for (const text of ['', 'null', '{"id":1}', '['.repeat(100_000)])
+    raw.send({ type: 'statusResponse', to, round, text });
+  const [clusterStatus, ...others] = new Set(await statuses);
+  expect(others).toEqual([]);
+  expect(clusterStatus?.peers.filter(({ status }) => !status)).toMatchObject([{ id: raw.id }]);
+  raw.destroy();
+});
+
+test('a peer survives malformed responses from an address that it dials or probes', async () => {
+  const server = createServer((_request, response) => response.write('['.repeat(2 ** 21))).listen(
+    0,
+    '127.0.0.1',
+  );
+  let dials = 0;
+  new WebSocketServer({ server }).on('connection', (socket) => {
+    dials++;
+    socket.send('0{"sid":"a","upgrades":[],"pingInterval":9000,"pingTimeout":9000}');
+    socket.on('message', () => socket.send('44{"message":{"toString":1}}'));
+  });
+  await once(server, 'listening');
+  const cluster = new Cluster();
+  try {
+    const peer = await cluster.start('peer', { port: 0, peers: [(server.address() as AddressInfo).port] });
+    await eventually('the peer has dialled again', () => dials > 1);
+    expect(await peer.value('clusterStatus')).toMatchObject({
+      peers: [{ status: null, lastError: expect.any(String) }, { name: 'peer' }],
+    });
+  } finally {
+    await cluster.stop();
+    server.close().closeAllConnections();
+  }
+});
+
+test('reports an unresponsive peer that is two hops away', async () => {
+  const a = await open('a');
+  const raw = await RawPeer.join((await open('b', [a])).url);
+  await expectHeadline(a, /is unreachable/);
+  raw.destroy();
+});
+
+test('status --cluster rejects --bucket', async () => {
+  expect(await cli(['--url', '1', 'status', '--cluster', '--bucket', 'orders'])).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('does not take --bucket'),
+  });
+});

@@ -1,0 +1,46 @@
+import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { expect, test } from '@jest/globals';
+import { isLong } from '../../tools/long.js';
+
+const CHILD = fileURLToPath(new URL('flood-child.mjs', import.meta.url));
+const VALUE_BYTES = '100000';
+const MS = '800';
+
+interface FloodResult {
+  readonly written: number;
+  readonly codes: Readonly<Record<string, number>>;
+  readonly peakBytes: number;
+  readonly slowestMs: number;
+}
+
+test.each(isLong ? ['fsync', 'buffered', 'memory'] : ['fsync'])(
+  'durability %s: a flooding writer gets OVERLOADED, memory stays bounded and reads are served',
+  async (durability) => {
+    const folder = mkdtempSync(join(tmpdir(), 'rumeur-flood-'));
+    try {
+      const { stdout } = await promisify(execFile)(process.execPath, [
+        CHILD,
+        folder,
+        durability,
+        VALUE_BYTES,
+        MS,
+      ]);
+      const { written, codes, peakBytes, slowestMs } = JSON.parse(stdout) as FloodResult;
+      expect(written).toBeGreaterThan(0);
+      expect(Object.keys(codes)).toEqual(['OVERLOADED']);
+      // Up to 20 MB of writes may be queued for the replica, and 8 MiB for the disk. The rest of the limit
+      // allows for garbage that has not been collected yet.
+      expect(peakBytes).toBeLessThan(200e6);
+      // The limit is generous to allow for busy machines. It still fails if a read has to wait for all
+      // pending writes.
+      expect(slowestMs).toBeLessThan(3000);
+    } finally {
+      rmSync(folder, { recursive: true });
+    }
+  },
+);

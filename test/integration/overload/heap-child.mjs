@@ -1,0 +1,11 @@
+// An application with an embedded peer. Each SIGUSR2 alternately allocates and releases 75 MB of heap.
+import { readFileSync } from 'node:fs';
+import { Peer } from '../../../dist/src/index.js';
+
+const config = JSON.parse(readFileSync(process.argv[2], 'utf8'));
+const peer = await Peer.open({ ...config, storage: 'memory' });
+let ballast = [];
+process.on('SIGUSR2', () => {
+  ballast = ballast.length > 0 ? [] : Array.from({ length: 1200 }, () => new Array(8192).fill(0.5));
+});
+console.log(`ready host ${peer.url} ${peer.id}`);

@@ -1,0 +1,73 @@
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { readFileSync } from 'node:fs';
+import type { Peer } from '../../../../src/index.js';
+import { getKeyFilePaths } from '../../../../src/security/key-files.js';
+import { eventually } from '../../../tools/eventually.js';
+import { findFreePorts } from '../../../tools/ports.js';
+import { isLinked, SecurePeers, waitUntilLinked } from '../../../tools/secure-peers.js';
+
+jest.setTimeout(120_000);
+let peers: SecurePeers;
+beforeEach(() => void (peers = new SecurePeers()));
+afterEach(() => peers.close());
+
+const getKey = async (peer: Peer): Promise<string> => (await peer.status()).fingerprint ?? '';
+
+test('a member cannot change the cluster, and records cross a chain of members in both directions', async () => {
+  const config = { gossip: { discovery: false, dialBackoffMs: [20, 200] as [number, number] } };
+  const [hq, region, shop] = [
+    await peers.open('hq', config),
+    await peers.open('region', config),
+    await peers.open('shop', config),
+  ];
+  await region.join((await hq.invite({ role: 'member' })).invitation);
+  const adminToken = readFileSync(getKeyFilePaths(`${peers.folder}/hq`).adminToken, 'utf8').trim();
+  const response = await fetch(
+    `${hq.url.replace('https', 'http')}/invitations?role=member&labels=shop=lyon`,
+    {
+      method: 'POST',
+      headers: { authorization: `Bearer ${adminToken}` },
+    },
+  );
+  const { invitation } = (await response.json()) as { invitation: string };
+  expect(await shop.join(invitation)).toMatchObject({ role: 'member', labels: { shop: 'lyon' } });
+  const changes = [
+    () => shop.invite(),
+    () => shop.createToken('t', { grants: ['read *:*'] }),
+    async () => shop.removePeer(await getKey(hq), { evict: true }),
+  ];
+  for (const change of changes) await expect(change()).rejects.toMatchObject({ code: 'FORBIDDEN' });
+
+  await shop.addPeer(region.url);
+  await eventually('the members are linked', () => isLinked(shop, region));
+  await eventually('the shop is linked to hq', () => isLinked(shop, hq));
+  await shop.removePeer('hq');
+  await hq.createToken('till', { grants: ['read *:*'] });
+  await eventually('the token reaches the shop', async () => (await shop.tokens()).length === 1);
+  expect(peers.read(hq, 'trustStore')).toContain(shop.id);
+});
+
+test('an evicted key cannot evict the honest peers through a peer that was offline', async () => {
+  const ports = await findFreePorts(4);
+  const at = (i: number): { port: number } => ({ port: ports[i] as number });
+  let a = await peers.open('a', at(0));
+  let b = await peers.openInvited('b', a, at(1));
+  let off = await peers.openInvited('off', a, at(2));
+  let thief = await peers.openInvited('thief', a, at(3));
+  await waitUntilLinked(a, b, off, thief);
+  const [keyA, keyB, keyOfThief] = [await getKey(a), await getKey(b), await getKey(thief)];
+  await Promise.all([off.close(), thief.close()]);
+  await a.removePeer(keyOfThief, { evict: true });
+  await eventually('b has the eviction', () => peers.read(b, 'trustStore').includes('evict'));
+  await Promise.all([a.close(), b.close()]);
+
+  thief = await peers.open('thief', at(3));
+  for (const key of [keyA, keyB]) await thief.removePeer(key, { evict: true });
+  off = await peers.open('off', at(2));
+  await eventually('off has both evictions', () => peers.read(off, 'trustStore').split('evict').length === 3);
+  [a, b] = [await peers.open('a', at(0)), await peers.open('b', at(1))];
+  await waitUntilLinked(a, b, off);
+  await eventually('the thief has no link', async () => !(await isLinked(off, thief)));
+  await a.set('after', 1, { acks: 3, timeoutMs: 20_000 });
+  expect(await thief.get('after')).toBeUndefined();
+});

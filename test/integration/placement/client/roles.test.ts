@@ -1,0 +1,196 @@
+import { beforeEach, expect, test } from '@jest/globals';
+import { computeDigest } from '../../../../src/model/security/key-fingerprint.js';
+import { addRecordsFromMember, MAX_MEMBER_RECORDS } from '../../../../src/model/security/record-intake.js';
+import type { PeerAccess } from '../../../../src/model/security/role.js';
+import type { TrustStore } from '../../../../src/model/security/trust-store.js';
+import type { TrustStatement } from '../../../../src/model/security/trust-statement-schemas.js';
+import { buildMembershipProof, verifyMembershipProof } from '../../../../src/protocol/membership-proof.js';
+import { dial, type HandshakeContext, listen } from '../../../../src/protocol/peer-authentication.js';
+import {
+  buildHandshakeContext,
+  createTrustStore,
+  REDEEMER,
+  runHandshake,
+} from '../../../simulation/security/handshake.js';
+
+const LYON: PeerAccess = { role: 'member', labels: { shop: 'lyon' } };
+const TOKEN: TrustStatement = {
+  kind: 'token',
+  subject: computeDigest('t'),
+  name: 't',
+  grants: [],
+  createdAt: 0,
+  expiresAt: null,
+};
+const SECRET = { macs: (text: string) => [computeDigest(text)] };
+const deletion = (name: string): TrustStatement => ({
+  kind: 'catalog',
+  subject: { kind: 'delete', name, id: 'config' },
+});
+
+let clock: number;
+/** The admins, from the most senior, and a member. */
+let a: TrustStore, b: TrustStore, off: TrustStore, thief: TrustStore, shop: TrustStore;
+
+const listJson = (...stores: TrustStore[]): string[] =>
+  stores.flatMap(({ records }) => records.map(({ json }) => json));
+const receive = (store: TrustStore, ...from: TrustStore[]): void =>
+  listJson(...from).forEach((json) => store.add(json));
+const evict = (by: TrustStore, target: TrustStore): unknown =>
+  by.declare(by.state.buildEviction(target.self));
+const listRoles = ({ state }: TrustStore): unknown[] =>
+  [a, b, off, thief, shop].map(({ self }) => state.getRole(self));
+
+function meet(
+  from: TrustStore,
+  to: TrustStore,
+  more: Partial<HandshakeContext> = {},
+  access?: PeerAccess,
+): void {
+  const changes = { clock: (clock += 1000), ...more };
+  const invited = access && { url: 'http://a:1', key: to.self, secret: 'invited', maxClockDriftMs: 0 };
+  const redeemer = access ? { ...REDEEMER, getAccess: () => access } : REDEEMER;
+  runHandshake(
+    dial(buildHandshakeContext(from, changes), invited),
+    listen(buildHandshakeContext(to, changes), redeemer),
+  );
+}
+
+function invite(
+  name: string,
+  by: TrustStore,
+  access: PeerAccess = { role: 'admin', labels: {} },
+): TrustStore {
+  const store = createTrustStore(name);
+  meet(store, by, {}, access);
+  return store;
+}
+
+beforeEach(() => {
+  [clock, a] = [0, createTrustStore('a')];
+  [b, off, thief] = [invite('b', a), invite('off', a), invite('thief', a)];
+  shop = invite('shop', thief, LYON);
+  for (const store of [a, b, off, thief, shop]) receive(store, a, b, off, thief, shop);
+});
+
+test('all peers agree on the roles and labels, and a new invitation changes them', () => {
+  for (const store of [a, thief, shop]) {
+    expect(listRoles(store)).toEqual(['admin', 'admin', 'admin', 'admin', 'member']);
+    expect(store.state.getLabels(shop.self)).toEqual({ shop: 'lyon' });
+  }
+  meet(shop, b, { clock: 0 }, { role: 'member', labels: { shop: 'nice' } });
+  expect(shop.state.getLabels(shop.self)).toEqual({ shop: 'nice' });
+  meet(shop, b, {}, { role: 'admin', labels: {} });
+  expect([shop.state.isRestricted, b.state.getRole(shop.self)]).toEqual([false, 'admin']);
+  expect(() => meet(off, a, {}, LYON)).toThrow('cannot make it a member');
+});
+
+test('the statements of a member have no effect, even if they reach an admin', () => {
+  const puppet = createTrustStore('puppet');
+  for (const subject of [puppet.self, shop.self])
+    shop.declare({ kind: 'admit', subject, name: 'x', labels: { shop: 'nice' }, at: 9e9 });
+  puppet.declare({ kind: 'admit', subject: shop.self, name: 'x' });
+  a.declare(TOKEN);
+  shop.declare({ kind: 'revoke', subject: computeDigest('t') });
+  shop.declare({ ...TOKEN, subject: computeDigest('own') });
+  shop.declare(deletion('orders'));
+  evict(shop, b);
+  receive(a, shop, puppet);
+  const { state } = a;
+  expect(listRoles(a)).toEqual(['admin', 'admin', 'admin', 'admin', 'member']);
+  expect([state.isMember(puppet.self), state.catalog, [...state.tokens.keys()]]).toEqual([
+    false,
+    [],
+    [computeDigest('t')],
+  ]);
+  expect(state.getLabels(shop.self)).toEqual({ shop: 'lyon' });
+});
+
+test('a member can add only a few records about itself, and cannot take the id of another peer', () => {
+  const id = (n: number): string => String(n).padStart(21, '0');
+  b.declare({ kind: 'peer', subject: id(0) });
+  receive(a, b);
+  const before = a.records.length;
+  shop.declare(TOKEN);
+  for (let n = 0; n < 100; n++) shop.declare({ kind: 'peer', subject: id(n) });
+  const stranger = createTrustStore('stranger');
+  stranger.declare(TOKEN);
+  expect(addRecordsFromMember(a, listJson(shop, stranger))).toBe(true);
+  expect(a.records.length - before).toBe(MAX_MEMBER_RECORDS - 1);
+  receive(a, shop);
+  expect([a.state.findKey(id(0)), a.state.findKey(id(1))]).toEqual([b.self, shop.self]);
+});
+
+test('a member admits no peer by the secret, and a cluster fingerprint does not verify it', () => {
+  expect(() => meet(createTrustStore('new'), shop, SECRET)).toThrow('not members of the same cluster');
+  const verify = (server: TrustStore, { self: anchor }: TrustStore): unknown =>
+    verifyMembershipProof(buildMembershipProof(server, anchor, 'x'), {
+      anchor,
+      binding: 'x',
+      verifier: a.signer,
+    });
+  expect([verify(shop, a), verify(shop, shop), verify(a, shop), verify(b, a)].map(Boolean)).toEqual([
+    false,
+    true,
+    true,
+    true,
+  ]);
+});
+
+test('an evicted admin keeps its known records, and can neither evict nor promote nor delete', () => {
+  thief.declare(deletion('known'));
+  receive(b, thief);
+  evict(b, thief);
+  const puppet = createTrustStore('puppet');
+  thief.declare({ kind: 'admit', subject: puppet.self, name: 'x', at: 0, root: { key: puppet.self, at: 0 } });
+  puppet.declare({ kind: 'admit', subject: thief.self, name: 'x', root: { key: puppet.self, at: 0 } });
+  thief.declare({ kind: 'admit', subject: shop.self, name: 'x', labels: {}, at: 9e9 });
+  thief.declare(deletion('orders'));
+  for (const by of [thief, puppet])
+    for (const { self } of [a, b]) by.declare({ kind: 'evict', subject: self, kept: [] });
+  thief.declare({ kind: 'evict', subject: thief.self, kept: [] });
+  for (const store of [a, b, off, shop]) {
+    receive(store, puppet, thief, b);
+    expect(listRoles(store)).toEqual(['admin', 'admin', 'admin', undefined, 'member']);
+    expect(store.state.catalog.map(({ name }) => name)).toEqual(['known']);
+    expect(store.state.getLabels(shop.self)).toEqual({ shop: 'lyon' });
+  }
+});
+
+test('a peer that heard the invalid evictions first accepts the valid one from a second admin', () => {
+  evict(a, thief);
+  receive(b, a);
+  for (const target of [a, b]) evict(thief, target);
+  receive(off, thief);
+  expect(() => meet(a, off)).toThrow('evicted');
+  meet(b, off);
+  expect(listRoles(off)).toEqual(['admin', 'admin', 'admin', undefined, 'member']);
+});
+
+test('a junior admin can evict the root, which cannot undo that by dialling', () => {
+  evict(thief, a);
+  receive(off, thief);
+  evict(a, thief);
+  expect(() => meet(a, off)).toThrow('evicted');
+  expect(listRoles(off)).toEqual([undefined, 'admin', 'admin', 'admin', 'member']);
+});
+
+test('peers with a secret agree on a root while the cluster forms, and keep it afterwards', () => {
+  const [p, q, r, s] = [
+    createTrustStore('p'),
+    createTrustStore('q'),
+    createTrustStore('r'),
+    createTrustStore('s'),
+  ];
+  for (const [from, to] of [
+    [p, q],
+    [r, s],
+    [q, r],
+    [s, p],
+  ] as const)
+    meet(from, to, SECRET);
+  expect(new Set([p, q, r, s].map(({ state }) => state.root?.key)).size).toBe(1);
+  const { root } = p.state;
+  meet(a, p, { ...SECRET, clock: 1e7 });
+  expect(p.state.root).toEqual(root);
+});

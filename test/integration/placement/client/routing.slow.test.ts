@@ -1,0 +1,99 @@
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { isOnlyHolder, listHolders } from '../../../../src/client/cluster/holders.js';
+import { type ClusterDatabase, connect, type EndpointOptions } from '../../../../src/client/connect.js';
+import type { Peer } from '../../../../src/index.js';
+import { findShard } from '../../../../src/model/base/find-shard.js';
+import { countRequests, waitForStates } from '../../failover/helpers.js';
+import { eventually } from '../../../tools/eventually.js';
+import { waitUntilLinked } from '../../../tools/secure-peers.js';
+import { TestCluster, waitForHolders } from '../router/cluster.js';
+
+jest.setTimeout(90_000);
+let cluster: TestCluster;
+let db: ClusterDatabase | undefined;
+beforeEach(() => void (cluster = new TestCluster()));
+afterEach(async () => {
+  await db?.close();
+  await cluster.close();
+});
+
+const open = async (
+  peers: readonly Peer[],
+  options: Partial<EndpointOptions> = {},
+): Promise<ClusterDatabase> =>
+  (db = await connect({ endpoints: peers.map(({ url }) => url), balance: 'round-robin', ...options }));
+
+/** Waits until a round of calls goes to exactly the endpoints with these indexes. */
+const waitForTargets = (
+  client: ClusterDatabase,
+  call: () => Promise<unknown>,
+  expected: number[],
+): Promise<unknown> =>
+  eventually(`the calls go to the endpoints ${expected.join()}`, async () => {
+    const before = await countRequests(client);
+    for (let i = 0; i < 12; i++) await call();
+    const used = (await countRequests(client)).flatMap((count, i) => (count > (before[i] ?? 0) ? i : []));
+    expect(used).toEqual(expected);
+    return true;
+  });
+
+test('calls go to the holders, follow a handover, and use all endpoints for other buckets', async () => {
+  const hq = await cluster.open('hq', [], { labels: { site: 'hq' } });
+  const lyon = await cluster.open('lyon', [hq], { labels: { site: 'lyon' } });
+  const nice = await cluster.open('nice', [hq], { labels: { site: 'nice' } });
+  const client = await open([hq, lyon, nice]);
+  await hq.createBucket('orders', { on: ['site=hq', 'site=lyon'] });
+  await waitForHolders(hq, 'orders', 2);
+  const write = (): Promise<unknown> => client.set('k', 1, { bucket: 'orders' });
+  await waitForTargets(client, write, [0, 1]);
+  await waitForTargets(client, () => client.set('k', 1), [0, 1, 2]);
+  await hq.updateBucket('orders', { on: ['site=nice'] });
+  await waitForTargets(client, write, [2]);
+});
+
+test('calls stay in the zone of the client, unless it has no holder or no peer', async () => {
+  const us = await cluster.open('us', [], { labels: { zone: 'us' } });
+  const eu = await cluster.open('eu', [us], { labels: { zone: 'eu' } });
+  const client = await open([us, eu], { zone: 'eu' });
+  await us.createBucket('orders', { on: ['zone=us'] });
+  await waitForHolders(eu, 'orders', 1);
+  await waitForStates(client, 'healthy', 'healthy');
+  expect((await client.endpoints()).map(({ zone }) => zone)).toEqual(['us', 'eu']);
+  await waitForTargets(client, () => client.get('k'), [1]);
+  await waitForTargets(client, () => client.get('k', { bucket: 'orders' }), [0]);
+  await eu.close();
+  await waitForTargets(client, () => client.get('k'), [0]);
+  await expect(connect({ endpoints: [us.url], zone: '' })).rejects.toMatchObject({
+    code: 'ARGUMENT_INVALID',
+  });
+});
+
+test('the calls of a key go to the holders of its shard', async () => {
+  const a = await cluster.open('a');
+  const peers = [a, await cluster.open('b', [a]), await cluster.open('c', [a])];
+  await waitUntilLinked(...peers);
+  await a.createBucket('events', { shards: 6, replicas: 1 });
+  const { placement } = await eventually(
+    'each peer holds its shards',
+    async () => {
+      const details = await a.showBucket('events');
+      const holders = details.placement.flatMap((shard) => shard.holders);
+      expect([holders.length, new Set(holders.map(({ id }) => id)).size]).toEqual([6, 3]);
+      return details;
+    },
+    { withinMs: 60_000 },
+  );
+  const client = await open(peers);
+  const events = client.bucket('events');
+  for (const tag of ['ada', 'bob', 'cy', 'di']) {
+    const holder = peers.findIndex(({ id }) => id === placement[findShard(tag, 6)]?.holders[0]?.id);
+    await waitForTargets(client, () => events.batch([{ key: `{${tag}}/1`, value: 1 }]), [holder]);
+    await waitForTargets(client, () => events.get(tag), [holder]);
+  }
+});
+
+test('an inherited property is not a copy, and the only holder is recognized', () => {
+  const [lyon, hq] = [{ report: { copies: { orders: '1' } } }, { report: { copies: { stock: '1' } } }];
+  expect(listHolders([lyon], { bucket: 'constructor', keys: [] })).toEqual([]);
+  expect([isOnlyHolder(lyon, [hq]), isOnlyHolder(lyon, [hq, { ...lyon }])]).toEqual([true, false]);
+});

@@ -1,0 +1,35 @@
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { eventually } from '../../../tools/eventually.js';
+import { cli } from '../../../tools/peer-process.js';
+import { TestCluster, waitForHolders } from '../router/cluster.js';
+
+const bucket = 'events';
+let cluster: TestCluster;
+
+beforeEach(() => void (cluster = new TestCluster()));
+afterEach(() => cluster.close());
+
+test('a decommission moves shards that have one replica, and refuses to remove the last candidate', async () => {
+  const labels = { tier: 'data' };
+  const one = await cluster.open('one', [], { labels });
+  const two = await cluster.open('two', [one], { labels });
+  const other = await cluster.open('other', [one]);
+  for (const peer of [one, two, other]) await waitForHolders(peer, 'default', 3);
+  await one.createBucket(bucket, { on: ['tier=data'], shards: 8, replicas: 1 });
+  const keys = Array.from({ length: 40 }, (_, i) => `key${i}`);
+  for (const key of keys) await one.set(key, key, { bucket });
+  await eventually('both peers hold shards', async () => {
+    const { placement } = await one.showBucket(bucket);
+    const holders = placement.map((shard) => shard.holders.map(({ name }) => name).join()).sort();
+    return holders.join() === 'one,one,one,one,two,two,two,two';
+  });
+
+  const moved = await cli(['--url', one.url, 'decommission']);
+  expect(moved).toMatchObject({ code: 0, stderr: expect.stringContaining('move its shards') });
+  await one.close();
+  await waitForHolders(two, bucket, ['two']);
+  expect(await Promise.all(keys.map((key) => two.get(key, { bucket })))).toEqual(keys);
+
+  const refused = await cli(['--url', two.url, 'decommission']);
+  expect(refused.stderr).toContain("last copy of bucket 'events'");
+}, 90_000);

@@ -1,0 +1,115 @@
+import { expect, test } from '@jest/globals';
+import type { PeerId } from '../../../../src/model/base/ids.js';
+import { Random } from '../../../../src/model/base/random.js';
+import { computeLayout, type ShardCandidate } from '../../../../src/model/placement/layout.js';
+import { listStoredNames } from '../../../../src/model/placement/stored-names.js';
+import { CatalogCluster, read } from './cluster.js';
+
+type Table = readonly (readonly PeerId[])[];
+
+const listPeers = (count: number, zones = 0): ShardCandidate[] =>
+  Array.from({ length: count }, (_, i) => ({
+    peer: `p${10 + i}` as PeerId,
+    zone: zones > 0 ? `z${i % zones}` : undefined,
+  }));
+const createEmpty = (shards: number): Table => Array.from({ length: shards }, () => []);
+const countMoves = (before: Table, after: Table): number =>
+  after.flatMap((peers, shard) => peers.filter((peer) => !before[shard]?.includes(peer))).length;
+const countShards = (table: Table, peer: PeerId): number =>
+  table.filter((peers) => peers.includes(peer)).length;
+
+test('a layout is complete, spans the zones, and is stable, whatever the previous one was', () => {
+  const random = Random.fromNumber(1);
+  for (let seed = 0; seed < 100; seed++) {
+    let previous = createEmpty(random.integer(1, 40));
+    for (let change = 0; change < 4; change++) {
+      const zones = random.integer(0, 4);
+      const candidates = listPeers(12, zones).filter((_, i) => i === change || random.float() < 0.6);
+      const request = { candidates, replicas: random.integer(1, 5), seed };
+      previous = computeLayout({ ...request, previous });
+      const size = Math.min(request.replicas, candidates.length);
+      const countZones = (peers: readonly PeerId[]): number =>
+        new Set(candidates.flatMap(({ peer, zone }) => (peers.includes(peer) ? (zone ?? peer) : []))).size;
+      const wanted = [size, Math.min(size, countZones(candidates.map(({ peer }) => peer)))];
+      expect(previous.map((peers) => [peers.length, countZones(peers)])).toEqual(previous.map(() => wanted));
+      expect(computeLayout({ ...request, previous })).toEqual(previous);
+      const loads = candidates.map(({ peer }) => countShards(previous, peer));
+      if (zones === 0) expect(Math.max(...loads) - Math.min(...loads)).toBeLessThanOrEqual(1);
+    }
+  }
+});
+
+test.each([
+  [16, 2, 0],
+  [16, 2, 3],
+  [256, 3, 0],
+])(
+  'with %i shards, %i replicas and %i zones, a seventh peer moves only its share',
+  (shards, replicas, zones) => {
+    const [six, seven] = [listPeers(6, zones), listPeers(7, zones)];
+    const limit = (1.5 * shards * replicas) / 7;
+    for (let seed = 0; seed < 20; seed++) {
+      const before = computeLayout({ previous: createEmpty(shards), candidates: six, replicas, seed });
+      const after = computeLayout({ previous: before, candidates: seven, replicas, seed });
+      expect(countMoves(before, after)).toBeLessThanOrEqual(limit);
+      const shrunk = computeLayout({ previous: after, candidates: seven.slice(1), replicas, seed });
+      expect(countMoves(after, shrunk)).toBeLessThanOrEqual(limit);
+    }
+  },
+);
+
+test('shards follow joins and decommissions, at most four at a time, but not crashes', () => {
+  const cluster = new CatalogCluster();
+  const [first, second, third] = [cluster.add(), cluster.add(), cluster.add()];
+  cluster.run(2_000);
+  const definition = cluster.change(first, {
+    do: 'create',
+    name: 'events',
+    policy: 'lww',
+    shards: 24,
+    replicas: 2,
+  });
+  const shards = listStoredNames(definition);
+  for (const stored of shards) first.write(stored, { key: 'key', value: '1' });
+  const countCopies = (): number[] =>
+    cluster.world.running.map((peer) => shards.filter((stored) => read(peer, stored, 'key') === '1').length);
+  cluster.run(30_000);
+  expect(countCopies()).toEqual([16, 16, 16]);
+
+  const { buckets } = cluster.add().replica.core;
+  let mostJoining = 0;
+  cluster.world.run(cluster.world.now + 30_000, () => {
+    mostJoining = Math.max(
+      mostJoining,
+      [...buckets.values()].filter(({ copy }) => copy === 'joining').length,
+    );
+    return false;
+  });
+  expect([countCopies(), mostJoining]).toEqual([[12, 12, 12, 12], 4]);
+
+  second.take({ kind: 'vacate' });
+  cluster.run(30_000);
+  expect(countCopies()).toEqual([16, 0, 16, 16]);
+
+  third.crash();
+  cluster.run(60_000);
+  expect(countCopies()).toEqual([16, 0, 16]);
+  first.take({ kind: 'evict', request: 1, target: third.replica.peerId });
+  cluster.run(30_000);
+  expect(countCopies()).toEqual([24, 0, 24]);
+  expect(first.replica.core.placement.catalog.getLayout(definition)?.revision).toBe(4);
+});
+
+test('two peers that keep disagreeing about the candidates publish less and less often', () => {
+  const cluster = new CatalogCluster();
+  const [first, second] = [cluster.add(), cluster.add()];
+  cluster.run(2_000);
+  second.replica.core.placement.listShardCandidates = () => [
+    { peer: second.replica.peerId, zone: undefined },
+  ];
+  const definition = cluster.change(first, { do: 'create', name: 'events', policy: 'lww', shards: 2 });
+  cluster.run(1_200_000);
+  const revision = first.replica.core.placement.catalog.getLayout(definition)?.revision;
+  expect(revision).toBeGreaterThan(2);
+  expect(revision).toBeLessThan(15);
+});

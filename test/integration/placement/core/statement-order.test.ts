@@ -1,0 +1,27 @@
+import { expect, test } from '@jest/globals';
+import type { PeerId } from '../../../../src/model/base/ids.js';
+import { Random } from '../../../../src/model/base/random.js';
+import { Catalog } from '../../../../src/model/placement/catalog.js';
+import type { BucketDefinition, CatalogStatement } from '../../../../src/model/placement/statements.js';
+
+const ref = { name: 'orders', id: 'abc000' };
+const first: BucketDefinition = {
+  ...{ kind: 'define', ...ref, revision: 1, createdAt: 0, policy: 'lww', on: ['shop=lyon'] },
+  ...{ initialHolder: 'peer-one-peer-one-001' as PeerId, epoch: 1 },
+};
+const moved = { ...first, revision: 2, on: ['shop=paris'] };
+const second = { ...moved, formerOn: first.on };
+
+test.each<[string, CatalogStatement[], BucketDefinition[]]>([
+  ['a settle ends `formerOn`', [first, second, { kind: 'settle', ...ref, revision: 2 }], [moved]],
+  ['an earlier settle does not', [first, second, { kind: 'settle', ...ref, revision: 1 }], [second]],
+  ['a delete wins', [first, second, { kind: 'delete', ...ref }], []],
+])('%s, in any order', (_, statements, expected) => {
+  const random = Random.fromNumber(1);
+  for (let i = 0; i < 30; i++) {
+    random.shuffle(statements);
+    const catalog = new Catalog();
+    for (const statement of statements) catalog.add(statement);
+    expect([catalog.list(), catalog.find(ref.name)]).toEqual([expected, expected]);
+  }
+});

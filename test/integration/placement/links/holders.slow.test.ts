@@ -1,0 +1,169 @@
+import { expect, test } from '@jest/globals';
+import type { SimPeer } from '../../../../simulator/sim-peer.js';
+import type { BucketName, PeerId } from '../../../../src/model/base/ids.js';
+import { toStoredName } from '../../../../src/model/placement/stored-names.js';
+import type { Quorum } from '../../../../src/model/quorum-type.js';
+import type { ReplicaReply } from '../../../../src/replica/core/inputs-and-effects.js';
+import { findLink } from '../../../../src/replica/core/shared-state.js';
+import { selectRingNeighbours } from '../../../../src/replica/overlay/holder-links.js';
+import type { ReplicaSettings } from '../../../../src/replica/replica.js';
+import { CatalogCluster, read } from '../core/cluster.js';
+
+const LYON = { labels: { shop: 'lyon' } };
+
+function createOrders(cluster: CatalogCluster, at: SimPeer): BucketName {
+  const [name, on] = ['orders', ['shop=lyon']];
+  const stored = toStoredName(cluster.change(at, { do: 'create', name, policy: 'lww', on }));
+  cluster.run(20_000);
+  return stored;
+}
+
+function addPeers(
+  cluster: CatalogCluster,
+  count: number,
+  settings: Partial<ReplicaSettings> = {},
+): SimPeer[] {
+  return Array.from({ length: count }, () => cluster.add({ settings }));
+}
+
+/** Writes a key, and returns the outcome of waiting for its acks. */
+function confirm(cluster: CatalogCluster, peer: SimPeer, bucket: BucketName, wanted: Quorum): unknown {
+  let outcome: ReplicaReply['outcome'] | undefined;
+  cluster.world.observer.handled = (_peer, _input, { replies }) => void (outcome ??= replies[0]?.outcome);
+  peer.write(bucket, { key: 'k', value: '1' });
+  cluster.run(100);
+  const dots = peer.getBucket(bucket).vector.clone();
+  peer.take({ kind: 'confirm', request: 1, bucket, dots, wanted, withinMs: 2_000 });
+  cluster.run(3_000);
+  return outcome;
+}
+
+test('ring neighbours choose each other, and connect all holders, also those that cannot be dialled', () => {
+  for (const size of [1, 2, 3, 5, 9, 70]) {
+    const holders = Array.from({ length: size }, (_, i) => ({
+      peer: String(i).padStart(3, '0') as PeerId,
+      url: i % 5 > 1 && size > 5 ? null : 'url',
+    }));
+    const graph = new Map(holders.map((one) => [one, new Set(selectRingNeighbours(holders, one.peer))]));
+    const reached = new Set(holders.slice(0, 1));
+    for (const one of reached)
+      for (const other of graph.get(one) ?? []) {
+        expect([graph.get(other)?.has(one), one.url ?? other.url]).toEqual([true, 'url']);
+        reached.add(other);
+      }
+    expect(reached.size).toBe(size);
+    if (size <= 5)
+      expect([...graph.values()].map((others) => others.size)).toEqual(holders.map(() => size - 1));
+  }
+});
+
+test('the holders of a bucket link to each other in a partial view, and stay linked', () => {
+  const cluster = new CatalogCluster();
+  const view = { fullMeshMaxPeers: 8, activeViewSize: 4 };
+  const peers = Array.from({ length: 24 }, (_, i) => {
+    const seeds = cluster.world.peers.slice(-1).map(({ url }) => url);
+    const peer = cluster.add({ peers: seeds, settings: { ...view, ...(i % 8 === 3 && LYON) } });
+    cluster.run(200);
+    return peer;
+  });
+  cluster.run(30_000);
+  const holders = peers.filter((_, i) => i % 8 === 3);
+  const orders = createOrders(cluster, holders[0] as SimPeer);
+  const listLinks = (): unknown[] =>
+    holders.flatMap((a) => holders.flatMap((b) => findLink(a.replica.core, b.replica.peerId)?.id ?? []));
+  const links = listLinks();
+  expect([links.length, holders.every(({ replica }) => replica.isPartialView)]).toEqual([6, true]);
+  expect(confirm(cluster, holders[1] as SimPeer, orders, 'all')).toMatchObject({
+    isReached: true,
+    members: 3,
+  });
+  cluster.run(90_000);
+  expect(listLinks()).toEqual(links);
+}, 60_000);
+
+test('pruning the tree of one bucket does not stop the pushes of a placed bucket', () => {
+  const cluster = new CatalogCluster();
+  // The writes of `default` reach c faster through b, which does not hold `orders`.
+  const a = cluster.add({ discovery: false, settings: LYON });
+  cluster.add({ discovery: false });
+  const c = cluster.add({ discovery: false, settings: LYON });
+  cluster.run(10_000);
+  const orders = createOrders(cluster, a);
+  cluster.world.network.lagBetween(a, c, 50, 60_000);
+  for (let i = 0; i < 10; i++) {
+    a.set(`k${i}`, 'v');
+    cluster.run(200);
+  }
+  const link = findLink(a.replica.core, c.replica.peerId);
+  const countPushes = (write: () => void): number => {
+    const before = link?.traffic.pushesSent ?? NaN;
+    write();
+    cluster.run(20);
+    return (link?.traffic.pushesSent ?? NaN) - before;
+  };
+  expect(countPushes(() => a.set('last', 'v'))).toBe(0);
+  expect(countPushes(() => a.write(orders, { key: 'k', value: '1' }))).toBe(1);
+});
+
+test('lazy push and anti-entropy reach the one other holder among many neighbours', () => {
+  const cluster = new CatalogCluster();
+  const view = { activeViewSize: 2 };
+  const peers = Array.from({ length: 14 }, (_, i) =>
+    cluster.add({ settings: { ...view, ...(i % 7 === 0 && LYON) } }),
+  );
+  cluster.run(10_000);
+  const [a, b] = [peers[0], peers[7]] as [SimPeer, SimPeer];
+  const orders = createOrders(cluster, a);
+  const link = findLink(a.replica.core, b.replica.peerId);
+  const { counters } = a.replica.core;
+  // A full send window skips the push.
+  const writeWithoutPush = (key: string, forMs: number): void => {
+    if (link) link.flow.sent += 2 ** 30;
+    a.write(orders, { key, value: '1' });
+    cluster.run(forMs);
+    if (link) Object.assign(link.flow, { sent: link.flow.sent - 2 ** 30, lagging: false });
+  };
+  writeWithoutPush('announced', 20);
+  cluster.run(1_000);
+  expect([counters.pushesDropped, read(b, orders, 'announced')]).toEqual([1, '1']);
+  const rounds = link?.traffic.rounds ?? NaN;
+  cluster.run(60_000);
+  expect((link?.traffic.rounds ?? NaN) - rounds).toBeGreaterThanOrEqual(6);
+}, 60_000);
+
+test('quorums and tombstone collection do not wait for peers that do not hold the bucket', () => {
+  const cluster = new CatalogCluster();
+  const [a, b, c] = addPeers(cluster, 3, LYON) as [SimPeer, SimPeer, SimPeer];
+  const others = addPeers(cluster, 4);
+  cluster.run(10_000);
+  const orders = createOrders(cluster, a);
+  for (const other of others) other.crash();
+  expect(confirm(cluster, a, orders, 'all')).toMatchObject({ isReached: true, members: 3 });
+  a.write(orders, { key: 'k', value: null });
+  cluster.run(30_000);
+  expect([a, b, c].map((peer) => peer.getBucket(orders).tombstones)).toEqual([0, 0, 0]);
+  c.crash();
+  expect(confirm(cluster, a, orders, 'majority')).toMatchObject({ isReached: true, members: 3 });
+  expect(confirm(cluster, a, orders, 'all')).toMatchObject({ isReached: false, members: 3 });
+  a.write(orders, { key: 'k', value: null });
+  cluster.run(30_000);
+  expect(a.getBucket(orders).tombstones).toBe(1);
+});
+
+test('the quorum of a plain config bucket counts the members that declare it', () => {
+  const cluster = new CatalogCluster();
+  const own = 'own' as BucketName;
+  const buckets = { default: { policy: 'lww' }, own: { policy: 'lww' } } as const;
+  const [a] = addPeers(cluster, 2, { buckets }) as [SimPeer];
+  addPeers(cluster, 3);
+  cluster.run(20_000);
+  expect(confirm(cluster, a, own, 'majority')).toMatchObject({ isReached: true, members: 2 });
+});
+
+test('the only copy counts for a quorum although its peer matches no selector', () => {
+  const cluster = new CatalogCluster();
+  const [a] = addPeers(cluster, 3) as [SimPeer];
+  cluster.run(10_000);
+  const orders = createOrders(cluster, a);
+  expect(confirm(cluster, a, orders, 'majority')).toMatchObject({ isReached: true, members: 1 });
+});

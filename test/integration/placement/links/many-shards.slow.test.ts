@@ -1,0 +1,100 @@
+import { afterAll, expect, test } from '@jest/globals';
+import type { BucketName } from '../../../../src/model/base/ids.js';
+import { listStoredNames, toStoredName } from '../../../../src/model/placement/stored-names.js';
+import { eventually } from '../../../tools/eventually.js';
+import { chunk, TestReplica, vector } from '../../../unit/replica/builders.js';
+import { CatalogCluster } from '../core/cluster.js';
+import { TestCluster, waitForHolders } from '../router/cluster.js';
+
+const peers = new TestCluster();
+afterAll(() => peers.close());
+
+test('a link runs eight deltas at a time, and every bucket gets its turn', () => {
+  const names = Array.from({ length: 20 }, (_, i) => `b${i}` as BucketName);
+  const subject = new TestReplica({
+    buckets: Object.fromEntries(names.map((name) => [name, { policy: 'lww' }])),
+  });
+  const link = subject.connect('A');
+  const requested = new Set<BucketName>();
+  for (let round = 1; round <= 3; round++) {
+    // The buckets that have just caught up fall behind again.
+    const claims = vector(`a:1-${round}`);
+    subject.receive(link, { type: 'vectors', reply: false, buckets: names.map((name) => [name, claims]) });
+    subject.advance(100);
+    const requests = subject.sent('deltaRequest');
+    expect(requests).toHaveLength(8);
+    for (const { bucket } of requests) requested.add(bucket);
+    subject.receive(link, ...requests.map(({ request }) => chunk({ request, claims, last: true })));
+  }
+  expect(requested.size).toBe(20);
+});
+
+test('a rebalance under load adds no writer id, and needs few announcements', () => {
+  const cluster = new CatalogCluster();
+  const [a, b] = [cluster.add(), cluster.add()];
+  cluster.run(10_000);
+  const shards = listStoredNames(
+    cluster.change(a, { do: 'create', name: 'e', policy: 'lww', shards: 64, replicas: 1 }),
+  );
+  cluster.run(10_000);
+  const { writerId } = a.replica.core;
+  const numbers = new Set<unknown>();
+  const c = cluster.add();
+  for (let ms = 0; ms < 4_000; ms += 5) {
+    const shard = shards[(ms / 5) % shards.length] as BucketName;
+    if (a.replica.core.placement.getCopyState(shard) === 'serving') a.write(shard, { key: 'k', value: '1' });
+    cluster.run(5);
+    numbers.add(c.replica.members.own?.number);
+  }
+  cluster.run(15_000);
+  const counts = [a, b, c].map(({ replica }) => shards.filter((one) => replica.core.buckets.has(one)).length);
+  expect([counts.sort(), a.replica.core.writerId]).toEqual([[21, 21, 22], writerId]);
+  expect(numbers.size).toBeLessThan(15);
+}, 60_000);
+
+test('a peer that has restarted takes a new writer id before it holds a dropped bucket again', () => {
+  const cluster = new CatalogCluster();
+  const [a, b] = ['a', 'b'].map((at) => cluster.add({ settings: { labels: { at } } }));
+  if (!a || !b) throw new Error('no peers');
+  cluster.run(10_000);
+  const { name, id } = cluster.change(a, { do: 'create', name: 'e', policy: 'lww', on: ['at=a'] });
+  a.write(toStoredName({ name, id }), { key: 'k', value: '1' });
+  const { writerId } = a.replica.core;
+  cluster.run(1_000);
+  cluster.change(b, { do: 'update', name, id, on: ['at=b'] });
+  cluster.run(20_000);
+  a.leave();
+  cluster.run(1_000);
+  a.start();
+  cluster.run(5_000);
+  expect(a.replica.core.writerId).toBe(writerId);
+  cluster.change(b, { do: 'update', name, id, on: ['at=a'] });
+  cluster.run(10_000);
+  expect(a.replica.core.writerId).not.toBe(writerId);
+  expect(a.logEvents.filter(({ event }) => event === 'writer-id-changed')).toMatchObject([{ level: 'info' }]);
+});
+
+test('verify compares the holders of every shard, and reports the shards that it cannot reach', async () => {
+  const a = await peers.open('a');
+  const [b, c] = [await peers.open('b', [a]), await peers.open('c', [a])];
+  await a.createBucket('events', { shards: 6, replicas: 2 });
+  await eventually('the shards are balanced', async () => {
+    const { placement } = await a.showBucket('events');
+    return [a, b, c].every(
+      ({ name }) => placement.filter(({ holders }) => holders.some((one) => one.name === name)).length === 4,
+    );
+  });
+  await waitForHolders(a, 'events', 2);
+  const comparisons = await a.verify({ bucket: 'events' });
+  expect(comparisons).toMatchObject(Array(6).fill({ bucket: 'events', shards: 6, result: 'equal' }));
+  expect(new Set(comparisons.map(({ shard }) => shard)).size).toBe(6);
+  expect(comparisons.filter(({ comparedAt }) => comparedAt !== undefined)).toHaveLength(2);
+  expect((await a.verify()).filter(({ bucket }) => bucket === 'events')).toHaveLength(6);
+
+  await Promise.all([b.close(), c.close()]);
+  const partial = await a.verify({ bucket: 'events' });
+  expect(partial.filter(({ reason }) => reason?.includes('reaches no complete copy'))).toHaveLength(2);
+  expect(
+    (await a.verify()).filter(({ reason }) => reason?.includes('reaches no complete copy')),
+  ).toHaveLength(2);
+}, 60_000);

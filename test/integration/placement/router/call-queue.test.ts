@@ -1,0 +1,74 @@
+import { expect, test } from '@jest/globals';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { RumeurError } from '../../../../src/model/base/errors.js';
+import type { BucketName, LinkId } from '../../../../src/model/base/ids.js';
+import type { Replica } from '../../../../src/replica/replica.js';
+import { RelayLinks } from '../../../../src/runtime/inspection/relay-links.js';
+import type { Engine } from '../../../../src/runtime/replica-engine-interface.js';
+import type { Channel, RoutedCall } from '../../../../src/services/define-operation.js';
+import { CallQueue, type ForwardTarget } from '../../../../src/services/placement/forwarding/call-queue.js';
+import { RelayStream } from '../../../../src/services/placement/forwarding/relay-stream.js';
+
+const unavailable = new RumeurError('BUCKET_UNAVAILABLE', 'refused');
+
+test('refused calls run at the next target in their order, before a later call', async () => {
+  let target: ForwardTarget = { isClosed: false } as Channel;
+  const queue = new CallQueue({
+    find: () => target,
+    onRefusal: () => undefined,
+    createUnavailableError: () => unavailable,
+    onIdle: () => undefined,
+  });
+  const [applied, refusals]: [number[], (() => void)[]] = [[], []];
+  const add = (order: number): Promise<unknown> => {
+    const call: RoutedCall = {
+      isWrite: true,
+      runLocal: () => ({ value: applied.push(order) }),
+      runRemote: () => new Promise((_, reject) => refusals.push(() => reject(unavailable))),
+    };
+    return queue.add(call, order);
+  };
+  const calls = [add(0), add(1)];
+  target = 'local';
+  calls.push(add(2));
+  for (const refuse of refusals.reverse()) await nextTurn().then(refuse);
+  await Promise.all(calls);
+  expect(applied).toEqual([0, 1, 2]);
+});
+
+test.each([
+  ['is not JSON', ['{\n']],
+  ['has no known type', ['{"type":"other"}\n']],
+  ['never ends', Array<string>(200).fill('x')],
+  ['has too many elements', [`{"type":"close","channel":1,"more":[${'[],'.repeat(400_000)}0]}\n`]],
+])('a stream rejects a packet that %s', (_, payloads) => {
+  const stream = new RelayStream({} as Engine, 1 as LinkId);
+  expect(() => payloads.flatMap((text) => [...stream.receive(Buffer.from(text))])).toThrow();
+});
+
+test('a neighbour that may not hold a bucket gets no call, although it claims to serve it', () => {
+  const stored = 'orders@x' as BucketName;
+  const remoteBuckets = new Map([[stored, { copy: 'serving' }]]);
+  const links = new Map(
+    ['hq', 'shop'].map((key, id) => [id, { hello: {}, identity: { key }, remoteBuckets }]),
+  );
+  const placement = { mayHold: ({ key }: { key: string }) => key === 'hq' };
+  const replica = { core: { links, placement }, liveness: { isSuspect: () => false } } as unknown as Replica;
+  expect([0, 1].map((id) => new RelayLinks(replica).isServing(id as LinkId, stored))).toEqual([true, false]);
+});
+
+test('calls avoid a new link while a second link to the same peer is opening', () => {
+  const stored = 'orders@x' as BucketName;
+  const [url, remoteBuckets] = ['http://hq:1', new Map([[stored, { copy: 'serving' }]])];
+  const link = { id: 0, hello: { peer: 'hq', url }, remoteBuckets, openedAt: Infinity };
+  const [links, address] = [new Map<number, object>([[0, link]]), { dialing: true }];
+  const core = { links, addresses: new Map([[url, address]]), placement: { mayHold: () => true } };
+  const relayLinks = new RelayLinks({ core, liveness: { isSuspect: () => false } } as unknown as Replica);
+  expect(relayLinks.listServing(stored)).toEqual([]);
+  address.dialing = false;
+  expect(relayLinks.listServing(stored)).toEqual([0]);
+  links.set(1, { id: 1, url });
+  expect(relayLinks.listServing(stored)).toEqual([]);
+  link.openedAt = -Infinity;
+  expect(relayLinks.listServing(stored)).toEqual([0]);
+});

@@ -1,0 +1,24 @@
+import { expect, jest, test } from '@jest/globals';
+import { OriginChannel } from '../../../../src/services/placement/forwarding/origin-channel.js';
+import { TestCluster, waitForHolders } from './cluster.js';
+
+test('the forwarded calls of one HTTP request share one channel to their holder', async () => {
+  const cluster = new TestCluster();
+  const call = jest.spyOn(OriginChannel.prototype, 'call');
+  try {
+    const holder = await cluster.open('holder', [], { labels: { role: 'data' } });
+    await holder.createBucket('events', { on: ['role=data'], shards: 4, replicas: 1 });
+    await holder.bucket('events').set('a', 1);
+    const other = await cluster.open('other', [holder]);
+    await waitForHolders(other, 'events', ['holder']);
+    const response = await fetch(`${other.url}/keys?bucket=events`, {
+      headers: { accept: 'application/x-ndjson' },
+    });
+    expect(await response.text()).toContain('"a"');
+    expect(call.mock.calls.length).toBeGreaterThanOrEqual(4);
+    expect(new Set(call.mock.contexts.map((channel) => (channel as OriginChannel).id)).size).toBe(1);
+  } finally {
+    call.mockRestore();
+    await cluster.close();
+  }
+});

@@ -1,0 +1,155 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { describe, expect, test } from '@jest/globals';
+import type { Peer } from '../../../../src/index.js';
+import { toRumeurError } from '../../../../src/model/base/errors.js';
+import { eventually } from '../../../tools/eventually.js';
+import { TestCluster, waitForHolders } from './cluster.js';
+
+const MOVING = { bucket: 'moving' };
+const FIXED = { bucket: 'fixed' };
+/** A majority includes new holders, which take several seconds to join on a busy machine. */
+const MAJORITY = { ...MOVING, acks: 'majority', timeoutMs: 20_000 } as const;
+const HELD_LOCK = 'held lock';
+const TIMEOUT_MS = 120_000;
+/** Peers join, a follower leaves, the leader leaves, and then all holders change twice. */
+const MOVES = [['a', 'b', 'c'], ['a', 'b'], ['b'], ['a', 'c'], ['b']];
+
+/** Repeats calls until it is stopped, and records their failures. */
+class MoveLoad {
+  readonly failures = new Set<string>();
+  readonly #loops: Promise<void>[] = [];
+  /** The latest call of each loop. */
+  readonly #calls = new Map<string, Promise<unknown>>();
+  isStopped = false;
+
+  repeat(label: string, call: (round: number) => Promise<unknown>): void {
+    const loop = async (): Promise<void> => {
+      for (let round = 1; !this.isStopped; round++) {
+        const pending = call(round);
+        if (!label.startsWith(HELD_LOCK)) this.#calls.set(label, pending);
+        await pending;
+        await sleep(5);
+      }
+    };
+    const record = (thrown: unknown): void => {
+      this.failures.add(`${label}: ${toRumeurError(thrown).code} ${String(thrown)}`);
+    };
+    this.#loops.push(loop().catch(record));
+  }
+
+  /** Waits for the calls in flight, so that no call spends its timeout on several moves. */
+  async waitForCalls(): Promise<void> {
+    await Promise.allSettled(this.#calls.values());
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    await Promise.all(this.#loops);
+  }
+}
+
+function addLeaderLoad(load: MoveLoad, peer: Peer): void {
+  const { name, locks } = peer;
+  const bucket = peer.bucket('moving');
+  load.repeat(`pipelined increments at ${name}`, async (round) => {
+    const [first, second] = await Promise.all([bucket.incr(name), bucket.incr(name)]);
+    expect([first.value, second.value]).toEqual([2 * round - 1, 2 * round]);
+  });
+  load.repeat(`linearizable read at ${name}`, async (round) => {
+    await bucket.set(`read/${name}`, round);
+    expect(await bucket.get(`read/${name}`, { consistency: 'linearizable' })).toBe(round);
+  });
+  load.repeat(`HTTP write at ${name}`, async (round) => {
+    const request = {
+      method: 'PUT',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ value: round }),
+    };
+    const response = await fetch(`${peer.url}/key/http-${name}?bucket=moving`, request);
+    expect(await response.json()).toMatchObject({ success: true });
+  });
+  load.repeat(`transaction at ${name}`, async (round) => {
+    const key = `transaction/${name}`;
+    const previous = await peer.transaction(async (tx) => {
+      const value = await tx.get<number>(key, MOVING);
+      tx.set(key, round, MOVING);
+      tx.set(key, round, FIXED);
+      return value ?? 0;
+    });
+    expect(previous).toBe(round - 1);
+  });
+  load.repeat(`contended lock at ${name}`, () => locks.request('contended', MOVING, () => undefined));
+  // One peer holds this lock during all moves, and the others wait for it.
+  load.repeat(`${HELD_LOCK} at ${name}`, () =>
+    locks.request('held', MOVING, async (lock) => {
+      while (!load.isStopped) await sleep(20);
+      lock.signal.throwIfAborted();
+    }),
+  );
+}
+
+function addGossipLoad(load: MoveLoad, peer: Peer): void {
+  const { name } = peer;
+  load.repeat(`set at ${name}`, (round) =>
+    peer.set(`set/${name}`, round, { ...MAJORITY, idempotencyKey: `${name}-${round}` }),
+  );
+  load.repeat(`delete of an absent key at ${name}`, () => peer.delete(`absent/${name}`, MAJORITY));
+  load.repeat(`ephemeral key at ${name}`, (round) =>
+    peer.set(`ephemeral/${name}`, round, { ...MOVING, ephemeral: true }),
+  );
+  load.repeat(`bulk deletes at ${name}`, async (round) => {
+    await peer.set(`cleared/${name}`, round, MOVING);
+    await peer.clear({ ...MOVING, prefix: `cleared/${name}` });
+    await peer.set(`tagged/${name}`, round, { ...MOVING, tags: [name] });
+    await peer.invalidate({ ...MOVING, tag: name });
+  });
+}
+
+/** Moves a bucket while each peer calls it, and returns the failures. The peer `outside` never holds it. */
+async function moveUnderLoad(
+  definition: { readonly policy: 'leader' | 'lww'; readonly shards?: number; readonly replicas?: number },
+  addLoad: (load: MoveLoad, peer: Peer) => void,
+): Promise<string[]> {
+  const cluster = new TestCluster();
+  const load = new MoveLoad();
+  const peers: Peer[] = [];
+  // A busy machine must not cause an unplanned election.
+  const leader = { electionTimeoutMs: 1_500 };
+  try {
+    for (const name of ['a', 'b', 'c', 'outside'])
+      peers.push(await cluster.open(name, peers, { labels: { site: name }, leader }));
+    const [first] = peers as [Peer];
+    await first.createBucket('fixed', { policy: 'leader', on: ['site=a'] });
+    await first.createBucket('moving', { ...definition, on: ['site=a'] });
+    for (const peer of peers) await waitForHolders(peer, 'moving', ['a']);
+    for (const peer of peers) addLoad(load, peer);
+    for (const names of MOVES) {
+      await load.waitForCalls();
+      await first.updateBucket('moving', { on: names.map((name) => `site=${name}`) });
+      await waitForHolders(first, 'moving', names);
+      if (definition.policy !== 'leader') continue;
+      await eventually('the holders vote', async () => {
+        const { voters } = await first.voters(MOVING);
+        return voters.length === names.length;
+      });
+    }
+  } finally {
+    await load.stop();
+    await cluster.close();
+  }
+  return [...load.failures];
+}
+
+describe('a planned move fails no call', () => {
+  test.each([
+    ['a leader bucket', { policy: 'leader' }, addLeaderLoad],
+    ['a placed bucket', { policy: 'lww' }, addGossipLoad],
+    ['a sharded bucket', { policy: 'lww', shards: 4, replicas: 3 }, addGossipLoad],
+  ] as const)(
+    'in %s',
+    async (_name, definition, addLoad) => {
+      expect(await moveUnderLoad(definition, addLoad)).toEqual([]);
+    },
+    TIMEOUT_MS,
+  );
+});

@@ -1,0 +1,101 @@
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { createReadStream, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { verifyBackup } from '../../../../src/backup/format/read-backup.js';
+import type { Peer } from '../../../../src/index.js';
+import { restore, runRestore } from '../../restore/fixture.js';
+import { eventually } from '../../../tools/eventually.js';
+import { waitForHolders } from '../router/cluster.js';
+import { BackupCluster } from './cluster.js';
+
+let cluster: BackupCluster;
+beforeEach(() => void (cluster = new BackupCluster()));
+afterEach(() => cluster.close());
+
+const bucket = 'orders';
+
+async function openWithOrder(name: string): Promise<Peer> {
+  const peer = await cluster.open(name);
+  await peer.createBucket(bucket);
+  await peer.set('first', name, { bucket });
+  return peer;
+}
+
+test('restores a deleted bucket into a new bucket of the same name', async () => {
+  const peer = await openWithOrder('a');
+  const file = await cluster.backUp(peer);
+  const { header, buckets } = await verifyBackup(createReadStream(file));
+  expect(buckets).toMatchObject({ orders: { policy: 'lww', keys: 1 } });
+  expect(header).toMatchObject({ unconfirmed: [], catalog: [{ kind: 'define', name: bucket }] });
+  await peer.deleteBucket(bucket);
+  expect((await runRestore(peer, file)).stderr).toContain('bucket create orders --policy lww');
+  await peer.createBucket(bucket);
+  expect((await restore(peer, file)).buckets).toMatchObject({ orders: { created: { count: 1 } } });
+  expect(await peer.get('first', { bucket })).toBe('a');
+}, 60_000);
+
+test('keeps conflicting definitions apart, and restores the deleted one on request', async () => {
+  const [a, b] = [await openWithOrder('a'), await openWithOrder('b')];
+  await b.set('second', 'b', { bucket });
+  const [ofA, ofB] = [
+    `orders@${(await a.showBucket(bucket)).id}`,
+    `orders@${(await b.showBucket(bucket)).id}`,
+  ];
+  await a.addPeer(b.url);
+  await waitForHolders(a, ofB, 2);
+  const file = await cluster.backUp(a);
+  const { buckets } = await verifyBackup(createReadStream(file));
+  expect(buckets).toMatchObject({ [ofA]: { keys: 1 }, [ofB]: { keys: 2 } });
+  await a.deleteBucket(ofB);
+  expect(await restore(a, file, '--bucket', ofB)).toMatchObject({ created: 1, skipped: { exists: 1 } });
+  expect(await a.keys({ bucket }).toArray()).toEqual(['first', 'second']);
+}, 60_000);
+
+test('rebuilds buckets at two peers at once, with one leader, and a third peer joins', async () => {
+  const old = await openWithOrder('old');
+  const other = await cluster.open('other', { peers: [old.url] });
+  await old.createBucket('seats', { policy: 'leader' });
+  await waitForHolders(old, 'seats', 2);
+  await eventually('the leader accepts a write', () => old.set('1A', 'Ada', { bucket: 'seats' }));
+  await waitForHolders(other, 'seats', 2);
+  const file = await cluster.backUp(other);
+  await cluster.stopAll();
+  const [a, b] = await Promise.all([cluster.open('a', {}, file), cluster.open('b', {}, file)]);
+  expect(await b.get('first', { bucket })).toBe('old');
+  await a.addPeer(b.url);
+  await eventually('the new leader accepts a write', () => b.set('1B', 'Bob', { bucket: 'seats' }));
+  const c = await cluster.open('c', { peers: [a.url] });
+  await eventually('the new peer has both buckets', async () => {
+    const seats = await c.keys({ bucket: 'seats' }).toArray();
+    return seats.join() === '1A,1B' && (await c.get('first', { bucket })) === 'old';
+  });
+}, 60_000);
+
+test('a lone peer salvages a bucket and its definition from a corrupt store', async () => {
+  const peer = await openWithOrder('a');
+  await peer.set('damaged', 'overwrite me', { bucket });
+  await peer.set('last', 1, { bucket });
+  await cluster.stopAll();
+  const directory = join(cluster.folder, 'a');
+  for (const name of readdirSync(directory).filter((one) => one.endsWith('.log'))) {
+    const text = readFileSync(join(directory, name), 'latin1');
+    writeFileSync(join(directory, name), text.replace('overwrite me', 'overwritten!'), 'latin1');
+  }
+  const reopened = await cluster.open('a');
+  await eventually('the readable keys are back', async () => {
+    return (await reopened.keys({ bucket }).toArray()).join() === 'first,last';
+  });
+}, 60_000);
+
+test('a deleted sharded bucket of the config stays deleted after a rebuild', async () => {
+  const config = { buckets: { events: { policy: 'lww' as const, shards: 2, replicas: 1 } } };
+  const old = await cluster.open('old', config);
+  await eventually('the bucket is defined', () => old.set('first', 1, { bucket: 'events' }));
+  const { id } = await old.deleteBucket('events');
+  const file = await cluster.backUp(old);
+  const { header } = await verifyBackup(createReadStream(file));
+  expect(header.catalog).toEqual([{ kind: 'delete', name: 'events', id }]);
+  await cluster.stopAll();
+  const rebuilt = await cluster.open('new', config, file);
+  await expect(rebuilt.showBucket('events')).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
+}, 60_000);

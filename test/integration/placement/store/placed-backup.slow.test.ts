@@ -1,0 +1,90 @@
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { createReadStream } from 'node:fs';
+import { join } from 'node:path';
+import { verifyBackup } from '../../../../src/backup/format/read-backup.js';
+import type { Peer } from '../../../../src/index.js';
+import { verifyStore } from '../../../../src/storage/offline-maintenance.js';
+import { createKeys, restore, runRestore } from '../../restore/fixture.js';
+import { eventually } from '../../../tools/eventually.js';
+import { cli } from '../../../tools/peer-process.js';
+import { callForValue, connect } from '../../../tools/socket-client.js';
+import { waitForHolders } from '../router/cluster.js';
+import { BackupCluster } from './cluster.js';
+
+let cluster: BackupCluster;
+beforeEach(() => void (cluster = new BackupCluster()));
+afterEach(() => cluster.close());
+
+/** The number of backups that a peer serves at once. */
+const MAX_DOWNLOADS = 4;
+const KEYS = createKeys('k', 300);
+
+/** Opens an office that holds no placed bucket, and two shops that each hold the bucket with their name. */
+async function openShops(): Promise<[office: Peer, lyon: Peer, nice: Peer]> {
+  const office = await cluster.open('office');
+  const openShop = async (shop: string): Promise<Peer> => {
+    const peer = await cluster.open(shop, { peers: [office.url], labels: { shop } });
+    await peer.whenSynced();
+    await peer.createBucket(shop, { on: [`shop=${shop}`] });
+    await peer.bucket(shop).setMany(KEYS.map((key) => [key, `${shop} ${crypto.randomUUID().repeat(20)}`]));
+    await waitForHolders(office, shop, [shop]);
+    return peer;
+  };
+  return [office, await openShop('lyon'), await openShop('nice')];
+}
+
+test('a peer that holds no placed bucket backs up and restores all of them', async () => {
+  const [office, lyon] = await openShops();
+  const file = await cluster.backUp(office);
+  const { header, buckets } = await verifyBackup(createReadStream(file));
+  expect(header.unconfirmed).toEqual([]);
+  expect(buckets).toMatchObject({ lyon: { keys: KEYS.length }, nice: { keys: KEYS.length } });
+  await lyon.bucket('lyon').delete('k7');
+  expect(await restore(office, file)).toMatchObject({ created: 1, unchanged: 2 * KEYS.length - 1 });
+  expect(await lyon.bucket('lyon').get('k7')).toMatch(/^lyon/);
+}, 60_000);
+
+test('a backup names the bucket whose only holder is down', async () => {
+  const [office, , nice] = await openShops();
+  await nice.close();
+  const file = await cluster.backUp(office);
+  const { stdout, stderr } = await cli(['backup', 'verify', file, '--json']);
+  expect(JSON.parse(stdout)).toMatchObject({ missing: ['nice'], buckets: { lyon: { keys: KEYS.length } } });
+  expect(stderr).toContain('no holder supplied it: nice');
+  expect((await runRestore(office, file, '--bucket', 'lyon')).code).toBe(0);
+}, 90_000);
+
+test('a rebuilt peer hands over the buckets that are not placed on it', async () => {
+  const [old] = await openShops();
+  const file = await cluster.backUp(old);
+  await cluster.stopAll();
+  const office = await cluster.open('new-office', {}, file);
+  const lyon = await cluster.open('new-lyon', { peers: [office.url], labels: { shop: 'lyon' } });
+  await waitForHolders(office, 'lyon', ['new-lyon']);
+  await eventually(
+    'the shop has its keys',
+    async () => (await lyon.bucket('lyon').keys().toArray()).length === KEYS.length,
+  );
+  await cluster.stopAll();
+  const { buckets } = await verifyStore(join(cluster.folder, 'new-office'), () => undefined);
+  const copies = Object.entries(buckets).filter(([name]) => name.includes('@'));
+  expect(copies.sort().map(([, { keys, copy }]) => [keys, copy])).toEqual([
+    [0, 'dropped'],
+    [KEYS.length, 'complete'],
+  ]);
+}, 60_000);
+
+test('a backup falls back to another holder if the first one refuses', async () => {
+  const [office, lyon] = await openShops();
+  const second = await cluster.open('second', { peers: [office.url], labels: { shop: 'lyon' } });
+  await waitForHolders(office, 'lyon', 2);
+  // The router keeps to one holder until that holder refuses, so one of these rounds must fall back.
+  for (const busy of [lyon, second]) {
+    const client = await connect(busy.url);
+    for (let i = 0; i < MAX_DOWNLOADS; i++)
+      await eventually('a download starts', () => callForValue(client, 'startBackup'));
+    const { buckets } = await verifyBackup(createReadStream(await cluster.backUp(office)));
+    client.close();
+    expect(buckets['lyon']?.keys).toBe(KEYS.length);
+  }
+}, 90_000);

@@ -1,0 +1,92 @@
+/** What an operator sees after a mistake in a secure cluster, and whether the suggested remedy works. */
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import type { Peer } from '../../../../src/index.js';
+import { eventually } from '../../../tools/eventually.js';
+import { Cluster, type TestPeer } from '../../../tools/peer-process.js';
+import { findFreePorts } from '../../../tools/ports.js';
+import { SecurePeers } from '../../../tools/secure-peers.js';
+import { waitForHolders } from '../router/cluster.js';
+import { run, waitFor } from './run-cli.js';
+
+jest.setTimeout(120_000);
+let peers: SecurePeers, cluster: Cluster;
+beforeEach(() => void ([peers, cluster] = [new SecurePeers(), new Cluster()]));
+afterEach(() => Promise.all([peers.close(), cluster.stop()]));
+
+async function openChain(): Promise<[hq: Peer, shop: Peer]> {
+  const [hq, shop] = [await peers.open('hq'), await peers.open('shop')];
+  await shop.join((await hq.invite({ role: 'member', labels: { shop: 'lyon' } })).invitation);
+  await hq.createBucket('catalogue');
+  for (const peer of [hq, shop]) await waitForHolders(peer, 'catalogue', ['hq', 'shop']);
+  return [hq, shop];
+}
+
+test('a member refuses writes to a plain config bucket until an admin places it', async () => {
+  const [hq, shop] = await openChain();
+  const error = { code: 'FORBIDDEN', hint: expect.stringContaining('bucket update default --everywhere') };
+  await expect(shop.set('k', 1)).rejects.toMatchObject(error);
+  await expect(shop.delete('k')).rejects.toMatchObject(error);
+
+  await hq.updateBucket('default', { everywhere: true });
+  await eventually('the shop accepts the write', () => shop.set('k', 1));
+  await eventually('hq has the write', async () => (await hq.get('k')) === 1);
+});
+
+test('the quorum error of a member refers the eviction to an admin', async () => {
+  const [hq, shop] = await openChain();
+  await hq.close();
+  await expect(shop.bucket('catalogue').set('k', 1, { acks: 2, timeoutMs: 100 })).rejects.toMatchObject({
+    code: 'QUORUM_NOT_REACHED',
+    hint: expect.stringMatching(/--evict` at an admin peer/),
+  });
+});
+
+test('evicting a last holder names its buckets and shards, and the remedy works', async () => {
+  const [hq, shop] = await openChain();
+  await hq.createBucket('orders', { on: ['shop=lyon'] });
+  await hq.createBucket('events', { on: ['shop=lyon'], shards: 2, replicas: 1 });
+  await eventually('hq knows the copies', async () => {
+    const shown = await Promise.all([hq.showBucket('orders'), hq.showBucket('events')]);
+    const shards = shown.flatMap(({ placement }) => placement);
+    return shards.every(
+      ({ holders }) => holders.length === 1 && holders[0]?.name === 'shop' && holders[0].state === 'serving',
+    );
+  });
+  const other = await peers.openInvited('other', hq);
+  await waitForHolders(hq, 'catalogue', ['hq', 'other', 'shop']);
+  expect(await hq.removePeer(other.id, { evict: true })).toBeNull();
+
+  const result = await hq.removePeer((await shop.status()).fingerprint ?? '', { evict: true });
+  expect(result?.buckets).toEqual(['events', 'orders']);
+  expect(result?.warning).toMatch(/shop had .* 'events' \(2 of 2 shards\), 'orders'\..*--recover/);
+  for (const name of ['events', 'orders']) {
+    await hq.updateBucket(name, { recover: true });
+    await eventually(`${name} accepts a write`, () => hq.bucket(name).set('k', 1));
+  }
+});
+
+/** Starts two processes, and returns the admin. Only the member holds the bucket `orders`. */
+async function startChain(): Promise<TestPeer> {
+  const [first = 0, second = 0] = await findFreePorts(2);
+  const hq = cluster.configure('hq', { port: first, security: { mode: 'required' } });
+  const shop = cluster.configure('shop', { port: second, security: { mode: 'required' } });
+  await Promise.all([hq.start(), shop.start()]);
+  await run(shop, 'join', (await run(hq, 'invite', '--role', 'member', '--label', 'shop=lyon')).trim());
+  await waitFor('hq knows the shop', async () => expect(await run(hq, 'getPeers')).toContain('shop=lyon'));
+  await run(hq, 'bucket', 'create', 'orders', '--on', 'shop=lyon');
+  await waitFor('hq knows the copy', async () =>
+    expect(await run(hq, 'bucket', 'show', 'orders')).toMatch(/^shop .*serving/m),
+  );
+  return hq;
+}
+
+test('the CLI warns about the eviction of a last holder, and then reports that reads fail too', async () => {
+  const hq = await startChain();
+  const evicted = await hq.cli('removePeer', 'shop', '--evict');
+  const shown = await hq.cli('bucket', 'show', 'orders');
+  expect([evicted.stdout, evicted.stderr, shown.stdout + shown.stderr]).toEqual([
+    'OK\n',
+    expect.stringMatching(/warning: shop had .*'orders'.*--recover/),
+    expect.stringContaining('reads and writes fail, BUCKET_UNAVAILABLE'),
+  ]);
+});

@@ -1,0 +1,154 @@
+/** Three shops and a head office as real processes, in a secure cluster. See docs/guides/placement.md. */
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { randomUUID } from 'node:crypto';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ConfigInput, Status } from '../../../../src/index.js';
+import { runDoctor } from '../../doctor/helpers.js';
+import { Cluster, type TestPeer } from '../../../tools/peer-process.js';
+import { findFreePorts } from '../../../tools/ports.js';
+import { run, waitFor } from './run-cli.js';
+
+const RECORDER = new URL('record-messages.mjs', import.meta.url).href;
+const TIMEOUT_MS = 120_000;
+
+const cluster = new Cluster();
+const ports = new Map<string, number>();
+/** The values that were written to the bucket of each shop. */
+const secrets = new Map<TestPeer, string[]>();
+let hq: TestPeer, lyon: TestPeer, nice: TestPeer, metz: TestPeer;
+
+const getRecording = ({ name }: TestPeer): string => join(cluster.folder, `${name}.messages`);
+
+function configure(name: string, config: Partial<ConfigInput> = {}): TestPeer {
+  const peer = cluster.configure(name, {
+    port: ports.get(name) ?? 0,
+    security: { mode: 'required' },
+    ...config,
+  });
+  peer.flags = ['--import', RECORDER];
+  peer.env = { RECORD_MESSAGES_TO: getRecording(peer) };
+  return peer;
+}
+
+async function writeOrder(at: TestPeer, shop: TestPeer, key: string): Promise<void> {
+  const value = `secret-${randomUUID()}`;
+  secrets.set(shop, [...(secrets.get(shop) ?? []), value]);
+  await waitFor(`${at.name} writes`, () => run(at, 'set', key, value, '--bucket', `orders-${shop.name}`));
+}
+
+const waitForOrder = (at: TestPeer, shop: TestPeer, key: string): Promise<unknown> =>
+  waitFor(`${at.name} has ${key}`, () => run(at, 'get', key, '--bucket', `orders-${shop.name}`));
+
+const readStatus = async (peer: TestPeer): Promise<Status> =>
+  JSON.parse(await run(peer, 'status', '--json')) as Status;
+
+function readDataDir({ dataDir }: TestPeer): Buffer {
+  const paths = readdirSync(dataDir, { recursive: true, encoding: 'utf8' }).map((path) =>
+    join(dataDir, path),
+  );
+  return Buffer.concat(paths.filter((path) => statSync(path).isFile()).map((path) => readFileSync(path)));
+}
+
+beforeAll(async () => {
+  const free = await findFreePorts(4);
+  for (const [i, name] of ['hq', 'lyon', 'nice', 'metz'].entries()) ports.set(name, free[i] ?? 0);
+  hq = configure('hq', { labels: { role: 'hq' } });
+  [lyon, nice, metz] = [configure('lyon'), configure('nice'), configure('metz')];
+  await Promise.all([hq, lyon, nice, metz].map((peer) => peer.start()));
+  await run(hq, 'bucket', 'create', 'catalogue');
+  for (const shop of [lyon, nice, metz]) {
+    const label = `shop=${shop.name}`;
+    await run(hq, 'bucket', 'create', `orders-${shop.name}`, '--on', label, '--on', 'role=hq');
+    await writeOrder(hq, shop, 'before-join');
+    await run(shop, 'join', (await run(hq, 'invite', '--role', 'member', '--label', label)).trim());
+  }
+}, TIMEOUT_MS);
+
+afterAll(() => cluster.stop());
+
+test(
+  'each shop shares its orders with the head office, and the chain is healthy',
+  async () => {
+    await run(hq, 'set', 'tea', '3', '--bucket', 'catalogue');
+    for (const shop of [lyon, nice, metz]) {
+      await waitForOrder(shop, shop, 'before-join');
+      await writeOrder(shop, shop, 'at-shop');
+      await writeOrder(hq, shop, 'at-hq');
+      await Promise.all([waitForOrder(hq, shop, 'at-shop'), waitForOrder(shop, shop, 'at-hq')]);
+    }
+    await waitFor('the catalogue arrives', () => run(metz, 'get', 'tea', '--bucket', 'catalogue'));
+    // The config bucket `default` is not replicated with members, which must not look like lag.
+    await run(hq, 'set', 'a', '1');
+    await run(lyon, 'set', 'counted', '1', '--bucket', 'orders-lyon', '--acks', 'all');
+    for (const peer of [hq, lyon])
+      await waitFor(`${peer.name} is healthy`, async () => {
+        expect((await readStatus(peer)).inSync).toBe(true);
+        expect((await runDoctor([peer.config])).codes.filter((code) => !code.startsWith('DISK_'))).toEqual(
+          [],
+        );
+      });
+    expect(await readStatus(lyon)).toMatchObject({
+      peerRole: 'member',
+      labels: { shop: 'lyon' },
+      buckets: { default: { localOnly: true } },
+      placement: { 'orders-lyon': { access: 'local' }, 'orders-nice': { access: 'none' } },
+    });
+    expect(await run(hq, 'getPeers')).toMatch(/ nice .* member +shop=nice$/m);
+    expect(await run(hq, 'verify', '--json')).not.toContain('"different"');
+    expect(await run(hq, 'trace', 'at-hq', '--bucket', 'orders-lyon')).not.toContain('nice');
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "a shop can neither administer the cluster nor reach another shop's orders",
+  async () => {
+    // The operator of the shop claims the labels of the other peers, and declares their bucket.
+    await lyon.kill('SIGTERM');
+    configure('lyon', { labels: { shop: 'nice', role: 'hq' }, buckets: { 'orders-metz': {} } });
+    await lyon.start();
+    await writeOrder(hq, lyon, 'after-restart');
+    await waitForOrder(lyon, lyon, 'after-restart');
+    for (const command of [
+      'invite',
+      'removePeer nice --evict',
+      'token create mine --grant admin|*:*',
+      'bucket update orders-nice --on shop=lyon',
+      'get at-shop --bucket orders-nice',
+      'set forged 1 --bucket orders-nice',
+    ]) {
+      const { stderr } = await lyon.cli(...command.split(' ').map((word) => word.replace('|', ' ')));
+      expect([command, stderr]).toEqual([command, expect.stringContaining('FORBIDDEN')]);
+    }
+    // Whatever these commands return, they must not bring another shop's values to this shop.
+    for (const command of ['status --cluster', 'export -', `backup create ${cluster.folder}/`])
+      await lyon.cli(...command.split(' '));
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'a shop keeps selling while the head office is down',
+  async () => {
+    await hq.kill();
+    await writeOrder(nice, nice, 'offline');
+    await hq.start();
+    await waitForOrder(hq, nice, 'offline');
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "the values of a shop are in no other shop's data directory, and on none of its links",
+  async () => {
+    await Promise.all([hq, lyon, nice, metz].map((peer) => peer.kill('SIGTERM')));
+    for (const shop of [lyon, nice, metz])
+      for (const bytes of [readDataDir(shop), readFileSync(getRecording(shop))]) {
+        const found = [...secrets.values()].flat().filter((value) => bytes.includes(value));
+        // Finding the shop's own values proves that the search would find the others too.
+        expect(found).toEqual(secrets.get(shop));
+      }
+  },
+  TIMEOUT_MS,
+);

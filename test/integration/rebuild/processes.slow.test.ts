@@ -1,0 +1,136 @@
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { connect } from '../../../src/client/connect.js';
+import { type Database, Peer } from '../../../src/index.js';
+import { takeBackup } from '../../tools/backup.js';
+import { eventually } from '../../tools/eventually.js';
+import { Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+
+let cluster: Cluster;
+const clients: Database[] = [];
+beforeEach(() => void (cluster = new Cluster()));
+afterEach(async () => {
+  await Promise.all(clients.splice(0).map((client) => client.close()));
+  await cluster.stop();
+});
+
+async function open({ url }: TestPeer): Promise<Database> {
+  clients.push(await connect(url));
+  return clients.at(-1) as Database;
+}
+
+async function destroy(peer: TestPeer): Promise<void> {
+  await peer.kill('SIGKILL');
+  rmSync(peer.dataDir, { recursive: true });
+}
+
+const takeLock = (db: Database): Promise<number> =>
+  eventually('the lock is granted', () =>
+    db.locks.request('job', { bucket: 'seats' }, (lock) => lock.fencingToken),
+  );
+
+/** Writes rounds until `stop`. A round is a batch of ten keys, an increment, a transaction and a lock. */
+function startLoad(db: Database, name: string) {
+  const load = { name, rounds: 0, lastToken: 0, isStopped: false };
+  const run = async (): Promise<void> => {
+    while (!load.isStopped) {
+      const value = load.rounds + 1;
+      const rows = Array.from({ length: 10 }, (_, i) => ({ key: `${name}/${i}`, value }));
+      await db.batch(rows);
+      await db.incr(name, 1, { bucket: 'visits' });
+      await eventually('the leader commits', () => db.batch(rows, { bucket: 'seats' }));
+      load.lastToken = await takeLock(db);
+      load.rounds = value;
+    }
+  };
+  const done = run();
+  return Object.assign(load, { stop: () => ((load.isStopped = true), done) });
+}
+
+test('a cluster that is backed up under load and destroyed has every acknowledged write after a rebuild', async () => {
+  const urls = (await findFreePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const buckets = {
+    visits: { policy: 'counter' },
+    seats: { policy: 'leader', voters: urls, forward: true },
+  } as const;
+  const peers = urls.map((url, i) =>
+    cluster.configure(`p${i}`, { port: Number(url.split(':')[1]), peers: urls, buckets, storage: 'disk' }),
+  ) as [TestPeer, TestPeer, TestPeer];
+  await Promise.all(peers.map((peer) => peer.start()));
+  for (const peer of peers) await peer.connected(2);
+  const loads = await Promise.all(peers.map(async (peer) => startLoad(await open(peer), peer.name)));
+  await eventually('the load runs', () => loads.every(({ rounds }) => rounds >= 5), { withinMs: 60_000 });
+  const acknowledged = loads.map(({ rounds }) => rounds);
+  const backups = join(cluster.folder, 'backups');
+  mkdirSync(backups);
+  expect(await peers[1].cli('backup', 'create', backups)).toMatchObject({ code: 0 });
+  await Promise.all(loads.map((load) => load.stop()));
+  let lastToken = Math.max(...loads.map((load) => load.lastToken));
+
+  // First all peers restore at once. Then only the last voter does, from the same backup.
+  for (const restoring of [peers, [peers[2]]]) {
+    await Promise.all(peers.map(destroy));
+    for (const peer of peers) peer.env = restoring.includes(peer) ? { RUMEUR_RESTORE_FROM: backups } : {};
+    await Promise.all(peers.map((peer) => peer.start()));
+    const token = await takeLock(await open(peers[0]));
+    expect(token).toBeGreaterThan(lastToken);
+    lastToken = token;
+    await cluster.converged();
+    for (const db of await Promise.all(peers.map(open)))
+      for (const [i, { name, rounds }] of loads.entries()) {
+        const read = (bucket: string, consistency?: 'linearizable') =>
+          db.entries<number>({ bucket, prefix: `${name}/`, consistency }).toArray();
+        const count = await eventually('the counter arrives', () =>
+          db.get<number>(name, { bucket: 'visits' }),
+        );
+        for (const rows of [
+          await read('default'),
+          await eventually('the leader responds', () => read('seats', 'linearizable')),
+        ]) {
+          expect(rows.map(({ value }) => value)).toEqual(Array(10).fill(rows[0]?.value));
+          expect(rows[0]?.value).toBeGreaterThanOrEqual(acknowledged[i] as number);
+        }
+        expect(count).toBeGreaterThanOrEqual(acknowledged[i] as number);
+        expect(count).toBeLessThanOrEqual(rounds);
+      }
+  }
+}, 180_000);
+
+test('after kill -9 during the load, the peer starts only with the flag, and then has all keys', async () => {
+  const source = await Peer.open({ cluster: TEST_CLUSTER, port: 0, log: { level: 'silent' } });
+  clients.push(source);
+  for (let at = 0; at < 100_000; at += 1000)
+    await source.setMany(Array.from({ length: 1000 }, (_, i) => [`key ${at + i}`, i] as const));
+  const file = join(cluster.folder, 'one.backup');
+  writeFileSync(file, await takeBackup(source));
+  const peer = cluster.configure('p', { port: 0, storage: 'disk' });
+  peer.env = { RUMEUR_RESTORE_FROM: file };
+  const marker = join(peer.dataDir, 'restoring');
+  // Try again if the load has finished before the signal arrived.
+  while (!existsSync(marker)) {
+    rmSync(peer.dataDir, { recursive: true, force: true });
+    let isReady = false;
+    const started = peer.start().then(
+      () => (isReady = true),
+      () => undefined,
+    );
+    await eventually('the load begins', () => isReady || existsSync(marker), { everyMs: 1 });
+    await peer.kill('SIGKILL');
+    await started;
+  }
+  expect(readdirSync(peer.dataDir)).toContain('1.log');
+  const refused = await peer.abortableCli(AbortSignal.timeout(30_000), 'start');
+  expect(refused.stderr).toContain('holds only a part of a backup');
+  await peer.start();
+  expect((await peer.status()).buckets['default']).toMatchObject({
+    keys: 100_000,
+    hash: (await source.status()).buckets['default']?.hash,
+  });
+  await peer.kill('SIGKILL');
+  rmSync(file);
+  await peer.start();
+  await eventually('the restart is logged', () => peer.log.includes('this peer was already rebuilt'));
+}, 120_000);

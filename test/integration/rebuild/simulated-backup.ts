@@ -1,0 +1,34 @@
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import type { BackupBucket } from '../../../src/backup/format/header.js';
+import { sealEntry } from '../../../src/model/entry.js';
+import { buildEntryBatch, buildFinalBatch } from '../../../src/node/rebuild/restore-batches.js';
+
+/** Copies the data of a peer. The result replaces the disk of any peer with that data, and restarts it. */
+export function backUp(source: SimPeer, createdAt: number, letter = 'b'): (peer: SimPeer) => void {
+  const chunks = [...source.replica.core.buckets.values()].map((state) => {
+    const { name, policy, vector, gcWatermark, droppedUpTo } = state;
+    const bucket: BackupBucket = {
+      ...{ name, policy: policy.name, droppedUpTo, hash: '' },
+      ...{ vector: vector.clone(), gcWatermark: gcWatermark.clone() },
+    };
+    return { bucket, cells: Array.from(source.view.cells(name, {}), (cell) => cell.map(sealEntry)) };
+  });
+  const header = {
+    id: letter.repeat(21),
+    createdAt: Math.floor(createdAt),
+    buckets: chunks.map(({ bucket }) => bucket),
+  };
+  return (peer) => {
+    peer.wipe();
+    peer.start();
+    for (const chunk of chunks) peer.store.commit(buildEntryBatch(chunk));
+    peer.store.commit(buildFinalBatch(header, letter));
+    peer.leave();
+    peer.start();
+  };
+}
+
+export function restartEmpty(peer: SimPeer): void {
+  peer.wipe();
+  peer.start();
+}

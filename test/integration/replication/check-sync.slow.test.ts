@@ -1,0 +1,32 @@
+import { expect, test } from '@jest/globals';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { Peer } from '../../../src/index.js';
+import { isLinked } from '../../tools/secure-peers.js';
+
+const ROWS = Array.from({ length: 1_000 }, (_, i) => [`k${i}`, 'x'.repeat(1_000)] as const);
+const open = (): Promise<Peer> => Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+
+test.each([1, 2, 3, 4, 5, 6])(
+  'newly linked peers report being in sync only after the data has arrived (%i)',
+  async (run) => {
+    const [source, target] = [await open(), await open()];
+    /** Waits until the link is up and `isInSync` returns true, then returns the target's key count. */
+    const countWhen = async (peer: Peer, isInSync: () => boolean | Promise<boolean>): Promise<unknown> => {
+      while (!(await isInSync()) || !(await isLinked(peer, peer === source ? target : source)))
+        await nextTurn();
+      return (await target.buckets())['default']?.keys;
+    };
+    try {
+      await source.setMany(ROWS);
+      const counts = Promise.all([
+        countWhen(source, async () => (await source.checkSync()).inSync),
+        countWhen(target, async () => (await target.checkSync()).inSync),
+        countWhen(target, async () => (await target.status()).inSync),
+      ]);
+      await (run % 2 === 0 ? source.addPeer(target.url) : target.addPeer(source.url));
+      expect(await counts).toEqual([ROWS.length, ROWS.length, ROWS.length]);
+    } finally {
+      await Promise.all([source.close(), target.close()]);
+    }
+  },
+);

@@ -1,0 +1,130 @@
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+
+const HOUR = 3_600_000;
+const log = { level: 'fatal' } as const;
+
+/** Peers with real sockets and disks, each with a clock that the test can skew. */
+describe('clock skew', () => {
+  let folder: string;
+  const peers: Peer[] = [];
+  beforeEach(() => {
+    folder = mkdtempSync(join(tmpdir(), 'rumeur-clocks-'));
+  });
+  afterEach(async () => {
+    await Promise.all(peers.splice(0).map((peer) => peer.close()));
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  async function open(name: string, others: readonly Peer[], clock: () => number = Date.now): Promise<Peer> {
+    const config = { name, port: 0, peers: others.map((peer) => peer.url), dataDir: join(folder, name), log };
+    const peer = await Peer.open({ ...config, gossip: { antiEntropyMs: [50, 200], pingMs: 100 } }, { clock });
+    peers.push(peer);
+    return peer;
+  }
+
+  const connected = (peer: Peer, count: number): Promise<boolean> =>
+    eventually(
+      'connected',
+      async () => (await peer.getPeers()).filter(({ state }) => state === 'connected').length === count,
+    );
+
+  const has = (peer: Peer, key: string, value: unknown): Promise<boolean> =>
+    eventually(`${peer.name} has ${key} = ${String(value)}`, async () => (await peer.get(key)) === value);
+
+  const converged = (): Promise<boolean> =>
+    eventually(
+      'all peers have converged',
+      async () =>
+        new Set(await Promise.all(peers.map(async (peer) => (await peer.status()).buckets['default']?.hash)))
+          .size === 1,
+    );
+
+  test.each([
+    ['ahead', HOUR],
+    ['behind', -HOUR],
+  ])(
+    'a peer one hour %s rejects writes with CLOCK_DRIFT, and catches up after its clock is corrected',
+    async (_name, skew) => {
+      let offset = skew;
+      const one = await open('one', []);
+      const two = await open('two', [one]);
+      const wrong = await open('wrong', [one, two], () => Date.now() + offset);
+      await Promise.all([connected(one, 2), connected(two, 2), connected(wrong, 2)]);
+
+      await expect(wrong.set('mine', 1)).rejects.toMatchObject({ code: 'CLOCK_DRIFT' });
+      expect((await wrong.status()).buckets['default']?.writeError).toMatchObject({ code: 'CLOCK_DRIFT' });
+      expect((await fetch(`${wrong.url}/readyz?writes`)).status).toBe(503);
+      await one.set('theirs', 'from one');
+      await has(two, 'theirs', 'from one');
+
+      offset = 0;
+      await eventually('writes are accepted again', () =>
+        wrong.set('mine', 2).then(
+          () => true,
+          () => false,
+        ),
+      );
+      expect((await wrong.status()).buckets['default']?.writeError).toBeUndefined();
+      await has(one, 'mine', 2);
+      await has(wrong, 'theirs', 'from one');
+      await converged();
+    },
+  );
+
+  test('writes from an isolated peer whose clock is one hour ahead are not lost, and can be overwritten later', async () => {
+    let offset = HOUR;
+    let shift = 0;
+    const wrong = await open('wrong', [], () => Date.now() + offset + shift);
+    await wrong.set('both', 'from the future');
+    await wrong.set('only there', 'kept');
+
+    const right = await open('right', [wrong], () => Date.now() + shift);
+    await connected(right, 1);
+    // The peer with the correct clock postpones the writes whose timestamps are in the future. Until it
+    // applies them, it returns its own value for the key.
+    await right.set('both', 'from now');
+    await eventually(
+      'the writes are deferred',
+      async () => (await right.status()).deferredUntil !== undefined,
+    );
+    expect(await right.get('both')).toBe('from now');
+    expect(await right.get('only there')).toBeUndefined();
+    expect(await wrong.get('both')).toBe('from the future');
+
+    // Once its clock is corrected, the peer can immediately write new keys, and the other peer accepts their
+    // timestamps. Only keys that already have a future timestamp cannot be overwritten yet.
+    offset = 0;
+    const { version: former } = await wrong.set('new', 'sound');
+    await has(right, 'new', 'sound');
+    await expect(wrong.set('both', 'again')).rejects.toMatchObject({ code: 'CLOCK_DRIFT' });
+    expect(former).toBeDefined();
+
+    // Advance both clocks by an hour. The postponed writes are now applied, and can be overwritten as usual.
+    shift = HOUR + 1000;
+    await eventually(
+      'the deferred writes have arrived',
+      async () => (await right.get('only there')) === 'kept',
+      {
+        withinMs: 25_000,
+      },
+    );
+    await converged();
+    await right.set('both', 'the end');
+    await has(wrong, 'both', 'the end');
+    await converged();
+  });
+
+  test('one neighbour with a wrong clock does not block writes', async () => {
+    const one = await open('one', []);
+    const two = await open('two', [one], () => Date.now() + HOUR);
+    await connected(one, 1);
+    await expect(one.set('k', 1)).resolves.toBeDefined();
+    await two.close();
+    peers.splice(peers.indexOf(two), 1);
+  });
+});

@@ -1,0 +1,57 @@
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+
+/**
+ * A store belongs to one cluster, and each of its buckets has a fixed policy. A peer whose config names a
+ * different cluster or policy would misinterpret the stored data.
+ */
+describe('a config that contradicts the stored data', () => {
+  let dataDir: string;
+  let peer: Peer | undefined;
+  beforeEach(async () => {
+    dataDir = mkdtempSync(join(tmpdir(), 'rumeur-mismatch-'));
+    peer = await open('counter', 'shop');
+    await peer.incr('n', 3, { bucket: 'c' });
+    for (let i = 0; i < 20; i++) await peer.set(`key ${i}`, i);
+    await peer.close();
+  });
+  afterEach(async () => {
+    await peer?.close();
+    rmSync(dataDir, { recursive: true, force: true });
+  });
+
+  const open = (policy: 'counter' | 'lww', cluster: string): Promise<Peer> =>
+    Peer.open({ port: 0, dataDir, cluster, buckets: { c: { policy } }, log: { level: 'silent' } });
+
+  async function expectRefusals(): Promise<void> {
+    await expect(open('lww', 'shop')).rejects.toMatchObject({
+      code: 'CONFIG_INVALID',
+      message: expect.stringMatching(/'c' has the policy "lww" in the config, but .* written with "counter"/),
+    });
+    await expect(open('counter', 'other')).rejects.toMatchObject({
+      code: 'CONFIG_INVALID',
+      message: expect.stringMatching(/config is 'other', but the data in .* belongs to cluster 'shop'/),
+    });
+  }
+
+  test('is rejected, and no data is lost', async () => {
+    await expectRefusals();
+    peer = await open('counter', 'shop');
+    expect(await peer.get('n', { bucket: 'c' })).toBe(3);
+  });
+
+  test('is also rejected when the store is corrupt and must be salvaged', async () => {
+    const log = join(dataDir, '1.log');
+    const bytes = readFileSync(log);
+    const middle = bytes.length >> 1;
+    bytes[middle] = (bytes[middle] ?? 0) ^ 255;
+    writeFileSync(log, bytes);
+    await expectRefusals();
+    const again = (peer = await open('counter', 'shop'));
+    await eventually('the data is restored', async () => (await again.get('n', { bucket: 'c' })) === 3);
+  });
+});

@@ -1,0 +1,77 @@
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createHistory } from '../../../bench/past-writers/create-history.js';
+import { Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { Proxy } from '../../tools/proxy.js';
+
+/** A full version vector with this many writer ids takes 50 KB. */
+const WRITERS = 2000;
+
+async function readFeed(peer: Peer, since: string): Promise<{ keys: string[]; cursor: string }> {
+  const keys: string[] = [];
+  for await (const item of peer.changes({ since })) {
+    if ('upToDate' in item) return { keys, cursor: item.cursor ?? '' };
+    keys.push(item.key);
+  }
+  throw new Error('the feed has ended');
+}
+
+describe('peers with thousands of past writers', () => {
+  let folder: string;
+  const open: { close(): Promise<void> }[] = [];
+  beforeEach(async () => {
+    folder = mkdtempSync(join(tmpdir(), 'rumeur-past-writers-'));
+    await createHistory(join(folder, 'a'), WRITERS, WRITERS, true);
+  });
+  afterEach(async () => {
+    await Promise.all(open.splice(0).map((one) => one.close()));
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  async function start(name: string): Promise<Peer> {
+    const gossip = { discovery: false, durableWatermarkIntervalMs: 50 };
+    const peer = await Peer.open({ port: 0, dataDir: join(folder, name), log: { level: 'fatal' }, gossip });
+    open.push(peer);
+    return peer;
+  }
+
+  const waitForKey = (peer: Peer, key: string): Promise<unknown> =>
+    eventually(
+      `${key} has arrived`,
+      async () => (await peer.get(key)) !== undefined && (await peer.status()).inSync,
+    );
+
+  test('issue a short cursor that works on another peer, even after that peer restarts', async () => {
+    const [a, b] = [await start('a'), await start('b')];
+    const { cursor } = await readFeed(a, 'start');
+    expect(cursor.length).toBeLessThan(100);
+    await a.set('later', 1);
+    await b.addPeer(a.url);
+    await waitForKey(b, 'later');
+    expect((await readFeed(b, cursor)).keys).toEqual(['later']);
+    await Promise.all([a.close(), b.close()]);
+    expect((await readFeed(await start('b'), cursor)).keys).toEqual(['later']);
+  });
+
+  test('reconnect and report their status without sending the full list of writers', async () => {
+    const [a, first] = [await start('a'), await start('b')];
+    await first.addPeer(a.url);
+    await waitForKey(first, 'job0');
+    await first.removePeer(a.url);
+    await first.close();
+    const [b, proxy] = [await start('b'), await Proxy.to(a.port)];
+    open.push(proxy);
+    await Promise.all([a.set('from a', 1), b.set('from b', 1)]);
+    await b.addPeer(`127.0.0.1:${proxy.port}`);
+    await Promise.all([waitForKey(a, 'from b'), waitForKey(b, 'from a')]);
+    expect(proxy.bytes).toBeLessThan(15_000);
+    expect((await a.status()).buckets['default']?.writers).toEqual(
+      (await b.status()).buckets['default']?.writers,
+    );
+    expect((await a.status()).buckets['default']?.writers?.count).toBe(WRITERS + 2);
+    expect(JSON.stringify(await a.status()).length).toBeLessThan(3000);
+  });
+});

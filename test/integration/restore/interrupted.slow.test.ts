@@ -1,0 +1,66 @@
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { Cluster } from '../../tools/peer-process.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { createKeys, PATIENT, restore, saveBackup } from './fixture.js';
+import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+
+const cluster = new Cluster();
+const buckets = { hits: { policy: 'counter' }, sets: { policy: 'set' } } as const;
+const ROUNDS = 8;
+const TOTAL = 2 * ROUNDS * 1000;
+let file = '';
+
+beforeAll(async () => {
+  const origin = await Peer.open({
+    cluster: TEST_CLUSTER,
+    port: 0,
+    storage: 'memory',
+    buckets,
+    log: { level: 'silent' },
+  });
+  for (let round = 0; round < ROUNDS; round++) {
+    const keys = createKeys(`${round}:`, 1000);
+    await Promise.all(keys.map((key) => origin.incr(key, 3, { bucket: 'hits' })));
+    await origin.sadd('members', keys, { bucket: 'sets' });
+  }
+  file = await saveBackup(origin, cluster.folder);
+  await origin.close();
+}, 60_000);
+afterAll(() => cluster.stop());
+
+test('after kill -9 of the peer and of the CLI, another run finishes every counter and set', async () => {
+  const ports = await findFreePorts(2);
+  const gossip = { dialBackoffMs: [20, 200] } as const;
+  const [a, b] = await Promise.all([
+    cluster.start('a', { port: ports[0] as number, peers: ports, buckets, gossip }),
+    cluster.start('b', { port: ports[1] as number, peers: ports, buckets, gossip }),
+  ]);
+  const waitForWrites = (bucket: string) =>
+    eventually('the restore has begun', async () => (await b.status()).buckets[bucket]?.keys, {
+      everyMs: 1,
+      withinMs: 60_000,
+    });
+
+  const first = a.cli('restore', file, ...PATIENT);
+  await waitForWrites('hits');
+  await a.kill('SIGKILL');
+  await first;
+  await a.start();
+
+  const killer = new AbortController();
+  const second = a.abortableCli(killer.signal, 'restore', file, ...PATIENT);
+  await waitForWrites('sets');
+  killer.abort();
+  await second;
+
+  const { created, unchanged } = await restore(a, file);
+  expect(created + unchanged).toBe(TOTAL);
+  await eventually('both peers are in sync', async () => (await b.cli('wait', ...PATIENT)).code === 0);
+  expect(await restore(b, file, '--mode', 'replace', '--dry-run')).toMatchObject({
+    unchanged: TOTAL,
+    deleted: 0,
+  });
+  expect(await b.value('get', '0:0', { bucket: 'hits' })).toBe(3);
+}, 120_000);

@@ -1,0 +1,104 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { KeySorter } from '../../../cli/restore/key-sorter.js';
+import { RestoreJob, type RestorePlan } from '../../../cli/restore/restore-job.js';
+import { readHeader } from '../../../src/backup/format/read-backup.js';
+import { openSource } from '../../../src/backup/targets/locations.js';
+import type { ConfigInput, Peer } from '../../../src/index.js';
+import { compareUtf8 } from '../../../src/model/base/bytes.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
+import { createKeys, readVectors, restore, runRestore, saveBackup } from './fixture.js';
+
+jest.setTimeout(60_000);
+const peers = new SecurePeers();
+const buckets = { once: { policy: 'fww' } } as const;
+let [file, opened] = ['', 0];
+const open = (config: Partial<ConfigInput> = {}): Promise<Peer> =>
+  peers.open(`p${opened++}`, { buckets, security: { mode: 'off' }, ...config });
+
+beforeAll(async () => {
+  const origin = await open();
+  for (const prefix of ['a', 'b', 'c']) await origin.setMany(createKeys(prefix, 1000).map((key) => [key, 1]));
+  await origin.set('large', 'x'.repeat(2000), { bucket: 'once' });
+  file = await saveBackup(origin, peers.folder);
+});
+afterAll(() => peers.close());
+
+async function expectRefusal(peer: Peer, args: readonly string[], error: RegExp): Promise<void> {
+  const before = await readVectors(peer);
+  const { code, stderr } = await runRestore(peer, ...args);
+  expect(stderr).toMatch(error);
+  expect(code).toBeGreaterThan(0);
+  expect(await readVectors(peer)).toEqual(before);
+}
+
+test.each<[string, (bytes: Buffer) => Buffer]>([
+  ['truncated', (bytes) => bytes.subarray(0, -1)],
+  ['corrupt', (bytes) => bytes.fill((bytes.at(-1) ?? 0) ^ 1, bytes.length - 1)],
+  ['newer format', (bytes) => bytes.fill(9, 8, 12)],
+])('writes nothing from a backup with the defect "%s"', async (defect, damage) => {
+  const path = join(peers.folder, 'damaged');
+  writeFileSync(path, damage(readFileSync(file)));
+  await expectRefusal(await open(), [path], new RegExp(`${defect}.*BACKUP_INVALID`));
+});
+
+test.each<[string, Partial<ConfigInput>, RegExp]>([
+  ['lacks a bucket', { buckets: {} }, /once.*BUCKET_UNKNOWN/],
+  ['has another policy', { buckets: { once: {} } }, /"fww" in the backup, but "lww"/],
+  ['has a lower limit', { limits: { valueBytes: 1000 } }, /"large" in 'once'.*VALUE_TOO_LARGE/],
+])('writes nothing if the cluster %s, unless other keys are selected', async (_, config, error) => {
+  const peer = await open(config);
+  await expectRefusal(peer, [file], error);
+  expect(await restore(peer, file, '--bucket', 'default')).toMatchObject({ created: 3000 });
+});
+
+test('needs a flag for a backup of another cluster', async () => {
+  const peer = await open({ cluster: 'staging' });
+  await expectRefusal(peer, [file], /CLUSTER_MISMATCH/);
+  expect(await restore(peer, file, '--allow-other-cluster')).toMatchObject({ created: 3001 });
+  expect(await peer.get('large', { bucket: 'once' })).toHaveLength(2000);
+});
+
+test('needs a flag at a peer that cannot reach the others', async () => {
+  const peer = await open({ peers: await findFreePorts(1) });
+  await expectRefusal(peer, [file, '--timeout', '3000'], /CATCHING_UP/);
+  expect(await restore(peer, file, '--allow-unsynced')).toMatchObject({ created: 3001 });
+});
+
+test('rejects an unknown mode, an empty prefix and a bucket that the backup lacks', async () => {
+  const peer = await open({ buckets: { ...buckets, added: {} } });
+  await expectRefusal(peer, [file, '--mode', 'all'], /missing or replace/);
+  await expectRefusal(peer, [file, '--mode', 'replace', '--prefix', ''], /must not be empty/);
+  await expectRefusal(peer, [file, '--mode', 'replace', '--bucket', 'added'], /has no bucket 'added'/);
+});
+
+test('a token must cover all selected keys', async () => {
+  const peer = await open({ security: { mode: 'required' } });
+  const { token } = await peer.createToken('narrow', { grants: ['read,write default:a*'] });
+  const { fingerprint = '' } = await peer.status();
+  const args = [file, '--token-file', peers.write('token', token), '--fingerprint', fingerprint];
+  await expectRefusal(peer, [...args, '--bucket', 'default'], /FORBIDDEN/);
+  await expectRefusal(peer, [...args, '--prefix', 'a'], /FORBIDDEN/);
+  expect(await restore(peer, ...args, '--bucket', 'default', '--prefix', 'a')).toMatchObject({
+    created: 1000,
+  });
+});
+
+test('writes nothing if the file is replaced after it was verified', async () => {
+  const source = await openSource(await saveBackup(await open(), peers.folder));
+  const header = await readHeader(source.read());
+  const job = new RestoreJob({ source, header, buckets: [] } as unknown as RestorePlan);
+  await job.verify();
+  writeFileSync(source.location, readFileSync(file));
+  await expect(job.write()).rejects.toThrow('was replaced by another backup');
+});
+
+test('the key sorter merges the runs in its temporary file', () => {
+  const keys = ['😀', '\uffff', 'a\n', ...createKeys('é', 5000).reverse()];
+  const sorter = new KeySorter(80_000);
+  for (const key of keys) sorter.add(key);
+  expect([...sorter.sorted()]).toEqual(keys.toSorted(compareUtf8));
+  sorter.close();
+});

@@ -1,0 +1,300 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { OPERATIONS } from '../../../src/services/dispatcher.js';
+import { buildOpenApi } from '../../../src/server/spec/openapi.js';
+import type { Peer } from '../../../src/index.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
+import { eventually } from '../../tools/eventually.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { call, connect } from '../../tools/socket-client.js';
+
+const on = (accesses: string, keys: string): string[] =>
+  ['carts', 'hits', 'sets', 'locks'].map((bucket) => `${accesses} ${bucket}:${keys}`);
+
+/** The grants of each test token. `MATRIX` refers to a token by its letter. */
+const CALLERS = {
+  r: on('read', 'me/*'),
+  w: on('write', 'me/*'),
+  b: on('read,write', 'me/*'),
+  k: on('read,write', 'me/1'),
+  t: ['read,write @topics:me/*'],
+  c: ['read @cluster:*'],
+  l: ['admin locks:*'],
+  R: ['read *:*'],
+  W: ['write *:*'],
+  A: ['admin *:*'],
+  // Each grant of token `n` is a near miss: it almost permits one of the requests in `MATRIX`.
+  n: [...on('read,write', 'me/1x*'), 'read,write cart:*', 'read,write *:me', 'admin default:*'],
+};
+
+const [carts, hits, sets] = [{ bucket: 'carts' }, { bucket: 'hits' }, { bucket: 'sets' }];
+const locks = { bucket: 'locks' };
+const CHECK = { ...locks, key: 'me/1', version: null };
+const mine = { ...carts, prefix: 'me/' };
+const ALL = Object.keys(CALLERS).join('');
+const DOT = 'V1StGXR8_Z5jdHi6B-myT.1';
+const [PUT, FOREIGN] = [
+  { key: 'me/1', value: 1 },
+  { key: 'you/1', value: 1 },
+];
+
+type Row = readonly [
+  allowedTokens: string,
+  event: readonly [string, ...unknown[]] | null,
+  request?: string,
+  body?: unknown,
+];
+
+/**
+ * Each row gives the letters of the tokens that may make a call, followed by the call's Socket.IO and HTTP
+ * forms. The admin token A may make every call and is omitted. Written by hand from docs/guides/security.md.
+ */
+// prettier-ignore
+const MATRIX: readonly Row[] = [
+  ['wbkW', ['set', 'me/1', 1, carts], 'PUT /key/me/1?bucket=carts', 1],
+  ['W', ['set', 'you/1', 1, carts], 'PUT /key/?key=you/1&bucket=carts', 1],
+  ['bk', ['set', 'me/1', 1, { ...carts, ifVersion: '*' }]],
+  ['rbkR', ['get', 'me/1', carts]],
+  ['R', ['get', ['me/1'], carts]],
+  ['rbkR', ['entry', 'me/1', carts], 'GET /key/me%2F1?bucket=carts'],
+  ['R', ['entry', 'you/1', carts], 'HEAD /key/you/1?bucket=carts'],
+  ['R', ['entry', 'me/1', { bucket: 'none' }], 'GET /key/me/1?bucket=none'],
+  ['rbkR', ['explain', 'me/1', carts], 'GET /explain/me/1?bucket=carts'],
+  ['bk', ['touch', 'me/1', carts], 'POST /key/me/1/touch?bucket=carts'],
+  ['bk', ['lease', 'me/1', carts], 'POST /key/me/1/lease?bucket=carts'],
+  ['bk', ['set', 'me/1', 1, { ...carts, lease: 'x' }]],
+  ['wbkW', ['setMany', [['me/1', 1]], carts]],
+  ['W', ['setMany', [['me/1', 1], ['you/1', 1], ['me/1', 1]], carts]],
+  ['wbkW', ['batch', [PUT], carts], 'POST /batch?bucket=carts', [PUT]],
+  ['W', ['batch', [PUT, FOREIGN], carts], 'POST /batch?bucket=carts', [PUT, FOREIGN]],
+  ['bk', ['batch', [{ ...PUT, ifVersion: DOT }], carts], 'POST /batch?bucket=carts', [{ ...PUT, ifVersion: DOT }]],
+  ['Wn', ['batch', [], { bucket: 'none' }], 'POST /batch?bucket=none', []],
+  ['rbR', ['keys', { ...mine, from: 'a', after: 'a', limit: 1 }], 'GET /keys?bucket=carts&prefix=me/&to=z'],
+  ['R', ['keys', { ...carts, from: 'me/' }], 'GET /keys?bucket=carts&prefix=me'],
+  ['rbR', ['entries', { ...mine, reverse: true, after: 'z' }], 'GET /entries?bucket=carts&prefix=me/1'],
+  ['rbR', ['entries', { ...mine, ...sets, after: 'a' }], 'GET /entries?bucket=sets&prefix=me/&reverse&after=z'],
+  ['rbR', ['watch', { ...mine, since: 'start' }], 'GET /changes?bucket=carts&prefix=me/&since=start'],
+  ['R', ['watch', carts], 'GET /%63hanges?bucket=carts'],
+  ['', ['retainChanges', 'x', mine], 'POST /consumers/x?bucket=carts&prefix=me/'],
+  ['l', ['retainChanges', 'x', { bucket: 'locks' }], 'POST /consumers/x?bucket=locks'],
+  ['wbkW', ['delete', 'me/1', carts], 'DELETE /key/me/1?bucket=carts'],
+  ['wbW', ['clear', { ...mine, from: 'a' }], 'DELETE /keys?bucket=carts&prefix=me/'],
+  ['W', ['clear', { ...carts, from: 'me/', to: 'n' }], 'DELETE /keys?bucket=carts&prefix=m'],
+  ['wbW', ['invalidate', { ...mine, tag: 'all' }], 'POST /invalidate?bucket=carts&pattern=me/*&prefix=you'],
+  ['W', ['invalidate', { ...carts, tag: 'other' }], 'POST /invalidate?bucket=carts&pattern=*me/'],
+  ['b', ['clear', { ...mine, dryRun: true }], 'DELETE /keys?bucket=carts&prefix=me/&dryRun=true'],
+  ['b', ['invalidate', { ...mine, dryRun: true }], 'POST /invalidate?bucket=carts&prefix=me/&dryRun=true'],
+  ['b', ['checkRestore', mine], 'POST /restore/check?bucket=carts&prefix=me/'],
+  ['', ['checkRestore', carts], 'POST /restore/check?bucket=carts&prefix=me'],
+  ['b', ['restore', [{ key: 'you/canary', value: '1' }], { ...mine, replace: true }], 'POST /restore?bucket=carts&prefix=me/', []],
+  ['', ['restore', [], carts], 'POST /restore?bucket=carts&dryRun', []],
+  ['b', ['prune', [], { ...mine, all: true, after: 'a', through: 'z' }], 'POST /restore/prune?bucket=carts&prefix=me/', []],
+  ['', ['prune', [], { ...carts, all: true, after: 'me/', through: 'n' }], 'POST /restore/prune?bucket=carts&prefix=m', []],
+  ['bk', ['incr', 'me/1', hits], 'POST /key/me/1/incr?bucket=hits'],
+  ['bk', ['decr', 'me/1', carts], 'POST /key/me/1/decr?bucket=carts'],
+  ['bk', ['sadd', 'me/1', 'x', sets], 'POST /key/me/1/members?bucket=sets', ['x']],
+  ['bk', ['srem', 'me/1', 'x', sets], 'POST /key/me/1/members/remove?bucket=sets', ['x']],
+  ['rbkR', ['getMany', ['me/1'], carts], 'POST /get-many?bucket=carts', ['me/1']],
+  ['R', ['getMany', ['me/1', 'you/1'], carts], 'POST /get-many?bucket=carts', ['me/1', 'you/1']],
+  ['rbkR', ['smembers', 'me/1', sets], 'GET /members/me/1?bucket=sets'],
+  ['tW', ['publish', 'me/1', 1], 'POST /topics/me/1', 1],
+  ['tR', ['subscribe', 'me/*'], 'GET /topics/me/*'],
+  ['R', ['subscribe', 'me*'], 'GET /topics/*me/'],
+  ['wbklW', ['lock', 'me/1', { id: 'x' }], 'POST /locks/me/1?id=x'],
+  ['wbklW', ['renewLock', 'me/1', { id: 'x' }], 'PUT /locks/me/1?id=x'],
+  ['wbklW', ['unlock', 'me/1', { id: 'x' }], 'DELETE /locks/me/1?id=x'],
+  ['l', ['forceUnlock', 'me/1'], 'DELETE /lock-holders/me/1'],
+  ['wbklW', ['txn', [PUT], locks], 'POST /txn?bucket=locks', [PUT]],
+  ['lW', ['txn', [PUT, FOREIGN], locks], 'POST /txn?bucket=locks', [PUT, FOREIGN]],
+  ['W', ['txn', [PUT, { ...PUT, bucket: 'none' }], locks], 'POST /txn?bucket=locks', [PUT, { ...PUT, bucket: 'none' }]],
+  ['rbklR', ['txn', [CHECK]], 'POST /txn', [CHECK]],
+  ['bkl', ['txn', [CHECK, PUT], locks]],
+  ['bkl', ['txn', [{ key: 'me/1', incr: 1 }], locks]],
+  ['lR', ['locks'], 'GET /locks'],
+  ['lR', ['voters'], 'GET /voters'],
+  ['l', ['setVoters', ['unknown']], 'PUT /voters', ['unknown']],
+  ['l', ['recoverQuorum'], 'POST /voters/recover-quorum'],
+  ['cR', ['status'], 'GET /status?bucket=carts'],
+  ['cR', ['getPeers'], 'GET /peers'],
+  ['cR', ['checkSync'], 'GET /check-sync'],
+  ['cR', ['recentMetrics'], 'GET /recent-metrics'],
+  ['cR', null, 'GET /metrics'],
+  ['R', ['verify'], 'GET /verify'],
+  ['R', ['clusterStatus'], 'GET /cluster-status'],
+  ['R', ['nodeSummary'], 'GET /node-summary'],
+  ['R', ['trace', DOT, carts], `GET /trace/${DOT}`],
+  ['', ['addPeer', 'no url'], 'POST /peers', 'no url'],
+  ['', ['removePeer', 'unknown'], 'DELETE /peers/unknown?evict=true'],
+  ['', ['fault', {}], 'POST /fault', {}],
+  ['', ['startBackup'], 'POST /backups'],
+  ['', ['readBackup', 'x'], 'POST /backups/x/read'],
+  ['', ['decommission', 'unknown'], 'POST /peers/unknown/decommission'],
+  ['', ['createBucket', 'carts'], 'POST /buckets/carts'],
+  ['cR', ['showBucket', 'carts'], 'GET /buckets/carts'],
+  ['', ['updateBucket', 'locks'], 'PUT /buckets/locks'],
+  ['', ['deleteBucket', 'locks'], 'DELETE /buckets/locks'],
+  ['rbkR', ['get', 'me/1', { bucket: 'carts@config' }], 'GET /key/me/1?bucket=carts@config'],
+  ['R', ['get', 'me/1', { bucket: 'none@carts' }]],
+  ['', ['invite'], 'POST /invitations'],
+  ['', ['join', 'no line'], 'POST /join', 'no line'],
+  ['', ['createToken', 'x', { grants: ['read locks:*'] }], 'POST /tokens/x?grants=read,write+locks:*'],
+  ['', ['tokens'], 'GET /tokens'],
+  ['', ['revokeToken', 'x'], 'DELETE /tokens/x'],
+  [ALL, ['whoami'], 'GET /whoami'],
+  [ALL, ['buckets'], 'GET /buckets'],
+  [ALL, ['lostKeys']],
+  [ALL, ['unwatch', 'x']],
+  [ALL, ['unsubscribe', 'x']],
+];
+const OPEN = ['/', '/docs', '/openapi.json', '/asyncapi.json', '/livez?verbose', '/readyz?verbose'];
+const CANARIES = ['b-canary', 'you/canary'];
+
+const peers = new SecurePeers();
+let peer: Peer;
+beforeAll(async () => {
+  const [port = 0] = await findFreePorts(1);
+  peer = await peers.open('alpha', {
+    port,
+    storage: 'memory',
+    leader: { heartbeatMs: 10, electionTimeoutMs: 50 },
+    buckets: {
+      hidden: { policy: 'counter' },
+      carts: {},
+      hits: { policy: 'counter' },
+      sets: { policy: 'set' },
+      locks: { policy: 'leader', voters: [port] },
+    },
+  });
+  const admin = await connect(peer.url, { auth: { token: peers.read(peer, 'adminToken') } });
+  for (const key of CANARIES) {
+    await call(admin, 'set', key, 'canary', { ...carts, tags: ['all'] });
+    await call(admin, 'sadd', key, 'canary', sets);
+  }
+  admin.close();
+  await eventually('the peer is the leader', async () => (await peer.voters()).role === 'leader');
+});
+afterAll(() => peers.close());
+
+/** Sends an HTTP request. For a stream, returns only the first chunk. */
+async function sendHttp(
+  token: string | undefined,
+  request: string,
+  body?: unknown,
+  more = {},
+): Promise<[number, string]> {
+  const [method = '', path] = request.split(' ');
+  const headers = {
+    'content-type': 'application/json',
+    ...(token && { authorization: `Bearer ${token}` }),
+    ...more,
+  };
+  const response = await fetch(`${peer.url}${path}`, { method, headers, body: JSON.stringify(body) });
+  let text = '';
+  for await (const piece of response.body ?? []) {
+    text += Buffer.from(piece as Uint8Array).toString();
+    if (response.headers.has('x-accel-buffering')) break;
+  }
+  return [response.status, text];
+}
+
+test('the matrix covers every event and every route in the OpenAPI document', () => {
+  expect(new Set(MATRIX.flatMap(([, event]) => event?.[0] ?? []))).toEqual(
+    new Set(OPERATIONS.map(({ name }) => name)),
+  );
+  const covered = [...MATRIX.map((row) => row[2] ?? ''), ...OPEN.map((path) => `GET ${path}`)];
+  const described = Object.entries(buildOpenApi(peer.url, String).paths).flatMap(([path, methods]) =>
+    Object.keys(methods).map(
+      (method) => new RegExp(`^${method} ${path.replace(/\{\w+\}/, '.+')}(\\?|$)`, 'i'),
+    ),
+  );
+  expect(described.filter((route) => !covered.some((request) => route.test(request)))).toEqual([]);
+});
+
+describe.each(Object.entries(CALLERS))('the token %s', (letter, grants) => {
+  test('can make only the calls that the matrix allows, over Socket.IO and HTTP, and sees no other data', async () => {
+    const { token } = await peer.createToken(letter, { grants });
+    const socket = await connect(peer.url, {
+      auth: { token },
+      transports: [letter === 'b' ? 'polling' : 'websocket'],
+    });
+    const [received, violations]: [unknown[], unknown[]] = [[], []];
+    socket.onAny((...args: unknown[]) => received.push(args));
+    for (const [allowedTokens, event, request, body] of MATRIX) {
+      const isAllowed = `A${allowedTokens}`.includes(letter);
+      const ack = event && (await call(socket, ...event));
+      received.push(ack);
+      if (ack && (ack.error?.code === 'FORBIDDEN') === isAllowed) violations.push([event, ack]);
+      if (request === undefined) continue;
+      for (const accept of /^GET .(keys|entries)/.test(request) ? ['*/*', 'application/x-ndjson'] : ['*/*']) {
+        const [status, text] = await sendHttp(token, request, body, { accept });
+        received.push(text);
+        if ((status === 403) === isAllowed) violations.push([request, status, text]);
+      }
+    }
+    socket.close();
+    expect(violations).toEqual([]);
+    const all = JSON.stringify(received);
+    expect(all).not.toMatch(/INTERNAL|UNAUTHENTICATED|RATE_LIMITED/);
+    expect(all.includes('canary')).toBe('RA'.includes(letter));
+    expect(all.includes('hidden')).toBe('cRWAn'.includes(letter));
+    for (const key of CANARIES) expect(await peer.get(key, carts)).toBe('canary');
+  });
+});
+
+test('a permitted key in the query does not give access to the key in the path', async () => {
+  const { token } = await peer.createToken('two-keys', { grants: CALLERS.r });
+  expect((await sendHttp(token, 'GET /key/you/canary?bucket=carts&key=me/1'))[0]).toBe(400);
+});
+
+test('without a token, only the public pages are available, and they reveal no data', async () => {
+  for (const [, , request, body] of MATRIX)
+    if (request) expect([request, (await sendHttp(undefined, request, body))[0]]).toEqual([request, 401]);
+  for (const path of OPEN)
+    expect(await sendHttp(undefined, `GET ${path}`)).toEqual([
+      200,
+      expect.not.stringMatching(/alpha|[="']hidden/),
+    ]);
+  for (const auth of [{}, { token: 'rumeur_guess' }, { token: {} }, { proof: 'x' }])
+    await expect(connect(peer.url, { auth })).rejects.toMatchObject({ data: { code: 'UNAUTHENTICATED' } });
+});
+
+test('a 403 response names the required grant without revealing whether the key or bucket exists', async () => {
+  const { token } = await peer.createToken('web', { grants: CALLERS.b });
+  const paths = ['you/canary?bucket=carts', 'you/none?bucket=carts', 'x?bucket=hidden', 'x?bucket=none'];
+  for (const method of ['GET', 'DELETE']) {
+    const responses = await Promise.all(
+      paths.map((path) => sendHttp(token, `${method} /key/${path}`, undefined, { 'if-match': '"x"' })),
+    );
+    expect([...new Set(responses.map(String))]).toEqual([expect.stringMatching(/^403.*read,write carts:me/)]);
+  }
+  expect(JSON.parse((await sendHttp(token, 'GET /buckets'))[1])).toHaveProperty('carts', { policy: 'lww' });
+});
+
+test('idempotency keys are scoped to a token', async () => {
+  const sums: unknown[] = [];
+  for (const name of ['one', 'other']) {
+    const { token } = await peer.createToken(name, { grants: CALLERS.b });
+    for (let i = 0; i < 2; i++)
+      sums.push(
+        JSON.parse(
+          (await sendHttp(token, 'POST /key/me/once/incr?bucket=hits', 1, { 'idempotency-key': 'x' }))[1],
+        ),
+      );
+  }
+  expect(sums).toMatchObject([1, 1, 2, 2].map((value) => ({ value })));
+});
+
+test.each([
+  'read carts',
+  'read carts:',
+  'read carts:a*b',
+  'read cart*:*',
+  'all carts:*',
+  'read carts: *',
+  'read carts:\ud83d*',
+  'admin carts:a*',
+  'write @cluster:*',
+])('rejects the invalid grant %j', async (grant) => {
+  await expect(peer.createToken('x', { grants: [grant] })).rejects.toMatchObject({
+    code: 'ARGUMENT_INVALID',
+  });
+});

@@ -1,0 +1,99 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { connect } from '../../../src/client/connect.js';
+import { type Database, Peer } from '../../../src/index.js';
+import { has } from '../../../src/model/base/intervals.js';
+import { parseSession } from '../../../src/model/base/session-token.js';
+import { dotFromText } from '../../../src/model/vector/dot.js';
+import { eventually } from '../../tools/eventually.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { Proxy } from '../../tools/proxy.js';
+import { record, retryWhileBehind } from './peer-pair.js';
+
+const buckets = {
+  first: { policy: 'fww' },
+  carts: { policy: 'siblings' },
+  visits: { policy: 'counter' },
+  tags: { policy: 'set' },
+} as const;
+let peers: Peer[];
+let [a, b] = [] as unknown as [Peer, Peer];
+let proxy: Proxy;
+
+// The third peer has a link to `b` that delivers nothing, so `b` never knows that every peer has a write.
+beforeAll(async () => {
+  const gossip = { discovery: false, pingTimeoutMs: 600_000 };
+  const config = { storage: 'memory', log: { level: 'silent' }, gossip, buckets } as const;
+  const [port = 0] = await findFreePorts(1);
+  proxy = await Proxy.to(port);
+  b = await Peer.open({ ...config, port });
+  a = await Peer.open({ ...config, port: 0, peers: [port] });
+  peers = [a, b, await Peer.open({ ...config, port: 0, peers: [proxy.port] })];
+  await eventually(
+    'b has two links',
+    async () => (await b.getPeers()).filter((one) => one.state === 'connected').length === 2,
+  );
+  proxy.hold('both');
+}, 60_000);
+afterAll(async () => {
+  await proxy.close();
+  await Promise.all(peers.map((peer) => peer.close()));
+});
+
+function dependsOn(token: string, bucket: string, version: string | undefined): boolean {
+  const dot = dotFromText(version ?? '');
+  const row = parseSession(token).rows.get(`${bucket}.${dot.writerId}`);
+  return has(row?.seqs ?? [], dot.seq);
+}
+
+type Action = (db: Database, key: string) => Promise<unknown>;
+const set: Action = (db, key) => db.set(key, 1);
+const get: Action = (db, key) => db.get(key);
+
+/** Makes a write at `a` and then one at `b` in one session. Returns the version of the first. */
+async function writeAtBoth(bucket: string, key: string, second: Action): Promise<string | undefined> {
+  const session = a.session();
+  const db = session.bucket(bucket);
+  const { version } = await (bucket === 'visits' ? db.incr(`${key}-cause`) : db.set(`${key}-cause`, 1));
+  await retryWhileBehind(() => second(b.session(session.sessionToken()), key));
+  return version;
+}
+
+describe('a session that reads a write of another session', () => {
+  test.each<[string, string, Action]>([
+    ['a value', 'default', set],
+    ['a delete', 'default', async (db, key) => b.set(key, 0).then(() => db.delete(key))],
+    ['a batch', 'default', (db, key) => db.setMany([key, `${key}-2`].map((one) => [one, 1]))],
+    ['an idempotent write', 'default', (db, key) => db.set(key, 1, { idempotencyKey: key })],
+    ['a renewed value', 'default', (db, key) => set(db, key).then(() => b.touch(key, { ttlMs: 600_000 }))],
+    ['a first write', 'first', (db, key) => db.bucket('first').set(key, 1)],
+    ['a sibling', 'carts', (db, key) => db.bucket('carts').set(key, 1)],
+    [
+      'a counter that was incremented again',
+      'visits',
+      (db, key) => db.incr(key, 1, { bucket: 'visits' }).then(() => b.bucket('visits').incr(key)),
+    ],
+  ])('depends on the causes of %s', async (key, bucket, second) => {
+    const cause = await writeAtBoth(bucket, key, second);
+    expect(dependsOn(await record(b, (db) => db.bucket(bucket).get(key)), bucket, cause)).toBe(true);
+  });
+
+  test('does not depend on the causes of an earlier, unrelated write', async () => {
+    const cause = await writeAtBoth('default', 'related', set);
+    await b.set('unrelated', 1);
+    expect(dependsOn(await record(b, (db) => get(db, 'unrelated')), 'default', cause)).toBe(false);
+  });
+});
+
+test('a plain client does not depend on the causes of what it reads', async () => {
+  const cause = await writeAtBoth('default', 'plain', set);
+  await using client = await connect(b.url);
+  expect(await client.get('plain')).toBe(1);
+  expect(dependsOn(client.sessionToken(), 'default', cause)).toBe(false);
+});
+
+test('a retry with an idempotency key may have other causes than the first attempt', async () => {
+  const write: Action = (db, key) => db.incr(key, 1, { bucket: 'visits', idempotencyKey: key });
+  await write(b, 'retried');
+  await writeAtBoth('visits', 'retried', write);
+  expect(await b.bucket('visits').get('retried')).toBe(1);
+});

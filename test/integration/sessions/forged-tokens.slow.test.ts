@@ -1,0 +1,45 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import type { WriterId } from '../../../src/model/base/ids.js';
+import { contextToText } from '../../../src/model/policies/client-causal-context.js';
+import { type Stamp, stampFromText, stampMillis } from '../../../src/model/timestamp.js';
+import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { Peer } from '../../../src/index.js';
+
+const STRANGER = 'x'.repeat(21) as WriterId;
+const NOTHING = new VersionVector();
+const LAST_STAMP = (2n ** 64n - 2n) as Stamp;
+const CONTEXT = contextToText({ dots: NOTHING, stamp: LAST_STAMP });
+
+describe('a standalone peer that receives a forged context, ETag, TTL, cursor or version', () => {
+  let peer: Peer;
+  beforeAll(async () => {
+    const buckets = { carts: { policy: 'siblings' } } as const;
+    peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'fatal' }, buckets });
+    await peer.set('k', 0);
+  });
+  afterAll(() => peer.close());
+
+  test.each([
+    ['a context', 'PUT', `/key/k?bucket=carts&context=${CONTEXT}`, {}, 400],
+    ['an ETag that is a context', 'PUT', '/key/k?bucket=carts', { 'if-match': `"${CONTEXT}"` }, 400],
+    ['an ETag that is a version', 'PUT', '/key/k', { 'if-match': `"${STRANGER}.9999999999999999"` }, 412],
+    ['a TTL beyond the limit', 'PUT', `/key/k?ttlMs=${Number.MAX_SAFE_INTEGER}`, {}, 400],
+    ['a page cursor', 'GET', '/keys?after=%F4%8F%BF%BF', {}, 200],
+    ['a version to trace', 'GET', `/trace/${STRANGER}.999999999999999`, {}, 200],
+  ])('leaves its clock and version vectors unchanged: %s', async (_, method, path, headers, status) => {
+    const vectors = async (): Promise<unknown> =>
+      Object.values((await peer.status()).buckets).map(({ vector }) => vector);
+    const before = await vectors();
+    const body = method === 'PUT' ? '1' : null;
+    const response = await fetch(peer.url + path, {
+      method,
+      headers: { 'content-type': 'application/json', ...headers },
+      body,
+    });
+    await response.body?.cancel();
+    expect(response.status).toBe(status);
+    expect(await vectors()).toEqual(before);
+    const { timestamp } = await peer.set('other', 1);
+    expect(stampMillis(stampFromText(timestamp) as Stamp)).toBeLessThanOrEqual(Date.now());
+  });
+});

@@ -1,0 +1,200 @@
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { connect } from '../../../src/client/connect.js';
+import type { Database } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { getOutcomeCode } from '../../tools/voters.js';
+import { hasCoarseWriters, openPair, type PeerPair, record, retryWhileBehind } from './peer-pair.js';
+
+const MANY = Array.from({ length: 70 }, (_, i) => `bucket-${i}`);
+let pair: PeerPair;
+
+beforeAll(async () => {
+  pair = await openPair(Object.fromEntries(MANY.map((name) => [name, {}])));
+}, 60_000);
+beforeEach(() => pair.sync(), 60_000);
+afterAll(() => pair.close());
+
+type Action = (db: Database) => Promise<unknown>;
+
+/** A write, a read that shows it, and the result of that read. */
+const listCases = (key: string): (readonly [write: Action, read: Action, result: unknown])[] => [
+  [(db) => db.set(key, 1, { ttlMs: 600_000 }), (db) => db.get(key), 1],
+  [(db) => db.delete(`${key}-old`), (db) => db.has(`${key}-old`), false],
+  [(db) => db.setMany([[`${key}-many`, 1]]), (db) => db.getMany([`${key}-many`]), [1]],
+  [(db) => db.clear({ prefix: `${key}/` }), (db) => db.keys({ prefix: `${key}/` }).toArray(), []],
+  [(db) => db.bucket('first').set(key, 1), (db) => db.bucket('first').get(key), 1],
+  [(db) => db.bucket('carts').set(key, 1), (db) => db.bucket('carts').get(key), 1],
+  [(db) => db.bucket('visits').incr(key, 2), (db) => db.bucket('visits').get(key), 2],
+  [(db) => db.bucket('tags').sadd(key, ['x']), (db) => db.bucket('tags').smembers(key).toArray(), ['x']],
+  [(db) => db.bucket('seats').set(key, 1), (db) => db.bucket('seats').get(key), 1],
+  [(db) => db.bucket('seats').sadd(`${key}-set`, ['x']), (db) => db.bucket('seats').get(`${key}-set`), ['x']],
+];
+
+describe.each(['embedded', 'remote'])('a session that moves between %s peers', (kind) => {
+  let a: Database;
+  let b: Database;
+
+  beforeAll(async () => {
+    [a, b] = kind === 'embedded' ? [pair.a, pair.b] : [await dial(pair.a.port), await dial(pair.b.port)];
+  });
+  afterAll(() => (kind === 'remote' ? Promise.all([a.close(), b.close()]) : undefined));
+
+  test('sees what it wrote or read, in every policy, or fails by name', async () => {
+    await a.setMany([`${kind}-old`, `${kind}/old`].map((key) => [key, 0]));
+    await pair.sync();
+    pair.network.partition();
+    const checks: (readonly [read: () => Promise<unknown>, result: unknown])[] = [];
+    for (const [write, read, result] of listCases(kind))
+      for (const token of [await record(a, write), await record(a, read)])
+        checks.push([() => read(b.session(token)), result]);
+    const codes = await Promise.all(checks.map(([read]) => getOutcomeCode(read())));
+    expect(codes).toEqual(checks.map(() => 'SESSION_BEHIND'));
+    pair.network.heal();
+    const results = await Promise.all(checks.map(([read]) => retryWhileBehind(read)));
+    expect(results).toEqual(checks.map(([, result]) => result));
+  }, 60_000);
+
+  test('executes nothing while the peer is behind, and offers two ways out', async () => {
+    const key = `${kind}-lost`;
+    pair.network.partition();
+    const moved = b.session(await record(a, (db) => db.set(key, 1)));
+    const calls = [moved.set(key, 2), moved.watch().next(), moved.changes({ since: 'start' }).next()];
+    expect(await Promise.all(calls.map(getOutcomeCode))).toEqual(calls.map(() => 'SESSION_BEHIND'));
+    expect(await moved.get(key, { consistency: 'stale' })).toBeUndefined();
+    expect(await moved.bucket('visits').get('another bucket')).toBeUndefined();
+    moved.resetSession();
+    expect(await moved.get(key)).toBeUndefined();
+  }, 60_000);
+
+  test('does not depend on the writes of other keys by other peers', async () => {
+    await b.set(`${kind}-of-b`, 1);
+    await pair.sync();
+    pair.network.partition();
+    await a.set(`${kind}-unrelated`, 1);
+    expect(await b.session(await record(a, (db) => db.get(`${kind}-of-b`))).get(`${kind}-of-b`)).toBe(1);
+  }, 60_000);
+
+  test('keeps the order of its waiting calls, and its last write wins on a slower clock', async () => {
+    const key = `${kind}-order`;
+    const seen = await eventually('the calls run within their wait', async () => {
+      pair.network.partition();
+      const moved = b.session(await record(a, (db) => db.set(key, 'first')));
+      const watch = moved.watch({ prefix: key });
+      const calls = [moved.get(key), moved.set(key, 'second'), moved.set(key, 'third'), moved.get(key)];
+      pair.network.heal();
+      try {
+        const [before, , , after] = await Promise.all(calls);
+        return [before, after, ((await watch.next()).value as { value: unknown }).value];
+      } finally {
+        await Promise.allSettled([...calls, watch.return()]);
+      }
+    });
+    expect(seen).toEqual(['first', 'third', 'second']);
+    await pair.sync();
+    expect(await a.get(key)).toBe('third');
+  }, 60_000);
+
+  test('merges the replies of concurrent calls', async () => {
+    pair.network.partition();
+    const token = await record(a, (db) => Promise.all([db.set(kind, 2), db.bucket('visits').incr(kind)]));
+    const reads = [b.session(token).get(kind), b.session(token).bucket('visits').get(kind)];
+    expect(await Promise.all(reads.map(getOutcomeCode))).toEqual(['SESSION_BEHIND', 'SESSION_BEHIND']);
+  }, 60_000);
+
+  test('closes without its parent, but not the other way round', async () => {
+    const parent = a.session();
+    const [closed, open] = [parent.session(), parent.session()];
+    const watch = open.watch({ prefix: 'never' });
+    await closed.close();
+    expect([await getOutcomeCode(closed.get('k')), await parent.get('k')]).toEqual(['CLOSED', undefined]);
+    await parent.close();
+    expect([await getOutcomeCode(open.get('k')), (await watch.next()).done]).toEqual(['CLOSED', true]);
+    expect(await a.get('k')).toBeUndefined();
+  });
+});
+
+const dial = (port: number): Promise<Database> => connect(`localhost:${port}`);
+
+test('a client is a session, and the token of a peer names all its writes', async () => {
+  await using client = await dial(pair.a.port);
+  pair.network.partition();
+  await client.set('plain', 1);
+  const reads = [client, pair.a].map((db) => pair.b.session(db.sessionToken()).get('plain'));
+  expect(await Promise.all(reads.map(getOutcomeCode))).toEqual(['SESSION_BEHIND', 'SESSION_BEHIND']);
+}, 60_000);
+
+test('a cluster client keeps its session across peers, even for calls that it does not await', async () => {
+  const endpoints = [pair.a, pair.b].map(({ port }) => `localhost:${port}`);
+  await using client = await connect({
+    endpoints,
+    balance: 'round-robin',
+    discover: false,
+    timeoutMs: 30_000,
+  });
+  await eventually('both endpoints are healthy', async () =>
+    (await client.endpoints()).every(({ state }) => state === 'healthy'),
+  );
+  pair.network.partition();
+  let attempt = 0;
+  // A call fails if a stall makes the client avoid the only peer that has the first write.
+  const seen = await eventually('the calls succeed', async () => {
+    const [db, key] = [client.session(), `hop-${attempt++}`];
+    const [, , read] = await Promise.all([db.set(key, 1), db.set(key, 2), db.get(key)]);
+    return [read, (await Promise.all([pair.a.get(key), pair.b.get(key)])).sort()];
+  });
+  expect(seen).toEqual([2, [2, undefined]]);
+}, 60_000);
+
+test.each(['a session', 'the peer'])(
+  'a session depends on a load of %s that it has joined',
+  async (key) => {
+    pair.network.partition();
+    const joiner = pair.a.session();
+    const loader = key === 'the peer' ? pair.a : pair.a.session();
+    let joined: Promise<unknown> | undefined;
+    await loader.getOrSet(key, async () => {
+      joined = joiner.getOrSet(key, () => 'not shared');
+      await new Promise(setImmediate);
+      return 'shared';
+    });
+    expect(await joined).toBe('shared');
+    expect(await getOutcomeCode(pair.b.session(joiner.sessionToken()).get(key))).toBe('SESSION_BEHIND');
+  },
+  60_000,
+);
+
+test('a session does not read a write before that write is durable', async () => {
+  // The read stops waiting after one second, so a stalled disk needs another attempt.
+  await eventually('the read ends after the write', async () => {
+    const write = pair.a.set('unflushed', 1).then(() => 'write');
+    const read = pair.a
+      .session()
+      .get('unflushed')
+      .then(() => 'read');
+    const first = await Promise.race([write, read]);
+    await Promise.all([write, read]);
+    return first === 'write';
+  });
+});
+
+test('a token is coarse while a member lacks its writes, and shrinks afterwards', async () => {
+  pair.network.partition();
+  const session = pair.a.session();
+  await Promise.all(MANY.map((name) => session.bucket(name).set('k', 1)));
+  const coarse = session.sessionToken();
+  const read = (db: Database): Promise<unknown> => db.session(coarse).bucket('bucket-0').get('k');
+  expect(coarse.length).toBeLessThan(2048);
+  expect(await getOutcomeCode(read(pair.b))).toBe('SESSION_BEHIND');
+  expect(await read(pair.a)).toBe(1);
+  expect(await session.bucket('bucket-0').get('k')).toBe(1);
+  await pair.sync();
+  expect(await retryWhileBehind(() => read(pair.b))).toBe(1);
+  const moved = pair.b.session(coarse);
+  for (const db of [session, moved])
+    await eventually('the token is pruned', async () => {
+      await db.set('tick', 1);
+      return !hasCoarseWriters(db.sessionToken());
+    });
+  const values = await Promise.all(MANY.map((name) => retryWhileBehind(() => moved.bucket(name).get('k'))));
+  expect(values).toEqual(MANY.map(() => 1));
+}, 60_000);

@@ -1,0 +1,135 @@
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import express from 'express';
+import { once } from 'node:events';
+import { createServer, type RequestListener, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { type Database, Peer, type RumeurError, sessionFromCookie } from '../../../src/index.js';
+import { getOutcomeCode } from '../../tools/voters.js';
+import { eventually } from '../../tools/eventually.js';
+import { openPair, type PeerPair, record } from './peer-pair.js';
+
+let pair: PeerPair;
+const servers: Server[] = [];
+
+beforeAll(async () => {
+  pair = await openPair();
+}, 60_000);
+beforeEach(() => pair.sync(), 60_000);
+afterAll(async () => {
+  for (const server of servers) server.close().closeAllConnections();
+  await pair.close();
+});
+
+const send = (peer: Peer, path: string, token?: string, init?: RequestInit): Promise<Response> =>
+  fetch(`http://localhost:${peer.port}${path}`, {
+    ...init,
+    headers: token === undefined ? {} : { 'Rumeur-Session': token },
+  });
+const getToken = (response: Response): string => response.headers.get('rumeur-session') ?? 'none';
+const getCode = async (response: Response): Promise<unknown> => [
+  response.status,
+  ((await response.json()) as { code?: string }).code,
+];
+
+describe('the header Rumeur-Session', () => {
+  test('carries a write and a read to another peer', async () => {
+    const { a, b, network } = pair;
+    network.partition();
+    const written = getToken(await send(a, '/key/city', undefined, { method: 'PUT', body: 'Lyon' }));
+    const read = getToken(await send(a, '/key/city', 'new'));
+    const requests = [send(b, '/key/city', written), send(b, '/keys', read), send(b, '/changes', written)];
+    const codes = await Promise.all((await Promise.all(requests)).map(getCode));
+    expect(codes).toEqual(requests.map(() => [503, 'SESSION_BEHIND']));
+    expect(await getCode(await send(b, '/key/city?consistency=stale', written))).toEqual([404, 'NOT_FOUND']);
+    await pair.sync();
+    const response = await send(b, '/key/city?raw', written);
+    expect([await response.text(), getToken(response)]).toEqual(['Lyon', written]);
+    expect(getToken(await send(b, '/key/city'))).toBe('none');
+  }, 60_000);
+
+  test('covers the later pages of a streamed scan', async () => {
+    const { a, b, network } = pair;
+    for (const key of ['page/1', 'page/2', 'page/3']) await a.set(key, 'x'.repeat(60_000));
+    await pair.sync();
+    network.partition();
+    const headers = { accept: 'application/x-ndjson', 'Rumeur-Session': 'new' };
+    const scan = await fetch(`http://localhost:${a.port}/entries?prefix=page/`, { headers });
+    await a.set('page/4', 'late');
+    expect(await scan.text()).toContain('page/3');
+    const read = (): Promise<unknown> => b.session(getToken(scan)).get('page/4');
+    expect(await getOutcomeCode(read())).toBe('SESSION_BEHIND');
+    network.heal();
+    expect(await eventually('the other peer serves the token', read)).toBe('late');
+  }, 60_000);
+
+  test('is rejected by name if it is damaged or foreign, and the write does not happen', async () => {
+    const config = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
+    await using renamed = await Peer.open({ ...config, name: 'x', cluster: { name: 'other' } });
+    await using namesake = await Peer.open({ ...config, name: 'y' });
+    const write = (db: Database): Promise<unknown> => db.set('k', 1);
+    const tokens = [
+      (await record(pair.a, write)).slice(0, -1),
+      await record(renamed, write),
+      await record(namesake, write),
+    ];
+    const put = (token: string): Promise<unknown> =>
+      send(pair.a, '/key/foreign', token, { method: 'PUT', body: '1' }).then(getCode);
+    expect(await Promise.all(tokens.map(put))).toEqual([
+      [400, 'SESSION_INVALID'],
+      [400, 'SESSION_INVALID'],
+      [503, 'SESSION_BEHIND'],
+    ]);
+    expect(await getOutcomeCode(pair.a.session(tokens[1]).get('k'))).toBe('SESSION_INVALID');
+    expect(await pair.a.has('foreign')).toBe(false);
+  }, 60_000);
+});
+
+/** Writes on POST, and returns the value. Each application also sets a cookie of its own. */
+const APPLICATIONS: Record<string, (peer: Peer, key: string) => RequestListener> = {
+  express: (peer, key) =>
+    express().use((request, response) => {
+      const respond = async (): Promise<void> => {
+        const db = sessionFromCookie(peer, request, response);
+        if (request.method === 'POST') await db.set(key, 'Ada');
+        response.cookie('theme', 'dark').send(await db.get(key));
+      };
+      respond().catch((error: unknown) => response.send((error as RumeurError).code));
+    }),
+  'node:http': (peer, key) => (request, response) => {
+    const respond = async (): Promise<void> => {
+      const db = sessionFromCookie(peer, request, response);
+      if (request.method === 'POST') await db.set(key, 'Ada');
+      const value = await db.get(key);
+      response.writeHead(200, { 'set-cookie': ['theme=dark'] }).end(value);
+    };
+    respond().catch((error: unknown) => response.end((error as RumeurError).code));
+  },
+};
+
+async function listen(listener: RequestListener): Promise<string> {
+  const server = createServer(listener).listen(0, '127.0.0.1');
+  servers.push(server);
+  await once(server, 'listening');
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+test.each(Object.entries(APPLICATIONS))(
+  'a cookie carries the session between two %s servers',
+  async (key, createApplication) => {
+    const first = await listen(createApplication(pair.a, key));
+    const second = await listen(createApplication(pair.b, key));
+    pair.network.partition();
+    const cookies = (await fetch(first, { method: 'POST' })).headers.getSetCookie();
+    expect(cookies.map((text) => text.split('=')[0])).toEqual(['theme', 'rumeur-session']);
+    const cookie = cookies.map((text) => text.split(';')[0]).join('; ');
+    const read = async (): Promise<string> => (await fetch(second, { headers: { cookie } })).text();
+    expect([await (await fetch(second)).text(), await read()]).toEqual(['', 'SESSION_BEHIND']);
+    pair.network.heal();
+    await eventually('the second server has the write', async () => (await read()) === 'Ada');
+
+    const damaged = await fetch(second, { headers: { cookie: cookie.slice(0, -1) } });
+    expect(await damaged.text()).toBe('SESSION_INVALID');
+    expect(damaged.headers.getSetCookie()).toEqual([expect.stringContaining('rumeur-session=; Max-Age=0')]);
+  },
+  60_000,
+);

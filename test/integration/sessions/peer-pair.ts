@@ -1,0 +1,90 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type ConfigInput, type Database, Peer } from '../../../src/index.js';
+import { isCoarse, isPruned, parseSession } from '../../../src/model/base/session-token.js';
+import { eventually } from '../../tools/eventually.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { Proxy } from '../../tools/proxy.js';
+
+/** Two peers whose links pass through proxies. `a` leads the bucket `seats`. */
+export interface PeerPair {
+  readonly a: Peer;
+  readonly b: Peer;
+  readonly network: Pick<Proxy, 'partition' | 'heal'>;
+  /** Heals the link, and waits until each peer has the writes of the other. */
+  sync(): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** How far the clock of `b` is behind, in milliseconds. It is within the permitted drift. */
+const SKEW_MS = 20_000;
+
+export async function openPair(moreBuckets: ConfigInput['buckets'] = {}): Promise<PeerPair> {
+  const folder = await mkdtemp(join(tmpdir(), 'rumeur-sessions-'));
+  const [portA = 0, portB = 0] = await findFreePorts(2);
+  const proxies = await Promise.all([Proxy.to(portA), Proxy.to(portB)]);
+  const [url = '', urlB = ''] = proxies.map(({ port }) => `http://127.0.0.1:${port}`);
+  const network = {
+    partition: () => proxies.forEach((proxy) => proxy.partition()),
+    heal: () => proxies.forEach((proxy) => proxy.heal()),
+  };
+  const configure = (name: string): Omit<ConfigInput, 'port'> => ({
+    name,
+    dataDir: join(folder, name),
+    log: { level: 'silent' },
+    gossip: { discovery: false, dialBackoffMs: [10, 50], durableWatermarkIntervalMs: 50 },
+    buckets: {
+      first: { policy: 'fww' },
+      carts: { policy: 'siblings' },
+      visits: { policy: 'counter' },
+      tags: { policy: 'set' },
+      seats: { policy: 'leader', voters: [url], forward: true },
+      ...moreBuckets,
+    },
+  });
+  const a = await Peer.open({ ...configure('a'), port: portA, advertise: url });
+  const clock = (): number => Date.now() - SKEW_MS;
+  const b = await Peer.open({ ...configure('b'), port: portB, advertise: urlB, peers: [url] }, { clock });
+  const sync = async (): Promise<void> => {
+    network.heal();
+    await eventually('the peers have the same writes', async () => {
+      await b.bucket('seats').get('any', { consistency: 'linearizable' });
+      const hashes = async (peer: Peer): Promise<string> =>
+        JSON.stringify(Object.values((await peer.status()).buckets).map(({ hash }) => hash));
+      return (await b.status()).inSync && (await hashes(a)) === (await hashes(b));
+    });
+  };
+  await sync();
+  await eventually('a knows that b is a member', async () => {
+    const { ackedBy } = await a.set('ready', true, { acks: 'all' });
+    return ackedBy?.length === 2;
+  });
+  const close = async (): Promise<void> => {
+    await Promise.all([a.close(), b.close(), ...proxies.map((proxy) => proxy.close())]);
+    await rm(folder, { recursive: true, force: true });
+  };
+  return { a, b, network, sync, close };
+}
+
+/** Repeats a call while it fails with `SESSION_BEHIND`, as an application would. */
+export async function retryWhileBehind<T>(call: () => Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await call();
+    } catch (error) {
+      if ((error as { code?: string }).code !== 'SESSION_BEHIND') throw error;
+    }
+  }
+}
+
+/** Runs `action` in a new session, and returns the session's token. */
+export async function record(db: Database, action: (session: Database) => Promise<unknown>): Promise<string> {
+  const session = db.session();
+  await action(session);
+  return session.sessionToken();
+}
+
+/** Whether a token needs the answers of its writers. A pruned row does not. */
+export const hasCoarseWriters = (token: string): boolean =>
+  [...parseSession(token).rows.values()].some((row) => isCoarse(row) && !isPruned(row));

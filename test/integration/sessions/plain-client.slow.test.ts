@@ -1,0 +1,132 @@
+/** The contract of a remote client that has asked for no session. */
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { Socket } from 'socket.io-client';
+import { connect, type ConnectOptions, type Database } from '../../../src/client/connect.js';
+import { countRequests, waitForStates } from '../failover/helpers.js';
+import { TestCluster, waitForHolders } from '../placement/router/cluster.js';
+import { eventually } from '../../tools/eventually.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { Proxy } from '../../tools/proxy.js';
+import { waitUntilLinked } from '../../tools/secure-peers.js';
+import { getOutcomeCode } from '../../tools/voters.js';
+import { retryWhileBehind } from './peer-pair.js';
+
+jest.setTimeout(90_000);
+let cluster: TestCluster;
+beforeEach(() => void (cluster = new TestCluster()));
+afterEach(async () => {
+  jest.restoreAllMocks();
+  await cluster.close();
+});
+
+const KEYS = Array.from({ length: 300 }, (_, i) => `key-${i}`);
+
+/** Returns the events that the clients of this process send during `action`, as JSON. */
+async function captureEvents(action: () => Promise<unknown>): Promise<string[]> {
+  const emit = jest.spyOn(Socket.prototype, 'emit');
+  await action();
+  const calls = emit.mock.calls.filter(([name]) => ['seen', 'get', 'set', 'keys'].includes(String(name)));
+  emit.mockRestore();
+  return calls.map((call) => JSON.stringify(call));
+}
+
+test.each<[string, (url: string, options: ConnectOptions) => Promise<Database>]>([
+  ['one URL', (url, options) => connect(url, options)],
+  ['endpoints', (url, options) => connect({ endpoints: [url], ...options })],
+])('a client with %s continues without lost writes, but an explicit session does not', async (_, open) => {
+  const [port = 0] = await findFreePorts(1);
+  const config = { port, storage: 'memory', buckets: { other: {} } } as const;
+  const peer = await cluster.open('cache', [], config);
+  const onWarning = jest.fn();
+  await using db = await open(peer.url, { timeoutMs: 3_000, onWarning });
+  const session = db.session();
+  await Promise.all([db.set('k', 1), db.bucket('other').set('k', 1), session.set('mine', 1)]);
+  await peer.close();
+  await cluster.open('cache', [], config);
+
+  await eventually('a call fails', async () => (await getOutcomeCode(db.get('k'))) === 'SESSION_BEHIND');
+  expect(onWarning).not.toHaveBeenCalled();
+  await eventually('the client works again', async () => {
+    // Calls that need none of the lost writes must not prolong the failures.
+    await db.get('k', { consistency: 'stale' });
+    return !(await db.has('k'));
+  });
+  expect(await db.bucket('other').get('k')).toBeUndefined();
+  expect(onWarning.mock.calls).toMatchObject([[{ code: 'SESSION_BEHIND' }]]);
+  expect(await getOutcomeCode(session.get('mine'))).toBe('SESSION_BEHIND');
+});
+
+test('a client stays with one endpoint', async () => {
+  const a = await cluster.open('a');
+  const b = await cluster.open('b', [a]);
+  await waitUntilLinked(a, b);
+  await using db = await connect({ endpoints: [a.url, b.url] });
+  await waitForStates(db, 'healthy', 'healthy');
+  await eventually('one endpoint gets all calls', async () => {
+    const before = await countRequests(db);
+    await Promise.all(KEYS.map((key) => db.get(key)));
+    return (await countRequests(db)).some((count, i) => count === before[i]);
+  });
+});
+
+test('with many shards, a client sends rows only after a reconnect, and tokens stay valid', async () => {
+  const a = await cluster.open('a');
+  const b = await cluster.open('b', [a]);
+  await waitUntilLinked(a, b);
+  await a.createBucket('wide', { shards: 64, replicas: 2 });
+  await waitForHolders(a, 'wide', 2);
+  // While a holder is down, no row can be pruned.
+  await b.close();
+  const proxy = await Proxy.to(a.port);
+  await using db = await connect(`127.0.0.1:${proxy.port}`, { timeoutMs: 30_000 });
+  const wide = db.bucket('wide');
+  const session = db.session();
+  try {
+    const steady = await captureEvents(async () => {
+      await Promise.all(KEYS.map((key) => wide.set(key, 1)));
+      await wide.keys().toArray();
+    });
+    expect(steady.length).toBeGreaterThan(KEYS.length);
+    expect(steady.join()).not.toMatch(/seen|session/);
+
+    await session.bucket('wide').keys().toArray();
+    const [explicit = ''] = await captureEvents(() => session.bucket('wide').get('key-0'));
+    expect(/"session":"([^"]+)/.exec(explicit)?.[1]?.length).toBeLessThanOrEqual(2000);
+
+    proxy.partition();
+    await getOutcomeCode(db.status());
+    proxy.heal();
+    await eventually('the client has reconnected', () => db.status());
+    const moved = await captureEvents(() => Promise.all([wide.get('key-0'), wide.get('key-0')]));
+    expect(moved.join().match(/wide@/g)).toHaveLength(1);
+  } finally {
+    await proxy.close();
+  }
+
+  const restarted = await cluster.open('b', [a]);
+  for (const token of [db.sessionToken(), session.sessionToken()]) {
+    expect(token.length).toBeLessThanOrEqual(2000);
+    const values = await retryWhileBehind(() => restarted.session(token).bucket('wide').getMany(KEYS));
+    expect(values).toEqual(KEYS.map(() => 1));
+  }
+});
+
+test('a client does not go back when its peer forwards to another holder', async () => {
+  const gossip = { discovery: false };
+  const front = await cluster.open('front', [], { gossip });
+  const labels = { tier: 'data' };
+  const one = await cluster.open('one', [front], { gossip, labels });
+  const two = await cluster.open('two', [front, one], { gossip, labels });
+  await waitUntilLinked(front, one, two);
+  await front.createBucket('orders', { on: ['tier=data'] });
+  await waitForHolders(front, 'orders', 2);
+  await one.removePeer(two.id);
+  await using db = await connect(front.url, { timeoutMs: 60_000 });
+  await db.bucket('orders').set('k', 1);
+  const writer = (await one.bucket('orders').has('k')) ? one : two;
+  await writer.close();
+  const read = (): Promise<unknown> => getOutcomeCode(db.bucket('orders').get('k'));
+  await eventually('the other holder is behind', async () => (await read()) === 'SESSION_BEHIND');
+  db.resetSession();
+  expect(await db.bucket('orders').get('k')).toBeUndefined();
+});

@@ -1,0 +1,31 @@
+import { expect, test } from '@jest/globals';
+import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { findFreePorts } from '../../tools/ports.js';
+
+test('the second node:cluster worker on the same port gets IN_USE', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'rumeur-workers-'));
+  const [port = 0] = await findFreePorts(1);
+  writeFileSync(
+    join(folder, 'main.mjs'),
+    `import cluster from 'node:cluster';
+     import { Peer } from '${new URL('../../../dist/src/index.js', import.meta.url).href}';
+     const open = () => Peer.open({ port: ${port}, storage: 'memory', log: { level: 'silent' } });
+     if (cluster.isPrimary) {
+       const results = [];
+       const worker = () => cluster.fork().on('message', (what) => {
+         results.push(what);
+         if (results.length === 1) return worker();
+         console.log(results.join());
+         process.exit();
+       });
+       worker();
+     } else open().then(() => process.send('open'), ({ code }) => process.send(code));`,
+  );
+  const { stdout } = await promisify(execFile)(process.execPath, [join(folder, 'main.mjs')]);
+  expect(stdout).toBe('open,IN_USE\n');
+  rmSync(folder, { recursive: true, force: true });
+});

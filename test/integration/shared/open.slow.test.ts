@@ -1,0 +1,231 @@
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, statSync, symlinkSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { Worker } from 'node:worker_threads';
+import { io } from 'socket.io-client';
+import { connect } from '../../../src/client/connect.js';
+import { openShared, Peer, type RumeurError } from '../../../src/index.js';
+import { parseConfig } from '../../../src/config/config.js';
+import { registerInstance } from '../../../src/node/double-open-guard.js';
+import { watchOwner } from '../../../src/node/shared/owner.js';
+import { SharedDirectory } from '../../../src/node/shared/shared-directory.js';
+import { eventually } from '../../tools/eventually.js';
+import { ROOT } from '../../tools/markdown.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { readOwner, SharedHost, stopWorker } from './shared-host.js';
+
+let host: SharedHost;
+beforeEach(() => {
+  host = new SharedHost();
+});
+afterEach(() => host.remove());
+
+const errorWith = (code: string, text: string) => ({ code, message: expect.stringContaining(text) });
+
+describe('calls in one process', () => {
+  test('share one connection, and close independently', async () => {
+    host.configure({ limits: { clients: 1 } });
+    const [first, second] = await Promise.all([openShared(host.config), openShared(host.config)]);
+    const changes = second.watch();
+    await first.close();
+    await first.close();
+    await expect(first.get('a')).rejects.toMatchObject({ code: 'CLOSED' });
+    await second.set('a', 1);
+    expect((await changes.next()).value).toMatchObject({ key: 'a' });
+    await second.close();
+    const peer = await Peer.open(host.config);
+    await peer.close();
+  });
+
+  test('share across copies of the package, and each copy gets its own error class', async () => {
+    host.configure({ limits: { clients: 1 } });
+    const copy = join(host.dataDir, 'copy');
+    cpSync(join(ROOT, 'dist'), join(copy, 'dist'), { recursive: true });
+    cpSync(join(ROOT, 'package.json'), join(copy, 'package.json'));
+    symlinkSync(join(ROOT, 'node_modules'), join(copy, 'node_modules'), 'junction');
+    const program = `
+      import { createRequire } from 'node:module';
+      import { openShared } from 'rumeur';
+      const copy = createRequire(${JSON.stringify(join(copy, 'app.js'))})('rumeur');
+      const config = ${JSON.stringify(host.config)};
+      const first = await openShared(config);
+      const second = await copy.openShared(config);
+      await first.set('a', 1);
+      await first.close();
+      const error = await second.set('a', 2, { ifVersion: null }).catch((thrown) => thrown);
+      console.log(error instanceof copy.RumeurError && error.code);
+      await second.close();`;
+    const args = ['--input-type=module', '-e', program];
+    const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: ROOT });
+    expect(stdout).toBe('PRECONDITION_FAILED\n');
+  });
+});
+
+describe('the config', () => {
+  test('must match that of the owner, until all processes have closed', async () => {
+    const db = await openShared(host.config);
+    await db.set('kept', 1);
+    host.configure({ limits: { clients: 7 }, peers: [1] });
+    const refusal = errorWith('CONFIG_INVALID', 'differs in limits.clients, peers');
+    await expect(openShared(host.config)).rejects.toMatchObject(refusal);
+    await expect(host.open()).rejects.toMatchObject(refusal);
+    await db.close();
+    expect(await (await host.open()).get('kept')).toBe(1);
+  });
+
+  test('may differ in spelling', async () => {
+    host.configure({ peers: [1, 2] });
+    await (await host.open()).set('a', 1);
+    const alias = join(host.dataDir, 'alias');
+    symlinkSync(host.dataDir, alias, 'junction');
+    host.configure({ peers: [2, 1], dataDir: alias, durability: 'fsync' });
+    expect(await (await host.open()).get('a')).toBe(1);
+  });
+
+  test.each([
+    ['storage', { port: 0 }],
+    ['storage', { port: 1, storage: 'memory' }],
+    ['server', { server: createServer() }],
+  ])('is refused if its %s cannot move to another process', async (field, config) => {
+    await expect(openShared(config as never)).rejects.toMatchObject(errorWith('CONFIG_INVALID', `${field}:`));
+  });
+
+  test('may describe a temporary peer', async () => {
+    const member = await Peer.open({ ...host.config, dataDir: join(host.dataDir, 'member') });
+    host.configure({ temporary: true, peers: [member.url] });
+    const first = await host.open();
+    const second = await host.open();
+    await second.set('before', 1);
+    await first.close();
+    await second.set('after', 2);
+    await second.close();
+    expect(await member.getMany(['before', 'after'])).toEqual([1, 2]);
+    await member.close();
+  });
+
+  test('cannot be shared with Peer.open, and the error names openShared', async () => {
+    const peer = await Peer.open(host.config);
+    await expect(openShared(host.config)).rejects.toMatchObject({
+      code: 'IN_USE',
+      hint: expect.stringContaining('openShared'),
+    });
+    await peer.close();
+    await (await openShared(host.config)).close();
+  });
+});
+
+describe('access', () => {
+  test('to a secure peer needs a token or the secret in the data directory', async () => {
+    const [port = 0] = await findFreePorts(1);
+    host.configure({ port, host: '0.0.0.0' });
+    const first = await host.open();
+    const second = await host.open();
+    await second.set('a', 1);
+    await first.close();
+    expect(await second.get('a')).toBe(1);
+    await expect(connect(`127.0.0.1:${port}`)).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
+    expect(statSync(join(host.dataDir, 'shared/owner.json')).mode & 0o077).toBe(0);
+    for (const transport of ['websocket', 'polling']) {
+      const intruder = io(`http://127.0.0.1:${readOwner(host.dataDir).port}`, {
+        transports: [transport],
+        reconnection: false,
+      });
+      await new Promise((resolve) => intruder.once('connect_error', resolve));
+    }
+  });
+
+  test('never leads to a program that has taken the port of a former owner', async () => {
+    await (await host.open()).close();
+    const impostor = createServer((_request, response) => response.flushHeaders()).listen(0, '127.0.0.1');
+    await once(impostor, 'listening');
+    const record = { ...readOwner(host.dataDir), port: (impostor.address() as AddressInfo).port };
+    expect(await watchOwner(record, 10_000, new AbortController().signal)).toEqual({ kind: 'silent' });
+    impostor.close();
+  });
+
+  test('never leads from a copy of a data directory to the original', async () => {
+    await (await host.open()).close();
+    const copy = join(host.dataDir, 'copy');
+    cpSync(join(host.dataDir, 'shared'), join(copy, 'shared'), { recursive: true });
+    expect(await new SharedDirectory(copy).readOwner()).toBeUndefined();
+  });
+});
+
+describe('an owner', () => {
+  test('is elected once among simultaneous starts, also if each closes at once', async () => {
+    const takeTicket = async (): Promise<number> => {
+      const db = await host.open();
+      const { value } = await db.bucket('hits').incr('tickets');
+      await db.close();
+      return value;
+    };
+    const tickets = await Promise.all(Array.from({ length: 8 }, takeTicket));
+    expect(tickets.sort()).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
+  });
+
+  test('in a worker thread is replaced when the thread is terminated', async () => {
+    const program = `
+      const { parentPort, workerData } = require('node:worker_threads');
+      require('rumeur').openShared(workerData).then(() => parentPort.postMessage('ready'));`;
+    const thread = new Worker(program, { eval: true, workerData: host.config });
+    await once(thread, 'message');
+    const db = await host.open();
+    await db.set('a', 1);
+    await thread.terminate();
+    expect(await db.get('a')).toBe(1);
+  });
+
+  test('that is frozen keeps the peer, is named, and blocks no exit', async () => {
+    const owner = await host.startWorker();
+    const other = await host.startWorker();
+    const db = await host.open();
+    await db.set('a', 1);
+    owner.kill('SIGSTOP');
+    await stopWorker(other, 'SIGINT');
+    expect(other.exitCode).toBe(0);
+    await expect(host.open({ timeoutMs: 300 })).rejects.toMatchObject(
+      errorWith('PEER_UNREACHABLE', `process ${owner.pid}`),
+    );
+    const read = db.get('a');
+    owner.kill('SIGCONT');
+    expect(await read).toBe(1);
+    expect(readOwner(host.dataDir).pid).toBe(owner.pid);
+  });
+
+  test('that cannot start is reported, and tries again', async () => {
+    const warnings: RumeurError[] = [];
+    const owner = await host.startWorker();
+    const db = await host.open({ timeoutMs: 2000, onWarning: (error) => warnings.push(error) });
+    await db.set('a', 1);
+    const unblock = registerInstance(parseConfig(host.config));
+    await stopWorker(owner, 'SIGKILL');
+    await eventually('the failure is reported', () => warnings.length > 0);
+    await expect(db.get('a')).rejects.toMatchObject(errorWith('PEER_UNREACHABLE', 'is in use'));
+    expect(warnings).toMatchObject([errorWith('IN_USE', 'cannot take over')]);
+    unblock();
+    expect(await eventually('the takeover succeeds', () => db.get('a'))).toBe(1);
+  });
+
+  test('that is killed causes no replay of a write that it may have forwarded', async () => {
+    host.configure({ buckets: { far: { policy: 'counter', on: ['zone=far'] } } });
+    const holder = await Peer.open({
+      ...host.config,
+      dataDir: join(host.dataDir, 'holder'),
+      labels: { zone: 'far' },
+    });
+    host.configure({ peers: [holder.url] });
+    const owner = await host.startWorker();
+    const far = (await host.open()).bucket('far');
+    await eventually('the holder is reachable', () => far.incr('warm-up'));
+    owner.kill('SIGSTOP');
+    const written = far.incr('a', 1, { idempotencyKey: 'once' });
+    owner.kill('SIGKILL');
+    await expect(written).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+    await holder.close();
+  });
+});

@@ -1,0 +1,57 @@
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { ConfigInput, Database, OpenSharedOptions } from '../../../src/index.js';
+import { openHandle } from '../../../src/node/shared/handles.js';
+import type { OwnerRecord } from '../../../src/node/shared/shared-directory.js';
+import { ROOT } from '../../tools/markdown.js';
+
+export function readOwner(dataDir: string): OwnerRecord {
+  const text = readFileSync(join(dataDir, 'shared', 'owner.json'), 'utf8');
+  return (JSON.parse(text) as { owner: OwnerRecord }).owner;
+}
+
+export async function stopWorker(worker: ChildProcess, signal: NodeJS.Signals): Promise<void> {
+  if (worker.kill(signal)) await once(worker, 'exit');
+}
+
+/** A data directory, and the processes that share it. */
+export class SharedHost {
+  readonly dataDir = mkdtempSync(join(tmpdir(), 'rumeur-shared-'));
+  config: ConfigInput = {
+    port: 0,
+    dataDir: this.dataDir,
+    log: { level: 'silent' },
+    buckets: { hits: { policy: 'counter' } },
+  };
+  readonly #workers: ChildProcess[] = [];
+  readonly #databases: Database[] = [];
+
+  configure(fields: Partial<ConfigInput>): void {
+    this.config = { ...this.config, ...fields };
+  }
+
+  /** Opens the peer as a further process would, but inside the test's process. */
+  async open(options: OpenSharedOptions = {}): Promise<Database> {
+    const db = await openHandle(this.config, options, new Map());
+    this.#databases.push(db);
+    return db;
+  }
+
+  async startWorker(): Promise<ChildProcess> {
+    const worker = fork(join(ROOT, 'test/integration/shared/worker.mjs'), [JSON.stringify(this.config)], {
+      execArgv: [],
+    });
+    this.#workers.push(worker);
+    await once(worker, 'message');
+    return worker;
+  }
+
+  async remove(): Promise<void> {
+    await Promise.all(this.#databases.map((db) => db.close()));
+    await Promise.all(this.#workers.map((worker) => stopWorker(worker, 'SIGKILL')));
+    rmSync(this.dataDir, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,62 @@
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import type { Peer } from '../../../src/index.js';
+import { LocalEngine } from '../../../src/runtime/local-engine.js';
+import { BackupCluster } from '../placement/store/cluster.js';
+import { holdCommands, LINEARIZABLE } from './steps.js';
+
+const [eu, us] = [{ bucket: 'eu' }, { bucket: 'us' }];
+/** With a long election timeout, recovery does not take over from the coordinator. */
+const leader = { electionTimeoutMs: 5000 };
+
+let cluster: BackupCluster;
+let peer: Peer;
+
+beforeEach(async () => {
+  cluster = new BackupCluster();
+  peer = await cluster.open('solo', { leader });
+  await Promise.all(['eu', 'us'].map((name) => peer.createBucket(name, { policy: 'leader', voters: 1 })));
+}, 60_000);
+afterEach(async () => {
+  jest.restoreAllMocks();
+  await cluster.close();
+});
+
+test('a peer that closes right after a commit has the whole transaction when it opens again', async () => {
+  const { release } = holdCommands('finish');
+  await peer.atomic().set('ada', 1, eu).set('bob', 1, us).commit();
+  const closed = cluster.stopAll();
+  // The last step is as slow as with a remote voter.
+  setTimeout(release, 200);
+  await closed;
+  const reopened = await cluster.open('solo', { leader });
+  expect([await reopened.get('ada', eu), await reopened.get('bob', us)]).toEqual([1, 1]);
+}, 60_000);
+
+test('a local read does not wait for a transaction that has not replied yet', async () => {
+  const { prototype } = LocalEngine;
+  const propose = Object.getOwnPropertyDescriptor(prototype, 'propose')?.value as LocalEngine['propose'];
+  const order: string[] = [];
+  let read: Promise<unknown> | undefined;
+  jest.spyOn(prototype, 'propose').mockImplementation(function (this: LocalEngine, ...args) {
+    if (args[1].do !== 'finish') return propose.apply(this, args);
+    read = Promise.resolve().then(async () => (await peer.get('other', us), order.push('read')));
+    return propose.apply(this, args).finally(() => order.push('finish'));
+  });
+  await peer.session().atomic().set('ada', 1, eu).set('bob', 1, us).commit();
+  await read;
+  expect(order).toEqual(['read', 'finish']);
+});
+
+test('a delete keeps a load from storing its result, even if the load started after it was added', async () => {
+  const operation = peer.atomic().delete('page', eu);
+  const loader = async (): Promise<string> => (await operation.commit(), 'stale');
+  expect(await peer.getOrSet('page', loader, eu)).toBe('stale');
+  expect(await peer.get('page', { ...eu, ...LINEARIZABLE })).toBeUndefined();
+});
+
+test('checks alone store no idempotency record, because they need only the read grant', async () => {
+  const check = () => peer.atomic().check('ada', null, eu).commit({ idempotencyKey: 'k' });
+  expect((await check()).ok).toBe(true);
+  await peer.set('ada', 1, eu);
+  expect((await check()).ok).toBe(false);
+});

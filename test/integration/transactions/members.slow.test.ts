@@ -1,0 +1,83 @@
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import type { Peer } from '../../../src/index.js';
+import { RumeurError } from '../../../src/model/base/errors.js';
+import { HolderChannel } from '../../../src/services/placement/forwarding/holder-channel.js';
+import { waitForHolders } from '../placement/router/cluster.js';
+import { eventually } from '../../tools/eventually.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
+import { connect } from '../../tools/socket-client.js';
+import { commit, interceptCommands, LINEARIZABLE } from './steps.js';
+
+const peers = new SecurePeers();
+let [hq, shop] = [] as unknown as [Peer, Peer];
+let token = '';
+
+beforeAll(async () => {
+  hq = await peers.open('hq', { labels: { role: 'hq' } });
+  shop = await peers.open('shop');
+  await shop.join((await hq.invite({ role: 'member', labels: { shop: 'lyon' } })).invitation);
+  ({ token } = await hq.createToken('till', { grants: ['read,write *:*'] }));
+  await hq.createBucket('ledger', { policy: 'leader', voters: 1, on: ['role=hq'] });
+  for (const name of ['stock', 'till']) {
+    await eventually('hq knows the shop', () =>
+      hq.createBucket(name, { policy: 'leader', voters: 1, on: ['shop=lyon'] }),
+    );
+    for (const peer of [hq, shop]) await waitForHolders(peer, name, ['shop']);
+  }
+}, 90_000);
+afterAll(() => peers.close());
+
+async function write(peer: Peer, key: string, ...buckets: string[]): ReturnType<typeof commit> {
+  const socket = await eventually('the token is known', () => connect(peer.url, { auth: { token } }));
+  const items = buckets.map((bucket) => ({ bucket, key, value: 1 }));
+  return commit(socket, items).finally(() => socket.close());
+}
+
+test('an admin and a member each commit across the buckets of that member', async () => {
+  for (const peer of [hq, shop]) {
+    expect((await write(peer, peer.name, 'stock', 'till')).value).toMatchObject({ ok: true });
+    expect(await hq.bucket('till').get(peer.name, LINEARIZABLE)).toBe(1);
+  }
+});
+
+test('no peer commits across a bucket of a member and a bucket that the member may not hold', async () => {
+  for (const peer of [hq, shop])
+    expect((await write(peer, 'mixed', 'stock', 'ledger')).error?.code).toBe('FORBIDDEN');
+  expect((await write(shop, 'mixed', 'ledger')).error?.code).toBe('FORBIDDEN');
+  for (const name of ['stock', 'ledger'])
+    expect(await hq.bucket(name).get('mixed', LINEARIZABLE)).toBeUndefined();
+});
+
+test('a member finishes a transaction in a bucket that has moved to it without the decider', async () => {
+  await hq.createBucket('moved', { policy: 'leader', voters: 1, on: ['role=hq'] });
+  interceptCommands((command) =>
+    command.do === 'finish' ? Promise.reject(new RumeurError('OUTCOME_UNKNOWN', 'lost')) : undefined,
+  );
+  expect((await write(hq, 'pending', 'ledger', 'moved')).value).toMatchObject({ ok: true });
+  await hq.updateBucket('moved', { on: ['shop=lyon'] });
+  await waitForHolders(hq, 'moved', ['shop']);
+  jest.restoreAllMocks();
+  const read = (): Promise<unknown> => shop.bucket('moved').get('pending', LINEARIZABLE);
+  expect(await eventually('the key is unlocked', read)).toBe(1);
+}, 90_000);
+
+test('a holder refuses a seal that a member forwards', () => {
+  const inspector = { relayLinks: { isAdmin: () => false } };
+  const caller = { service: { placement: { engine: { inspector } } } };
+  const channel = new HolderChannel(caller as never, { link: 1 } as never);
+  const call = { name: 'transactionStep', args: [{ do: 'seal', dryRun: false }], options: {} };
+  expect(() => channel.execute(call as never)).toThrow('the role "member" cannot forward');
+});
+
+test('getOrSet fails for a refused lease only if it has a value to store', async () => {
+  interceptCommands((command) =>
+    command.do === 'write' ? Promise.reject(new RumeurError('FORBIDDEN', 'refused')) : undefined,
+  );
+  const ledger = hq.bucket('ledger');
+  try {
+    await expect(ledger.getOrSet('missing', () => undefined)).resolves.toBeUndefined();
+    await expect(ledger.getOrSet('missing', () => 1)).rejects.toMatchObject({ code: 'FORBIDDEN' });
+  } finally {
+    jest.restoreAllMocks();
+  }
+});

@@ -1,0 +1,27 @@
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { execFile } from 'node:child_process';
+import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import type { ResultRow } from '../../../bench/result-table.js';
+import { ROOT } from '../../tools/markdown.js';
+import { requireProgram } from '../../tools/programs.js';
+
+let folder: string;
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'rumeur-test-'));
+});
+afterEach(() => rm(folder, { recursive: true, force: true }));
+
+test('npm run bench compares replicated writes with Redis, and removes its data', async () => {
+  requireProgram('redis-server');
+  const options = '--only write --systems redis --keys 500 --rounds 1 --json --data'.split(' ');
+  const argv = [join(ROOT, 'scripts/run.mjs'), 'bench', ...options, folder];
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, argv);
+  const { rows } = JSON.parse(stdout) as { rows: ResultRow[] };
+  expect(rows.map(({ label }) => label)).toEqual(['replicated sets/s, to Redis']);
+  expect(rows[0]?.ratio.median).toBeGreaterThan(0);
+  expect(stderr).toContain('write, round 1 of 1: Redis');
+  expect(await readdir(folder)).toEqual([]);
+}, 120_000);

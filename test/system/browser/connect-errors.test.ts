@@ -1,0 +1,76 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import type * as Esbuild from 'esbuild';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { createRequire } from 'node:module';
+import type { AddressInfo } from 'node:net';
+import type { Browser } from 'playwright-core';
+import { ROOT } from '../../tools/markdown.js';
+import { Proxy } from '../../tools/proxy.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
+import { launchChromium } from './chromium.js';
+
+const peers = new SecurePeers();
+const site = createServer();
+let browser: Browser;
+let origin: string;
+
+beforeAll(async () => {
+  const { outputFiles } = await (createRequire(import.meta.url)('esbuild') as typeof Esbuild).build({
+    absWorkingDir: ROOT,
+    entryPoints: ['src/client/connect.ts'],
+    format: 'esm',
+    bundle: true,
+    splitting: true,
+    outdir: '/',
+    write: false,
+  });
+  site.on('request', ({ url }, response) => {
+    const script = outputFiles.find(({ path }) => path === url)?.text;
+    response.writeHead(200, { 'content-type': script ? 'text/javascript' : 'text/html' }).end(script ?? '');
+  });
+  await once(site.listen(0, '127.0.0.1'), 'listening');
+  origin = `http://127.0.0.1:${(site.address() as AddressInfo).port}`;
+  browser = await launchChromium();
+}, 60_000);
+
+afterAll(async () => {
+  await browser.close();
+  site.close();
+  await peers.close();
+});
+
+describe.each(['single', 'cluster'])('the %s client in a browser', (kind) => {
+  /** Returns `connected`, or the code and the hint of the error. */
+  async function connectFromPage(port: number, trustsCertificate: boolean, options = {}): Promise<string> {
+    const url = `https://127.0.0.1:${port}`;
+    const args = JSON.stringify([kind === 'single' ? url : { endpoints: [url] }, options]);
+    const page = await browser.newPage({ ignoreHTTPSErrors: trustsCertificate });
+    await page.goto(origin);
+    const outcome = await page.evaluate<string>(`import('/connect.js')
+      .then(({ connect }) => connect(...${args}))
+      .then(() => 'connected', ({ code, hint }) => code + ': ' + hint)`);
+    await page.close();
+    return outcome;
+  }
+
+  test('names a wrong origin', async () => {
+    const { port } = await peers.open(`${kind}-origin`, { allowedOrigins: ['https://shop.example'] });
+    expect(await connectFromPage(port, true)).toMatch(/^FORBIDDEN: .*allowedOrigins/);
+  });
+
+  test('names an untrusted certificate, and connects once it is trusted', async () => {
+    const peer = await peers.open(`${kind}-certificate`, { allowedOrigins: [origin] });
+    const { token } = await peer.createToken('web', { grants: ['read default:*'] });
+    expect(await connectFromPage(peer.port, false, { token })).toMatch(/^PEER_REFUSED: .*tls\.certFile/);
+    expect(await connectFromPage(peer.port, true, { token })).toBe('connected');
+  });
+
+  test('does not mistake a peer that is down for a refusal', async () => {
+    const proxy = await Proxy.to(0);
+    proxy.partition();
+    const outcome = await connectFromPage(proxy.port, true, { waitForReady: false });
+    await proxy.close();
+    expect(outcome).toMatch(/^PEER_UNREACHABLE: open https:/);
+  });
+});

@@ -1,0 +1,40 @@
+import { describe, expect, test } from '@jest/globals';
+import { parseCodeBlocks, readPage } from '../../tools/markdown.js';
+import { Cluster } from '../../tools/peer-process.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { launchChromium } from './chromium.js';
+
+/** The script that docs/guides/changes.md shows. */
+const script = parseCodeBlocks(readPage('docs/guides/changes.md'))
+  .map(({ text }) => /<script>([^]*EventSource[^]*)<\/script>/.exec(text)?.[1])
+  .find((text) => text !== undefined);
+
+describe('the feed in a browser', () => {
+  test('resumes automatically after its peer crashes and restarts', async () => {
+    expect(script).toBeDefined();
+    const cluster = new Cluster();
+    const [browser, [port = 0]] = await Promise.all([launchChromium(), findFreePorts(1)]);
+    try {
+      const peer = await cluster.start('one', { port });
+      const other = await cluster.start('two', { port: 0, peers: [peer.url] });
+      await other.connected(1);
+      await peer.set('a', 1);
+      const page = await browser.newPage();
+      await page.goto(`${peer.url}/livez`);
+      await page.addScriptTag({ content: script ?? '' });
+      const shows = (state: string): Promise<unknown> =>
+        page.waitForFunction(`JSON.stringify([...state].sort()) === '${state}'`);
+      await shows('[["a",1]]');
+      await other.set('b', 2);
+      await shows('[["a",1],["b",2]]');
+      await peer.kill('SIGKILL');
+      await other.call('delete', 'a');
+      await other.set('c', 3);
+      await peer.start();
+      await shows('[["b",2],["c",3]]');
+    } finally {
+      await browser.close();
+      await cluster.stop();
+    }
+  }, 60_000);
+});

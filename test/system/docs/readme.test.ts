@@ -1,0 +1,261 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { spawn, type ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { delimiter, dirname, join, relative } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { eventually } from '../../tools/eventually.js';
+import { parseCodeBlocks, readPage, readPages } from '../../tools/markdown.js';
+import { Clipboard, matchesDocumentedOutput, type DocStep, parseSteps } from '../../tools/doc-steps.js';
+import { Postgres } from '../../tools/postgres.js';
+import { requireProgram } from '../../tools/programs.js';
+
+const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const NODE = process.env['RUMEUR_NODE'] ?? process.execPath;
+const PAGES = readPages().filter(({ path }) =>
+  /^(README|docs\/(getting-started|tour|guides\/.*))\.md$/.test(path),
+);
+
+/**
+ * Code blocks that need a special setup and are run by other tests. Maps `<page> <language>` to the test
+ * file.
+ */
+const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
+  'docs/guides/client.md js': 'test/integration/library/remote-client.test.ts',
+  'docs/guides/failover.md js': 'test/integration/failover/client.slow.test.ts',
+  'docs/guides/backup.md bash': 'test/system/backup/s3.test.ts',
+  'docs/guides/changes.md html': 'test/system/browser/feed.test.ts',
+  'docs/guides/connector-nats.md js': 'test/system/connectors/nats.test.ts',
+  'docs/guides/kubernetes.md sh': 'test/system/kubernetes/cluster.long.test.ts',
+  'docs/guides/kubernetes.md js': 'test/system/kubernetes/cluster.long.test.ts',
+  'docs/guides/sidecar.md sh': 'test/system/kubernetes/cluster.long.test.ts',
+  'docs/guides/sidecar.md js': 'test/system/kubernetes/cluster.long.test.ts',
+  'docs/guides/processes.md javascript': 'test/system/stacks/pm2.long.test.ts',
+  'docs/guides/processes.md bash': 'test/system/stacks/pm2.long.test.ts',
+  'docs/guides/nextjs.md js': 'test/system/stacks/next-app.ts',
+  'docs/guides/testing.md js': 'test/system/stacks/test-runners.long.test.ts',
+  'docs/guides/proxies.md nginx': 'test/system/http/proxies.test.ts',
+  'docs/guides/proxies.md haproxy': 'test/system/http/proxies.test.ts',
+};
+
+/**
+ * Commands that run until they are interrupted. Each is paired with the output that it prints when it is
+ * ready. The test waits for this output if the documentation page shows no output for the command.
+ */
+const LONG_RUNNING: readonly (readonly [command: RegExp, ready: string])[] = [
+  [/^npm start( -- \d+)?$/, '3 peers are running…'],
+  [/^npm start -- /, 'all 3 peers are connected…'],
+  [/^npm run chat$/, 'The chat is running…'],
+  [/node cli\.js (\S+ )?start( --restore-from \S+)?$/, 'ready …'],
+];
+
+const CHAT_PORTS = [3041, 3042, 3043, 3051, 3052, 3053];
+/** The ports used by the shipped config files, and by the additional peers that the docs start. */
+const PORTS = [3001, 3002, 3003, 3004, 3005, 3006, 3011, 3021, 3022, 3023, 3024, 3031, 3032, ...CHAT_PORTS];
+
+/** A copy of the checkout. The commands run here so that they do not modify the developer's data. */
+const clone = mkdtempSync(join(tmpdir(), 'rumeur-readme-'));
+const clipboard = new Clipboard();
+const postgres = new Postgres();
+const running: ChildProcess[] = [];
+/** The running commands that wait for Ctrl-C. */
+const terminals = new Map<string, ChildProcess>();
+/** The files in the clone before any command from the documentation has run. */
+let pristine: string[] = [];
+
+/**
+ * The environment for the commands. It omits the `npm_*` variables, because they point at the original
+ * checkout.
+ */
+const env: NodeJS.ProcessEnv = Object.fromEntries(
+  Object.entries(process.env).filter(([name]) => !name.startsWith('npm_') && name !== 'RUMEUR_URL'),
+);
+env['PATH'] = `${dirname(NODE)}${delimiter}${process.env['PATH'] ?? ''}`;
+
+beforeAll(async () => {
+  requireProgram('curl');
+  requireProgram('psql');
+  await postgres.start();
+  for (const port of PORTS) await assertFree(port);
+  const isLeftOut = (path: string): boolean =>
+    /(^|[/\\])(\.git|\.rumeur|rumeur\.json|web\.token|node_modules|coverage|api)$/.test(
+      relative(ROOT, path),
+    ) && !path.endsWith(join('src', 'api'));
+  cpSync(ROOT, clone, { recursive: true, preserveTimestamps: true, filter: (path) => !isLeftOut(path) });
+  symlinkSync(join(ROOT, 'node_modules'), join(clone, 'node_modules'), 'junction');
+  pristine = readdirSync(clone);
+}, 60_000);
+
+afterAll(async () => {
+  for (const child of running) signal(child, 'SIGKILL');
+  await postgres.stop();
+  rmSync(clone, { recursive: true, force: true, maxRetries: 3 });
+});
+
+async function assertFree(port: number): Promise<void> {
+  const server = createServer();
+  const [event] = await Promise.race([
+    once(server.listen(port, '127.0.0.1'), 'listening').then(() => ['listening']),
+    once(server, 'error').then(() => ['error']),
+  ]);
+  if (event === 'error') {
+    throw new Error(
+      `the README uses port ${port}, which is already in use: stop the process that listens on it and run the test again`,
+    );
+  }
+  server.close();
+  await once(server, 'close');
+}
+
+interface Run {
+  readonly child: ChildProcess;
+  readonly output: { stdout: string; stderr: string };
+}
+
+/** Starts a command in its own process group, as a terminal does. */
+function run(command: string): Run {
+  const child = spawn(command, {
+    shell: true,
+    cwd: clone,
+    env,
+    detached: true,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
+  running.push(child);
+  const output = { stdout: '', stderr: '' };
+  child.stdout.setEncoding('utf8').on('data', (text: string) => (output.stdout += text));
+  child.stderr.setEncoding('utf8').on('data', (text: string) => (output.stderr += text));
+  return { child, output };
+}
+
+function signal({ pid, exitCode, signalCode }: ChildProcess, name: NodeJS.Signals): void {
+  if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid, name);
+}
+
+/** Runs a command to completion. Returns stdout, or stderr if the command is expected to fail. */
+async function finish(command: string, shouldFail = false): Promise<string> {
+  const { child, output } = run(clipboard.pasteInto(command));
+  const [code] = (await once(child, 'close')) as [number | null];
+  if ((code !== 0) !== shouldFail) throw new Error(`exit code ${String(code)}: ${output.stderr}`);
+  clipboard.copy(command, output.stdout);
+  return shouldFail ? output.stderr : output.stdout;
+}
+
+async function begin(command: string, ready: string): Promise<void> {
+  const { child, output } = run(command);
+  terminals.set(command, child);
+  const isReady = await eventually(
+    `the command prints '${ready}'`,
+    () => matchesDocumentedOutput(output.stdout, `…${ready}`) || (child.exitCode !== null && 'ended'),
+    { withinMs: 60_000 },
+  );
+  if (isReady === 'ended')
+    throw new Error(`ended with ${String(child.exitCode)}: ${output.stdout}${output.stderr}`);
+}
+
+/**
+ * Reruns the command until its output matches, because the output may depend on a write that is still
+ * replicating.
+ */
+async function expectOutput(command: string, expected: string): Promise<void> {
+  await eventually(`the command prints '${expected}'`, async () => {
+    const printed = await finish(command, expected.startsWith('rumeur: '));
+    if (!matchesDocumentedOutput(printed, expected))
+      throw new Error(`the command printed ${JSON.stringify(printed)}`);
+    return true;
+  });
+}
+
+async function interruptAll(): Promise<void> {
+  const open = [...terminals.values()];
+  terminals.clear();
+  const alive = open.filter(({ exitCode, signalCode }) => (exitCode ?? signalCode) === null);
+  const ends = alive.map((child) => once(child, 'close'));
+  for (const child of alive) signal(child, 'SIGINT');
+  await Promise.all(ends);
+  expect(alive).toHaveLength(open.length);
+  for (const port of PORTS) await assertFree(port);
+}
+
+async function interruptPeer(name: string): Promise<void> {
+  const command = `node cli.js ${name} start`;
+  const child = terminals.get(command);
+  if (child === undefined) throw new Error(`${name} is not running`);
+  terminals.delete(command);
+  const closed = once(child, 'close');
+  signal(child, 'SIGINT');
+  await closed;
+}
+
+/**
+ * Deletes the files that the commands of a documentation page have created, so that each page starts from a
+ * fresh clone.
+ */
+function resetClone(): void {
+  const created = readdirSync(clone).filter((name) => !pristine.includes(name));
+  for (const name of [...created, 'configs/.rumeur'])
+    rmSync(join(clone, name), { recursive: true, force: true });
+}
+
+async function perform({ kind, text, line, prints }: DocStep): Promise<void> {
+  if (kind === 'interrupt')
+    return text === 'Ctrl-C' ? interruptAll() : interruptPeer(text.slice('Ctrl-C '.length));
+  if (kind === 'program') {
+    const file = `readme-${line}.mjs`;
+    writeFileSync(join(clone, file), text);
+    expect((await finish(`node ${file}`)).trimEnd()).toBe(prints);
+    return;
+  }
+  const endless = LONG_RUNNING.find(([pattern]) => pattern.test(text));
+  if (endless !== undefined) await begin(text, prints ?? endless[1]);
+  else if (prints !== undefined) await expectOutput(text, prints);
+  else await finish(text);
+}
+
+describe.each(PAGES)('$path', (page) => {
+  const runsPrograms = !(`${page.path} js` in RUN_ELSEWHERE);
+  const runsCommands = !(`${page.path} sh` in RUN_ELSEWHERE);
+  const steps = parseSteps(page.text).filter(({ kind }) =>
+    kind === 'program' ? runsPrograms : runsCommands,
+  );
+  beforeAll(resetClone);
+  if (page.text.includes('DATABASE_URL'))
+    beforeAll(async () => {
+      env['DATABASE_URL'] = await postgres.createDatabase();
+    });
+
+  test('has no untested code block', () => {
+    const blocks = parseCodeBlocks(page);
+    const untested = blocks.filter(({ language, text }, i) => {
+      if ((language === 'sh' && runsCommands) || (language === 'js' && runsPrograms)) return false;
+      if (language === 'text')
+        return blocks[i - 1]?.language !== 'sh' || !steps.some(({ prints }) => prints === text);
+      // Config examples are checked by test/repository/docs.test.ts instead.
+      if (language === 'json') return !text.includes('"port"');
+      const file = RUN_ELSEWHERE[`${page.path} ${language}`];
+      return file === undefined || !readFileSync(join(ROOT, file), 'utf8').includes(page.path);
+    });
+    expect(untested).toEqual([]);
+    expect(page.text).not.toMatch(/^([ >]+```|~~~)/m);
+  });
+
+  // Skip the `npm test` step, which would run the test suite recursively.
+  for (const step of steps.filter(({ text }) => text !== 'npm test'))
+    test(
+      `line ${step.line}: ${step.kind === 'program' ? 'the program' : step.text}`,
+      () => perform(step),
+      90_000,
+    );
+
+  test('Ctrl-C stops every process and frees the ports', interruptAll);
+});
+
+test('the tour shows the output of each command, and the French tour has the same commands', () => {
+  const readSteps = (path: string) =>
+    parseSteps(readPage(path).text).map(({ kind, text, prints }) => ({ kind, text, prints }));
+  const steps = readSteps('docs/tour.md');
+  expect(steps.filter(({ prints }) => prints === undefined)).toMatchObject([{ kind: 'interrupt' }]);
+  expect(readSteps('docs/tour.fr.md')).toEqual(steps);
+});

@@ -1,0 +1,177 @@
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { getHost, NamespaceNetwork } from '../../torture/chaos/namespace-network.js';
+import { Clipboard, matchesDocumentedOutput, parseSteps } from '../../tools/doc-steps.js';
+import { eventually } from '../../tools/eventually.js';
+import { readPage } from '../../tools/markdown.js';
+import { CLI, type CliResult } from '../../tools/peer-process.js';
+import { requireProgram } from '../../tools/programs.js';
+import { Terminal } from '../../tools/terminal.js';
+
+/** Each namespace has its own ports. */
+const PORT = 3001;
+const THAT_URL = `http://${getHost(1)}:${PORT}`;
+const LOOPBACK = {};
+const SECURE = { host: '0.0.0.0' };
+const INSECURE = { ...SECURE, security: { mode: 'off' } };
+
+const clipboard = new Clipboard();
+const terminals: Terminal[] = [];
+let network: NamespaceNetwork;
+let folder: string;
+let here: Host;
+let there: Host;
+
+/** A network namespace with a folder, in which an operator types commands. */
+class Host {
+  readonly #slot: number;
+  readonly #name: string;
+  readonly #home: string;
+  #config: object = { port: PORT };
+  peer: Terminal | undefined;
+
+  constructor(slot: number, name: string) {
+    this.#slot = slot;
+    this.#name = name;
+    this.#home = join(folder, name);
+    mkdirSync(this.#home);
+    symlinkSync(CLI, join(this.#home, 'cli.js'));
+  }
+
+  #type(command: string): Terminal {
+    const terminal = new Terminal([...network.getLauncher(this.#slot), 'sh', '-c', command], this.#home);
+    terminals.push(terminal);
+    return terminal;
+  }
+
+  cli(args: string): Promise<CliResult> {
+    return this.#type(`node cli.js ${this.#name} ${args}`).ended;
+  }
+
+  /** Runs a command that must succeed, and returns its output. `start` replaces the running peer. */
+  async run(command: string): Promise<string> {
+    if (command.endsWith(' start')) {
+      await this.peer?.kill();
+      this.peer = this.#type(command);
+      await this.peer.waitForOutput('ready ');
+      return this.peer.text;
+    }
+    const { code, stdout, stderr } = await this.#type(clipboard.pasteInto(command)).ended;
+    if (code !== 0) throw new Error(`${command}: ${stderr}`);
+    clipboard.copy(command, stdout);
+    return stdout;
+  }
+
+  configure(changes: object): void {
+    this.#config = { ...this.#config, ...changes };
+    writeFileSync(join(this.#home, `${this.#name}.json`), JSON.stringify(this.#config));
+  }
+
+  async start(changes: object = {}): Promise<void> {
+    this.configure(changes);
+    await this.run(`node cli.js ${this.#name} start`);
+  }
+}
+
+/** Checks that `addPeer`, `getPeers`, `doctor` and the log agree. Returns the printed fix. */
+async function expectCause(cause: string, exitCode: number): Promise<string> {
+  const added = await here.cli(`addPeer ${THAT_URL}`);
+  expect(added).toEqual({ code: exitCode, stdout: '', stderr: expect.stringContaining(`(${cause})`) });
+  const fix = /fix: (.*)/.exec(added.stderr)?.[1] ?? '';
+  for (const { stdout } of await Promise.all([here.cli('getPeers'), here.cli('doctor')]))
+    expect(stdout.replace(/\s+/g, ' ')).toContain(`(${cause}) fix: ${fix}`);
+  await here.peer?.waitForOutput(cause);
+  return fix;
+}
+
+/** Does what a printed fix says, and nothing else. */
+async function follow(fix: string): Promise<void> {
+  for (const step of fix.split('; ')) {
+    const host = step.startsWith('at that peer') ? there : here;
+    for (const [, name = '', field, value] of step.matchAll(/set (\w+)(?:\.(\w+))? to "(.*?)"/g))
+      host.configure({ [name]: field === undefined ? value : { [field]: value } });
+    if (step.endsWith('restart it')) await host.start();
+    for (const [, command = ''] of step.matchAll(/`(.*?)`/g)) {
+      if (command.includes('<its config>')) await there.run(command.replace('<its config>', 'two'));
+      else await here.run(command);
+    }
+  }
+}
+
+async function expectLinked(): Promise<void> {
+  await here.run('node cli.js one set city Lyon');
+  await eventually('the write has arrived', async () => (await there.cli('get city')).stdout === 'Lyon\n', {
+    withinMs: 60_000,
+  });
+  expect((await here.cli('getPeers')).stdout).not.toContain('fix:');
+}
+
+jest.setTimeout(180_000);
+
+(process.getuid?.() === 0 ? describe : describe.skip)('two machines (root only)', () => {
+  beforeEach(async () => {
+    requireProgram('ip');
+    requireProgram('unshare');
+    folder = mkdtempSync(join(tmpdir(), 'rumeur-machines-'));
+    network = await NamespaceNetwork.open(2, true);
+    here = new Host(0, 'one');
+    there = new Host(1, 'two');
+  });
+
+  afterEach(async () => {
+    await Promise.all(terminals.splice(0).map((terminal) => terminal.kill()));
+    await network.close();
+    rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+  });
+
+  test('the steps of the README link them', async () => {
+    const section = /^## Use two machines$(.*?)^## /ms.exec(readPage('README.md').text)?.[1] ?? '';
+    const parts = section.split('On the second');
+    for (const [index, host] of [here, there].entries())
+      for (const { text, prints } of parseSteps(parts[index] ?? '')) {
+        if (prints === undefined) await host.run(text);
+        else await eventually(text, async () => matchesDocumentedOutput(await host.run(text), prints));
+      }
+    await there.run('node cli.js set city Lyon --acks 2');
+    expect(await here.run('node cli.js host1 get city')).toBe('Lyon\n');
+  });
+
+  test.each([
+    ['both peers listen', LOOPBACK],
+    ['that peer listens', SECURE],
+  ])('the printed fixes work if %s on loopback', async (_name, config) => {
+    await Promise.all([here.start(config), there.start(LOOPBACK)]);
+    await follow(await expectCause('LOOPBACK_ONLY', 0));
+    await follow(await expectCause('INVITATION_NEEDED', 4));
+    await expectLinked();
+  });
+
+  test.each([
+    ['this peer listens on loopback', LOOPBACK, SECURE],
+    ['this peer has security off', INSECURE, SECURE],
+    ['that peer has security off', SECURE, INSECURE],
+  ])('the printed fix works if %s', async (_name, thisConfig, thatConfig) => {
+    await Promise.all([here.start(thisConfig), there.start(thatConfig)]);
+    await follow(await expectCause('INVITATION_NEEDED', 4));
+    await expectLinked();
+    expect((await here.cli('doctor')).stdout).toMatch(/^ok +network$/m);
+  });
+
+  test('both printed fixes work for a peer of another cluster', async () => {
+    await Promise.all([here.start(INSECURE), there.start({ ...INSECURE, cluster: 'shop' })]);
+    await follow(await expectCause('CLUSTER_MISMATCH', 4));
+    expect((await here.cli('getPeers --json')).stdout).toBe('[]\n');
+    await here.start({ cluster: { name: 'shop' }, dataDir: 'empty' });
+    expect((await here.cli(`addPeer ${THAT_URL}`)).stdout).toBe('OK\n');
+  });
+
+  test('a peer whose packets are dropped is unreachable until they pass', async () => {
+    await network.breakLink(1, 0, 'one-way');
+    await Promise.all([here.start({ ...INSECURE, gossip: { dialTimeoutMs: 2000 } }), there.start(INSECURE)]);
+    expect(await expectCause('PEER_UNREACHABLE', 0)).toContain('open its port');
+    await network.heal(0, 1);
+    await expectLinked();
+  });
+});

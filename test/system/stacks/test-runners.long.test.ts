@@ -1,0 +1,61 @@
+/** Runs docs/guides/testing.md, and further tests with fake timers, against the installed package. */
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { spawnSync } from 'node:child_process';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.js';
+import { NODE } from '../../tools/peer-process.js';
+import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.js';
+
+const RUN_TIMEOUT_MS = 120_000;
+const JEST = ['node_modules/jest/bin/jest.js', '--testTimeout=30000', '--runInBand'];
+const VITEST = ['node_modules/vitest/vitest.mjs', 'run', '--testTimeout=30000'];
+/** The file for each code block of the guide, in order. */
+const GUIDE_FILES = ['guide.spec.mjs', 'guide.spec.cjs', 'guide-timers.mjs', 'guide-clock.mjs'];
+
+let project: UserProject;
+
+beforeAll(async () => {
+  project = await createUserProject(
+    ['jest@30.5.2', 'vitest@4.1.12'],
+    join(ROOT, 'test/system/stacks/fake-timers'),
+  );
+  const blocks = parseCodeBlocks(readPage('docs/guides/testing.md'));
+  expect(blocks).toHaveLength(GUIDE_FILES.length);
+  for (const [index, file] of GUIDE_FILES.entries())
+    await writeFile(join(project.directory, file), blocks[index]?.text ?? '');
+}, INSTALL_TIMEOUT_MS);
+afterAll(() => project.remove());
+
+const run = (args: readonly string[]) =>
+  spawnSync(NODE, args, { cwd: project.directory, encoding: 'utf8', timeout: RUN_TIMEOUT_MS });
+
+test.each([
+  ['Jest', [...JEST, 'guide.spec.cjs', 'jest.spec.cjs']],
+  ['Vitest', [...VITEST, 'guide.spec.mjs', 'vitest.spec.mjs']],
+  ['node:test', ['--test', 'guide-timers.mjs', 'guide-clock.mjs', 'node.spec.cjs']],
+])(
+  'the tests pass under %s, and the runner exits',
+  (_runner, args) => {
+    const { status, stdout, stderr } = run(args);
+    if (status !== 0) throw new Error(`the runner exited with ${String(status)}:\n${stdout}${stderr}`);
+  },
+  RUN_TIMEOUT_MS,
+);
+
+test.each(['a client', 'a second peer'])(
+  'with a fake nextTick, %s fails with the remedy',
+  (name) => {
+    const { stderr } = run([...JEST, '--forceExit', 'fake-next-tick.spec.cjs', '-t', name]);
+    expect(stderr).toContain('RumeurError: a fake process.nextTick blocks the connections of Rumeur');
+  },
+  RUN_TIMEOUT_MS,
+);
+
+test('a peer that has only the fake timers of node:test does not open', () => {
+  const program = `
+    require('node:test').mock.timers.enable();
+    require('rumeur').Peer.open({ port: 0, storage: 'memory' });`;
+  const { stderr } = run(['--input-type=commonjs', '--eval', program]);
+  expect(stderr).toContain('RumeurError: Rumeur was imported while timers were fake');
+});

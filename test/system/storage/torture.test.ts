@@ -1,0 +1,61 @@
+import { describe, expect, test } from '@jest/globals';
+import { corruption } from '../../torture/corruption/suite.js';
+import { faults } from '../../torture/faults/suite.js';
+import { PowerLossSuite, power } from '../../torture/power/suite.js';
+import type { Suite } from '../../torture/run/suite.js';
+import { runCases, getSkipReason, listUnexpected } from '../../torture/jest-helpers.js';
+import { isLong, longTest } from '../../tools/long.js';
+
+/**
+ * This file runs short versions of the `npm run torture` suites (see docs/internals/torture.md). `selectTest`
+ * skips a suite that cannot run on this machine.
+ */
+const selectTest = (suite: Suite): typeof test.skip =>
+  getSkipReason(suite) === undefined ? test : test.skip;
+
+describe('disk faults', () => {
+  (isLong ? selectTest(faults) : longTest)(
+    'when any system call of a commit fails, the peer does not ack falsely, hang, or trust a failed fsync',
+    async () => {
+      const commit = /^commit\/pwritev\/1\.log\/[12]\/(?!hang|slow)/;
+      const results = await runCases(
+        (context) => faults.open(context, Infinity),
+        (cases) => cases.filter((id) => commit.test(id)),
+        2,
+      );
+      expect(listUnexpected(faults, results)).toEqual([]);
+      const rejected = results.filter(({ outcome }) => outcome === 'rejected');
+      expect(rejected.length).toBeGreaterThan(6);
+    },
+    90_000,
+  );
+});
+
+describe('power loss', () => {
+  selectTest(power)(
+    '100 possible disk states all contain every acknowledged write, and a disk that skips fsync is detected',
+    async () => {
+      const results = await runCases(
+        (context) => Promise.resolve(new PowerLossSuite(context, 100, [15, 6])),
+        (cases) => cases,
+      );
+      expect(listUnexpected(power, results)).toEqual([]);
+      expect(results).toHaveLength(101);
+    },
+    60_000,
+  );
+});
+
+const CORRUPTIONS = isLong ? 10 : 4;
+
+describe('corruption', () => {
+  test(`after ${CORRUPTIONS} corruptions in clusters of one or three peers, no peer returns data that was never written`, async () => {
+    const results = await runCases(
+      (context) => corruption.open(context, CORRUPTIONS),
+      (cases) => cases,
+      2,
+    );
+    expect(listUnexpected(corruption, results)).toEqual([]);
+    expect(results).toHaveLength(CORRUPTIONS);
+  }, 180_000);
+});
