@@ -6,8 +6,13 @@ export interface ChartPanel {
   readonly bars: readonly (SeriesSummary & { readonly name: string })[];
 }
 
-const [COLUMNS, PANEL_WIDTH, MARGIN] = [2, 360, 12];
-const [NAME_WIDTH, BAR_WIDTH, BAR_PITCH, TITLE_HEIGHT] = [66, 220, 20, 24];
+const COLUMNS = 2;
+const PANEL_WIDTH = 360;
+const MARGIN = 12;
+const NAME_WIDTH = 66;
+const BAR_WIDTH = 220;
+const BAR_PITCH = 20;
+const TITLE_HEIGHT = 24;
 /** The chart has its own background, because the theme of a page can differ from that of the browser. */
 const STYLE = [
   'svg{font:13px system-ui,sans-serif;fill:#1f2937}.t{font-weight:600}.p{fill:#fff}',
@@ -21,8 +26,9 @@ export function formatBarChart(title: string, panels: readonly ChartPanel[]): st
   let top = MARGIN;
   for (let first = 0; first < panels.length; first += COLUMNS) {
     const row = panels.slice(first, first + COLUMNS);
-    for (const [i, panel] of row.entries())
+    for (const [i, panel] of row.entries()) {
       shapes.push(`<g transform="translate(${MARGIN + i * PANEL_WIDTH} ${top})">${drawPanel(panel)}</g>`);
+    }
     top += TITLE_HEIGHT + BAR_PITCH * Math.max(...row.map(({ bars }) => bars.length)) + MARGIN;
   }
   const width = COLUMNS * PANEL_WIDTH + MARGIN;

@@ -72,7 +72,8 @@ const buildPanel = (results: BenchResults, figure: ComparedFigure): ChartPanel =
 /** Replaces the text between the markers `<!-- bench:name -->` and `<!-- /bench:name -->`. */
 export function replaceSection(page: string, name: string, text: string): string {
   const begin = `<!-- bench:${name} -->`;
-  const [from, to] = [page.indexOf(begin), page.indexOf(`<!-- /bench:${name} -->`)];
+  const from = page.indexOf(begin);
+  const to = page.indexOf(`<!-- /bench:${name} -->`);
   if (from < 0 || to < from) throw new Error(`the page has no bench:${name} markers`);
   return `${page.slice(0, from)}${begin}\n\n${text.trim()}\n\n${page.slice(to)}`;
 }

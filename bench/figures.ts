@@ -30,7 +30,8 @@ const define =
     const [scenario = '', figure = ''] = path.split('.');
     return { scenario, figure, label, better, against, ...(target && { target }) };
   };
-const [rate, cost] = [define('more'), define('less')];
+const rate = define('more');
+const cost = define('less');
 
 export const FIGURES: readonly ComparedFigure[] = [
   rate('write.replicated', 'replicated sets/s', [...ALL, ...OTHER_REDIS], [1.2, 'redis', ...OTHER_REDIS]),

@@ -66,8 +66,9 @@ export class BackgroundLoad {
   /** Prints a warning if the load was too high for reliable results. */
   warn(): void {
     const share = this.share() ?? 0;
-    if (share > QUIET_SHARE)
+    if (share > QUIET_SHARE) {
       console.log(`DISTURBED: other programs used ${Math.round(100 * share)}% of the CPU.`);
+    }
   }
 }
 

@@ -88,8 +88,9 @@ function validate({ only, before, from }: BenchOptions): void {
   if (unknown !== undefined) throw new Error(`unknown scenario '${unknown}'`);
   if (from !== undefined && !existsSync(from)) throw new Error(`the result file ${from} does not exist`);
   if (before === undefined) return;
-  if (!existsSync(join(before, 'package.json')) || !existsSync(findLibraryEntry(before)))
+  if (!existsSync(join(before, 'package.json')) || !existsSync(findLibraryEntry(before))) {
     throw new Error(`--before must be a built checkout of Rumeur: run 'npm ci' in ${before}`);
+  }
 }
 
 /** Returns the wanted systems that are installed, and their versions. */
@@ -104,11 +105,9 @@ function findSystems({ systems, before }: BenchOptions): {
   }
   const installed = systems.filter((variant) => {
     if (!isRival(variant)) return true;
-    const [name, version, client] = [
-      SYSTEM_NAMES[variant],
-      getServerVersion(variant),
-      CLIENT_PACKAGES[variant],
-    ];
+    const name = SYSTEM_NAMES[variant];
+    const version = getServerVersion(variant);
+    const client = CLIENT_PACKAGES[variant];
     if (version === undefined) {
       printNote(`${name} skipped: install ${RIVALS[variant].debianPackage}`);
       return false;
@@ -143,7 +142,8 @@ async function runAll(options: BenchOptions, folder: string, failures: string[])
   const start = performance.now();
   const secondsSince = (time: number): number => Math.round((performance.now() - time) / 1000);
   for (const [i, { scenario, variants }] of plan.entries()) {
-    const [load, begin] = [new BackgroundLoad(), performance.now()];
+    const load = new BackgroundLoad();
+    const begin = performance.now();
     const measured = await scenario.run({
       sizes,
       rounds,

@@ -150,8 +150,9 @@ function parseSystems(list: string | undefined, hasBefore: boolean): Variant[] {
   const names: readonly string[] = list?.split(',').filter((name) => name !== 'rumeur') ?? VARIANTS;
   const unknown = names.find((name) => !VARIANTS.includes(name as Variant));
   if (unknown !== undefined) throw new Error(`unknown system '${unknown}'`);
-  if (!hasBefore && list !== undefined && names.includes('before'))
+  if (!hasBefore && list !== undefined && names.includes('before')) {
     throw new Error("the system 'before' needs --before <folder>");
+  }
   return VARIANTS.filter((name) =>
     name === 'before' ? hasBefore : name === 'fsync' || names.includes(name),
   );

@@ -73,8 +73,9 @@ function splitWords(argv: readonly string[]): Words {
   for (let at = 0; at < argv.length; at++) {
     const word = argv[at] ?? '';
     if (word === '--') return { positions: [...positions, ...range(at + 1, argv.length)], options };
-    if (!word.startsWith('-') || word === '-') positions.push(at);
-    else {
+    if (!word.startsWith('-') || word === '-') {
+      positions.push(at);
+    } else {
       options.add(word.split('=', 1)[0] ?? word);
       if (OPTIONS_WITH_VALUE.has(word)) at++;
     }
@@ -116,7 +117,9 @@ export function parseArgv(
   const { positions, options } = splitWords(argv);
   checkInvitation(argv, positions);
   const [firstAt = -1, secondAt = -1, thirdAt = -1] = positions;
-  const [first, second, third] = [argv[firstAt], argv[secondAt], argv[thirdAt]];
+  const first = argv[firstAt];
+  const second = argv[secondAt];
+  const third = argv[thirdAt];
   const wantsHelp = options.has('--help') || options.has('-h');
   if (first === undefined) {
     if (wantsHelp) return { kind: 'help', command: undefined };

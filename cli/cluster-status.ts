@@ -31,7 +31,8 @@ export async function fetchClusterStatus(client: Connection, options: object = {
 
 /** Formats the cluster's problems, most severe first, followed by a row for each peer. */
 export function formatClusterStatus(clusterStatus: ClusterStatus): string {
-  const [groups, names] = [findPartitions(clusterStatus), getNamesById(clusterStatus)];
+  const groups = findPartitions(clusterStatus);
+  const names = getNamesById(clusterStatus);
   const ifZoned = (cell: string): string[] => (clusterStatus.peers.some(({ zone }) => zone) ? [cell] : []);
   const rows = sortByZone(clusterStatus.peers).map((peer) => [
     peer.name,

@@ -93,8 +93,9 @@ function buildParser(name: CommandName, { usage }: CommandModule, texts?: HelpTe
   const shared = GLOBAL_OPTIONS.filter(([flags]) => acceptsOption(name, flags));
   for (const [flags, text, kind] of [...(usage.options ?? []), ...shared]) {
     const option = command.createOption(flags, texts?.describeOption(flags, text));
-    if (kind === 'repeated')
+    if (kind === 'repeated') {
       option.argParser((value, before: string[] | undefined) => [...(before ?? []), value]);
+    }
     command.addOption(option);
   }
   const also = aliases.length === 0 ? '' : `\nAliases: ${aliases.join(', ')}\n`;
@@ -231,10 +232,12 @@ function toUsageError(name: CommandName, error: CommanderError): RumeurError {
 
 function buildHint(name: CommandName, code: string): string {
   const help = `run ${PROGRAM_NAME} help ${name} for usage`;
-  if (!WITHOUT_DATA_ARGUMENTS.has(name) && code === 'commander.unknownOption')
+  if (!WITHOUT_DATA_ARGUMENTS.has(name) && code === 'commander.unknownOption') {
     return `put -- before a key, value or id that starts with a dash; ${help}`;
-  if (!WITHOUT_DATA_ARGUMENTS.has(name) && code === 'commander.excessArguments')
+  }
+  if (!WITHOUT_DATA_ARGUMENTS.has(name) && code === 'commander.excessArguments') {
     return `quote a key or value that contains spaces; ${help}`;
+  }
   return help;
 }
 

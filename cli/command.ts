@@ -77,7 +77,8 @@ export const COMMIT_FLAGS = [
 
 /** Converts `COMMIT_FLAGS` to the options of an operation. */
 export function parseCommitFlags(context: CommandContext): object {
-  const [acks, idempotencyKey] = [getTextOption(context, 'acks'), getTextOption(context, 'idempotencyKey')];
+  const acks = getTextOption(context, 'acks');
+  const idempotencyKey = getTextOption(context, 'idempotencyKey');
   if (acks === undefined) return idempotencyKey === undefined ? {} : { idempotencyKey };
   return {
     ...(idempotencyKey !== undefined && { idempotencyKey }),

@@ -125,9 +125,11 @@ export class Failover {
       };
       const onFailure = (thrown: unknown): void => {
         const error = toRumeurError(thrown);
-        if (REFUSALS.includes(error.code)) listener.onRefused(error);
-        else if (!this.#isClosed)
+        if (REFUSALS.includes(error.code)) {
+          listener.onRefused(error);
+        } else if (!this.#isClosed) {
           retryAfter(Math.min(2 * pauseMs, MAX_PAUSE_MS), Math.min(2 * roundMs, this.#timeoutMs));
+        }
       };
       const runRound = (): void => {
         const round = this.#openFirst(endpoints, (opened) => this.#checkCluster(opened));
@@ -151,7 +153,9 @@ export class Failover {
   }
 
   #closeAllExcept(kept: Connection | undefined): void {
-    for (const connection of this.#connections) if (connection !== kept) connection.close();
+    for (const connection of this.#connections) {
+      if (connection !== kept) connection.close();
+    }
     this.#connections.clear();
     if (kept) this.#connections.add(kept);
   }

@@ -38,11 +38,12 @@ export async function findFreePorts(count: number, first = 0, host = '127.0.0.1'
 
 /** Finds the lowest free port from `first` upwards. @throws the errors of `findFreePorts` */
 export async function findNextFreePort(first: number, host: string): Promise<number> {
-  for (let port = first; ; port++)
+  for (let port = first; ; port++) {
     try {
       await findFreePorts(1, port, host);
       return port;
     } catch (error) {
       if (toRumeurError(error).code !== 'IN_USE' || port === 65_535) throw error;
     }
+  }
 }

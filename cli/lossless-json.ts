@@ -85,9 +85,13 @@ class Scanner {
     } else if (first === ':') {
       this.#at++;
       if (this.#member === undefined && this.#open.length === 1) this.#beginMember();
-    } else if (first === '"') this.#string();
-    else if (/\s/.test(first)) this.#space();
-    else this.#literal();
+    } else if (first === '"') {
+      this.#string();
+    } else if (/\s/.test(first)) {
+      this.#space();
+    } else {
+      this.#literal();
+    }
   }
 
   #copy(): void {

@@ -51,8 +51,9 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => vo
     scrollTo(0, 0);
   }, [id]);
   useLayoutEffect(() => {
-    if (error instanceof RumeurError && ['UNAUTHENTICATED', 'FORBIDDEN'].includes(error.code))
+    if (error instanceof RumeurError && ['UNAUTHENTICATED', 'FORBIDDEN'].includes(error.code)) {
       onRefused(error);
+    }
   }, [error]);
   const isLost = error !== undefined && (id !== 'simulate' || !polled);
   return (
@@ -138,12 +139,13 @@ function PeerSelector({
   readonly clusterStatus: ClusterStatus;
 }): VNode {
   const own = peers.find(({ id }) => id === self)?.name;
-  if (!demo)
+  if (!demo) {
     return (
       <span>
         at <b>{own}</b>
       </span>
     );
+  }
   return (
     <select
       aria-label="Connected peer"

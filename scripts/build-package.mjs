@@ -64,8 +64,9 @@ export async function bundleModules(external) {
     logLevel: 'warning',
   });
   const current = new Set(Object.keys(metafile.outputs).map((path) => basename(path)));
-  for (const file of readdirSync(LIB))
+  for (const file of readdirSync(LIB)) {
     if (!current.has(file) && !file.endsWith('.cjs')) rmSync(join(LIB, file));
+  }
   return metafile;
 }
 
@@ -121,10 +122,12 @@ export function copyPublicTypes() {
     cpSync(file, join(ROOT, 'dist/types', `${module}.d.ts`));
     for (const [, path] of readFileSync(file, 'utf8').matchAll(
       /(?:from |import\(?\s*)['"](\.[^'"]*)\.js['"]/g,
-    ))
+    )) {
       modules.add(join(dirname(module), path));
+    }
   }
   writeFileSync(join(ROOT, 'dist/types/package.json'), '{ "type": "commonjs" }\n');
-  for (const { source, name } of ENTRIES)
+  for (const { source, name } of ENTRIES) {
     writeFileSync(join(LIB, `${name}.d.ts`), `export * from '../types/${source}.js';\n`);
+  }
 }

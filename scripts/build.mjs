@@ -51,7 +51,9 @@ async function bundleCommands() {
     logLevel: 'warning',
   });
   const current = new Set(Object.keys(metafile.outputs).map((path) => basename(path)));
-  for (const file of readdirSync(BUNDLE)) if (!current.has(file)) rmSync(`${BUNDLE}/${file}`);
+  for (const file of readdirSync(BUNDLE)) {
+    if (!current.has(file)) rmSync(`${BUNDLE}/${file}`);
+  }
   return writeNotices(ROOT, 'dist/bin/LICENSES.txt', [metafile]);
 }
 

@@ -34,10 +34,11 @@ const run = ([name, ...argv]) =>
   });
 
 const args = process.argv.slice(2);
-if (args.join() === '--fix')
+if (args.join() === '--fix') {
   process.exit(
     (await run(['format', ...PRETTIER, '--write', '.'])) || (await run(['lint', ESLINT, '--fix', '.'])),
   );
+}
 
 const options = args.filter((word) => word.startsWith('-'));
 const names =

@@ -7,8 +7,9 @@ const SITE = 'docs/.vitepress';
 const modifiedAt = (path) =>
   statSync(new URL(`../${SITE}/${path}`, import.meta.url), { throwIfNoEntry: false })?.mtimeMs ?? 0;
 
-if (modifiedAt('node_modules/.package-lock.json') < modifiedAt('package-lock.json'))
+if (modifiedAt('node_modules/.package-lock.json') < modifiedAt('package-lock.json')) {
   installDependencies(SITE);
+}
 const args = process.argv.slice(2);
 const command = args[0]?.startsWith('-') === false ? args.shift() : 'dev';
 const vitepress = `${SITE}/node_modules/vitepress/bin/vitepress.js`;

@@ -28,8 +28,9 @@ export class EventQueue {
     const milli = Math.floor(at);
     if (milli <= this.#opened) return this.#present.push(event);
     const list = this.#later.get(milli);
-    if (list) list.push(event);
-    else {
+    if (list) {
+      list.push(event);
+    } else {
       this.#later.set(milli, [event]);
       this.#millis.push(milli);
     }

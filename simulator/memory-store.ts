@@ -75,7 +75,9 @@ export class SimMemoryStore implements SimStore, StoreView {
   }
 
   commit(batch: StoreBatch): void {
-    for (const row of batch.copies ?? []) if (wipesBucket(row)) this.#buckets.delete(row.bucket);
+    for (const row of batch.copies ?? []) {
+      if (wipesBucket(row)) this.#buckets.delete(row.bucket);
+    }
     for (const { bucket, key, before, after } of batch.puts) {
       const { cells, dots } = this.#rows(bucket);
       if (after.length > 0) cells.set(key, after);
@@ -115,7 +117,8 @@ export class SimMemoryStore implements SimStore, StoreView {
     order: DotOrder,
   ): Generator<Entry, undefined, undefined> {
     const entries = this.#rows(bucket).dots.get(writerId) ?? [];
-    const [first, last] = [Math.max(lo, 1), Math.min(hi, entries.length - 1)];
+    const first = Math.max(lo, 1);
+    const last = Math.min(hi, entries.length - 1);
     for (let i = 0; i <= last - first; i++) {
       const entry = entries[order === 'rising' ? first + i : last - i];
       if (entry) yield entry;
@@ -129,7 +132,9 @@ export class SimMemoryStore implements SimStore, StoreView {
     lo: number,
     hi: number,
   ): Generator<Entry, undefined, undefined> {
-    for (const entry of this.dots(bucket, writerId, lo, hi, 'rising')) if (!isLive(entry)) yield entry;
+    for (const entry of this.dots(bucket, writerId, lo, hi, 'rising')) {
+      if (!isLive(entry)) yield entry;
+    }
     return undefined;
   }
 }

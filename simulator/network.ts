@@ -117,7 +117,9 @@ export class SimNetwork<Peer extends NetworkPeer> {
         this.#world.after(DIAL_TIMEOUT_MS, () => {
           if (from.incarnation === incarnation) from.take({ kind: 'dialFailed', url, reason: 'timeout' });
         });
-      } else this.#open(from, to, url);
+      } else {
+        this.#open(from, to, url);
+      }
     });
   }
 
@@ -180,7 +182,9 @@ export class SimNetwork<Peer extends NetworkPeer> {
     if (kind === 'push') this.#watchPush(from, to, sent);
     const copies = this.#drawCopyCount(kind, to);
     const bytes = this.tamper ? this.tamper(from, to.peer, sent) : sent;
-    if (bytes) for (let i = 0; i < copies; i++) this.#transmit(from, to, bytes);
+    if (bytes) {
+      for (let i = 0; i < copies; i++) this.#transmit(from, to, bytes);
+    }
   }
 
   /** Decides at random whether a message is lost (0), delivered once (1) or duplicated (2). */
@@ -216,13 +220,16 @@ export class SimNetwork<Peer extends NetworkPeer> {
     if (!asker || !this.#world.observer.pushedTwice) return;
     const message = decodeMessage(bytes);
     if (message.type !== 'graft') return;
-    for (const [bucket, vector] of message.buckets)
-      for (const [writerId, set] of vector.entries())
-        for (const [lo, hi] of pairs(set))
+    for (const [bucket, vector] of message.buckets) {
+      for (const [writerId, set] of vector.entries()) {
+        for (const [lo, hi] of pairs(set)) {
           for (let seq = lo; seq <= hi; seq++) {
             const dot = `${bucket} ${writerId}.${seq}`;
             asker.graftCounts.set(dot, (asker.graftCounts.get(dot) ?? 0) + 1);
           }
+        }
+      }
+    }
   }
 
   #transmit(from: Peer, to: LinkEnd<Peer>, bytes: Uint8Array): void {
@@ -235,7 +242,8 @@ export class SimNetwork<Peer extends NetworkPeer> {
       to.hasLostMessage = true;
       return;
     }
-    const [{ now }, message] = [this.#world, { link: to.link, bytes }];
+    const { now } = this.#world;
+    const message = { link: to.link, bytes };
     if (to.packet?.sentAt === now) return void to.packet.messages.push(message);
     const messages = [message];
     if (this.#options.coalesces) to.packet = { sentAt: now, messages };
@@ -278,8 +286,9 @@ export class SimNetwork<Peer extends NetworkPeer> {
     end.open = false;
     this.#links.remove(end);
     this.#world.after(1, () => {
-      if (end.peer.incarnation === end.incarnation)
+      if (end.peer.incarnation === end.incarnation) {
         end.peer.take({ kind: 'linkClosed', link: end.link, reason });
+      }
     });
   }
 
@@ -390,7 +399,9 @@ export class SimNetwork<Peer extends NetworkPeer> {
     this.#half = undefined;
     for (const link of this.#links.all) {
       if (link.ends.some(({ hasLostMessage }) => hasLostMessage)) this.#drop(link, 'broken');
-      for (const end of link.ends) for (const arrive of end.held.splice(0)) arrive();
+      for (const end of link.ends) {
+        for (const arrive of end.held.splice(0)) arrive();
+      }
     }
   }
 

@@ -47,8 +47,9 @@ export class AnnouncementCache {
    */
   readonly intern = (record: MemberRecord): MemberRecord => {
     const known = this.#latest.get(record.peer);
-    if (known?.number === record.number)
+    if (known?.number === record.number) {
       return { ...record, vectors: known.vectors, writerIds: known.writerIds };
+    }
     if (!known || known.number < record.number) this.#latest.set(record.peer, record);
     return record;
   };

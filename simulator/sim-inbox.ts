@@ -21,7 +21,9 @@ class WaitingInputs {
       };
     } else if (last?.kind === 'writes' && input.kind === 'writes') {
       this.#inputs[this.#inputs.length - 1] = { kind: 'writes', writes: [...last.writes, ...input.writes] };
-    } else if (last?.kind !== 'wake' || input.kind !== 'wake') this.#inputs.push(input);
+    } else if (last?.kind !== 'wake' || input.kind !== 'wake') {
+      this.#inputs.push(input);
+    }
   }
 
   /** Removes and returns all queued events. */
@@ -100,6 +102,8 @@ export class SimInbox {
 
   #drain(): void {
     const incarnation = this.#incarnation;
-    for (const input of this.#waiting.takeAll()) if (this.#incarnation === incarnation) this.#handle(input);
+    for (const input of this.#waiting.takeAll()) {
+      if (this.#incarnation === incarnation) this.#handle(input);
+    }
   }
 }

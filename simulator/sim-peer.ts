@@ -179,8 +179,9 @@ export class SimPeer {
   #openStore(): SimStore {
     const random = this.#random;
     const newId = (): string => random.id();
-    if (this.options.light)
+    if (this.options.light) {
       return new SimMemoryStore({ peerId: newId() as PeerId, writerId: newId() as WriterId });
+    }
     if (!this.options.durable) this.#wipeDisk();
     const schedule = {
       after: (delayMs: number, run: () => void) => this.#world.after(delayMs, run),
@@ -229,9 +230,11 @@ export class SimPeer {
     this.start();
     try {
       for (const { name, vector } of this.replica.core.buckets.values()) {
-        for (const [writerId] of vector.entries())
-          for (const entry of this.view.dots(name, writerId, 1, Number.MAX_SAFE_INTEGER, 'rising'))
+        for (const [writerId] of vector.entries()) {
+          for (const entry of this.view.dots(name, writerId, 1, Number.MAX_SAFE_INTEGER, 'rising')) {
             readAll(entry);
+          }
+        }
         // The scan above may reuse a frame that an inspection has cached. Reads by key go to the disk.
         for (const cell of this.view.cells(name, {})) cell.forEach(readAll);
       }

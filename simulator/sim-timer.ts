@@ -35,8 +35,9 @@ export class SimTimer {
     this.#time.at(at, () => {
       if (this.#alarmAt !== at) return;
       this.#alarmAt = Infinity;
-      if (this.#wakeAt > at) this.#setAlarm();
-      else {
+      if (this.#wakeAt > at) {
+        this.#setAlarm();
+      } else {
         this.#wakeAt = Infinity;
         this.#onWake();
       }

@@ -65,7 +65,7 @@ async function measureThroughput(sender: ChildProcess, clients: Socket[], durati
   };
   await new Promise<void>((resolve, reject) => {
     setTimeout(() => reject(new Error('broadcasts were lost')), (duration + 30) * 1000).unref();
-    for (const [i, client] of clients.entries())
+    for (const [i, client] of clients.entries()) {
       client.off('chat').on('chat', ({ n }: { n: number }) => {
         if (n !== received[i]) reject(new Error(`expected broadcast ${received[i]}, but received ${n}`));
         received[i] = n + 1;
@@ -73,6 +73,7 @@ async function measureThroughput(sender: ChildProcess, clients: Socket[], durati
         if (performance.now() - startedAt < duration * 1000) grant();
         else if (n + 1 === sent) resolve();
       });
+    }
     for (let i = 0; i < CREDITS; i++) grant();
   });
   return { count: sent, perSecond: (1000 * sent) / (performance.now() - startedAt) };
@@ -125,7 +126,10 @@ async function runRound(system: System, folder: string): Promise<Round> {
     const sender = children[0] as ChildProcess;
     const reached = new Set<Socket>();
     for (const client of clients) client.on('probe', () => reached.add(client));
-    await eventually('a broadcast reaches all clients', () => (sender.send('probe'), reached.size === 2));
+    await eventually('a broadcast reaches all clients', () => {
+      sender.send('probe');
+      return reached.size === 2;
+    });
     await measureThroughput(sender, clients, WARM_UP_SECONDS);
     const cpuBefore = await readCpuUs();
     const { count, perSecond } = await measureThroughput(sender, clients, seconds);
@@ -136,7 +140,12 @@ async function runRound(system: System, folder: string): Promise<Round> {
   } finally {
     for (const client of clients) client.close();
     const running = children.filter((child) => child.connected);
-    await Promise.all(running.map((child) => (child.disconnect(), once(child, 'exit'))));
+    await Promise.all(
+      running.map((child) => {
+        child.disconnect();
+        return once(child, 'exit');
+      }),
+    );
     await redis.close();
   }
 }
@@ -172,11 +181,12 @@ try {
   const others = new BackgroundLoad();
   const results: Round[] = [];
   const order = [...SYSTEMS];
-  for (let round = 1; round <= rounds; round++, order.reverse())
+  for (let round = 1; round <= rounds; round++, order.reverse()) {
     for (const system of order) {
       console.error(`round ${round} of ${rounds}: ${system}`);
       results.push(await runRound(system, folder));
     }
+  }
   printResults(results);
   if (!json) others.warn();
 } catch (error) {

@@ -52,7 +52,8 @@ process.on('message', (order: Order) => {
   if (order === 'probe') return void io.to('room').emit('probe');
   if (order === 'cpu') return void process.send?.(process.cpuUsage().user + process.cpuUsage().system);
   if ('start' in order) return void start(order).then((reply) => process.send?.(reply));
-  for (let n = order.first; n < order.first + order.emit; n++)
+  for (let n = order.first; n < order.first + order.emit; n++) {
     io.to('room').emit('chat', { n, at: Number(process.hrtime.bigint()), user: 'ada', text: TEXT });
+  }
 });
 process.on('disconnect', () => process.exit());

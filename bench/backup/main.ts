@@ -65,7 +65,8 @@ async function measureStart(peer: TestPeer): Promise<Measurement> {
 
 /** Makes one write at a time until `work` has finished, and returns the 99th percentile of their latency. */
 async function measureWrites(peer: TestPeer, work: Promise<unknown>): Promise<number> {
-  const [latencies, state] = [[] as number[], { isDone: false }];
+  const latencies: number[] = [];
+  const state = { isDone: false };
   const finished = Promise.allSettled([work]).then(() => (state.isDone = true));
   while (!state.isDone) {
     const begin = performance.now();
@@ -128,8 +129,9 @@ for (let round = 1; round <= rounds; round++) {
   results.push(await runRound(cluster).finally(() => cluster.stop()));
 }
 const machine = describeMachine();
-if (json) console.log(JSON.stringify({ machine, backgroundLoad: others.share(), keys, results }, null, 2));
-else {
+if (json) {
+  console.log(JSON.stringify({ machine, backgroundLoad: others.share(), keys, results }, null, 2));
+} else {
   const format = (values: number[]): string =>
     values.some(Number.isNaN) ? '' : formatSummary(summarize(values));
   const rows = STEPS.map((step) => {

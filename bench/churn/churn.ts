@@ -148,8 +148,9 @@ async function isCollected(peer: Peer, { lasting }: ChurnOptions): Promise<boole
 async function waitUntil(what: string, condition: () => Promise<boolean>): Promise<void> {
   const deadline = performance.now() + TIMEOUT_MS;
   while (!(await condition())) {
-    if (performance.now() > deadline)
+    if (performance.now() > deadline) {
       throw new Error(`churn: timed out after ${TIMEOUT_MS} ms waiting until ${what}`);
+    }
     await wait(CHECK_MS);
   }
 }

@@ -104,8 +104,9 @@ async function withTable<T>({ client }: ConnectorRig, table: string, count: numb
   await client.query('CHECKPOINT');
   const result = await load();
   const { rows } = await client.query<{ count: string }>(`SELECT count(*) FROM ${table}`);
-  if (Number(rows[0]?.count) !== count)
+  if (Number(rows[0]?.count) !== count) {
     throw new Error(`${table} has ${String(rows[0]?.count)} rows, not ${count}`);
+  }
   await client.query(`DROP TABLE ${table}`);
   return result;
 }
@@ -120,21 +121,24 @@ async function measureRates(rig: ConnectorRig): Promise<Record<UpsertStyle | 'co
     unnest: [],
     json: [],
   };
-  for (let round = 0; round <= rounds; round++)
+  for (let round = 0; round <= rounds; round++) {
     for (const system of [...STYLES, 'connector'] as const) {
       const table = `${system}${round}`;
       const rate = await withTable(rig, table, keys, async () => {
         const begin = performance.now();
         const readRate = (): number => (1000 * keys) / (performance.now() - begin);
-        if (system === 'connector')
+        if (system === 'connector') {
           return withConnector(rig, 'rate', table, (sink) => sink.waitForRows(keys).then(readRate));
-        for (let first = 0; first < keys; first += BATCH)
+        }
+        for (let first = 0; first < keys; first += BATCH) {
           await rig.client.query(buildUpsert(system, table, rows.slice(first, first + BATCH)));
+        }
         return readRate();
       });
       if (round > 0) rates[system].push(rate);
       console.error(`round ${round}, ${system}: ${formatNumber(rate)} rows per second`);
     }
+  }
   return rates;
 }
 
@@ -157,9 +161,12 @@ async function measureDelays(rig: ConnectorRig): Promise<Record<'connector' | 'd
       await write();
       return performance.now() - begin;
     };
-    const [connector, direct]: [number[], number[]] = [[], []];
+    const connector: number[] = [];
+    const direct: number[] = [];
     for (let index = 1; index <= 2 * samples; index++) {
-      const [bucket, key, value] = ['delay', buildKey('k', index), { ...buildValue(index) }];
+      const bucket = 'delay';
+      const key = buildKey('k', index);
+      const value = { ...buildValue(index) };
       const row = { bucket, key, value, version: String(index) };
       direct.push(await time(() => client.query(buildUpsert('values', 'direct', [row]))));
       connector.push(
@@ -220,15 +227,18 @@ const results = await server
 
 const { rates, delays, memoryMiB } = results;
 const machine = describeMachine();
-if (json) console.log(JSON.stringify({ machine, backgroundLoad: others.share(), ...results }, null, 2));
-else {
+if (json) {
+  console.log(JSON.stringify({ machine, backgroundLoad: others.share(), ...results }, null, 2));
+} else {
   const compare = (name: string, value: number, reference: number): string[] => [
     name,
     ...[value, reference, value / reference].map(formatNumber),
   ];
   const judge = (target: string, isMet: boolean): string => `${target}: ${isMet ? 'met' : 'MISSED'}`;
-  const [rate, fastest] = [median(rates.connector), Math.max(...STYLES.map((style) => median(rates[style])))];
-  const [delay, direct] = [median(delays.connector), median(delays.direct)];
+  const rate = median(rates.connector);
+  const fastest = Math.max(...STYLES.map((style) => median(rates[style])));
+  const delay = median(delays.connector);
+  const direct = median(delays.direct);
   const rows = [
     [...compare('rows per second', rate, fastest), judge('at least 0.7', rate >= 0.7 * fastest)],
     [...compare('idle delay, p50 ms', delay, direct), judge('under 5', delay < 5 * direct)],
@@ -237,8 +247,9 @@ else {
   console.log(`${machine.cores} cores of ${machine.cpu}, ${machine.system}, Node ${machine.node}\n`);
   console.log(formatAlignedTable(['figure', 'connector', 'hand-written', 'ratio', 'target'], rows));
   console.log(`\nRows per second over ${keys} keys:`);
-  for (const [system, series] of Object.entries(rates))
+  for (const [system, series] of Object.entries(rates)) {
     console.log(`  ${system}: ${formatSummary(summarize(series))}`);
+  }
   console.log(`\nRetained MiB before a copy of ${memoryKeys} keys, and after each tenth:`);
   console.log(`  ${memoryMiB.map((size) => size.toFixed(1)).join(' ')}`);
   others.warn();

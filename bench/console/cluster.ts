@@ -25,11 +25,13 @@ for (let i = 1; i <= count; i++) {
 await Promise.all(peers.map((peer) => peer.whenSynced()));
 
 const begunAt = performance.now();
-let [written, turn] = [0, 0];
+let written = 0;
+let turn = 0;
 setInterval(() => {
   const peer = peers[turn++ % count] as Peer;
-  for (const due = (rate * (performance.now() - begunAt)) / 1_000; written < due; written++)
+  for (const due = (rate * (performance.now() - begunAt)) / 1_000; written < due; written++) {
     void peer.set(buildKey('k', written % KEYS), buildValue(written));
+  }
 }, EVERY_MS);
 
 process.on('message', () => {

@@ -3,14 +3,24 @@ import { coalesceWrites, type PendingCall } from './system-under-test.js';
 
 /** HTTP/2 constants (RFC 9113). */
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
-const [DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE] = [0, 1, 3, 4, 6, 7, 8];
-const [END_STREAM, ACK, END_HEADERS] = [1, 1, 4];
+const DATA = 0;
+const HEADERS = 1;
+const RST_STREAM = 3;
+const SETTINGS = 4;
+const PING = 6;
+const GOAWAY = 7;
+const WINDOW_UPDATE = 8;
+const END_STREAM = 1;
+const ACK = 1;
+const END_HEADERS = 4;
 const FRAME_HEADER_BYTES = 9;
 const WIDE_WINDOW = Buffer.from([0x7f, 0, 0, 0]);
 /** The SETTINGS_INITIAL_WINDOW_SIZE parameter, so that a response stream never fills its window. */
 const WIDE_STREAM_WINDOWS = Buffer.concat([Buffer.from([0, 4]), WIDE_WINDOW]);
 /** HPACK constants (RFC 7541). */
-const [INDEXED, TO_BE_INDEXED, FIRST_INDEX] = [0x80, 0x40, 62];
+const INDEXED = 0x80;
+const TO_BE_INDEXED = 0x40;
+const FIRST_INDEX = 62;
 /** The prefix of each gRPC message: a compression flag and the length. */
 const PREFIX_BYTES = 5;
 
@@ -125,12 +135,17 @@ export class GrpcClient {
 
   #onFrame(type: number, flags: number, stream: number, payload: Buffer): void {
     const call = this.#waiting.get(stream);
-    if (type === SETTINGS && flags !== ACK) this.#send(SETTINGS, ACK, 0);
-    else if (type === PING) this.#send(PING, ACK, 0, payload);
-    else if (type === GOAWAY) this.close();
-    else if (call && type === DATA) call.answer = payload.subarray(PREFIX_BYTES);
-    else if (type === DATA) this.#streams.get(stream)?.(payload);
-    else if (call && (type === RST_STREAM || flags & END_STREAM)) {
+    if (type === SETTINGS && flags !== ACK) {
+      this.#send(SETTINGS, ACK, 0);
+    } else if (type === PING) {
+      this.#send(PING, ACK, 0, payload);
+    } else if (type === GOAWAY) {
+      this.close();
+    } else if (call && type === DATA) {
+      call.answer = payload.subarray(PREFIX_BYTES);
+    } else if (type === DATA) {
+      this.#streams.get(stream)?.(payload);
+    } else if (call && (type === RST_STREAM || flags & END_STREAM)) {
       this.#waiting.delete(stream);
       // A response without a message means that the unary call failed, so there is no need to decode the gRPC
       // status.

@@ -57,7 +57,9 @@ async function drive(
   const connections = await Promise.all(
     Array.from({ length: Math.min(clients, MAX_CONNECTIONS) }, () => system.connect()),
   );
-  const [servers, own, begin] = [cpuUs(system.pids), cpuUs([process.pid]), performance.now()];
+  const servers = cpuUs(system.pids);
+  const own = cpuUs([process.pid]);
+  const begin = performance.now();
   const times: number[] = [];
   let calls = 0;
   const client = async (connection: LeaderConnection): Promise<void> => {

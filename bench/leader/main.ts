@@ -30,7 +30,7 @@ type Result = LoadMetrics & { readonly name: string; readonly load: LeaderWorklo
 async function runAlternating(launchers: Launchers, loads: readonly LeaderWorkload[]): Promise<Result[]> {
   const results: Result[] = [];
   const order = Object.entries(launchers);
-  for (let round = 1; round <= rounds; round++, order.reverse())
+  for (let round = 1; round <= rounds; round++, order.reverse()) {
     for (const [name, start] of order) {
       console.error(`round ${round} of ${rounds}: ${name}`);
       const system = await start();
@@ -41,6 +41,7 @@ async function runAlternating(launchers: Launchers, loads: readonly LeaderWorklo
         await system.stop();
       }
     }
+  }
   return results;
 }
 

@@ -1,5 +1,6 @@
 /** The part of the Protocol Buffers encoding that the etcd clients need: varints and byte strings. */
-const [VARINT, LENGTH_DELIMITED] = [0, 2];
+const VARINT = 0;
+const LENGTH_DELIMITED = 2;
 
 /** Encodes a field of fewer than 128 ASCII characters. The text can be an encoded message. */
 export function encodeField(number: number, text: string): string {

@@ -14,7 +14,11 @@ import {
 } from './system-under-test.js';
 
 /** Socket.IO packet prefixes. */
-const [PING, PONG, CONNECT, EVENT, ACK] = ['2', '3', '40', '42', '43'];
+const PING = '2';
+const PONG = '3';
+const CONNECT = '40';
+const EVENT = '42';
+const ACK = '43';
 
 export interface RumeurConnection extends LeaderConnection {
   /** Sends an event. `args` is the JSON of its name and its arguments, separated by commas. */
@@ -47,9 +51,12 @@ export async function startRumeur(
     await cluster.stop();
   };
   try {
-    if (profile !== undefined)
+    if (profile !== undefined) {
       for (const peer of peers) peer.flags = ['--cpu-prof', `--cpu-prof-dir=${profile}`];
-    if (checkout !== undefined) for (const peer of peers) peer.build = join(checkout, 'cli.js');
+    }
+    if (checkout !== undefined) {
+      for (const peer of peers) peer.build = join(checkout, 'cli.js');
+    }
     await Promise.all(peers.map((peer) => peer.start()));
     await Promise.all(peers.map((peer) => peer.connected(2)));
     const port = await eventually('one peer leads all leader buckets', async () => {

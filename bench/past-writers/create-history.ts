@@ -21,7 +21,8 @@ export async function createHistory(
   const writerIds = Array.from({ length: writers }, () => nanoid<WriterId>());
   const begunAt = Date.now() - writes;
   for (let n = 0; n < writes; n++) {
-    const [writerId, seq] = [writerIds[n % writers] as WriterId, Math.floor(n / writers) + 1];
+    const writerId = writerIds[n % writers] as WriterId;
+    const seq = Math.floor(n / writers) + 1;
     const entry = sealEntry({
       writerId,
       seq,

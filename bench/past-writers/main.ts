@@ -29,7 +29,8 @@ async function run(writers: number, rounds = sizes.rounds): Promise<HistoryMetri
 
 // Warm up the JIT compiler, so that compilation time does not inflate the first measurement.
 await run(many, 2);
-const [base, large] = [await run(few), await run(many)];
+const base = await run(few);
+const large = await run(many);
 const rows = Object.entries(base).map(([label, value]) => {
   const other = large[label] ?? NaN;
   return [label, formatNumber(value), formatNumber(other), (other / value).toFixed(2)];

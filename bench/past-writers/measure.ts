@@ -28,7 +28,8 @@ async function waitUntil(isDone: () => boolean | Promise<boolean>): Promise<void
  * through the proxy.
  */
 async function measure(proxy: Proxy, run: () => Promise<unknown>): Promise<[cpu: number, bytes: number]> {
-  const [cpu, bytes] = [cpuMs(), proxy.bytes];
+  const cpu = cpuMs();
+  const bytes = proxy.bytes;
   await run();
   return [cpuMs() - cpu, proxy.bytes - bytes];
 }

@@ -80,13 +80,17 @@ export class BaselinePeer implements ReconnectingPeer {
     if (this.#seen.has(message.id)) return;
     this.#seen.add(message.id);
     this.#store(message.key, message.value);
-    for (const socket of this.#sockets) if (socket !== from) socket.emit('set', message);
+    for (const socket of this.#sockets) {
+      if (socket !== from) socket.emit('set', message);
+    }
   }
 
   #store(key: string, value: BenchValue): void {
     if (!(key in this.#data)) this.#keys++;
     this.#data[key] = value;
-    for (const { prefix, listener } of this.#watches) if (key.startsWith(prefix)) listener(value);
+    for (const { prefix, listener } of this.#watches) {
+      if (key.startsWith(prefix)) listener(value);
+    }
   }
 
   set(key: string, value: BenchValue): undefined {

@@ -25,8 +25,9 @@ export class EtcdPeer implements BenchPeer {
   }
 
   async load(rows: readonly (readonly [string, BenchValue])[]): Promise<void> {
-    for (let at = 0; at < rows.length; at += MAX_IN_FLIGHT)
+    for (let at = 0; at < rows.length; at += MAX_IN_FLIGHT) {
       await Promise.all(rows.slice(at, at + MAX_IN_FLIGHT).map(([key, value]) => this.set(key, value)));
+    }
   }
 
   async get(key: string): Promise<unknown> {
@@ -56,8 +57,9 @@ export class EtcdPeer implements BenchPeer {
     return new Promise((resolve) =>
       this.#grpc.subscribe('/etcdserverpb.Watch/Watch', request, (response) => {
         resolve();
-        for (const json of readNested(response, [RESPONSE.events, RESPONSE.eventKv, RESPONSE.kvValue]))
+        for (const json of readNested(response, [RESPONSE.events, RESPONSE.eventKv, RESPONSE.kvValue])) {
           listener(JSON.parse(json.toString()) as BenchValue);
+        }
       }),
     );
   }

@@ -52,7 +52,9 @@ export class NatsPeer implements BenchPeer {
   async watch(prefix: string, listener: BenchChangeListener): Promise<void> {
     const changes = await this.#bucket.watch({ include: 'updates' });
     void (async () => {
-      for await (const entry of changes) if (entry.key.startsWith(prefix)) listener(entry.json());
+      for await (const entry of changes) {
+        if (entry.key.startsWith(prefix)) listener(entry.json());
+      }
     })();
   }
 

@@ -71,8 +71,9 @@ export class RumeurPeer implements BenchPeer {
   watch(prefix: string, listener: (value: BenchValue) => void): void {
     const changes = this.#peer.watch({ prefix });
     void (async () => {
-      for await (const { value } of changes)
+      for await (const { value } of changes) {
         if (value !== undefined) listener(value as unknown as BenchValue);
+      }
     })();
   }
 

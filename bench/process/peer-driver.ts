@@ -90,8 +90,11 @@ export class PeerDriver {
   async waitForLinks({ links, withinMs }: { links: number; withinMs: number }): Promise<void> {
     // Poll one peer at a time. Polling all peers continuously would cost more CPU than the work being
     // measured.
-    do for (const peer of this.#peers) await waitForCount('links', () => peer.links(), links, withinMs);
-    while ((await Promise.all(this.#peers.map(async (peer) => peer.links()))).some((count) => count < links));
+    do {
+      for (const peer of this.#peers) await waitForCount('links', () => peer.links(), links, withinMs);
+    } while (
+      (await Promise.all(this.#peers.map(async (peer) => peer.links()))).some((count) => count < links)
+    );
   }
 
   /** Destroys all connections, and resolves when each peer has noticed the disconnect. */
@@ -142,9 +145,11 @@ export class PeerDriver {
         const index = from + choose();
         const key = buildKey(prefix, index);
         operations++;
-        if (Math.random() >= readShare) await peer.set(key, buildValue(index, 0, operations));
-        else if (((await peer.get(key)) as BenchValue | undefined)?.id !== index)
+        if (Math.random() >= readShare) {
+          await peer.set(key, buildValue(index, 0, operations));
+        } else if (((await peer.get(key)) as BenchValue | undefined)?.id !== index) {
           throw new Error(`${key} has an unexpected value`);
+        }
         if (own % OPERATIONS_PER_TURN === 0) await turn();
       }
     };

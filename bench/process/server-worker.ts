@@ -14,12 +14,13 @@ async function openEcho(): Promise<number> {
   const app = fastify();
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));
-  for (const method of ['GET', 'PUT'] as const)
+  for (const method of ['GET', 'PUT'] as const) {
     app.route({
       method,
       url: '/key/*',
       handler: (_request, reply) => void reply.header('content-type', 'application/json').send(RESPONSE),
     });
+  }
   await app.listen({ port: 0, host: '127.0.0.1' });
   return (app.server.address() as AddressInfo).port;
 }

@@ -28,7 +28,8 @@ export async function loadAndMeasureMemory(cluster: BenchCluster, keys: number):
  */
 export const catchUp = runInterleaved('catch-up', (options, { keys, missed }) =>
   BenchCluster.with(options, 3, async (cluster) => {
-    const [writer, replica] = [cluster.at(0), cluster.at(1)];
+    const writer = cluster.at(0);
+    const replica = cluster.at(1);
     const load = { prefix: 'w', from: 0, count: keys - missed - 1 };
     const memory = await loadAndMeasureMemory(cluster, load.count);
     await writer.call('load', { ...load, overwriteStep: OVERWRITE_STEP });

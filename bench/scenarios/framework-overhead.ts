@@ -8,7 +8,8 @@ const DURATION_MS = 100;
  * The number of periods for warming up, and the number of periods for measuring. Each period lasts
  * `DURATION_MS`.
  */
-const [WARM_UP_SLICES, SLICES] = [20, 30];
+const WARM_UP_SLICES = 20;
+const SLICES = 30;
 const CONNECTIONS = 32;
 
 /** Runs requests on one connection, one at a time, until `isMoreWanted` returns false after a response. */
@@ -77,8 +78,8 @@ async function compare({ name, clients, baselines }: Endpoint): Promise<BenchRou
       servers.map(async (server) => ((await once(server, 'message')) as [number])[0]),
     );
     const counts = ports.map((): Record<string, number> => ({}));
-    for (let slice = -WARM_UP_SLICES; slice < SLICES; slice++)
-      for (const [figure, connect] of Object.entries(clients))
+    for (let slice = -WARM_UP_SLICES; slice < SLICES; slice++) {
+      for (const [figure, connect] of Object.entries(clients)) {
         for (const [i, port] of ports.entries()) {
           const rate = await measureThroughput(
             port,
@@ -86,6 +87,8 @@ async function compare({ name, clients, baselines }: Endpoint): Promise<BenchRou
           );
           if (slice >= 0) add(counts[i], figure, rate / SLICES);
         }
+      }
+    }
     const [memory = {}, plain = {}] = counts;
     return { memory, plain };
   } finally {

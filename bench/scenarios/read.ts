@@ -31,8 +31,9 @@ export const ycsb = runInterleaved('ycsb', (options, { records: count, durationM
     await cluster.at(0).call('load', { prefix: 'w', from: 0, count });
     await cluster.waitForKeys(count);
     const rates: Record<string, number> = {};
-    for (const [name, readShare] of Object.entries(YCSB_READ_SHARES))
+    for (const [name, readShare] of Object.entries(YCSB_READ_SHARES)) {
       rates[name] = await measureMix(cluster, { count, durationMs, readShare, distribution: 'zipfian' });
+    }
     return rates;
   }),
 );

@@ -8,7 +8,9 @@ import { type LoadConnection, compareWithFramework } from './framework-overhead.
  * Three Socket.IO packets: the request to connect to the default namespace, a `get` request with ack id 1,
  * and the first bytes of the reply to that `get`.
  */
-const [CONNECT, GET, FOUND] = ['40', '421["get","k"]', '431[{"ok":true,"value":"x'];
+const CONNECT = '40';
+const GET = '421["get","k"]';
+const FOUND = '431[{"ok":true,"value":"x';
 
 const RAW_ACKS = { connect: openOfficialClient, minRatio: 0.9 };
 
@@ -31,8 +33,9 @@ export const events = compareWithFramework({
 const readThrough =
   (db: Database): LoadConnection =>
   async (isMoreWanted) => {
-    do if ((await db.get('k')) === undefined) throw new Error('the key is missing');
-    while (isMoreWanted());
+    do {
+      if ((await db.get('k')) === undefined) throw new Error('the key is missing');
+    } while (isMoreWanted());
     await db.close();
   };
 

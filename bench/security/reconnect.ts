@@ -54,8 +54,9 @@ export function measureMesh(options: BenchClusterOptions, { mesh }: { mesh: numb
 
 /** Adds `count` peers and distributes them over several processes, one process per CPU core. */
 async function addPeers(cluster: BenchCluster, count: number, getSeeds: () => string[]): Promise<void> {
-  for (let i = 0; i < count; i++)
+  for (let i = 0; i < count; i++) {
     await cluster.add({ peers: getSeeds(), sharedProcess: cluster.peers[i % availableParallelism()] });
+  }
 }
 
 /**

@@ -48,10 +48,11 @@ async function fill(store: Store): Promise<void> {
     user: { id: 7, name: 'Ada Lovelace', roles: ['editor'] },
     csrfToken: id,
   });
-  for (let i = 0; i < IDS.length; i += 200)
+  for (let i = 0; i < IDS.length; i += 200) {
     await Promise.all(
       IDS.slice(i, i + 200).map((id) => set(id, createSession(id) as unknown as SessionData)),
     );
+  }
 }
 
 /** Returns reads per second. */
@@ -82,9 +83,11 @@ async function compare(stores: Record<System, Store>) {
     const rates: Record<System, number[]> = { embedded: [], remote: [], redis: [] };
     return { inFlight, rates };
   });
-  for (let round = 0; round < rounds; round++, order.reverse())
-    for (const { inFlight, rates } of series)
+  for (let round = 0; round < rounds; round++, order.reverse()) {
+    for (const { inFlight, rates } of series) {
       for (const system of order) rates[system].push(await measure(stores[system], inFlight));
+    }
+  }
   return series.flatMap(({ inFlight, rates }) =>
     SYSTEMS.map((system) => ({
       system,
@@ -124,8 +127,9 @@ const others = new BackgroundLoad();
 const folder = await mkdtemp(join(tmpdir(), 'rumeur-bench-'));
 const results = await run(folder).finally(() => rm(folder, { recursive: true, force: true }));
 const machine = describeMachine();
-if (json) console.log(JSON.stringify({ machine, backgroundLoad: others.share(), results }, null, 2));
-else {
+if (json) {
+  console.log(JSON.stringify({ machine, backgroundLoad: others.share(), results }, null, 2));
+} else {
   const cells = results.map(({ system, inFlight, readsPerSecond, ratio }) => [
     system === 'redis' ? 'connect-redis' : `Rumeur, ${system}`,
     String(inFlight),

@@ -12,7 +12,9 @@ import { BackgroundLoad, describeMachine } from '../machine-info.js';
 import { formatAlignedTable } from '../result-table.js';
 import { buildKey, buildValue } from '../test-data.js';
 
-const [PEERS, REPLICAS, BUCKET] = [6, 2, 'events'];
+const PEERS = 6;
+const REPLICAS = 2;
+const BUCKET = 'events';
 /** Linux reports CPU time in ticks of 10 ms. */
 const MICROS_PER_TICK = 10_000;
 const PATIENT = { withinMs: 120_000, everyMs: 250 };
@@ -73,8 +75,9 @@ const waitForPlacement = ({ peers }: Cluster): Promise<string[]> =>
         holders.map((holder) => ({ ...holder, shard })),
       );
       const isSettled = copies.every(({ state, assigned }) => assigned && state === 'serving');
-      if (!isSettled || new Set(copies.map(({ id }) => id)).size < peers.length)
+      if (!isSettled || new Set(copies.map(({ id }) => id)).size < peers.length) {
         throw new Error(JSON.stringify(copies));
+      }
       return copies.map(({ name, shard }) => `${name} ${shard}`);
     },
     PATIENT,
@@ -82,12 +85,13 @@ const waitForPlacement = ({ peers }: Cluster): Promise<string[]> =>
 
 /** Uses `checkSync`, because `status` shows only the last comparison, and idle peers compare rarely. */
 async function waitForSync({ peers }: Cluster): Promise<void> {
-  for (const peer of peers)
+  for (const peer of peers) {
     await eventually(
       `${peer.name} is in sync`,
       async () => ((await peer.value('checkSync')) as SyncCheck).inSync,
       PATIENT,
     );
+  }
 }
 
 /** Writes through the cluster client, first single keys and then batches. */
@@ -131,20 +135,23 @@ async function measureCalls(
   call: (index: number) => Promise<unknown>,
 ) {
   const warmUp = Math.ceil(count / 2);
-  let [next, acknowledged] = [0, 0];
+  let next = 0;
+  let acknowledged = 0;
   const runUntil = async (end: number): Promise<void> => {
     const run = async (): Promise<void> => {
       while (next < end) {
         await call(next++);
-        if (++acknowledged % REPORT_EVERY_CALLS === 0)
+        if (++acknowledged % REPORT_EVERY_CALLS === 0) {
           report(`${acknowledged} of ${warmUp + count} ${title}`);
+        }
       }
     };
     await Promise.all(Array.from({ length: concurrency }, run));
     await waitForSync(cluster);
   };
   await runUntil(warmUp);
-  const [begin, cpuBefore] = [performance.now(), sum(cluster.peers.map(readCpuMicros))];
+  const begin = performance.now();
+  const cpuBefore = sum(cluster.peers.map(readCpuMicros));
   await runUntil(warmUp + count);
   report(`the peers are in sync after the ${title}`);
   return {
@@ -191,11 +198,11 @@ const figures = [
   ['shard copies moved by a new peer', sharded.movedCopies, fairCopies, 1.5],
 ] as const;
 const machine = describeMachine();
-if (json)
+if (json) {
   console.log(
     JSON.stringify({ machine, backgroundLoad: others.share(), writes, shards, full, sharded }, null, 2),
   );
-else {
+} else {
   const rows = figures.map(([name, value, reference, target]) => [
     name,
     value.toFixed(1),

@@ -30,8 +30,9 @@ type RateMeter = () => Promise<number[]>;
 
 async function measureRates(system: SystemUnderTest): Promise<number[]> {
   const rates: number[] = [];
-  for (const clients of CLIENTS)
+  for (const clients of CLIENTS) {
     rates.push((await measure(system, { kind: 'writes', clients }, seconds)).perSecond);
+  }
   return rates;
 }
 
@@ -65,7 +66,8 @@ function asCommits(system: RumeurSystem, bucket: string, options: object): Syste
 
 async function compareCommits(name: string, options: object): ReturnType<typeof compare> {
   const system = await startRumeur({ default: LEADER, other: LEADER }, data);
-  const [one, two] = [asCommits(system, 'default', options), asCommits(system, 'other', options)];
+  const one = asCommits(system, 'default', options);
+  const two = asCommits(system, 'other', options);
   try {
     // Warm up the compiler.
     for (const commits of [one, two]) await measureRates(commits);
@@ -103,9 +105,11 @@ try {
           () => measurePlainWrites(resolve(before)),
           measurePlainWrites,
         );
-  const [machine, results] = [describeMachine(), [...commits, ...plain]];
-  if (json) console.log(JSON.stringify({ machine, backgroundLoad: others.share(), results }, null, 2));
-  else {
+  const machine = describeMachine();
+  const results = [...commits, ...plain];
+  if (json) {
+    console.log(JSON.stringify({ machine, backgroundLoad: others.share(), results }, null, 2));
+  } else {
     const cells = results.map((row) => [
       row.name,
       String(row.clients),

@@ -37,10 +37,11 @@ export async function createBackup(session: CliSession, to: string, options: Bac
   // The name gets the peer's time, because the cluster checks that clock, and nothing checks the local one.
   const location = await destination.write(verify(), startedAt);
   await printSummary(session, location, summary);
-  if (withKeys && !(PRIVATE_KEY_SECTION in summary.header.sections))
+  if (withKeys && !(PRIVATE_KEY_SECTION in summary.header.sections)) {
     printDiagnostic(
       "warning: the backup has no private key, so a rebuilt cluster gets a new fingerprint. To include the key, run this command on the peer's machine with its config",
     );
+  }
 }
 
 /** Requests each page while the caller handles the previous one. */

@@ -8,9 +8,11 @@ import type { CliSession } from '../session.js';
 /** Prints the backups in a directory or under an S3 prefix, oldest first. It opens none of them. */
 export async function printBackups(session: CliSession, location: string): Promise<void> {
   const backups = await listBackups(location);
-  for (const backup of backups)
-    if (isFromFuture(backup, Date.now()))
+  for (const backup of backups) {
+    if (isFromFuture(backup, Date.now())) {
       printDiagnostic(`warning: ${formatName(backup.location)} is dated in the future; check the clocks`);
+    }
+  }
   if (session.json) return print(`${JSON.stringify(backups)}\n`);
   if (backups.length === 0) {
     printDiagnostic(`there is no backup in ${formatName(location)}`);

@@ -16,7 +16,8 @@ export async function* showProgress(
   source: AsyncIterable<Uint8Array>,
   total?: number,
 ): AsyncIterable<Uint8Array> {
-  const [line, startedAt] = [new TerminalLine(label), performance.now()];
+  const line = new TerminalLine(label);
+  const startedAt = performance.now();
   let bytes = 0;
   const describe = (): string => {
     if (bytes === 0) return 'waiting for the peer to catch up with the other peers';
@@ -65,16 +66,20 @@ export async function printSummary(
   const text = escapeControlCharacters(`${location}: verified, ${formatSize(bytes)}\n${origin}\n`);
   await print(json ? `${JSON.stringify(result)}\n` : text + formatTable(['bucket', 'policy', 'keys'], rows));
   const warn = (warning: string): void => printDiagnostic(escapeControlCharacters(`warning: ${warning}`));
-  if (unreachable.length > 0)
+  if (unreachable.length > 0) {
     warn(`the backup may lack the latest writes of these unreachable peers: ${unreachable.join(', ')}`);
-  if (missing.length > 0)
+  }
+  if (missing.length > 0) {
     warn(`the backup lacks data of these buckets, because no holder supplied it: ${missing.join(', ')}`);
+  }
   const stale = unconfirmed.filter((name) => !missing.includes(name));
-  if (stale.length > 0)
+  if (stale.length > 0) {
     warn(
       `the backup may lack writes of these buckets, which have no leader or which the peer does not replicate: ${stale.join(', ')}`,
     );
+  }
   if (header.inconsistent) warn(INCONSISTENT_WARNING);
-  if (sections.includes(PRIVATE_KEY_SECTION))
+  if (sections.includes(PRIVATE_KEY_SECTION)) {
     warn('the backup contains the private key of a member: anyone who can read it can join the cluster');
+  }
 }

@@ -23,9 +23,11 @@ export const command: CommandModule = {
     const timeoutMs = session.options.timeoutMs + MAX_LINK_WAIT_MS;
     const outcome = (await client.callWithin(timeoutMs, 'addPeer', url, { wait: true })).value as LinkOutcome;
     const { connected, failure } = outcome;
-    if (session.json) await print(`${JSON.stringify({ url, ...outcome })}\n`);
-    else if (connected) await print('OK\n');
-    else {
+    if (session.json) {
+      await print(`${JSON.stringify({ url, ...outcome })}\n`);
+    } else if (connected) {
+      await print('OK\n');
+    } else {
       const cause = failure ? formatLinkFailure(failure, session.command) : 'getPeers shows the state';
       printDiagnostic(`${url} was added, but is not connected yet: ${cause}`);
     }

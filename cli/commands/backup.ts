@@ -32,21 +32,28 @@ export const command: CommandModule = {
 
   async run(context) {
     const { session, options } = context;
-    const [action, location] = [getArgument(context, 0), getArgument(context, 1)];
+    const action = getArgument(context, 0);
+    const location = getArgument(context, 1);
     const withKeys = options['withKeys'] === true;
     const allowInconsistent = options['allowInconsistent'] === true;
-    if (session.options.bucket !== undefined)
+    if (session.options.bucket !== undefined) {
       throw usageError('backup', 'a backup contains all buckets; pass --bucket to restore instead');
+    }
     if (withKeys && action !== 'create') throw usageError('backup', '--with-keys applies only to create');
-    if (allowInconsistent && action !== 'create')
+    if (allowInconsistent && action !== 'create') {
       throw usageError('backup', '--allow-inconsistent applies only to create');
-    if (action === 'create')
+    }
+    if (action === 'create') {
       await (
         await import('../backup/create.js')
       ).createBackup(session, location, { withKeys, allowInconsistent });
-    else if (action === 'verify') await (await import('../backup/verify.js')).verifySource(session, location);
-    else if (action === 'list') await (await import('../backup/list.js')).printBackups(session, location);
-    else throw usageError('backup', 'expected create, verify or list, followed by a location');
+    } else if (action === 'verify') {
+      await (await import('../backup/verify.js')).verifySource(session, location);
+    } else if (action === 'list') {
+      await (await import('../backup/list.js')).printBackups(session, location);
+    } else {
+      throw usageError('backup', 'expected create, verify or list, followed by a location');
+    }
     return undefined;
   },
 };

@@ -60,14 +60,17 @@ export const command: CommandModule = {
 
   async run(context) {
     const { session } = context;
-    const [action, name] = [getArgument(context, 0), getArgument(context, 1)];
+    const action = getArgument(context, 0);
+    const name = getArgument(context, 1);
     const options = parseOptions(context, action);
     const client = await session.connect();
     if (action === 'delete') return deleteBucket(context, client, name);
     const details = (await client.call(`${action}Bucket`, name, options)).value as BucketDetails;
     const text = action === 'show' ? formatBucketDetails(details) : 'OK\n';
     await print(session.json ? `${JSON.stringify(details)}\n` : text);
-    if (!session.json) for (const warning of details.warnings) printDiagnostic(formatWarning(warning));
+    if (!session.json) {
+      for (const warning of details.warnings) printDiagnostic(formatWarning(warning));
+    }
     return undefined;
   },
 };

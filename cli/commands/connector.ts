@@ -30,17 +30,20 @@ export const command: CommandModule = {
   async run(context) {
     const { session } = context;
     const action = ACTIONS.find((one) => one === getArgument(context, 0));
-    const [name, file] = [context.arguments[1], getTextOption(context, 'file')];
+    const name = context.arguments[1];
+    const file = getTextOption(context, 'file');
     const repair = context.options['repair'] === true;
     if (!action) throw usageError('connector', `expected one of ${ACTIONS.join(', ')}`);
     if (repair && action !== 'verify') throw usageError('connector', '--repair applies only to verify');
-    if (file !== undefined && action !== 'verify' && action !== 'run')
+    if (file !== undefined && action !== 'verify' && action !== 'run') {
       throw usageError('connector', '--file applies only to verify and run');
-    if (session.options.bucket !== undefined)
+    }
+    if (session.options.bucket !== undefined) {
       throw usageError(
         'connector',
         '--bucket does not apply: the definition of a connector names its source',
       );
+    }
     const actions = await import('../connector/actions.js');
     if (action === 'run') await actions.run(session, name, file);
     else if (action === 'list' || action === 'status') await actions.show(session, name, action === 'status');

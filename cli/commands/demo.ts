@@ -71,11 +71,12 @@ async function runDemo(context: CommandContext): Promise<number> {
   if (!accepted) throw usageError('demo', `--scenario must be one of ${[...ACCEPTED.keys()].join(', ')}`);
   const extra = Object.keys(given).find((name) => given[name] !== undefined && !accepted.includes(name));
   const label = (name: string): string => (name === 'n' ? name : `--${name}`);
-  if (extra !== undefined)
+  if (extra !== undefined) {
     throw usageError(
       'demo',
       `${label(extra)} cannot be used with ${configs ? '--config' : `--scenario ${scenario}`}`,
     );
+  }
 
   const parse = (name: string, fallback: number, min: number, max: number): number =>
     parseInteger('demo', label(name), given[name] ?? String(fallback), min, max);
@@ -85,17 +86,19 @@ async function runDemo(context: CommandContext): Promise<number> {
   const cluster = new DemoCluster(dataFolder);
 
   if (configs) return (await import('../demo/run-peers-from-configs.js')).runConfigs(cluster, configs);
-  if (scenario === 'leader')
+  if (scenario === 'leader') {
     return (await import('../demo/interactive-leader-demo.js')).runLeaderScenario(
       cluster,
       await findPorts(3, 4001),
     );
-  if (scenario === 'recovery')
+  }
+  if (scenario === 'recovery') {
     return (await import('../demo/recovery/scenario.js')).runRecoveryScenario(cluster, {
       maxRecords: parse('records', 1e9, 1, 1e9),
       syncTimeoutMs: 1000 * parse('within', 120, 1, 86_400),
       ports: await findPorts(4, 0),
     });
+  }
   const ports = await findPorts(parse('n', 3, 1, MAX_DEMO_PEERS), 3001);
   const { runPlayground } = await import('../demo/playground/scenario.js');
   const hasOperations = scenario === 'operations';

@@ -34,8 +34,9 @@ export const command: CommandModule = {
     const client = await session.connect();
     const { value } = await client.call('explain', key, session.rawOptions());
     const explained = value as RawExplanation;
-    if (explained.writes.length === 0 && explained.replaced.length === 0)
+    if (explained.writes.length === 0 && explained.replaced.length === 0) {
       throw new RumeurError('NOT_FOUND', `no writes found for key ${JSON.stringify(key)}`);
+    }
     await print(session.json ? `${formatExplanationJson(explained)}\n` : formatExplanation(explained));
     return undefined;
   },

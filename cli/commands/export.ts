@@ -77,8 +77,9 @@ export const command: CommandModule = {
     const exported = `${keys.toLocaleString('en-US')} key${keys === 1 ? '' : 's'} exported`;
     const source = `bucket${names.length === 1 ? '' : 's'} ${names.join(', ')}`;
     printDiagnostic(`${exported} in ${formatSeconds(progress.seconds)} from the ${source}`);
-    if (session.json && file !== STDIO)
+    if (session.json && file !== STDIO) {
       await print(`${JSON.stringify({ exported: keys, buckets: names })}\n`);
+    }
     return undefined;
   },
 };
@@ -92,7 +93,7 @@ async function selectBuckets(
   format: FileFormat,
 ): Promise<BucketSummaries> {
   const buckets = await listBuckets(client);
-  if (requestedBucket === undefined && !(await canListAllBuckets(client)))
+  if (requestedBucket === undefined && !(await canListAllBuckets(client))) {
     throw new RumeurError(
       'FORBIDDEN',
       'cannot export all buckets: the token does not grant access to all of them',
@@ -100,6 +101,7 @@ async function selectBuckets(
         hint: `use a token with "read *:*", or select one bucket with --bucket: ${[...buckets.keys()].join(', ')}`,
       },
     );
+  }
   const userBuckets = [...buckets].filter(
     ([name, { policy }]) => !isControlBucket(name, policy as PolicyName),
   );
@@ -107,16 +109,18 @@ async function selectBuckets(
   const name = requestedBucket ?? DEFAULT_BUCKET;
   const bucket = requireBucket(buckets, name);
   const others = userBuckets.filter(([other, { keys }]) => other !== name && keys !== 0);
-  if (requestedBucket === undefined && others.length > 0)
+  if (requestedBucket === undefined && others.length > 0) {
     printDiagnostic(
       formatJsonWarning(
         `the JSON format leaves out the buckets ${others.map(([other]) => other).join(', ')}`,
       ),
     );
-  if (format === 'json' && bucket.policy !== 'lww')
+  }
+  if (format === 'json' && bucket.policy !== 'lww') {
     printDiagnostic(
       formatJsonWarning(`the JSON format does not record the policy "${bucket.policy}" of ${name}`),
     );
+  }
   return new Map([[name, bucket]]);
 }
 

@@ -32,15 +32,18 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const [verb, words] = [getArgument(context, 0), getRestArguments(context, 1)];
+    const verb = getArgument(context, 0);
+    const words = getRestArguments(context, 1);
     const isPeerFault = PEER_FAULTS.includes(verb);
-    if (!isPeerFault && !LINK_FAULTS.includes(verb))
+    if (!isPeerFault && !LINK_FAULTS.includes(verb)) {
       throw usageError(
         'fault',
         `action must be one of ${[...LINK_FAULTS, ...PEER_FAULTS].join(', ')}, got ${JSON.stringify(verb)}`,
       );
-    if (isPeerFault && words.length !== 1)
+    }
+    if (isPeerFault && words.length !== 1) {
       throw usageError('fault', `the "${verb}" fault requires exactly one peer`);
+    }
     const delay = parseDelay(verb, getTextOption(context, 'by'));
     const client = await context.session.connect();
     const [peer, other] = await Promise.all(words.map((word) => resolvePeerName(client, word)));
@@ -55,14 +58,16 @@ const injectFault = async (client: Connection, fault: object): Promise<DemoTopol
   (await client.call('fault', fault, {})).value as DemoTopology;
 
 function parseDelay(verb: string, by: string | undefined): { delayMs?: number } {
-  if (verb !== 'slow' && by !== undefined)
+  if (verb !== 'slow' && by !== undefined) {
     throw usageError('fault', '--by can only be used with the "slow" fault');
+  }
   const delayMs = parseDuration(by ?? '100ms');
-  if (delayMs === undefined || delayMs > MAX_DELAY_MS)
+  if (delayMs === undefined || delayMs > MAX_DELAY_MS) {
     throw usageError(
       'fault',
       `--by must be a duration up to ${MAX_DELAY_MS}ms, such as 100ms, got ${JSON.stringify(by)}`,
     );
+  }
   return verb === 'slow' ? { delayMs } : {};
 }
 
@@ -101,10 +106,12 @@ function formatTopology({ peers, links }: DemoTopology): string {
   const faults = new Map<string, string[]>();
   const add = (fault: string, target: string): unknown =>
     faults.set(fault, [...(faults.get(fault) ?? []), target]);
-  for (const { name, state, killInCommit } of peers)
+  for (const { name, state, killInCommit } of peers) {
     if (state !== 'running') add(state, name);
     else if (killInCommit) add('kill in commit', name);
-  for (const { ends, cut, delayMs } of links)
+  }
+  for (const { ends, cut, delayMs } of links) {
     if (cut || delayMs > 0) add(cut ? 'cut' : `${delayMs} ms slower`, ends.join('-'));
+  }
   return [...faults].map(([fault, all]) => `${fault}: ${all.join(', ')}`).join('; ') || 'no active faults';
 }

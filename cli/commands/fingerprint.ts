@@ -34,8 +34,9 @@ export const command: CommandModule = {
     const [form = 'fingerprint', other] = (['pem', 'curl'] as const).filter((name) => options[name] === true);
     if (other) throw usageError('fingerprint', 'cannot use both --pem and --curl');
     const isForCluster = options['cluster'] === true;
-    if (isForCluster && form === 'pem')
+    if (isForCluster && form === 'pem') {
       throw usageError('fingerprint', 'cannot use both --pem and --cluster');
+    }
     const config = await session.config();
     const trustStore = await withKeyring(config, (keyring) => keyring.trustStore);
     const certificate = readOwnCertificate(config);
@@ -49,14 +50,16 @@ export const command: CommandModule = {
       curl: pins.map((one) => `sha256//${Buffer.from(one, 'base64url').toString('base64')}`).join(';'),
     };
     await print(`${session.json ? JSON.stringify(forms) : forms[form]}\n`);
-    if (!isSecure(config))
+    if (!isSecure(config)) {
       printDiagnostic(
         `security is off at ${config.name}: the peer uses this key only once security.mode is "required"`,
       );
-    if (form === 'fingerprint' && !isForCluster && pin !== trustStore.self)
+    }
+    if (form === 'fingerprint' && !isForCluster && pin !== trustStore.self) {
       printDiagnostic(
         `clients see the certificate in tls.certFile: verify it with its CA, or with --fingerprint ${pin}`,
       );
+    }
     return undefined;
   },
 };

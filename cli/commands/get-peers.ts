@@ -44,9 +44,11 @@ export const command: CommandModule = {
       ...(hasLabels ? ['labels'] : []),
     ];
     await print(formatTable(['url', 'id', 'name', 'state', 'round trip', ...optional], rows));
-    for (const { url, name, failure } of peers)
-      if (failure)
+    for (const { url, name, failure } of peers) {
+      if (failure) {
         await print(`${formatName(url ?? name ?? '-')}: ${formatLinkFailure(failure, session.command)}\n`);
+      }
+    }
     return undefined;
   },
 };

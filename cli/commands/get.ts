@@ -40,10 +40,13 @@ export const command: CommandModule = {
  * Prints a binary value, unless stdout is a terminal, which could interpret the bytes as control sequences.
  */
 async function printBytes(bytes: Uint8Array, json: boolean): Promise<undefined> {
-  if (json) await print(`{"bytes":${bytes.length}}\n`);
-  else if (process.stdout.isTTY)
+  if (json) {
+    await print(`{"bytes":${bytes.length}}\n`);
+  } else if (process.stdout.isTTY) {
     printDiagnostic(`the value is binary (${bytes.length} bytes): redirect the output with > <file>`);
-  else await print(bytes);
+  } else {
+    await print(bytes);
+  }
   return undefined;
 }
 

@@ -58,10 +58,11 @@ export const command: CommandModule = {
     const format = detectFormat(path, getTextOption(context, 'format'));
     const size = path === STDIO ? undefined : await getFileSize(path);
     const { head, chunks } = await peek(readChunks(path), HEADER_PEEK_BYTES);
-    if (head.length === 0)
+    if (head.length === 0) {
       throw new RumeurError('VALUE_INVALID', `${path === STDIO ? 'stdin' : path} is empty`, {
         hint: 'check the command that produced the input; even an export of an empty database contains a header',
       });
+    }
     const isStrict = context.options['strict'] === true;
     const isChecked = isStrict || (format === 'ndjson' && startsWithHeader(head));
     if (!isChecked) return (await Import.open(context, { file: path, format, size })).send(chunks);

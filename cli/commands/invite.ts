@@ -34,17 +34,19 @@ export const command: CommandModule = {
   async run(context) {
     const { session } = context;
     const { ttlMs } = parseTtlOption(context, 'expires');
-    const [url, role] = [getTextOption(context, 'address'), getTextOption(context, 'role')];
+    const url = getTextOption(context, 'address');
+    const role = getTextOption(context, 'role');
     const labels = parseLabelOptions(context.options['label'] as string[] | undefined);
     const client = await session.connect();
     const { value } = await client.call('invite', { ttlMs, url, role, labels });
     const { invitation } = value as InviteResult;
     await print(`${session.json ? JSON.stringify(value) : invitation}\n`);
     printDiagnostic(`(single use, valid for ${ttlMs === undefined ? '10 minutes' : formatDuration(ttlMs)})`);
-    if (isLoopbackUrl(invitation))
+    if (isLoopbackUrl(invitation)) {
       printDiagnostic(
         'that address is reachable only from this machine: for other machines, set "host": "0.0.0.0" or pass --address',
       );
+    }
     return undefined;
   },
 };

@@ -26,8 +26,9 @@ export const command: CommandModule = {
     // words.
     const given = words.join('');
     const isFromStdin = given === '' || given === '-';
-    if (!isFromStdin && words.length === 1 && !isInvitation(given) && !INVITATION_FRAGMENT.test(given))
+    if (!isFromStdin && words.length === 1 && !isInvitation(given) && !INVITATION_FRAGMENT.test(given)) {
       return addPeer.run(context);
+    }
     const { redeemInvitation } = await import('../security/redeem-invitation.js');
     const { joined, remarks } = await redeemInvitation(
       context.session,
@@ -36,8 +37,9 @@ export const command: CommandModule = {
     const text = `member of ${JSON.stringify(joined.cluster)} with ${joined.members.map(formatName).join(', ')}`;
     await print(`${context.session.json ? JSON.stringify(joined) : text}\n`);
     const labels = formatLabels(joined.labels).join(' ');
-    if (joined.role !== 'admin' || labels !== '')
+    if (joined.role !== 'admin' || labels !== '') {
       printDiagnostic(formatName(`role ${joined.role}, labels ${labels || 'none'}`));
+    }
     for (const remark of remarks) printDiagnostic(remark);
     return undefined;
   },

@@ -68,8 +68,9 @@ export const command: CommandModule = {
         holder.close(refusal.message);
       },
     });
-    for (const signal of FORWARDED_SIGNALS)
+    for (const signal of FORWARDED_SIGNALS) {
       process.on(signal, () => waiting.abort(getSignalExitCode(signal)));
+    }
     try {
       return await holder.hold((lock) =>
         lock

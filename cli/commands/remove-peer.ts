@@ -37,21 +37,25 @@ export const command: CommandModule = {
  * @param config `undefined` for a remote peer
  */
 function printReminder(isEvicted: boolean, config: Config | undefined): void {
-  if (!isEvicted)
+  if (!isEvicted) {
     return printDiagnostic(
       'the peer is still a member and replicates through other peers: use --evict to end its membership',
     );
+  }
   printDiagnostic(
     'members and tokens created by the evicted peer stay valid: review getPeers and token list',
   );
-  if (!config || config.cluster.secretFile !== undefined)
+  if (!config || config.cluster.secretFile !== undefined) {
     printDiagnostic(
       'if the evicted peer knows the secret in cluster.secretFile, it can rejoin with a new key: change the secret at all peers',
     );
-  if (!config || config.tls.caFile !== undefined)
+  }
+  if (!config || config.tls.caFile !== undefined) {
     printDiagnostic(
       'if the evicted peer has a certificate from tls.caFile, it can rejoin with a new key: change the CA at all peers',
     );
-  if (config?.security.mode === 'permissive')
+  }
+  if (config?.security.mode === 'permissive') {
     printDiagnostic('while security.mode is "permissive", the evicted peer can rejoin without a key');
+  }
 }

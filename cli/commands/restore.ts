@@ -47,16 +47,19 @@ export const command: CommandModule = {
     const plan = await prepare(context);
     const { client, source, header, prefix, replace, dryRun, timeoutMs } = plan;
     const backup = { location: source.location, id: header.id, createdAt: header.createdAt };
-    if (!session.json)
+    if (!session.json) {
       printDiagnostic(`reading ${source.location}, taken at ${new Date(header.createdAt).toISOString()}`);
-    if (header.unreachable.length + header.unconfirmed.length > 0)
+    }
+    if (header.unreachable.length + header.unconfirmed.length > 0) {
       printDiagnostic('warning: this backup may lack the latest writes; "backup verify" shows why');
+    }
     if (header.inconsistent) printDiagnostic(`warning: ${INCONSISTENT_WARNING}`);
     const job = new RestoreJob(plan);
     try {
       await job.verify();
-      if (options['allowUnsynced'] !== true)
+      if (options['allowUnsynced'] !== true) {
         await waitUntilCaughtUp(client, [...plan.buckets.keys()], prefix, timeoutMs);
+      }
       await job.write().catch((thrown: unknown) => {
         if (!dryRun) printDiagnostic('the restore is incomplete; to finish it, run it again');
         throw toRumeurError(thrown);
@@ -73,8 +76,9 @@ export const command: CommandModule = {
       seconds,
     };
     await print(session.json ? `${JSON.stringify(result)}\n` : formatReports(job.reports));
-    if (!session.json)
+    if (!session.json) {
       printDiagnostic(dryRun ? 'dry run: nothing was written' : `finished in ${formatSeconds(seconds)}`);
+    }
     return countOutcome(job.reports, 'immutable') > 0 ? EXIT.refused : EXIT.done;
   },
 };
@@ -83,8 +87,9 @@ export const command: CommandModule = {
 async function prepare(context: CommandContext): Promise<RestorePlan> {
   const { session, options } = context;
   const [mode = 'missing', prefix] = [getTextOption(context, 'mode'), getTextOption(context, 'prefix')];
-  if (mode !== 'missing' && mode !== 'replace')
+  if (mode !== 'missing' && mode !== 'replace') {
     throw usageError('restore', `--mode must be missing or replace, got ${JSON.stringify(mode)}`);
+  }
   warnIfPattern(prefix);
   const { bucket, timeoutMs } = session.options;
   const client = await session.connect();
@@ -93,18 +98,21 @@ async function prepare(context: CommandContext): Promise<RestorePlan> {
   const source = await openSource(getArgument(context, 0), peer.cluster);
   if (source.warning !== undefined) printDiagnostic(`warning: ${formatName(source.warning)}`);
   const header = await readHeader(source.read());
-  if (header.cluster !== peer.cluster && options['allowOtherCluster'] !== true)
+  if (header.cluster !== peer.cluster && options['allowOtherCluster'] !== true) {
     throw new RumeurError(
       'CLUSTER_MISMATCH',
       `the backup belongs to cluster '${header.cluster}', but the peer is in cluster '${peer.cluster}'`,
       { hint: 'to restore it anyway, pass --allow-other-cluster' },
     );
+  }
   const { targets, buckets } = await checkBuckets(client, header, { bucket, prefix }, target);
   const partial = listMissing(header).find((name) => [...targets.keys()].map(toUserName).includes(name));
-  if (mode === 'replace' && partial !== undefined)
+  if (mode === 'replace' && partial !== undefined) {
     throw new RumeurError('BACKUP_INVALID', `the backup lacks shards of the bucket '${partial}'`, {
       hint: 'nothing was written, because --mode replace would delete the keys of those shards. Use --mode missing, or another backup',
     });
-  const [replace, dryRun] = [mode === 'replace', options['dryRun'] === true];
+  }
+  const replace = mode === 'replace';
+  const dryRun = options['dryRun'] === true;
   return { client, source, header, peer, targets, buckets, prefix, replace, dryRun, timeoutMs };
 }

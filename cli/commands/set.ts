@@ -73,8 +73,9 @@ export const command: CommandModule = {
     const client = await session.connect();
     const reply = await client.call('set', key, value, session.rawOptions(writeOptions));
     await print(session.json ? `${JSON.stringify(reply.value)}\n` : 'OK\n');
-    if (mode === 'auto' && isQuoted(value) && /^\s*[{[].*[}\]]\s*$/s.test(String(input)))
+    if (mode === 'auto' && isQuoted(value) && /^\s*[{[].*[}\]]\s*$/s.test(String(input))) {
       printDiagnostic(STORED_AS_TEXT);
+    }
     return undefined;
   },
 };

@@ -39,8 +39,9 @@ export const command: CommandModule = {
     const stopped = waitForShutdown();
     // Import lazily: the help needs none of these modules, and config errors are reported sooner.
     const { EnvironmentOverrides } = await import('../../src/config/environment.js');
-    for (const warning of new EnvironmentOverrides(process.env, false).warnings)
+    for (const warning of new EnvironmentOverrides(process.env, false).warnings) {
       printDiagnostic(`warning: ${warning}`);
+    }
     const config = await session.config();
     if (config.temporary) allowHandover(MAX_DRAIN_MS + config.handoverTimeoutMs);
     const { Peer } = await import('../../src/index.js');
@@ -50,8 +51,9 @@ export const command: CommandModule = {
     const { name, id } = peer;
     // A secure peer serves both protocols on one port, but accepts remote clients only over TLS.
     const url = isSecure(config) ? peer.url.replace(/^http:/, 'https:') : peer.url;
-    if (isSecure(config))
+    if (isSecure(config)) {
       await (await import('../security/startup-banner.js')).logStartupBanner(config, peer.port, session.self);
+    }
     await print(
       session.json ? `${JSON.stringify({ ready: true, name, url, id })}\n` : `ready ${name} ${url} ${id}\n`,
     );

@@ -35,8 +35,9 @@ export const command: CommandModule = {
 
   async run({ session, options }) {
     const isCluster = options['cluster'] === true;
-    if (isCluster && session.options.bucket !== undefined)
+    if (isCluster && session.options.bucket !== undefined) {
       throw usageError('status', '--cluster covers all buckets and does not take --bucket');
+    }
     const client = await session.connect();
     if (isCluster) {
       const { fetchClusterStatus, formatClusterStatus } = await import('../cluster-status.js');
@@ -76,8 +77,8 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     info.hash,
     { styled: formatBucketState(info) },
   ]);
-  for (const [bucket, { policy, access }] of Object.entries(status.placement ?? {}))
-    if (!Object.hasOwn(status.buckets, bucket))
+  for (const [bucket, { policy, access }] of Object.entries(status.placement ?? {})) {
+    if (!Object.hasOwn(status.buckets, bucket)) {
       buckets.push([
         bucket,
         policy,
@@ -85,6 +86,8 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
         '-',
         `held by other peers${access === 'none' ? ', not usable here' : ''}`,
       ]);
+    }
+  }
   const parts = [
     lines.join('\n'),
     formatTable(['bucket', 'policy', 'keys', 'hash', 'state'], buckets).trimEnd(),
@@ -170,10 +173,11 @@ function formatBackup({ backup, uptimeMs }: Status): string[] {
   const last = ageMs === null ? 'none has succeeded yet' : `last good one ${formatDuration(ageMs)} ago`;
   const line = `backup every ${formatDuration(everyMs)}, ${last}`;
   const lines = [isBackupOverdue(backup, uptimeMs) ? pc.red(`${line}, overdue`) : line];
-  if (lastError)
+  if (lastError) {
     lines.push(
       pc.red(formatName(`backup failed ${formatDuration(lastError.ageMs)} ago, ${lastError.message}`)),
     );
+  }
   return lines;
 }
 

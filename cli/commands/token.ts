@@ -41,14 +41,18 @@ export const command: CommandModule = {
     // Reject options for `revoke` and `list`. If options were ignored, a user who types `revoke --grant` to
     // revoke a single grant would revoke the whole token.
     const hasNoOptions = ['grant', 'expires', 'out'].every((option) => context.options[option] === undefined);
-    if (action === 'create' && name !== undefined && 'grant' in context.options) await create(context, name);
-    else if (action === 'revoke' && name !== undefined && hasNoOptions) await revoke(context, name);
-    else if (action === 'list' && name === undefined && hasNoOptions) await list(context);
-    else
+    if (action === 'create' && name !== undefined && 'grant' in context.options) {
+      await create(context, name);
+    } else if (action === 'revoke' && name !== undefined && hasNoOptions) {
+      await revoke(context, name);
+    } else if (action === 'list' && name === undefined && hasNoOptions) {
+      await list(context);
+    } else {
       throw usageError(
         'token',
         "expected token create <name> --grant 'read,write default:*', token list, or token revoke <name>",
       );
+    }
     return undefined;
   },
 };
@@ -69,9 +73,11 @@ async function create(context: CommandContext, name: string): Promise<void> {
     `(${out === undefined ? 'shown only once' : `saved in ${out}`}, valid ${formatExpiry(created.expiresAt)})`,
   );
   // An unknown bucket is a warning and not an error, because the bucket may be added later.
-  for (const { bucket } of created.grants.flatMap((grant) => parseGrant(grant) ?? []))
-    if (![...buckets, EVERYWHERE, TOPICS, CLUSTER].includes(bucket))
+  for (const { bucket } of created.grants.flatMap((grant) => parseGrant(grant) ?? [])) {
+    if (![...buckets, EVERYWHERE, TOPICS, CLUSTER].includes(bucket)) {
       printDiagnostic(`this peer has no bucket ${bucket}; the grant syntax is <permissions> <bucket>:<keys>`);
+    }
+  }
 }
 
 /** Creates the file before requesting the token, so that no token is issued if the file cannot be created. */

@@ -17,7 +17,8 @@ export const command: CommandModule = {
 
   async run(context) {
     const { session } = context;
-    const [client, key] = [await session.connect(), getArgument(context, 0)];
+    const client = await session.connect();
+    const key = getArgument(context, 0);
     const { bucket, shard, writes } = (await client.call('explain', key, session.eventOptions()))
       .value as Explanation;
     const last = writes.toSorted((a, b) => (a.timestamp < b.timestamp ? -1 : 1)).at(-1);

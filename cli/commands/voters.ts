@@ -31,15 +31,14 @@ export const command: CommandModule = {
   async run(context) {
     const { session, options } = context;
     const [bucket, ...peers] = getRestArguments(context, 0);
-    const [isRecovery, acceptDataLoss] = [
-      options['recoverQuorum'] === true,
-      options['acceptDataLoss'] === true,
-    ];
-    if (isRecovery ? bucket === undefined || peers.length > 0 : acceptDataLoss)
+    const isRecovery = options['recoverQuorum'] === true;
+    const acceptDataLoss = options['acceptDataLoss'] === true;
+    if (isRecovery ? bucket === undefined || peers.length > 0 : acceptDataLoss) {
       throw new RumeurError(
         'ARGUMENT_INVALID',
         'quorum recovery requires --recover-quorum and a bucket name, and does not accept a list of peers',
       );
+    }
     const client = await session.connect();
     const show = (value: unknown, text: string): Promise<void> =>
       print(session.json ? `${JSON.stringify(value)}\n` : text);

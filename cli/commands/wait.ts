@@ -31,8 +31,9 @@ export const command: CommandModule = {
     }
     const { peers } = await fetchStatus(client);
     const disconnected = peers.filter(({ state }) => state !== 'connected').length;
-    if (disconnected > 0)
+    if (disconnected > 0) {
       printDiagnostic(`${disconnected} of ${peers.length} other peers are not connected and were skipped`);
+    }
     await print(session.json ? '{"inSync":true}\n' : 'in sync\n');
     return undefined;
   },
@@ -95,8 +96,9 @@ async function buildTimeoutError(
         ]
       : []),
   ];
-  if (reasons.length === 0 && unsynced.length > 0)
+  if (reasons.length === 0 && unsynced.length > 0) {
     reasons.push(`no other holder of ${unsynced.join(', ')} is linked, or a new copy is still incomplete`);
+  }
   return new RumeurError(
     'TIMEOUT',
     `not in sync within ${timeoutMs} ms: ${reasons.join('; ') || 'run the "status" command for details'}`,

@@ -40,13 +40,15 @@ export const command: CommandModule = {
       },
       format(change) {
         const isUpToDateMarker = isRecord(change) && change['upToDate'] === true;
-        if (!isUpToDateMarker)
+        if (!isUpToDateMarker) {
           pending += `${session.json ? formatChangeJson(change) : formatChange(change)}\n`;
+        }
         const cursor = isRecord(change) && (change['cursor'] ?? change['partialCursor']);
         if (typeof cursor !== 'string') return '';
         since = cursor;
-        if (isUpToDateMarker && session.json && given !== undefined)
+        if (isUpToDateMarker && session.json && given !== undefined) {
           pending += `${JSON.stringify({ upToDate: true, cursor: since })}\n`;
+        }
         const text = pending;
         pending = '';
         return text;
@@ -57,9 +59,9 @@ export const command: CommandModule = {
         // the state.
         if (code !== 'CURSOR_EXPIRED' || since === first || !['start', 'now'].includes(first)) return true;
         since = first;
-        if (first === 'now')
+        if (first === 'now') {
           printDiagnostic('the peer cannot resume this watch: changes were missed; continuing from now');
-        else {
+        } else {
           printDiagnostic('the peer cannot resume this watch: printing all values again');
           process.stdout.write(session.json ? '{"reset":true}\n' : 'reset\n');
         }

@@ -40,8 +40,9 @@ export async function request(
     await REQUESTS[action](db, name);
     if (session.json || (action !== 'retry' && action !== 'resync')) return;
     const { state } = await connectors.getConnector(db, name);
-    if (state === 'paused' || state === 'stopped')
+    if (state === 'paused' || state === 'stopped') {
       printDiagnostic(`connector '${name}' is ${state}; the ${action} starts when it runs again`);
+    }
   });
   await print(session.json ? `${JSON.stringify({ name, action })}\n` : 'OK\n');
 }
@@ -78,8 +79,9 @@ function formatErrors({ name, lastError, deadLetterList = [] }: ShownConnector):
     .toSorted((a, b) => a.bucket.localeCompare(b.bucket) || a.key.localeCompare(b.key))
     .slice(0, MAX_PRINTED_DEAD_LETTERS)
     .map(({ bucket, key, error }) => `dead letter ${bucket} ${formatName(key)}: ${formatWriteError(error)}`);
-  if (deadLetterList.length > lines.length)
+  if (deadLetterList.length > lines.length) {
     lines.push(`--json lists all ${deadLetterList.length} dead letters`);
+  }
   if (lastError) lines.unshift(formatWriteError(lastError));
   return escapeControlCharacters(lines.map((line) => `${name}: ${line}\n`).join(''));
 }
@@ -92,8 +94,9 @@ async function loadDefinitions(
   name: string | undefined,
   file: string | undefined,
 ): Promise<[NamedDefinition, ...NamedDefinition[]]> {
-  if (file === undefined && !(await session.target()).isFromConfig)
+  if (file === undefined && !(await session.target()).isFromConfig) {
     throw usageError('connector', 'with a URL instead of a config, pass the definitions with --file');
+  }
   const all = file === undefined ? (await session.config()).connectors : await loadConnectors(file);
   const [first, ...others] = (Object.entries(all ?? {}) as NamedDefinition[]).filter(
     ([one]) => one === (name ?? one),

@@ -83,8 +83,9 @@ export class DemoCluster {
     // stdout is closed).
     process.once('exit', () => {
       this.#kill(this.#temporaryFolder === undefined ? 'SIGTERM' : 'SIGKILL');
-      if (this.#temporaryFolder)
+      if (this.#temporaryFolder) {
         rmSync(this.#temporaryFolder, { recursive: true, force: true, maxRetries: 5 });
+      }
     });
     try {
       await Promise.race([ended, scenario().then(() => ended)]);

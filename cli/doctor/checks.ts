@@ -64,68 +64,79 @@ export function diagnose(facts: Facts): Finding[] {
 }
 
 function* checkConfig({ local, configError, running, now }: Facts): Iterable<Finding> {
-  if (configError)
+  if (configError) {
     yield report('CONFIG_INVALID', configError.message, configError.hint ?? 'correct the config');
-  else if (!local) yield skip('config', 'the config file: run doctor with the config instead of a URL');
-  for (const warning of local?.variableWarnings ?? [])
+  } else if (!local) {
+    yield skip('config', 'the config file: run doctor with the config instead of a URL');
+  }
+  for (const warning of local?.variableWarnings ?? []) {
     yield report('VARIABLE_UNKNOWN', warning, 'correct or unset the variable');
+  }
   for (const { setting, error, expiresAt } of local?.files ?? []) {
-    if (error !== undefined)
+    if (error !== undefined) {
       yield report(
         'CONFIG_INVALID',
         `${setting}: ${error}`,
         'correct the path, permissions or content of the file',
       );
+    }
     // A running peer reports the certificate that it serves.
-    if (!running || setting !== 'tls.certFile')
+    if (!running || setting !== 'tls.certFile') {
       yield* checkExpiry(`the certificate in ${setting}`, setting, expiresAt, now);
+    }
   }
   const isOpen = local
     ? allowsUnauthenticated(local.config) && !isLoopbackHost(local.config.host)
     : running?.status.insecure && !isLoopbackUrl(running.status.url);
-  if (isOpen)
+  if (isOpen) {
     yield report(
       'SECURITY_OFF',
       'any client that reaches the port can read and write all data',
       'set security.mode to "required"; docs/guides/security.md has the steps',
     );
+  }
 }
 
 function* checkStopped({ local, stopped, statusError }: Facts): Iterable<Finding> {
   const { listenError, storeError, seeds = [], dns = [] } = stopped ?? {};
   // A peer that rejects the caller is running, so its port is expected to be in use.
   const isSilent = statusError?.code === 'PEER_UNREACHABLE';
-  if (listenError && (isSilent || listenError.code !== 'IN_USE'))
+  if (listenError && (isSilent || listenError.code !== 'IN_USE')) {
     yield report(
       'PORT_UNAVAILABLE',
       `${listenError.message}; ${statusError?.message}`,
       listenError.hint ?? 'check "host" and "port"',
     );
-  else if (stopped && !listenError)
+  } else if (stopped && !listenError) {
     yield report('PEER_NOT_RUNNING', 'the peer is not running', 'run `rumeur <config> start`');
-  else if (statusError)
+  } else if (statusError) {
     yield report(
       'STATUS_UNAVAILABLE',
       statusError.message,
       statusError.hint ?? 'check that the peer is running',
     );
-  if (listenError?.code === 'IN_USE')
+  }
+  if (listenError?.code === 'IN_USE') {
     yield skip('disk', 'the store was not read, because a running peer may be using it');
+  }
   if (storeError) yield report('DATA_DIR_UNUSABLE', storeError.message, storeError.hint ?? 'check "dataDir"');
   if (local && stopped) yield* checkDisk(local.config.name, stopped);
   yield* checkDns(dns);
   const config = local?.config;
   const ownUrl = config && isLoopbackHost(config.host) ? buildLocalUrl(config.host, config.port) : null;
-  for (const { url, error } of seeds)
-    if (error !== undefined)
+  for (const { url, error } of seeds) {
+    if (error !== undefined) {
       yield reportLink({ name: null, url }, explainLinkFailure({ reason: error }, { url, ownUrl }));
+    }
+  }
   const covered: CheckName[] = stopped
     ? ['config', 'peer', 'dns', 'disk']
     : statusError
       ? ['config', 'peer']
       : ['config'];
-  for (const check of CHECKS)
+  for (const check of CHECKS) {
     if (!covered.includes(check)) yield skip(check, 'the rest of this check needs a running peer');
+  }
 }
 
 function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
@@ -134,8 +145,9 @@ function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
     const found = runHealthCheck(code, cluster);
     if (found) yield report(code, `${found.sentence}. ${found.detail}`, found.hint ?? CLUSTER_FIXES[code]);
   }
-  for (const { code, message, hint } of listBucketWarnings(cluster))
+  for (const { code, message, hint } of listBucketWarnings(cluster)) {
     yield report(WARNING_CODES[code] ?? 'BUCKET_PLACEMENT', message, hint);
+  }
   yield* checkLinks(running);
   yield* checkAddresses(cluster);
   yield* checkDns(own.dns ?? []);
@@ -158,18 +170,23 @@ function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
     disk: unmeasured,
     certificates: unmeasured,
   };
-  for (const [check, peers] of Object.entries(gaps))
+  for (const [check, peers] of Object.entries(gaps)) {
     if (peers.length > 0) yield skip(check as CheckName, `no report from ${formatList(listNames(peers))}`);
-  if (cluster.peers.length === 1)
-    for (const check of ['network', 'clocks', 'replication'] as const)
+  }
+  if (cluster.peers.length === 1) {
+    for (const check of ['network', 'clocks', 'replication'] as const) {
       yield skip(check, 'the peer knows no other peer');
-  for (const [bucket, { leadership: raft }] of Object.entries(own.buckets))
-    if (raft?.leader && raft.warning !== undefined && raft.voters.every(({ state }) => state === 'up'))
+    }
+  }
+  for (const [bucket, { leadership: raft }] of Object.entries(own.buckets)) {
+    if (raft?.leader && raft.warning !== undefined && raft.voters.every(({ state }) => state === 'up')) {
       yield report(
         'VOTERS_UNSAFE',
         `bucket ${bucket}: ${raft.warning}`,
         `change the voters with \`rumeur <config> voters ${bucket}\``,
       );
+    }
+  }
   yield* checkBackups(own);
 }
 
@@ -194,15 +211,18 @@ function* checkConnectors(cluster: ClusterStatus, { local }: Facts): Iterable<Fi
     yield skip('connectors', 'the peer cannot read the bucket "connectors"');
     return;
   }
-  for (const { code, sentence, detail, hint } of listConnectorProblems(cluster))
+  for (const { code, sentence, detail, hint } of listConnectorProblems(cluster)) {
     yield report(code, `${sentence}. ${detail}`, hint);
-  for (const name of Object.keys(local?.config.connectors ?? {}))
-    if (!connectors.some((status) => status.name === name))
+  }
+  for (const name of Object.keys(local?.config.connectors ?? {})) {
+    if (!connectors.some((status) => status.name === name)) {
       yield report(
         'CONNECTOR_STOPPED',
         `Connector ${name} is in the config, but has never run.`,
         'restart the peer if you have changed its config; otherwise read the `connector` events in its log',
       );
+    }
+  }
 }
 
 function* checkLinks({ cluster, peers }: RunningFacts): Iterable<Finding> {
@@ -249,37 +269,42 @@ function* checkAddresses({ peers, self }: ClusterStatus): Iterable<Finding> {
     ({ id, status }) => status && !status.checkup?.temporary && !dials.some(({ peer }) => peer === id),
   );
   const requirement = `that needs an advertised address and a link with ${names.get(self)}`;
-  if (peers.length > 1 && untried.length > 0)
+  if (peers.length > 1 && untried.length > 0) {
     yield skip('network', `no peer dialled ${formatList(listNames(untried))}: ${requirement}`);
+  }
 }
 
 function* checkDns(entries: readonly DnsEntry[]): Iterable<Finding> {
-  for (const { name, addresses, error } of entries)
+  for (const { name, addresses, error } of entries) {
     if (error !== undefined) yield report('DNS_FAILED', `${name}: ${error}`, DNS_FIX);
     else if (addresses.length === 0) yield skip('dns', `DNS has not answered for ${name} yet`);
+  }
 }
 
 function* checkDisk(name: string, { disk, diskError }: DiskCheckup): Iterable<Finding> {
-  if (diskError !== undefined)
+  if (diskError !== undefined) {
     yield report(
       'DATA_DIR_UNUSABLE',
       `${name} cannot write to its data directory: ${diskError}`,
       'check the disk, its free space and the permissions of "dataDir"',
     );
+  }
   if (!disk) return;
   const neededBytes = Math.max(MIN_FREE_BYTES, disk.usedBytes);
-  if (disk.freeBytes < neededBytes)
+  if (disk.freeBytes < neededBytes) {
     yield report(
       'DISK_LOW',
       `${name} has ${formatSize(disk.freeBytes)} of free disk space`,
       `remove other files or enlarge the disk, until ${formatSize(neededBytes)} are free`,
     );
-  if (disk.flushMs > MAX_FLUSH_MS)
+  }
+  if (disk.flushMs > MAX_FLUSH_MS) {
     yield report(
       'DISK_SLOW',
       `a flush takes ${Math.round(disk.flushMs)} ms at ${name}`,
       'move "dataDir" to a faster local disk, or stop other programs that write to it',
     );
+  }
 }
 
 function* checkExpiry(
@@ -290,10 +315,11 @@ function* checkExpiry(
 ): Iterable<Finding> {
   const leftMs = (expiresAt ?? Infinity) - now;
   const fix = `renew the certificate and replace ${setting}; the peer loads it without a restart`;
-  if (leftMs <= 0)
+  if (leftMs <= 0) {
     yield report('CERTIFICATE_EXPIRED', `${subject} expired ${formatDuration(-leftMs)} ago`, fix);
-  else if (leftMs < EXPIRY_WARNING_MS)
+  } else if (leftMs < EXPIRY_WARNING_MS) {
     yield report('CERTIFICATE_EXPIRING', `${subject} expires in ${formatDuration(leftMs)}`, fix);
+  }
 }
 
 function* checkVersions(cluster: ClusterStatus): Iterable<Finding> {
@@ -301,20 +327,22 @@ function* checkVersions(cluster: ClusterStatus): Iterable<Finding> {
   const protocols = up.flatMap(({ name, status }) => (status.protocol ? { name, ...status.protocol } : []));
   const [oldest] = protocols.toSorted((a, b) => a.max - b.max);
   const [newest] = protocols.toSorted((a, b) => b.min - a.min);
-  if (oldest && newest && oldest.max < newest.min)
+  if (oldest && newest && oldest.max < newest.min) {
     yield report(
       'PROTOCOL_MISMATCH',
       `${oldest.name} supports protocol ${oldest.max} at most, but ${newest.name} needs ${newest.min}`,
       `roll back ${newest.name}, then upgrade one minor version at a time (docs/guides/upgrade.md)`,
     );
+  }
   const versions = [...new Set(up.map(({ status }) => status.version))].map(
     (version) =>
       `${version} on ${formatList(listNames(up.filter(({ status }) => status.version === version)))}`,
   );
-  if (versions.length > 1)
+  if (versions.length > 1) {
     yield report(
       'VERSIONS_DIFFER',
       `the peers run ${versions.join('; ')}`,
       'finish the upgrade, or roll it back (docs/guides/upgrade.md)',
     );
+  }
 }

@@ -26,7 +26,8 @@ export function formatGossipStats(counters: Readonly<Record<string, number>>): s
 type Counter = (name: string) => number;
 
 function formatReceived(getCounter: Counter): string[] {
-  const [duplicates, byDeltas] = [getCounter('pushesDuplicate'), getCounter('deltaEntriesReceived')];
+  const duplicates = getCounter('pushesDuplicate');
+  const byDeltas = getCounter('deltaEntriesReceived');
   const usefulPushes = getCounter('pushesReceived') - duplicates;
   if (usefulPushes + duplicates + byDeltas === 0) return [];
   const copies = `${formatCount(duplicates)} ${duplicates === 1 ? 'duplicate' : 'duplicates'}`;
@@ -41,7 +42,8 @@ function formatReceived(getCounter: Counter): string[] {
 }
 
 function formatSent(getCounter: Counter): string[] {
-  const [pushed, byDeltas] = [getCounter('pushesSent'), getCounter('deltaEntriesSent')];
+  const pushed = getCounter('pushesSent');
+  const byDeltas = getCounter('deltaEntriesSent');
   return pushed + byDeltas === 0
     ? []
     : [`sent ${formatWrites(pushed)} by push and ${formatCount(byDeltas)} by anti-entropy`];

@@ -45,7 +45,9 @@ export function formatVoters(leadership: Leadership): string {
   const getVoterState = ({ id, linked, state }: VoterInfo): string => {
     if (state === 'replaced') return 'replaced, cannot vote';
     if (id === leadership.leader?.id) return 'leader';
-    return !linked ? 'not linked' : state === 'up' ? 'linked' : 'not responding';
+    if (!linked) return 'not linked';
+    if (state === 'up') return 'linked';
+    return 'not responding';
   };
   const rows = leadership.voters.map((voter) => [
     voter.name,

@@ -59,10 +59,11 @@ export function formatBucketDetails(details: BucketDetails): string {
 export function formatDeletePlan(given: string, details: BucketDetails): string {
   const { name, conflicts } = details;
   if (given === name && conflicts.length > 0) throw createConflictError(name, [details, ...conflicts]);
-  if (details.revision === 0)
+  if (details.revision === 0) {
     throw new RumeurError('INVALID_STATE', `bucket '${given}' is declared only in config files`, {
       hint: 'remove it from the config of each peer, and restart the peer',
     });
+  }
   const holders = [...new Set(listHolderRows(details).map((row) => formatName(row.name)))];
   return `Nothing was done. With --accept-data-loss, every peer deletes ${given} permanently:
   - the data is erased${holders.length > 0 ? ` at ${formatList(holders)}` : ''}

@@ -18,13 +18,16 @@ export function formatSecurityStatus(status: Status, members: readonly PeerInfo[
   const { fingerprint, insecure, certificateExpiresAt = Infinity } = status;
   const lines = fingerprint === undefined ? [] : [`fingerprint ${fingerprint}`];
   if (status.peerRole === 'member') lines.push('role member');
-  if (insecure)
+  if (insecure) {
     lines.push(pc.red('insecure: anyone who can reach the port can read and write all data, unencrypted'));
+  }
   const plain = members.filter(isUnencrypted).map(({ name, id }) => formatName(name ?? id ?? '-'));
   if (plain.length > 0) lines.push(pc.yellow(`links not encrypted: ${plain.join(', ')}`));
-  for (const { name, url, failure } of members)
-    if (failure && isRefusal(failure))
+  for (const { name, url, failure } of members) {
+    if (failure && isRefusal(failure)) {
       lines.push(pc.red(`no link with ${formatName(name ?? url ?? '-')}: ${formatName(failure.message)}`));
+    }
+  }
   const leftMs = certificateExpiresAt - now;
   if (leftMs < EXPIRY_WARNING_MS) {
     const when =

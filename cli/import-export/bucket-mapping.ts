@@ -36,10 +36,11 @@ export class BucketMapper {
   resolve(entry: ImportRecord): { bucket: string; policy: string } | { problem: string } {
     const { to } = this.#mapping;
     const source = entry.bucket ?? DEFAULT_BUCKET;
-    if (to !== undefined && source !== (this.#source ??= source))
+    if (to !== undefined && source !== (this.#source ??= source)) {
       return {
         problem: `the record is from a second bucket, ${JSON.stringify(source)} (choose one bucket with --from-bucket)`,
       };
+    }
     const bucket = to ?? source;
     const policy = this.#buckets.get(bucket)?.policy;
     if (policy === undefined) return { problem: `the peer has no bucket ${JSON.stringify(bucket)}` };
@@ -58,16 +59,18 @@ export class BucketMapper {
   check({ policies, nonEmptyBuckets: filled }: CompletenessCheck): string[] {
     const { from, to } = this.#mapping;
     const all = [...new Set([...policies.keys(), ...filled])];
-    if (from !== undefined && !all.includes(from))
+    if (from !== undefined && !all.includes(from)) {
       throw new RumeurError('ARGUMENT_INVALID', `the file has no bucket ${JSON.stringify(from)}`, {
         hint: `the file contains ${all.join(', ')}`,
       });
+    }
     const selected = all.filter((bucket) => this.isSelected({ bucket }));
     const sources = selected.filter((name) => filled.has(name));
-    if (to !== undefined && sources.length > 1)
+    if (to !== undefined && sources.length > 1) {
       throw new RumeurError('ARGUMENT_INVALID', `the file has several buckets: ${sources.join(', ')}`, {
         hint: 'choose one with --from-bucket. To import all of them, omit --bucket',
       });
+    }
     const differing = (to === undefined ? selected : sources).filter((name) => {
       const policy = this.#buckets.get(to ?? name)?.policy;
       return policy === undefined || policy !== (policies.get(name) ?? policy);

@@ -32,14 +32,15 @@ export function createBucketSink(client: Connection, bucket: string, policy: str
       client.call(event, key, ...more, given);
   const call = callWith(options);
   const setMany = splitByShard(async (entries) => {
-    if (entries.some(({ expiresAt, tags }) => (expiresAt ?? tags) !== undefined))
+    if (entries.some(({ expiresAt, tags }) => (expiresAt ?? tags) !== undefined)) {
       await client.call('batch', entries.map(toChange), options);
-    else
+    } else {
       await client.call(
         'setMany',
         entries.map(({ key, value: text }) => [key, text]),
         options,
       );
+    }
   });
   switch (policy) {
     case 'counter':
@@ -65,8 +66,9 @@ function splitByShard(write: ImportSink['setMany']): ImportSink['setMany'] {
   let shards = 1;
   return async (entries) => {
     const groups = new Map<number, ImportRecord[]>();
-    for (const entry of entries)
+    for (const entry of entries) {
       getOrCreate(groups, shards > 1 ? findShard(entry.key, shards) : 0, () => []).push(entry);
+    }
     const outcomes = await Promise.allSettled(Array.from(groups.values(), write));
     const refused = outcomes.find((outcome) => outcome.status === 'rejected');
     if (!refused) return;
@@ -127,8 +129,9 @@ async function setCounter(
 ): Promise<void> {
   const sum = typeof value === 'string' ? Number(value) : NaN;
   if (!Number.isInteger(sum)) throw invalidValueError('a counter value must be an integer', value);
-  if (!Number.isSafeInteger(sum))
+  if (!Number.isSafeInteger(sum)) {
     throw invalidValueError('an imported counter must be at most 2^53 - 1', value);
+  }
   const { value: row } = await client.call('entry', key, { bucket });
   const present = row as { readonly value: number; readonly expiresAt?: number } | null;
   if (present && present.expiresAt === expiresAt) {
@@ -144,8 +147,9 @@ async function setCounter(
 async function addAll(call: Call, { key, value }: ImportRecord): Promise<void> {
   const members: unknown = typeof value === 'string' ? JSON.parse(value) : undefined;
   if (!Array.isArray(members)) throw invalidValueError('a set value must be an array of strings', value);
-  for (let i = 0; i < members.length; i += MAX_MEMBERS_PER_CALL)
+  for (let i = 0; i < members.length; i += MAX_MEMBERS_PER_CALL) {
     await call('sadd', key, members.slice(i, i + MAX_MEMBERS_PER_CALL));
+  }
 }
 
 /**
@@ -155,8 +159,12 @@ async function setOnce(call: Call, { key, value }: ImportRecord): Promise<void> 
   try {
     await call('set', key, value);
   } catch (thrown) {
-    if (toRumeurError(thrown).code !== 'EXISTS' || !isDeepStrictEqual((await call('get', key)).value, value))
+    if (
+      toRumeurError(thrown).code !== 'EXISTS' ||
+      !isDeepStrictEqual((await call('get', key)).value, value)
+    ) {
       throw thrown;
+    }
   }
 }
 

@@ -30,16 +30,19 @@ export class CompletenessCheck {
       this.checkComplete();
       for (const [name, policy] of line.policies) this.#policies.set(name, policy);
       this.#records = 0;
-    } else if (this.#records === undefined)
+    } else if (this.#records === undefined) {
       throw createIncompleteError('its header is missing or not readable');
-    else if (this.#records !== line.records)
+    } else if (this.#records !== line.records) {
       throw createIncompleteError(`it has ${this.#records} records, but its trailer expects ${line.records}`);
-    else this.#records = undefined;
+    } else {
+      this.#records = undefined;
+    }
   }
 
   /** @throws RumeurError `VALUE_INVALID` if a header has no trailer */
   checkComplete(): void {
-    if (this.#records !== undefined)
+    if (this.#records !== undefined) {
       throw createIncompleteError(`it is truncated after ${this.#records} records`);
+    }
   }
 }

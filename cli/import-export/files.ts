@@ -36,10 +36,11 @@ export function detectFormat(file: string, named: string | undefined): FileForma
 export async function getFileSize(file: string): Promise<number | undefined> {
   try {
     const info = await stat(file);
-    if (info.isDirectory())
+    if (info.isDirectory()) {
       throw new RumeurError('ARGUMENT_INVALID', `${file} is a directory`, {
         hint: 'pass the path of a file',
       });
+    }
     return info.isFile() ? info.size : undefined;
   } catch (cause) {
     throw fileError(`cannot read ${file}`, cause);

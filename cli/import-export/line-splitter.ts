@@ -50,7 +50,9 @@ export class LineSplitter {
     if (this.#partialBytes > this.#maxBytes) {
       const problem = `longer than ${this.#maxBytes} bytes`;
       lines.push({ number: ++this.#number, text: undefined, problem });
-    } else this.#decode(Buffer.concat(this.#partial), lines);
+    } else {
+      this.#decode(Buffer.concat(this.#partial), lines);
+    }
     this.#partial = [];
     this.#partialBytes = 0;
     return lines;

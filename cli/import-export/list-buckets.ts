@@ -34,11 +34,12 @@ export function requireBucket(buckets: BucketSummaries, name: string): BucketLis
   const found = buckets.get(name) ?? buckets.get(toUserName(name));
   if (found) return found;
   const definitions = [...buckets.keys()].filter((other) => toUserName(other) === name);
-  if (definitions.length > 1)
+  if (definitions.length > 1) {
     throw createConflictError(
       name,
       definitions.map((other) => ({ name, id: other.slice(name.length + 1) })),
     );
+  }
   throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket ${JSON.stringify(name)}`, {
     hint: `the available buckets are ${[...buckets.keys()].join(', ')}`,
   });

@@ -51,10 +51,11 @@ export function parseManifestLine(number: number, text: string): ExportManifest 
     unknown
   >;
   if (!isHeader && typeof records === 'number') return { kind: 'trailer', records };
-  if (rumeurExport !== FORMAT_VERSION || !isRecord(buckets))
+  if (rumeurExport !== FORMAT_VERSION || !isRecord(buckets)) {
     throw createIncompleteError(
       `line ${number} is not a valid header or trailer for export format ${FORMAT_VERSION}`,
     );
+  }
   const policies = Object.entries(buckets).map(
     ([name, info]) => [name, isRecord(info) ? String(info['policy']) : ''] as const,
   );

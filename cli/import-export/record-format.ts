@@ -48,8 +48,9 @@ export function validateRecord(entry: ImportRecord, limits: ValueLimits): Parsed
   try {
     checkKey(entry.key, limits);
     // Skip the check for text that is too short to exceed the size or depth limit.
-    if (entry.value.length > Math.min(limits.valueDepth, limits.valueBytes / 3))
+    if (entry.value.length > Math.min(limits.valueDepth, limits.valueBytes / 3)) {
       encodeRaw(entry.value, limits);
+    }
     return entry;
   } catch (thrown) {
     return { number: entry.number, problem: toRumeurError(thrown).message };

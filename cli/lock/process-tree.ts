@@ -67,7 +67,9 @@ export class ProcessTree {
     const found = running.length;
     const graceEnd = performance.now() + MAX_GRACE_MS;
     const graceLeft = (): number => Math.min(graceEnd - performance.now(), remainingMs());
-    if (graceLeft() > 0) for (const pid of running) sendSignal(pid, 'SIGTERM');
+    if (graceLeft() > 0) {
+      for (const pid of running) sendSignal(pid, 'SIGTERM');
+    }
     while (running.length > 0 && graceLeft() > 0) {
       await sleep(Math.min(EXIT_POLL_MS, graceLeft()));
       if (graceLeft() > 0) running = this.#scan(true);
@@ -92,8 +94,11 @@ export class ProcessTree {
       (readEnvironments && environmentContains(pid, this.#marker));
     const members = new Map(all.filter(isMember).map(({ pid, startedAt }) => [pid, startedAt]));
     // Map iteration also visits entries added during the loop, so this finds descendants at every depth.
-    for (const member of members.keys())
-      for (const { pid, parent, startedAt } of all) if (parent === member) members.set(pid, startedAt);
+    for (const member of members.keys()) {
+      for (const { pid, parent, startedAt } of all) {
+        if (parent === member) members.set(pid, startedAt);
+      }
+    }
     this.#members = members;
     return [...members.keys()];
   }

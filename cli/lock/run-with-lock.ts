@@ -48,15 +48,18 @@ export async function runWithLock(
       // Append to the existing markers, so that an enclosing `lock` command can still find these processes.
       RUMEUR_LOCK_MARKERS: `${process.env['RUMEUR_LOCK_MARKERS'] ?? ''} ${marker}`.trim(),
     });
-    if (pid !== undefined) for (const tracker of [watchdog, tree]) tracker.track(pid);
+    if (pid !== undefined) {
+      for (const tracker of [watchdog, tree]) tracker.track(pid);
+    }
     const code = await Promise.race([exited, once(lock.signal, 'abort').then(() => undefined)]);
     const { found, survivors } = await tree.terminate(() => lease.remainingMs);
-    if (survivors.length > 0)
+    if (survivors.length > 0) {
       printDiagnostic(`rumeur: cannot kill these processes of ${program}: ${survivors.join(', ')}`);
-    else if (code !== undefined && found > 0)
+    } else if (code !== undefined && found > 0) {
       printDiagnostic(
         `rumeur: terminated ${found} process${found === 1 ? '' : 'es'} that ${program} left running`,
       );
+    }
     if (code === undefined || lock.signal.aborted) throw lock.signal.reason;
     return code;
   } finally {

@@ -58,7 +58,7 @@ export async function checkBuckets(
       bucket === toQualifiedName(parseStoredName(name)) ||
       displayName === (bucket === target ? toUserName(bucket) : bucket),
   );
-  if (bucket !== undefined && listMissing(header).includes(toUserName(bucket)) && selected.length === 0)
+  if (bucket !== undefined && listMissing(header).includes(toUserName(bucket)) && selected.length === 0) {
     throw new RumeurError(
       'BUCKET_UNKNOWN',
       `the backup has the definition of '${bucket}', but not its data`,
@@ -66,10 +66,12 @@ export async function checkBuckets(
         hint: 'no holder was reachable during the backup: use another backup',
       },
     );
-  if (selected.length === 0)
+  }
+  if (selected.length === 0) {
     throw new RumeurError('BUCKET_UNKNOWN', `the backup has no bucket '${bucket}'`, {
       hint: `its buckets are ${[...new Set(all.map(({ displayName }) => displayName))].join(', ')}`,
     });
+  }
   const buckets = new Map<string, RestoreCheck>();
   for (const [name, policy] of new Map(
     selected.map(({ displayName, policy }) => [target ?? displayName, policy]),
@@ -109,8 +111,9 @@ export async function waitUntilCaughtUp(
       await pause(POLL_MS);
       continue;
     }
-    if (unreachable > 0)
+    if (unreachable > 0) {
       printDiagnostic(`unreachable peers: ${unreachable}; the restore cannot see writes that only they have`);
+    }
     return;
   }
   throw new RumeurError('CATCHING_UP', `the peer did not catch up with the others within ${timeoutMs} ms`, {

@@ -40,7 +40,8 @@ export class KeySorter {
         hint: 'set TMPDIR to a directory with free space',
       });
     }
-    [this.#keys, this.#bytes] = [[], 0];
+    this.#keys = [];
+    this.#bytes = 0;
   }
 
   #writeRun(keys: readonly string[]): void {
@@ -49,7 +50,8 @@ export class KeySorter {
       this.#file = openSync(path, 'ax+', 0o600);
       unlinkSync(path);
     }
-    const [start, sizes]: [number, number[]] = [this.#fileBytes, []];
+    const start: number = this.#fileBytes;
+    const sizes: number[] = [];
     for (let i = 0; i < keys.length; i += KEYS_PER_PAGE) {
       const page = Buffer.from(JSON.stringify(keys.slice(i, i + KEYS_PER_PAGE)));
       appendFileSync(this.#file, page);

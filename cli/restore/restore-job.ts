@@ -113,8 +113,9 @@ export class RestoreJob {
     try {
       parseKeyEntries(policy, limits, entries);
       const max = Math.min(maxMessageBytes(limits) - MAX_CALL_BYTES, MAX_VALUE_BYTES);
-      if (entries.length > 1 && Buffer.byteLength(JSON.stringify(entries)) > max)
+      if (entries.length > 1 && Buffer.byteLength(JSON.stringify(entries)) > max) {
         throw new RumeurError('VALUE_TOO_LARGE', `its siblings exceed ${max} bytes in total`);
+      }
     } catch (cause) {
       const { code, message } = toRumeurError(cause);
       throw new RumeurError(code, `cannot restore ${JSON.stringify(key)} in '${bucket}': ${message}`, {
@@ -126,11 +127,13 @@ export class RestoreJob {
 
   async write(): Promise<void> {
     const { replace, dryRun } = this.#plan;
-    for await (const { source, bucket, keys } of this.#read(dryRun ? 'compare' : 'restore'))
-      for (const { entries, bytes } of splitIntoCalls(keys))
+    for await (const { source, bucket, keys } of this.#read(dryRun ? 'compare' : 'restore')) {
+      for (const { entries, bytes } of splitIntoCalls(keys)) {
         await this.#pipeline.add(bytes, async () => {
           await this.#call('restore', bucket, entries, { replace, source });
         });
+      }
+    }
     await this.#pipeline.drain();
     if (replace) await this.#prune();
   }
@@ -138,7 +141,8 @@ export class RestoreJob {
   async #prune(): Promise<void> {
     const progress = new TransferProgress({ label: 'prune', total: this.#keyCount });
     const sorted = this.#sorter.sorted();
-    let [next, done] = [sorted.next().value, 0];
+    let next = sorted.next().value;
+    let done = 0;
     const pruneRange = async (index: number, keys: string[], start?: string, through?: string) => {
       const { bucket = '', shard } = this.#shards[index] ?? {};
       let after = start;
@@ -153,9 +157,15 @@ export class RestoreJob {
       for (const index of this.#shards.keys()) {
         let through: string | undefined;
         do {
-          const [keys, after]: [string[], string | undefined] = [[], through];
-          for (; next?.charCodeAt(0) === index && keys.length < MAX_CALL_ENTRIES; next = sorted.next().value)
+          const keys: string[] = [];
+          const after: string | undefined = through;
+          for (
+            ;
+            next?.charCodeAt(0) === index && keys.length < MAX_CALL_ENTRIES;
+            next = sorted.next().value
+          ) {
             keys.push(next.slice(1));
+          }
           // The last range of a shard has no upper bound.
           const end = (through = next?.charCodeAt(0) === index ? keys.at(-1) : undefined);
           await this.#pipeline.add(0, () => pruneRange(index, keys, after, end));
@@ -179,7 +189,8 @@ export class RestoreJob {
   /** Reads the whole backup and shows the progress. Every read selects the same keys. */
   async *#read(label: string): AsyncGenerator<SelectedKeys> {
     const { source, header, targets } = this.#plan;
-    let [position, count] = [0, 0];
+    let position = 0;
+    let count = 0;
     async function* countBytes(): AsyncGenerator<Uint8Array> {
       for await (const part of source.read()) {
         position += part.length;
@@ -202,7 +213,8 @@ export class RestoreJob {
   #select(bucket: string, source: BackupBucket, cells: readonly Cell[]): SelectedKeys {
     const policy = getPolicy(source.policy);
     const { prefix = '', peer } = this.#plan;
-    const [keys, skipped]: [SelectedKeys['keys'][number][], SelectedKeys['skipped'][number][]] = [[], []];
+    const keys: SelectedKeys['keys'][number][] = [];
+    const skipped: SelectedKeys['skipped'][number][] = [];
     const now = (): number => peer.now;
     for (const cell of cells) {
       const key = getCellKey(cell);
@@ -225,8 +237,9 @@ function* splitIntoCalls(keys: SelectedKeys['keys']): Generator<{ entries: Resto
   let call = { entries: new Array<RestoreEntry>(), bytes: 0 };
   for (const entries of keys) {
     let bytes = 0;
-    for (const { key, value, tags, totals = [] } of entries)
+    for (const { key, value, tags, totals = [] } of entries) {
       bytes += key.length + value.length + (tags?.join().length ?? 0) + totals.length * TOTAL_BYTES;
+    }
     const isFull =
       call.entries.length + entries.length > MAX_CALL_ENTRIES || call.bytes + bytes > MAX_CALL_BYTES;
     if (isFull && call.bytes > 0) {

@@ -55,7 +55,7 @@ function readPeerFile({ name }: Config, path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch (cause) {
-    if (getErrorCode(cause) === 'ENOENT')
+    if (getErrorCode(cause) === 'ENOENT') {
       throw new RumeurError(
         'PEER_UNREACHABLE',
         `${name} has never run on this machine as a secure peer: ${path} does not exist`,
@@ -64,6 +64,7 @@ function readPeerFile({ name }: Config, path: string): string {
           details: { absent: true },
         },
       );
+    }
     throw new RumeurError(
       'FORBIDDEN',
       `only the user who runs ${name} can administer it: cannot read ${path} (${getErrorCode(cause)})`,

@@ -22,7 +22,8 @@ import { DEFAULT_CONFIG_FILE } from '../find-default-config.js';
 import { withKeyring } from './offline-keyring-access.js';
 import { isSecure } from '../../src/config/security-mode.js';
 
-const [WILDCARD_HOST, DEFAULT_PORT] = ['0.0.0.0', 3001];
+const WILDCARD_HOST = '0.0.0.0';
+const DEFAULT_PORT = 3001;
 
 export interface Redemption {
   readonly joined: JoinResult;
@@ -87,7 +88,7 @@ async function joinNewPeer(invitation: string): Promise<Redemption> {
   const hasWrites = await hasStoredWrites(config.dataDir);
   const joined = await withKeyring(config, (keyring) => {
     const { state } = keyring.trustStore;
-    if (state.members.size > 0 && !state.isMember(key))
+    if (state.members.size > 0 && !state.isMember(key)) {
       throw new RumeurError(
         'IN_USE',
         `${config.dataDir} belongs to a peer of another cluster; joining would merge the two clusters`,
@@ -95,6 +96,7 @@ async function joinNewPeer(invitation: string): Promise<Redemption> {
           hint: 'delete that directory, or join from another directory; the invitation is still valid',
         },
       );
+    }
     return join(keyring, invitation, draft.cluster === undefined ? null : config.cluster.name, hasWrites);
   });
   const fullConfig = { cluster: joined.cluster, buckets: toBucketConfig(joined), ...draft };
@@ -156,10 +158,8 @@ function toBucketConfig({ buckets }: JoinResult): Config['buckets'] {
 }
 
 function listConfigDifferences(localBuckets: Policies, joined: JoinResult): string[] {
-  const [here, there] = [
-    new Map(Object.entries(localBuckets)),
-    new Map(Object.entries(toBucketConfig(joined))),
-  ];
+  const here = new Map(Object.entries(localBuckets));
+  const there = new Map(Object.entries(toBucketConfig(joined)));
   return [...new Set([...there.keys(), ...here.keys()])].flatMap((name) => {
     const [localPolicy = 'missing', remotePolicy = 'missing'] = [
       here.get(name)?.policy,

@@ -30,10 +30,11 @@ export function buildSecureAccess(
     agent: new PinningAgent(verifier, timeoutMs),
     token,
   });
-  if (fingerprint !== undefined && caFile !== undefined)
+  if (fingerprint !== undefined && caFile !== undefined) {
     throw new RumeurError('ARGUMENT_INVALID', 'cannot verify the peer with both a fingerprint and a CA', {
       hint: 'use only one of them',
     });
+  }
   if (fingerprint !== undefined) return buildAccess(createFingerprintVerifier(fingerprint));
   if (caFile !== undefined) return buildAccess(createCaVerifier(readCaFile(caFile)));
   return secureConfig

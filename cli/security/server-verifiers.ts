@@ -19,12 +19,13 @@ export const createOwnCertificateVerifier = (config: Config): ServerVerifier => 
   ca: [],
   verify(socket, url) {
     const { remoteAddress = '', localAddress } = socket;
-    if (!isLoopbackHost(remoteAddress) && remoteAddress !== localAddress)
+    if (!isLoopbackHost(remoteAddress) && remoteAddress !== localAddress) {
       throw verificationError(
         url,
         'is on another machine',
         'for a remote peer, pass --url, --token-file and --fingerprint',
       );
+    }
     if (hasFingerprint(socket, getFingerprint(readOwnCertificate(config)))) return;
     const hint = 'another program is using that port, or the peer runs with a different dataDir';
     const reloadHint = config.tls.certFile === undefined ? '' : '; a new tls.certFile takes a second to load';

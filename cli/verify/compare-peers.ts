@@ -147,8 +147,9 @@ function formatRemarks(comparison: BucketComparison): string[] {
     lines.push(`${subject}: ${formatWrites(differences)} although both peers have the same version vector`);
     const named = examples.slice(0, MAX_LISTED_KEYS);
     lines.push(...named.map(formatExample));
-    if (differences > named.length)
+    if (differences > named.length) {
       lines.push(`  and ${(differences - named.length).toLocaleString('en-US')} more`);
+    }
   }
   if (inconclusive > 0) {
     lines.push(`${subject}: ${formatWrites(inconclusive)}, possibly because writes are still in transit`);

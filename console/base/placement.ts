@@ -31,7 +31,7 @@ export interface HolderRow {
 /** Returns one row for each holder and state, sorted by name. */
 export function listHolderRows({ placement }: BucketDetails): HolderRow[] {
   const rows = new Map<string, HolderRow>();
-  for (const { shard, holders } of placement)
+  for (const { shard, holders } of placement) {
     for (const { id, name, zone, state: copy, assigned, reachable } of holders) {
       const notes = [
         ...(assigned || copy === 'leaving' ? [] : ['not assigned']),
@@ -41,5 +41,6 @@ export function listHolderRows({ placement }: BucketDetails): HolderRow[] {
       const row = getOrCreate(rows, `${id} ${state}`, () => ({ name: name ?? id, zone, state, shards: [] }));
       if (shard !== null) row.shards.push(shard);
     }
+  }
   return [...rows.values()].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
 }

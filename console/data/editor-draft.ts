@@ -49,7 +49,8 @@ export const mergeSiblings = ({ values }: KeyState): string | undefined =>
 
 /** Creates the initial draft, before any user input. */
 export function createDraft(keyState: KeyState): EditorDraft {
-  const [union, last] = [mergeSiblings(keyState), keyState.values.at(-1)];
+  const union = mergeSiblings(keyState);
+  const last = keyState.values.at(-1);
   if (union !== undefined) return { keyState, ...toEditable(union) };
   return { keyState, chosen: last?.version, ...(last ? toDraftContent(last) : EMPTY_DRAFT) };
 }

@@ -148,7 +148,8 @@ const ConcurrentChange = ({
 /** Inputs for the value's type, TTL and tags. */
 function MetadataFields({ draft, change }: DraftProps): VNode {
   const { policy, values } = draft.keyState;
-  const [ttlMs, tags] = [getTtlMs(draft), values[0]?.tags];
+  const ttlMs = getTtlMs(draft);
+  const tags = values[0]?.tags;
   // Freeze the TTL countdown while the field has focus, so that the user can type.
   const [frozen, setFrozen] = useState<string | undefined>(undefined);
   const seconds = draft.seconds ?? frozen ?? (ttlMs === undefined ? '' : String(Math.ceil(ttlMs / 1_000)));

@@ -26,8 +26,9 @@ export function KeyDetails(routeState: DataRouteState): VNode {
     return () => queueMicrotask(() => document.activeElement === document.body && opener?.focus());
   }, []);
   useWindowEvent('keydown', ({ key }) => {
-    if (key === 'Escape' && !document.querySelector('dialog, .unsaved, #find:focus'))
+    if (key === 'Escape' && !document.querySelector('dialog, .unsaved, #find:focus')) {
       location.assign(buildKeyLink(routeState, ''));
+    }
   });
   return (
     <section ref={pane} class="open-key" aria-label="Key details">
@@ -88,8 +89,9 @@ function KeyError({
 }): VNode {
   const { clusterStatus, summary, name } = routeState;
   const leader = summary.leadership?.leader;
-  if (!(error instanceof RumeurError) || error.code !== 'NOT_LEADER' || !leader)
+  if (!(error instanceof RumeurError) || error.code !== 'NOT_LEADER' || !leader) {
     return <ErrorMessage error={error} />;
+  }
   // Link to the leader only if its URL is HTTP(S), because the URL comes from another peer and is not
   // trusted.
   const leaderLink = clusterStatus.demo

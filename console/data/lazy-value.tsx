@@ -24,10 +24,13 @@ export function LazyValue({ routeState, keyState, value, isFinal, change }: Prop
   const action = useAction();
   const [beginning, setBeginning] = useState('');
   const show = (whole: string | ArrayBuffer): void => {
-    if (typeof whole !== 'string') setBeginning(formatHex(whole));
-    else if (whole.length > MAX_EDITABLE_BYTES)
+    if (typeof whole !== 'string') {
+      setBeginning(formatHex(whole));
+    } else if (whole.length > MAX_EDITABLE_BYTES) {
       setBeginning(`${whole.slice(0, FIRST_CHARACTERS)}… (too large to edit here)`);
-    else change(toEditable(whole));
+    } else {
+      change(toEditable(whole));
+    }
   };
   const download = (whole: string | ArrayBuffer): void => {
     const href = URL.createObjectURL(new Blob([whole], { type: 'application/octet-stream' }));

@@ -26,7 +26,8 @@ export function DataPage(props: PageProps): VNode {
   const buckets = listOwnBuckets(clusterStatus);
   // A hand-typed URL may contain unescaped slashes in the key.
   const [, named = '', ...key] = route.path;
-  const [bucket, name] = [named || 'default', key.join('/')];
+  const bucket = named || 'default';
+  const name = key.join('/');
   const summary = buckets.get(bucket);
   const { view } = route.query;
   const routeState = view === undefined && summary && { ...props, bucket, summary, name };

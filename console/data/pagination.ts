@@ -10,8 +10,9 @@ export async function fetchNonEmptyPage<T>(
   fetchPage: (after: string | undefined) => Promise<TypedReply<T[]>>,
 ): Promise<TypedReply<T[]>> {
   let page = await fetchPage(after);
-  for (let left = MAX_EMPTY_PAGES; left > 0 && page.value.length === 0 && page.after !== undefined; left--)
+  for (let left = MAX_EMPTY_PAGES; left > 0 && page.value.length === 0 && page.after !== undefined; left--) {
     page = await fetchPage(page.after);
+  }
   return page;
 }
 
@@ -33,7 +34,9 @@ export async function listPrefixes(client: ConsoleClient, bucket: string, prefix
       ...rest,
     });
     const prefixes = keys.map(getPrefix);
-    for (const one of prefixes) if (one) found.add(one);
+    for (const one of prefixes) {
+      if (one) found.add(one);
+    }
     if (after === undefined) break;
     const last = prefixes.at(-1);
     rest = last ? { from: getPrefixEnd(last) } : { after };

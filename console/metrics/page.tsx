@@ -82,7 +82,8 @@ interface ChartsProps {
 function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNode {
   const [box, whole] = useWidth();
   const [pointed, setPointed] = useState<number | undefined>(undefined);
-  const [width, last] = [whole - GUTTER, points.length - 1];
+  const width = whole - GUTTER;
+  const last = points.length - 1;
   const window = WINDOWS.find((count) => count > last) ?? points.length;
   const frame: ChartFrame = { points, width, x: (index) => width * (1 - (last - index) / window) };
   const chosen = points.findIndex(({ at }) => at === chosenAt);

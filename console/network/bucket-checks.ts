@@ -11,9 +11,11 @@ export interface ReportedWarning extends NamedBucketWarning {
 /** Lists the distinct bucket warnings of all responding peers. */
 export function listBucketWarnings(clusterStatus: ClusterStatus): ReportedWarning[] {
   const all = new Map<string, ReportedWarning>();
-  for (const { name, status } of listRespondingPeers(clusterStatus))
-    for (const warning of status.bucketWarnings ?? [])
+  for (const { name, status } of listRespondingPeers(clusterStatus)) {
+    for (const warning of status.bucketWarnings ?? []) {
       getOrCreate(all, warning.message, () => ({ ...warning, peers: new Set<string>() })).peers.add(name);
+    }
+  }
   return [...all.values()];
 }
 

@@ -38,36 +38,38 @@ function* findProblems({
     detail,
     hint,
   });
-  if (state === 'stopped')
+  if (state === 'stopped') {
     yield create(
       'CONNECTOR_STOPPED',
       'has no runner',
       lag,
       `start a peer that has it in its config. If you no longer use it, run ${command('remove')}`,
     );
-  else if (state === 'paused')
+  } else if (state === 'paused') {
     yield create('CONNECTOR_PAUSED', 'is paused', 'It delivers nothing.', `run ${command('resume')}`);
-  else if (lastError)
+  } else if (lastError) {
     yield create(
       'CONNECTOR_FAILING',
       `is ${state}`,
       `${lastError.code}: ${lastError.message}`,
       lastError.hint ?? 'check the target; the connector retries by itself',
     );
-  else if (state === 'streaming' && lagMs > MAX_LAG_MS)
+  } else if (state === 'streaming' && lagMs > MAX_LAG_MS) {
     yield create(
       'CONNECTOR_LAGGING',
       'is lagging',
       lag,
       'check the load of the target, or raise "batch.maxRecords"',
     );
-  if (deadLetters > 0)
+  }
+  if (deadLetters > 0) {
     yield create(
       'CONNECTOR_DEAD_LETTERS',
       `has ${pluralize(deadLetters, 'dead letter')}`,
       'The target lacks the latest state of these keys.',
       `run ${command('status')}, correct the cause, then run ${command('retry')}`,
     );
+  }
 }
 
 /** The columns of the connector table, in the console and in `connector list`. */

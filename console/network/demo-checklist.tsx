@@ -32,7 +32,9 @@ const done = new Set<string>();
  * terminal.
  */
 export function DemoChecklist(props: Props): VNode | null {
-  for (const [title, , isSeen] of STEPS) if (isSeen(props)) done.add(title);
+  for (const [title, , isSeen] of STEPS) {
+    if (isSeen(props)) done.add(title);
+  }
   if (done.size === STEPS.length) return null;
   return (
     <section aria-label="Things to try">

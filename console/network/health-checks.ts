@@ -202,7 +202,7 @@ const checkWrites: Check = ({ clusterStatus, groups, up }) => {
   const explained = listLeaderBuckets(clusterStatus, groups).flatMap(({ bucket, leader }) =>
     leader ? [] : bucket,
   );
-  for (const peer of up.filter((one) => !one.status.failure && !isStarting(one)))
+  for (const peer of up.filter((one) => !one.status.failure && !isStarting(one))) {
     for (const [bucket, { writeError }] of Object.entries(peer.status.buckets)) {
       if (!writeError || writeError.code === 'MEMORY_FULL' || explained.includes(bucket)) continue;
       return {
@@ -213,6 +213,7 @@ const checkWrites: Check = ({ clusterStatus, groups, up }) => {
         remedy: suggestInspecting(peer),
       };
     }
+  }
   return undefined;
 };
 
@@ -393,18 +394,20 @@ function buildHealthyFinding(cluster: CheckInput): HealthFinding {
   const keys = sum(buckets.map(([, bucket]) => bucket.keys));
   const isMoving = up.some((peer) => countMissingWrites(peer) > 0);
   const contents = `${pluralize(keys, 'key')} in ${pluralize(buckets.length, 'bucket')}.`;
-  if (up.length === 1)
+  if (up.length === 1) {
     return {
       state: 'idle',
       sentence: `${up[0]?.name} is running alone`,
       detail: `${contents} To replicate them, add this peer's address to another peer's config. In a secure cluster, invite the other peer.`,
     };
-  if (keys === 0 && !isMoving && clusterStatus.writes.length === 0)
+  }
+  if (keys === 0 && !isMoving && clusterStatus.writes.length === 0) {
     return {
       state: 'idle',
       sentence: `${up.length} peers are running and have no data yet`,
       detail: 'Write a value and watch it reach the other peers.',
     };
+  }
   const ms =
     clusterStatus.writes.find((write) => write.replicas === up.length && write.ms !== null)?.ms ?? null;
   const isPartial =

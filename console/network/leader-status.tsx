@@ -67,7 +67,8 @@ export function LeaderStatus({ leaderBucket }: { readonly leaderBucket: LeaderBu
 }
 
 function formatVotes({ election, votedFor }: Leadership, needed: number): string {
-  if (election)
+  if (election) {
     return `has ${election.votes.length} of ${needed}${election.preVote ? ' in the pre-vote' : ''}: ${election.votes.join(', ')}`;
+  }
   return votedFor === undefined ? '' : `voted for ${votedFor}`;
 }

@@ -18,7 +18,8 @@ export function listLinks(clusterStatus: ClusterStatus): NamedLink[] {
   const links = new Map<string, NamedLink>();
   const getLinkKey = (a: string, b: string): string => (a < b ? `${a} ${b}` : `${b} ${a}`);
   const put = (a: string, b: string, state: MapLink['state'], note: string): void => {
-    const [one, other] = [names.get(a), names.get(b)];
+    const one = names.get(a);
+    const other = names.get(b);
     if (one === undefined || other === undefined) return;
     links.set(getLinkKey(a, b), {
       ends: [a, b],
@@ -28,10 +29,13 @@ export function listLinks(clusterStatus: ClusterStatus): NamedLink[] {
       title: `${one} – ${other}: ${note}`,
     });
   };
-  for (const { id, status } of listRespondingPeers(clusterStatus))
-    for (const { peer, rttMs } of status.links)
-      if (!links.has(getLinkKey(id, peer)))
+  for (const { id, status } of listRespondingPeers(clusterStatus)) {
+    for (const { peer, rttMs } of status.links) {
+      if (!links.has(getLinkKey(id, peer))) {
         put(id, peer, 'up', rttMs === null ? 'linked' : `${formatNumber(rttMs)} ms round trip`);
+      }
+    }
+  }
   for (const { ends, cut, delayMs } of clusterStatus.demo?.links ?? []) {
     const [a = '', b = ''] = ends.map((end) => clusterStatus.peers.find(({ name }) => name === end)?.id);
     if (cut) put(a, b, 'cut', 'cut');

@@ -99,10 +99,11 @@ function formatComparisons(all: readonly BucketComparison[]): string[] {
   if (all.length === 0) return ['This peer has no links, so there is nothing to compare with.'];
   const unequal = all.filter(({ result }) => result !== 'equal');
   const peerNames = formatList([...new Set(all.map(({ name, peer }) => name ?? peer))]);
-  if (unequal.length === 0)
+  if (unequal.length === 0) {
     return [
       `Identical to ${peerNames}, entry by entry, in ${pluralize(new Set(all.map(({ bucket }) => bucket)).size, 'bucket')}.`,
     ];
+  }
   return unequal.map(({ bucket, name, peer, result, reason, examples }) => {
     const outcome =
       result === 'lagging'

@@ -55,9 +55,11 @@ export function findPartitions(clusterStatus: ClusterStatus): RespondingPeer[][]
   );
   const parents = new Map<string, string>();
   const findRoot = (id: string): string => (parents.has(id) ? findRoot(parents.get(id) as string) : id);
-  for (const { id, status } of all)
-    for (const { peer } of status.links)
+  for (const { id, status } of all) {
+    for (const { peer } of status.links) {
       if (findRoot(peer) !== findRoot(id)) parents.set(findRoot(peer), findRoot(id));
+    }
+  }
   const groups = new Map<string, RespondingPeer[]>();
   for (const peer of all) getOrCreate(groups, findRoot(peer.id), () => []).push(peer);
   return [...groups.values()].sort((a, b) => b.length - a.length);
@@ -98,7 +100,7 @@ export function getPeerCondition(
   const { status, name, unresponsiveMs } = peer;
   const missing = countMissingWrites(peer);
   const demoState = clusterStatus.demo?.peers.find((one) => one.name === name)?.state ?? 'running';
-  if (!status)
+  if (!status) {
     return {
       state: 'down',
       note:
@@ -106,13 +108,17 @@ export function getPeerCondition(
           ? `${isDown(peer) ? 'down' : 'unreachable'} for ${formatElapsed(unresponsiveMs)}`
           : demoState,
     };
-  if (status.failure)
+  }
+  if (status.failure) {
     return { state: 'fault', note: status.failure.code === 'DISK_FULL' ? 'disk full' : 'rejects writes' };
-  if (status.memory)
+  }
+  if (status.memory) {
     return { state: 'fault', note: status.memory === 'warning' ? 'low on memory' : 'out of memory' };
+  }
   if (isStarting(peer)) return { state: 'idle', note: 'starting' };
-  if (!groups[0]?.includes(peer))
+  if (!groups[0]?.includes(peer)) {
     return { state: 'cut', note: missing > 0 ? `cut off, ${formatNumber(missing)} behind` : 'cut off' };
+  }
   if (hasWrongClock(peer)) return { state: 'fault', note: `clock ${formatClockOffset(peer)}` };
   if (isBehind(peer)) return { state: 'behind', note: `${formatNumber(missing)} behind` };
   const refused = status.links.filter((link) => link.refused);

@@ -24,7 +24,8 @@ export function RecentWrites(props: Props): VNode {
   const pinned = route.query['write'];
   // If the list changes quickly, freeze it while the pointer is over it, so that the user can click a row.
   const [frozen, setFrozen] = useState<readonly Propagation[] | undefined>(undefined);
-  const [freeze, release] = [() => setFrozen(frozen ?? clusterStatus.writes), () => setFrozen(undefined)];
+  const freeze = () => setFrozen(frozen ?? clusterStatus.writes);
+  const release = () => setFrozen(undefined);
   const writes = (frozen && clusterStatus.writesPerSecond >= 2 ? frozen : clusterStatus.writes).slice(
     0,
     MAX_LISTED_WRITES,

@@ -46,8 +46,9 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
   useEffect(() => {
     const isOver =
       followed.id === undefined || (head.position === 1 && performance.now() - followed.since > DWELL_MS);
-    if (isOver && latest !== undefined && latest !== followed.id)
+    if (isOver && latest !== undefined && latest !== followed.id) {
       setFollowed({ id: latest, since: performance.now() });
+    }
   }, [clusterStatus]);
   const id = route.query['write'] ?? followed.id;
   const { value, error } = usePoll(

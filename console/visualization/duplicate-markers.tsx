@@ -18,10 +18,12 @@ interface Props {
 export function DuplicateMarkers({ segments, head, where, radius }: Props): VNode {
   usePlayheadPosition(head);
   const size = 2 + radius / 3;
-  let [trails, dots] = ['', ''];
+  let trails = '';
+  let dots = '';
   for (const { from, peer, start, end } of segments) {
     if (head.position <= start) continue;
-    const [[x0, y0], [x1, y1]] = [where(from ?? peer), where(peer)];
+    const [x0, y0] = where(from ?? peer);
+    const [x1, y1] = where(peer);
     const endFraction = Math.max(0.5, 1 - (radius + 2 + size) / Math.hypot(x1 - x0, y1 - y0));
     const share = endFraction * Math.min(1, (head.position - start) / (end - start));
     const tip = `M${x0 + share * (x1 - x0)} ${y0 + share * (y1 - y0)}`;

@@ -109,9 +109,11 @@ export function PeerMap(props: Props): VNode {
  * ellipse that contains all peers.
  */
 function computeSizes(count: number, width: number) {
-  const [isFew, isNarrow] = [count <= MAX_NAMED_PEERS, width < 560];
+  const isFew = count <= MAX_NAMED_PEERS;
+  const isNarrow = width < 560;
   const height = isNarrow ? 320 : isFew ? 412 : 380;
-  const [named, bare] = [count > 8 || isNarrow ? 14 : 19, isNarrow ? 4 : 6];
+  const named = count > 8 || isNarrow ? 14 : 19;
+  const bare = isNarrow ? 4 : 6;
   const radius = isFew ? named : count > MAX_NUMBERED_PEERS ? bare : 10;
   const ry = height / 2 - (isFew ? 58 : 16);
   const rx = Math.max(
@@ -127,7 +129,8 @@ function HopRings(props: {
   readonly radii: Point;
 }): VNode {
   const { rings, middle, radii } = props;
-  const [[x, y], [rx, ry]] = [middle, radii];
+  const [x, y] = middle;
+  const [rx, ry] = radii;
   return (
     <>
       {rings.map((r, i) => (
@@ -162,10 +165,8 @@ function Label(props: {
   const note = room === 'tight' ? undefined : peer.note;
   const side = Math.abs(dx) > 0.3 && room !== 'narrow' ? Math.sign(dx) : 0;
   const lines = note === undefined ? 0 : 15;
-  const [x, y] = [
-    side * (radius + (room === 'wide' ? 12 : 6)),
-    side !== 0 ? 4 - lines / 2 : dy < -0.01 ? -radius - 11 - lines : radius + 20,
-  ];
+  const x = side * (radius + (room === 'wide' ? 12 : 6));
+  const y = side !== 0 ? 4 - lines / 2 : dy < -0.01 ? -radius - 11 - lines : radius + 20;
   return (
     <text x={x} y={y} text-anchor={['end', 'middle', 'start'][side + 1]}>
       {peer.name}
@@ -199,7 +200,8 @@ function WriteMarkers(
     .filter(({ start, peer }) => start <= position && !down.has(peer))
     .map((segment) => {
       const share = segment.end <= position ? 1 : (position - segment.start) / (segment.end - segment.start);
-      const [[x0, y0], [x1, y1]] = [where(segment.from ?? segment.peer), where(segment.peer)];
+      const [x0, y0] = where(segment.from ?? segment.peer);
+      const [x1, y1] = where(segment.peer);
       return {
         segment,
         share,

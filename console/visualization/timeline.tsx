@@ -32,7 +32,8 @@ export function Timeline({ peers, arrivals, head, children }: Props): VNode {
   const isFew = order.length <= MAX_NAMED_PEERS;
   const lane = isFew ? (order.length > 8 ? 18 : 22) : 96 / order.length;
   const left = isFew ? Math.min(width / 3, 24 + 7 * Math.max(...peers.map(({ name }) => name.length))) : 8;
-  const [length, bottom] = [Math.max(1, width - left - (isFew ? 56 : 8)), order.length * lane + 8];
+  const length = Math.max(1, width - left - (isFew ? 56 : 8));
+  const bottom = order.length * lane + 8;
   const x = (position: number): number => left + position * length;
   const y = (id: string): number => (order.indexOf(id) + 0.5) * lane;
   const buildRoute = ({ from, peer, start: sent, end }: HopSegment): string =>
@@ -106,8 +107,11 @@ const formatNote = ({ durationMs, scale }: Playhead, peers: number): string =>
 export const explainAbsence = (id: string, peers: readonly MapPeer[]): string =>
   peers.some((peer) => peer.id === id && peer.state === 'down') ? 'unknown' : 'not yet';
 
-const formatArrivalTime = (segment: MapArrival): string =>
-  segment.ms === null ? 'has it' : segment.from === null ? '' : formatDuration(segment.ms);
+const formatArrivalTime = (segment: MapArrival): string => {
+  if (segment.ms === null) return 'has it';
+  if (segment.from === null) return '';
+  return formatDuration(segment.ms);
+};
 
 /** Describes how a write reached one peer. */
 export function describeArrival(arrival: MapArrival, names: ReadonlyMap<string, string>): string {
@@ -127,12 +131,14 @@ function Axis({
   readonly bottom: number;
 }): VNode {
   const labelled = [0];
-  for (const position of scale.positions)
+  for (const position of scale.positions) {
     if (
       x(position) - x(labelled.at(-1) ?? 0) >= LABEL_WIDTH &&
       Math.round(scale.toTime(position)) !== Math.round(scale.toTime(labelled.at(-1) ?? 0))
-    )
+    ) {
       labelled.push(position);
+    }
+  }
   return (
     <g class="axis">
       {scale.gaps.map(({ from, to, ms }) => (

@@ -15,10 +15,12 @@ function* lockFile(packages) {
   for (const { id, locked, installed, isShipped } of packages) {
     if (!SHA_512.test(locked.integrity)) yield `${id} is not pinned by SHA-512`;
     // The message omits the URL, which can contain a password.
-    if ('resolved' in locked)
+    if ('resolved' in locked) {
       yield `${id} has a "resolved" URL; remove it, so that npm uses the configured registry`;
-    if (installed ? installed.version !== locked.version : isShipped && !locked.optional)
+    }
+    if (installed ? installed.version !== locked.version : isShipped && !locked.optional) {
       yield `${id} is not the installed version; run \`npm ci\``;
+    }
   }
 }
 

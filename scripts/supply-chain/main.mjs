@@ -16,4 +16,6 @@ for (const [name, check] of Object.entries(local ? LOCAL : { ...LOCAL, ...REMOTE
     process.exitCode ??= 2;
   }
 }
-if (local) for (const name of Object.keys(REMOTE)) console.log(`${name}: NOT CHECKED (--local)`);
+if (local) {
+  for (const name of Object.keys(REMOTE)) console.log(`${name}: NOT CHECKED (--local)`);
+}

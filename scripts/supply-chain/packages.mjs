@@ -7,8 +7,9 @@ export const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
 
 /** Lists every package in the lock file. A package is shipped if users install it or the build bundles it. */
 export function readPackages() {
-  if (!existsSync(BUNDLED_LIST))
+  if (!existsSync(BUNDLED_LIST)) {
     throw new Error('the list of bundled packages is missing; run `npm run build` first');
+  }
   const bundled = readJson(BUNDLED_LIST);
   const { packages } = readJson('package-lock.json');
   const stray = bundled.find((folder) => !(folder in packages));

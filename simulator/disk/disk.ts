@@ -45,8 +45,9 @@ export class SimFile {
     const corruptRanges = this.corruptRanges.filter(([from, to]) => from < at + bytes.length && to > at);
     if (corruptRanges.length === 0) return bytes;
     const copy = Buffer.from(bytes);
-    for (const [from, to] of corruptRanges)
+    for (const [from, to] of corruptRanges) {
       for (let i = Math.max(from - at, 0); i < Math.min(to - at, copy.length); i++) copy[i] = ~(copy[i] ?? 0);
+    }
     return copy;
   }
 

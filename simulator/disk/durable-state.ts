@@ -26,7 +26,10 @@ export class DurableState {
       .map(parseSegmentNumber);
     for (const segment of segments as number[]) {
       if (segment < this.#segment) continue;
-      if (segment > this.#segment) [this.#segment, this.#at] = [segment, 0];
+      if (segment > this.#segment) {
+        this.#segment = segment;
+        this.#at = 0;
+      }
       this.#readSegment();
     }
     return this.#state;
@@ -41,9 +44,12 @@ export class DurableState {
       const record = reader.read(this.#at, false);
       if (!record || this.#at + record.length > file.flushed) return;
       this.#at += record.length;
-      if (record.kind === 'checkpoint') this.#state.reset(record.metadata);
-      else {
-        if (record.metadata.copies !== true) for (const frame of record.frames) this.#state.cover(frame);
+      if (record.kind === 'checkpoint') {
+        this.#state.reset(record.metadata);
+      } else {
+        if (record.metadata.copies !== true) {
+          for (const frame of record.frames) this.#state.cover(frame);
+        }
         this.#state.replay(record.metadata);
       }
     }

@@ -70,7 +70,9 @@ export class SimFileSystem implements FileSystem {
   append(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
     const file = this.#file(name);
     const isRefused = this.#disk.full === 'refuses';
-    if (!isRefused) for (const part of parts) file.append(part);
+    if (!isRefused) {
+      for (const part of parts) file.append(part);
+    }
     file.changed = this.#disk.tick();
     this.#later(0, () => done(isRefused ? systemError('ENOSPC') : null));
   }

@@ -17,7 +17,9 @@ export class FloodingStrategy implements BroadcastStrategy {
   }
 
   *targets(_: TreeId, from: LinkId | undefined): Iterable<LinkId> {
-    for (const link of this.#links) if (link !== from) yield link;
+    for (const link of this.#links) {
+      if (link !== from) yield link;
+    }
   }
 
   duplicate(): boolean {

@@ -123,7 +123,10 @@ export class MeasurementWindow {
   }
 
   get hops(): HopStats {
-    let [count, sum, max, lasts] = [0, 0, 0, 0];
+    let count = 0;
+    let sum = 0;
+    let max = 0;
+    let lasts = 0;
     for (const { hops } of this.#writes) {
       let last = 0;
       for (const n of hops) {
@@ -152,8 +155,11 @@ export class MeasurementWindow {
   get times(): Float32Array {
     const times = new Float32Array(this.needed);
     let at = 0;
-    for (const { hops, afterMs } of this.#writes)
-      for (const [index, n] of hops.entries()) if (n > 1) times[at++] = afterMs[index] as number;
+    for (const { hops, afterMs } of this.#writes) {
+      for (const [index, n] of hops.entries()) {
+        if (n > 1) times[at++] = afterMs[index] as number;
+      }
+    }
     return times.sort();
   }
 
@@ -162,14 +168,16 @@ export class MeasurementWindow {
    * every running peer except its writer.
    */
   get share(): number {
-    let [reached, all] = [0, 0];
+    let reached = 0;
+    let all = 0;
     const { running } = this.#world;
-    for (const { hops } of this.#writes)
+    for (const { hops } of this.#writes) {
       for (const { index } of running) {
         if (hops[index] === 1) continue;
         all++;
         if (hops[index] !== 0) reached++;
       }
+    }
     return all === 0 ? 1 : reached / all;
   }
 }

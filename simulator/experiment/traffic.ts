@@ -17,7 +17,8 @@ const TREE = ['have', 'graft', 'prune'];
 
 /** Returns a function that reports the traffic since this call. */
 export function startTrafficMeter({ network }: World): () => Traffic {
-  const [before, bytesBefore] = [new Map(network.sent), new Map(network.sentBytes)];
+  const before = new Map(network.sent);
+  const bytesBefore = new Map(network.sentBytes);
   return () => {
     const bytes = subtractCounts(network.sentBytes, bytesBefore);
     const sum = (kinds: readonly string[]): number =>

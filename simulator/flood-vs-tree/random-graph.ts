@@ -22,8 +22,9 @@ export function buildRandomGraph({ peers, links, seed }: BroadcastScenario): Pee
   const others: Pair[] = [];
   for (let later = 1; later < peers; later++) {
     const parent = random.integer(later > half ? half : 0, later - 1);
-    for (let earlier = 0; earlier < later; earlier++)
+    for (let earlier = 0; earlier < later; earlier++) {
       (earlier === parent ? needed : others).push([earlier, later]);
+    }
   }
   random.shuffle(others);
   return { links: [...needed, ...others].slice(0, Math.round((peers * links) / 2)), half };

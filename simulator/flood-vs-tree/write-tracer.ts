@@ -54,12 +54,15 @@ export class WriteTracer {
   delivered(from: number, to: number, bytes: Uint8Array, ms: number): void {
     if (getMessageType(bytes) === 'graft') this.#getTransit(to, from).wasRequested = true;
     if (!containsWrite(bytes)) return;
-    const [sent, before] = [this.#getTransit(from, to).inFlight.shift(), this.#hops.get(from)];
-    if (!sent || before === undefined)
+    const sent = this.#getTransit(from, to).inFlight.shift();
+    const before = this.#hops.get(from);
+    if (!sent || before === undefined) {
       throw new Error(`an untraced write is in flight from peer ${from} to peer ${to}`);
+    }
     const copy = { from, to, ...sent, ms, hops: before + 1 };
-    if (this.#hops.has(to)) this.duplicates.push(copy);
-    else {
+    if (this.#hops.has(to)) {
+      this.duplicates.push(copy);
+    } else {
       this.needed.push(copy);
       this.#hops.set(to, copy.hops);
     }

@@ -123,8 +123,9 @@ export class CallGuard {
     return this.run(options, (signal) => {
       const prepared = this.prepareOptions(options, ownOptions);
       const list = typeof args === 'function' ? args() : args;
-      if (!(list instanceof Promise))
+      if (!(list instanceof Promise)) {
         return settle(this.invoker.call(name, list, prepared, kind, signal), toResult);
+      }
       const invoke = async (ready: readonly unknown[]): Promise<Reply> => {
         signal?.throwIfAborted();
         this.lifetime.check();
@@ -188,13 +189,15 @@ export class CallGuard {
     const options: Record<string, unknown> = { ...this.#scope };
     for (const name in given) {
       if (given[name] === undefined || name === 'signal') continue;
-      if (RESERVED_OPTIONS.has(name) || name === '__proto__')
+      if (RESERVED_OPTIONS.has(name) || name === '__proto__') {
         throw new RumeurError('ARGUMENT_INVALID', `option "${name}" is not available in the library`);
-      if (name === 'bucket' && this.#scope)
+      }
+      if (name === 'bucket' && this.#scope) {
         throw new RumeurError(
           'ARGUMENT_INVALID',
           `option "bucket" is not allowed here: this object is bound to bucket '${this.#scope.bucket}'`,
         );
+      }
       options[name] = given[name];
     }
     return own ? Object.assign(options, own) : options;

@@ -60,17 +60,21 @@ export function checkOptions(
   others = '',
 ): number {
   const name = Object.keys(unknown)[0] ?? Object.keys(tls ?? {}).find((field) => !TLS_FIELDS.includes(field));
-  if (name !== undefined)
+  if (name !== undefined) {
     throw invalid(
       `unknown option "${name}"`,
       `valid options: ${others}token, tls, timeoutMs, waitForReady, onWarning`,
     );
-  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs >= 2 ** 31)
+  }
+  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs >= 2 ** 31) {
     throw invalid('option "timeoutMs" must be a positive integer', 'specify it in milliseconds');
-  if (typeof waitForReady !== 'boolean')
+  }
+  if (typeof waitForReady !== 'boolean') {
     throw invalid('option "waitForReady" must be a boolean', 'the default is true');
-  if (onWarning !== undefined && typeof onWarning !== 'function')
+  }
+  if (onWarning !== undefined && typeof onWarning !== 'function') {
     throw invalid('option "onWarning" must be a function', 'it receives a RumeurError');
+  }
   if (token !== undefined) checkString(token, 'a token');
   return timeoutMs;
 }

@@ -66,7 +66,8 @@ export async function connect(
   target: string | (EndpointOptions & ConnectOptions),
   given: ConnectOptions = {},
 ): Promise<Database> {
-  if (typeof target === 'string' || !isRecord(target))
+  if (typeof target === 'string' || !isRecord(target)) {
     return connectPeer(target as string, given, LAZY_FEATURES);
+  }
   return (await loadOnDemand()).connectCluster({ ...given, ...target });
 }

@@ -37,8 +37,9 @@ export const isRecord = (value: unknown): value is Record<string, unknown> =>
  * original message.
  */
 export function parseErrorBody(body: unknown, hints: Hints): RumeurError {
-  if (!isRecord(body))
+  if (!isRecord(body)) {
     return new RumeurError('PEER_REFUSED', 'the peer refused the request without giving a reason');
+  }
   const { code, message, details } = body;
   const hint = (code === 'UNAUTHENTICATED' ? hints.token : undefined) ?? body['hint'];
   return new RumeurError(ERROR_CODES.find((known) => known === code) ?? 'INTERNAL', String(message), {

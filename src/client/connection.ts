@@ -172,8 +172,9 @@ export class Connection {
 
   #buildDisconnectError(event: string, sent: boolean): RumeurError {
     const message = `${this.url} closed the connection before responding to ${event}`;
-    if (!sent)
+    if (!sent) {
       return new RumeurError('PEER_UNREACHABLE', message, { hint: 'check that the peer is running' });
+    }
     return new RumeurError('PEER_UNREACHABLE', message, {
       hint: 'the request may still have been executed. Either the peer stopped or the message was too large',
       details: { sent },

@@ -68,8 +68,9 @@ export class EphemeralKeys implements Invoker {
     session?: CallSession,
   ): MaybePromise<Reply> {
     const isEphemeral = name === 'set' && isRecord(given) && given['ephemeral'] === true;
-    if (!isEphemeral && (this.#keys.size === 0 || !kind.isWrite))
+    if (!isEphemeral && (this.#keys.size === 0 || !kind.isWrite)) {
       return this.#inner.call(name, args, given, kind, signal, session);
+    }
     const options = isRecord(given) ? given : {};
     const { bucket } = options;
     const ids = listWrittenKeys(name, args[0])
@@ -120,7 +121,9 @@ export class EphemeralKeys implements Invoker {
       return await send();
     } catch (thrown) {
       if (OUTAGE_CODES.includes(toRumeurError(thrown).code)) throw thrown;
-      for (const [id, owned] of removed) if (!this.#keys.has(id)) this.#keys.set(id, owned);
+      for (const [id, owned] of removed) {
+        if (!this.#keys.has(id)) this.#keys.set(id, owned);
+      }
       this.#startSync();
       throw thrown;
     }

@@ -73,8 +73,9 @@ export function createGetOrSet(
       const value = await loader({ signal: load.controller.signal });
       const text = value === undefined ? value : await encode(key, value);
       try {
-        if (text && isCurrent())
+        if (text && isCurrent()) {
           await shared.call(WRITE, 'set', [key, text], { bucket, ttlMs, tags, ...(await lease) });
+        }
         return text;
       } catch (error) {
         if ((error as RumeurError).code !== 'PRECONDITION_FAILED') throw error;
@@ -112,8 +113,9 @@ export function createGetOrSet(
   };
 
   return async (key: string, loader: Loader<unknown>, options: GetOrSetOptions = {}): Promise<unknown> => {
-    if (typeof loader !== 'function')
+    if (typeof loader !== 'function') {
       throw new RumeurError('ARGUMENT_INVALID', 'the loader must be a function');
+    }
     // This read also validates the key and rejects unknown options.
     const readOptions = { ...options, ttlMs: undefined, tags: undefined, lockBucket: undefined };
     const text =
@@ -127,13 +129,16 @@ async function extendSession({ invoker, lifetime }: CallGuard, load: Load, key: 
   const { session } = lifetime;
   if (!session || session === load.session) return;
   const source = load.session?.state;
-  if (source)
+  if (source) {
     session.state.add(
       source,
       selectRows(source.rows.values(), { name: 'get', args: [key], options: { bucket } }),
     );
+  }
   // An embedded peer has no session, but a read reaches the copy that its load has used.
-  else await invoker.call('get', [key], { bucket }, READ);
+  else {
+    await invoker.call('get', [key], { bucket }, READ);
+  }
 }
 
 /**
@@ -152,6 +157,7 @@ export function discardLoads(guard: CallGuard, options: unknown, key?: unknown):
   } = Object(options) as BucketOption & InvalidateFilter;
   if (typeof key === 'string') return void loads.delete(`${bucket}/${key}`);
   const start = `${bucket}/${prefix ?? pattern ?? ''}`.split('*')[0] as string;
-  for (const [id, { tags }] of loads)
+  for (const [id, { tags }] of loads) {
     if (id.startsWith(start) && (!tag || tags?.includes(tag))) loads.delete(id);
+  }
 }

@@ -36,9 +36,10 @@ export async function* readRows<T>(
   const pages = readPages<T>((after) =>
     request({ limit: Math.min(DEFAULT_PAGE_ROWS, remaining), ...(after !== undefined && { after }) }),
   );
-  for await (const rows of pages)
+  for await (const rows of pages) {
     for (const row of rows) {
       yield row;
       if (--remaining <= 0) return;
     }
+  }
 }

@@ -91,8 +91,9 @@ export class RemoteInvoker implements Invoker {
   }
 
   async #reconnectForListeners(): Promise<void> {
-    while (this.#reconnectListeners.size > 0 && !this.#closing && !this.#connection.isOpen)
+    while (this.#reconnectListeners.size > 0 && !this.#closing && !this.#connection.isOpen) {
       await this.open().catch(() => undefined);
+    }
   }
 
   call(

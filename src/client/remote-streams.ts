@@ -37,8 +37,9 @@ export class RemoteStreams {
   constructor(connection: Connection, call: Call) {
     this.#connection = connection;
     this.#call = call;
-    for (const name of ['change', 'message', 'failed'])
+    for (const name of ['change', 'message', 'failed']) {
       connection.socket.on(name, (event: StreamEvent) => this.#receive(event));
+    }
     connection.socket.on('disconnect', () => {
       const hint = 'start the stream again; changes() resumes from its last cursor';
       const error = new RumeurError('PEER_UNREACHABLE', `lost the connection to ${connection.url}`, { hint });
@@ -61,9 +62,15 @@ export class RemoteStreams {
       this.#buffers.delete(buffer);
       stop();
     };
-    const buffer = new StreamBuffer<StreamItem>((given) => ((push = given), onEnd), {
-      getCursor: (): string | undefined => this.#startCursors.get(buffer),
-    });
+    const buffer = new StreamBuffer<StreamItem>(
+      (given) => {
+        push = given;
+        return onEnd;
+      },
+      {
+        getCursor: (): string | undefined => this.#startCursors.get(buffer),
+      },
+    );
     const receive = (item: StreamItem): void => {
       if ('error' in item) return buffer.fail(this.#connection.parseError(item['error']));
       push(item, measureItem(item));
@@ -109,8 +116,9 @@ export class RemoteStreams {
       this.#receivers.set((id = started.id), receive);
       this.#startCursors.set(buffer, started.cursor);
       if (isStopped) return stop();
-      for (const event of this.#early.filter((one) => one.id === id))
+      for (const event of this.#early.filter((one) => one.id === id)) {
         if (this.#receivers.has(id)) this.#receive(event);
+      }
     };
     this.#starting++;
     void this.#call(name, args, options)
@@ -122,6 +130,8 @@ export class RemoteStreams {
 
 export function measureItem(item: StreamItem): number {
   let size = 0;
-  for (const member of Object.values(item)) if (typeof member === 'string') size += member.length;
+  for (const member of Object.values(item)) {
+    if (typeof member === 'string') size += member.length;
+  }
   return size;
 }

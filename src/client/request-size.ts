@@ -47,9 +47,12 @@ function measureInput(input: unknown, depth: number): number {
     throw new RumeurError('ARGUMENT_INVALID', `an argument or option must not be ${found}`);
   }
   let size = 1;
-  if (Array.isArray(input)) for (const item of input) size += measureInput(item, depth + 1);
-  else
-    for (const [name, member] of Object.entries(input as object))
+  if (Array.isArray(input)) {
+    for (const item of input) size += measureInput(item, depth + 1);
+  } else {
+    for (const [name, member] of Object.entries(input as object)) {
       if (member !== undefined) size += name.length + 1 + measureInput(member, depth + 1);
+    }
+  }
   return size;
 }

@@ -77,11 +77,12 @@ export function parseConfig(
     ? [...findLeaderProblems(checked.data), ...findSecurityProblems(checked.data)]
     : toProblems(checked.error.issues, configSchema);
   problems.push(...findCrossFieldProblems(input));
-  if (!checked.success || problems.length > 0)
+  if (!checked.success || problems.length > 0) {
     throw configError(
       source,
       problems.map((one) => environment.attributeToVariable(one)),
     );
+  }
   const fields = checked.data;
   const buckets = Object.entries(fields.buckets).map(
     ([bucket, { voters, ...rest }]) =>
@@ -115,34 +116,39 @@ function findLeaderProblems({
     problems.push({ path: ['leader', 'electionTimeoutMs'], text });
   }
   for (const [name, { policy, voters, forward, shards, replicas }] of Object.entries(buckets)) {
-    if (shards !== undefined && getPolicy(policy).usesConsensus)
+    if (shards !== undefined && getPolicy(policy).usesConsensus) {
       problems.push({
         path: ['buckets', name, 'shards'],
         text: `found ${shards}, but a leader bucket cannot be sharded`,
       });
+    }
     // Every peer declares `default` as unsharded unless its config says otherwise, so the two would conflict.
-    if (shards !== undefined && name === DEFAULT_BUCKET)
+    if (shards !== undefined && name === DEFAULT_BUCKET) {
       problems.push({
         path: ['buckets', name, 'shards'],
         text: `found ${shards}, but the bucket "default" cannot be sharded; use a bucket with another name`,
       });
-    if (replicas !== undefined && shards === undefined)
+    }
+    if (replicas !== undefined && shards === undefined) {
       problems.push({
         path: ['buckets', name, 'replicas'],
         text: `found ${replicas}, expected it only with shards`,
       });
-    if (!getPolicy(policy).usesConsensus && (voters ?? forward) !== undefined)
+    }
+    if (!getPolicy(policy).usesConsensus && (voters ?? forward) !== undefined) {
       problems.push({
         path: ['buckets', name, 'policy'],
         text: `found ${formatValue(policy)}, expected "leader" with voters or forward`,
       });
+    }
     const urls = typeof voters === 'object' ? voters.map(parsePeerUrl) : [];
     const duplicate = urls.find((url, i) => urls.slice(0, i).some((other) => isSameAddress(url, other)));
-    if (duplicate !== undefined)
+    if (duplicate !== undefined) {
       problems.push({
         path: ['buckets', name, 'voters'],
         text: `found ${formatValue(duplicate)} twice, expected each voter once`,
       });
+    }
   }
   return problems;
 }
@@ -166,12 +172,14 @@ function findCrossFieldProblems(input: unknown): ConfigProblem[] {
     problems.push(...checkAtLeast(gossip, 'evictAfterMs', 604_800_000, 'durableWatermarkIntervalMs', 5000));
   }
   // Check reserved names here, because Zod silently skips a `__proto__` key in a record.
-  for (const name of ['__proto__', ...SYSTEM_BUCKETS])
-    if (isRecord(buckets) && Object.hasOwn(buckets, name))
+  for (const name of ['__proto__', ...SYSTEM_BUCKETS]) {
+    if (isRecord(buckets) && Object.hasOwn(buckets, name)) {
       problems.push({
         path: ['buckets', name],
         text: `found the name ${formatValue(name)}, which is reserved`,
       });
+    }
+  }
   return problems;
 }
 

@@ -62,10 +62,12 @@ export class EnvironmentOverrides {
   constructor(variables: EnvironmentVariables, isOnlySource: boolean) {
     this.#isOnlySource = isOnlySource;
     const found = new Map<string, string>();
-    for (const [variable, name] of Object.entries(isOnlySource ? GENERIC_VARIABLES : {}))
+    for (const [variable, name] of Object.entries(isOnlySource ? GENERIC_VARIABLES : {})) {
       if (variables[variable]) found.set(name, variable);
-    for (const [name, text] of Object.entries(variables))
+    }
+    for (const [name, text] of Object.entries(variables)) {
       if (text && isConfigVariable(name, text)) found.set(name, name);
+    }
     if (found.size === 0) return;
     const fields = new Map(listFields(z.toJSONSchema(configSchema, { io: 'input' })));
     for (const [name, variable] of found) {

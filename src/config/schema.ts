@@ -39,14 +39,17 @@ const host = z
 
 function checkUrl(value: string, context: z.core.$RefinementCtx): void {
   const message = findUrlProblem(value);
-  if (message !== undefined)
+  if (message !== undefined) {
     context.addIssue({ code: 'custom', message, params: { [WHOLE_SENTENCE]: true } });
+  }
 }
 
 function checkSeed(value: string, context: z.core.$RefinementCtx): void {
-  if (!isDnsEntry(value)) checkUrl(value, context);
-  else if (!parseDnsEntry(value))
+  if (!isDnsEntry(value)) {
+    checkUrl(value, context);
+  } else if (!parseDnsEntry(value)) {
     context.addIssue({ code: 'custom', message: '"dns:name:port" or "dns+srv:name"' });
+  }
 }
 
 const ADDRESS = 'a URL, "host:port" or the port of a peer on this machine';

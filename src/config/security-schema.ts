@@ -202,13 +202,15 @@ export function resolveSecurityMode(fields: SecurityFields): SecurityMode | unde
 export function findSecurityProblems(fields: SecurityFields): ConfigProblem[] {
   const problems: ConfigProblem[] = [];
   const field = findFieldNeedingKey(fields);
-  if (fields.security.mode === 'off' && field !== undefined)
+  if (fields.security.mode === 'off' && field !== undefined) {
     problems.push({
       path: ['security', 'mode'],
       text: `found "off", expected "required" or "permissive" with ${field}`,
       hint: `change the mode, or remove ${field}`,
     });
-  if ((fields.tls.certFile === undefined) !== (fields.tls.keyFile === undefined))
+  }
+  if ((fields.tls.certFile === undefined) !== (fields.tls.keyFile === undefined)) {
     problems.push({ path: ['tls'], text: 'found only one of certFile and keyFile, expected both' });
+  }
   return problems;
 }

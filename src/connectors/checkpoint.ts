@@ -46,15 +46,17 @@ export function parseCheckpoint(
   isResync: boolean,
 ): ConnectorCheckpoint {
   const stored = text === undefined ? undefined : checkpoint.safeParse(tryParseJson(text)).data;
-  if (text !== undefined && !stored && !isResync)
+  if (text !== undefined && !stored && !isResync) {
     throw new RumeurError('TARGET_INVALID', 'the stored checkpoint is damaged', {
       hint: 'run "connector resync"',
     });
+  }
   const isSource = createBucketFilter(from.bucket);
   const positions = [...(stored?.positions ?? [])].filter(([bucket]) => isSource(bucket));
   const deferredSweeps = stored?.deferredSweeps?.filter(isSource);
-  if (stored?.prefix === from.prefix && !isResync)
+  if (stored?.prefix === from.prefix && !isResync) {
     return { ...stored, positions: new Map(positions), deferredSweeps };
+  }
   return {
     prefix: from.prefix,
     positions: new Map(positions.map(([bucket]) => [bucket, createCopy('recopy')])),

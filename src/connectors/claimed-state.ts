@@ -65,8 +65,9 @@ export class ClaimedState {
     let overflow: DeadLetter | undefined;
     for (const letter of letters) {
       const text = toKeyText(letter);
-      if (this.deadLetters.size >= maxDeadLetters && !this.deadLetters.has(text)) overflow ??= letter;
-      else {
+      if (this.deadLetters.size >= maxDeadLetters && !this.deadLetters.has(text)) {
+        overflow ??= letter;
+      } else {
         this.#remember(letter);
         changes.push({ key: this.#toKey(text), value: letter });
       }
@@ -87,8 +88,9 @@ export class ClaimedState {
     if (this.deadLetters.size === 0) return;
     for (const key of keys) this.retries.remove(key);
     const removed = keys.map(toKeyText).filter((text) => this.deadLetters.delete(text));
-    if (removed.length > 0)
+    if (removed.length > 0) {
       await this.#commit(removed.map((text) => ({ key: this.#toKey(text), deleted: true })));
+    }
   }
 
   #remember(letter: DeadLetter): void {

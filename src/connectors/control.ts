@@ -99,13 +99,15 @@ export async function retryDeadLetters(db: Database, name: string, options: Abor
  */
 export async function removeConnector(db: Database, name: string, options: AbortOption = {}): Promise<void> {
   const { state, runner } = await getConnector(db, name, options);
-  if (state !== 'stopped')
+  if (state !== 'stopped') {
     throw new RumeurError('INVALID_STATE', `connector '${name}' is still running at ${runner}`, {
       hint: 'remove it from every config, and restart those peers',
     });
+  }
   const bucket = await openState(db, name, options);
   await bucket.delete(toCheckpointKey(name), options);
-  for (const prefix of [toRequestKey(name, ''), toDeadLetterPrefix(name)])
+  for (const prefix of [toRequestKey(name, ''), toDeadLetterPrefix(name)]) {
     await bucket.clear({ prefix, ...options });
+  }
   await bucket.delete(toStatusKey(name), options);
 }

@@ -100,7 +100,8 @@ export function parseConnector(name: string, definition: ConnectorDefinition): P
     transform: typeof transform === 'function' ? z.any() : connectorDefinition.shape.transform,
   });
   const { data, error } = schema.safeParse(definition);
-  if (error)
+  if (error) {
     throw invalid(error.issues.map(({ path, message }) => `${path.join('.')}: ${message}`).join('; '));
+  }
   return { ...data, name };
 }

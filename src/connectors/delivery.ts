@@ -99,10 +99,11 @@ export class SinkDelivery {
         // A probe discards its pages, because a full queue would block the feeds that have not started.
         if (isProbe) feeds.take();
         const delayMs = feeds.isFull ? 0 : takenAt + connector.batch.maxDelayMs - Date.now();
-        if (isProbe || feeds.isEmpty) await this.#waitForWork(feeds);
-        else if (delayMs > 0 && delayMs <= connector.batch.maxDelayMs)
+        if (isProbe || feeds.isEmpty) {
+          await this.#waitForWork(feeds);
+        } else if (delayMs > 0 && delayMs <= connector.batch.maxDelayMs) {
           await waitAtMost(feeds.whenChanged(), delayMs);
-        else {
+        } else {
           const takesAllChanges = !feeds.isFull && !isCopying;
           takenAt = Date.now();
           await this.#deliver(feeds.take());
@@ -120,8 +121,9 @@ export class SinkDelivery {
       if (remainingMs <= 0) throw this.#held.toTargetError();
       return waitAtMost(feeds.whenChanged(), remainingMs);
     }
-    if (!this.#checkpoint.deferredSweeps?.length && this.#context.state.retries.isEmpty)
+    if (!this.#checkpoint.deferredSweeps?.length && this.#context.state.retries.isEmpty) {
       return feeds.whenChanged();
+    }
     return waitAtMost(feeds.whenChanged(), SINK_POLL_MS);
   }
 
@@ -133,8 +135,9 @@ export class SinkDelivery {
 
   async #deleteExtraKeys(buckets: ReadonlySet<string>, cursors: DeliveredCursors): Promise<void> {
     const { source, records, target } = this.#context;
-    for await (const deletes of target.findExtraKeys(source, records, (name) => buckets.has(name), cursors))
+    for await (const deletes of target.findExtraKeys(source, records, (name) => buckets.has(name), cursors)) {
       if (deletes.length > 0) await this.commit(deletes, true);
+    }
   }
 
   /** Deletes the target's keys that the source lacks, in each readable bucket whose sweep is due. */
@@ -161,7 +164,9 @@ export class SinkDelivery {
     const due = new Set([...readable].filter((bucket) => positions.get(bucket)?.phase === 'sweep'));
     if (this.#context.sink.isBehind === true) return due;
     // A bucket without a position has been deleted.
-    for (const bucket of deferredSweeps) if (readable.has(bucket) || !positions.has(bucket)) due.add(bucket);
+    for (const bucket of deferredSweeps) {
+      if (readable.has(bucket) || !positions.has(bucket)) due.add(bucket);
+    }
     return due;
   }
 
@@ -185,8 +190,9 @@ export class SinkDelivery {
   async #retryDue(readable: ReadonlySet<string>): Promise<void> {
     const { retries } = this.#context.state;
     const startedAt = performance.now();
-    while (retries.isDue && performance.now() - startedAt < RETRY_ROUND_MS)
+    while (retries.isDue && performance.now() - startedAt < RETRY_ROUND_MS) {
       await this.#deliverCurrent(retries.takeDue(RETRY_GROUP_KEYS), readable);
+    }
     retries.pauseAfter(performance.now() - startedAt);
   }
 
@@ -253,8 +259,9 @@ export class SinkDelivery {
     const failed = records.filter(({ error }) => error);
     await this.#reject(failed.map((record) => ({ record, error: toRumeurError(record.error) })));
     const valid = failed.length > 0 ? records.filter(({ error }) => !error) : records;
-    if (sink.storesCheckpoint === true) await this.#write(valid, checkpoint);
-    else {
+    if (sink.storesCheckpoint === true) {
+      await this.#write(valid, checkpoint);
+    } else {
       const size = Math.max(1, Math.min(connector.batch.maxRecords, sink.maxBatchRecords ?? Infinity));
       for (let i = 0; i < valid.length; i += size) {
         const isComplete = i + size >= valid.length && this.#held.size === 0;
@@ -282,10 +289,11 @@ export class SinkDelivery {
     }
     const keys = new Set(rejected.filter(isRejection).map(({ record }) => toKeyText(record)));
     const rest = records.filter((record) => !keys.has(toKeyText(record)));
-    if (records.length - rest.length !== keys.size || !rejected.every(isRejection))
+    if (records.length - rest.length !== keys.size || !rejected.every(isRejection)) {
       throw new RumeurError('TARGET_FAILED', 'the sink returned a list that is not a rejection of records', {
         hint: 'from "write", return nothing, or one { record, error } for each rejected record of the batch',
       });
+    }
     // A dead letter that fails again says nothing about the target.
     const withoutDeadLetters = records.filter((record) => !state.deadLetters.has(toKeyText(record)));
     held?.observe(withoutDeadLetters, rejected);
@@ -318,8 +326,9 @@ export class SinkDelivery {
     if (age < Math.min(MAX_RETAIN_INTERVAL_MS, connector.retentionMs / 4)) return;
     this.#retainedAt.set(bucket, performance.now());
     retainCursor(this.#context, bucket, cursor).catch((thrown: unknown) => {
-      if (!signal.aborted)
+      if (!signal.aborted) {
         monitor.report(`cannot retain the deletes of bucket '${bucket}'`, toRumeurError(thrown));
+      }
     });
   }
 }

@@ -40,8 +40,9 @@ export class ConnectorMonitor {
   report(what: string, error: Error, previous?: TimedError): TimedError {
     const described = this.secrets.describe(error);
     const { code, message, hint } = described;
-    if (message !== previous?.message)
+    if (message !== previous?.message) {
       this.log('warn', `${what}: ${code}: ${message}${hint ? ` (${hint})` : ''}`);
+    }
     return { ...described, at: Date.now() };
   }
 

@@ -39,8 +39,9 @@ export class HeldRecords {
     const errors = new Map(rejected.map(({ record, error }) => [toKeyText(record), error]));
     for (const record of records) {
       const error = errors.get(toKeyText(record));
-      if (!error) this.isTargetWorking = this.size > 0;
-      else if (isAmbiguous(error)) {
+      if (!error) {
+        this.isTargetWorking = this.size > 0;
+      } else if (isAmbiguous(error)) {
         this.#held.set(toKeyText(record), { record, error });
         this.failedAt = performance.now();
       }
@@ -49,7 +50,9 @@ export class HeldRecords {
 
   /** Drops the held states of keys that have a newer state. */
   supersede(keys: readonly RecordKey[]): void {
-    if (this.size > 0) for (const key of keys) this.#held.delete(toKeyText(key));
+    if (this.size > 0) {
+      for (const key of keys) this.#held.delete(toKeyText(key));
+    }
   }
 
   takeAll(): SinkRecord[] {

@@ -78,8 +78,9 @@ export async function readStates(
     }
   };
   const states: SourceState[] = [];
-  for (let i = 0; i < keys.length; i += MAX_CONCURRENT_READS)
+  for (let i = 0; i < keys.length; i += MAX_CONCURRENT_READS) {
     states.push(...(await Promise.all(keys.slice(i, i + MAX_CONCURRENT_READS).map(read))));
+  }
   return states;
 }
 
@@ -157,10 +158,12 @@ async function applyTransform(transform: ConnectorTransform, state: SourceState)
     if (result === undefined || result === null) return { bucket, key, version, timestamp, tags };
     const record = { bucket, key, expiresAt, ...(result as Partial<TransformedRecord>) };
     if (record.value === undefined) return failTransform(state, 'returned no field "value"', RESULT_HINT);
-    if (record.bucket !== bucket || record.key !== key)
+    if (record.bucket !== bucket || record.key !== key) {
       return failTransform(state, 'changed the bucket or the key', RESULT_HINT);
-    if (!Number.isSafeInteger(record.expiresAt ?? 0))
+    }
+    if (!Number.isSafeInteger(record.expiresAt ?? 0)) {
       return failTransform(state, 'returned an "expiresAt" that is not an integer');
+    }
     // A value that is not JSON would otherwise fail the whole batch in the sink.
     let text = encodeExact(record.value);
     // A filter returns the value unchanged, which then keeps its spelling, such as 1.10.

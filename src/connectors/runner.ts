@@ -36,7 +36,9 @@ const BACKOFF = new ExponentialBackoff({
 const MAX_RETRY_AFTER_MS = 3_600_000;
 const LOCK_RETRY_MS = 1000;
 /** The intervals between status updates: if the state has changed, if only counts have, and otherwise. */
-const [STATUS_TICK_MS, STATUS_COUNTS_MS, STATUS_HEARTBEAT_MS] = [200, 1000, 5000];
+const STATUS_TICK_MS = 200;
+const STATUS_COUNTS_MS = 1000;
+const STATUS_HEARTBEAT_MS = 5000;
 
 const recordKeys = z.array(z.object({ bucket: z.string(), key: z.string() }));
 
@@ -123,8 +125,9 @@ class Runner {
     const tasks = [this.#watchRequests(), this.#publishStatus(), this.#repeatAttempts()];
     await Promise.all(tasks.map((task) => task.catch((thrown: unknown) => this.#ending.abort(thrown))));
     this.#monitor.state = 'stopped';
-    if (!this.#lock.signal.aborted)
+    if (!this.#lock.signal.aborted) {
       await waitAtMost(this.#writeStatus(this.#monitor.buildStatus()), STATUS_COUNTS_MS);
+    }
     this.#ending.signal.throwIfAborted();
   }
 
@@ -132,8 +135,9 @@ class Runner {
   async #watchRequests(): Promise<void> {
     const { name } = this.#connector;
     const options = { prefix: toRequestKey(name, ''), since: 'start', signal: this.#ending.signal };
-    for await (const { key, deleted } of this.#bucket.changes(options))
+    for await (const { key, deleted } of this.#bucket.changes(options)) {
       if (key !== undefined && (!deleted || key === toRequestKey(name, 'pause'))) this.#attempt?.abort();
+    }
   }
 
   async #publishStatus(): Promise<void> {
@@ -148,8 +152,9 @@ class Runner {
         last = { at: performance.now(), summary, counts };
         await unlessAborted(this.#lock.signal, () => this.#writeStatus(status, signal));
         const oldest = await findStateBucket(this.#db, { signal }).catch(() => this.#bucket);
-        if (oldest?.name !== this.#bucket.name)
+        if (oldest?.name !== this.#bucket.name) {
           throw new RumeurError('BUCKET_CONFLICT', 'the state bucket has been replaced');
+        }
       }
       await sleep(STATUS_TICK_MS, undefined, { signal });
     }
@@ -182,7 +187,8 @@ class Runner {
 
   /** Runs until it fails or is aborted. */
   async #runAttempt(signal: AbortSignal): Promise<void> {
-    const [connector, monitor] = [this.#connector, this.#monitor];
+    const connector = this.#connector;
+    const monitor = this.#monitor;
     const prefix = toRequestKey(connector.name, '');
     const rows = await this.#bucket.entries({ prefix, consistency: 'linearizable', signal }).toArray();
     const requests = new Map(rows.map((row) => [row.key.slice(prefix.length) as ConnectorRequestKind, row]));
@@ -229,14 +235,17 @@ class Runner {
         await this.#finishRequest(resync, signal);
       }
       await this.#makeRoomIfDue(delivery);
-      const [retry, repair] = [requests.get('retry'), requests.get('repair')];
+      const retry = requests.get('retry');
+      const repair = requests.get('repair');
       if (retry ?? repair) {
         const keys = [
           ...(retry ? state.deadLetters.values() : []),
           ...(recordKeys.safeParse(repair?.value).data ?? []),
         ];
         await delivery.refresh(keys);
-        for (const request of [retry, repair]) if (request) await this.#finishRequest(request, signal);
+        for (const request of [retry, repair]) {
+          if (request) await this.#finishRequest(request, signal);
+        }
       }
       await delivery.run();
     } finally {

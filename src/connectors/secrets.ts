@@ -26,9 +26,10 @@ export class SecretFilter {
   #collect(options: object, seen: Set<object>, depth: number): void {
     if (depth === 0 || seen.has(options)) return;
     seen.add(options);
-    for (const [name, value] of Object.entries(options) as [string, unknown][])
+    for (const [name, value] of Object.entries(options) as [string, unknown][]) {
       if (typeof value === 'string' && /(url|secret|password|token|key)$/i.test(name)) this.#add(value);
       else if (Array.isArray(value) || isPlainObject(value)) this.#collect(value, seen, depth - 1);
+    }
   }
 
   readonly read = async (path: string): Promise<string> => {

@@ -115,7 +115,8 @@ export class SourceFeeds {
   /** Removes the pages of the next batch. A marker is committed alone, before any later record. */
   take(): SourcePage[] {
     const markerAt = this.#pages.findIndex(({ marker }) => marker);
-    const [all, count] = [this.#pages, markerAt < 0 ? Infinity : Math.max(1, markerAt)];
+    const all = this.#pages;
+    const count = markerAt < 0 ? Infinity : Math.max(1, markerAt);
     [this.#pages, this.#queued] = [[], { pages: 0, records: 0 }];
     for (const page of all.slice(count)) this.#enqueue(page);
     this.#notify();
@@ -167,8 +168,12 @@ export class SourceFeeds {
     for (;;) {
       const names = await listSourceBuckets(source, from.bucket, signal);
       const buckets = new Set([...names, ...this.positions.keys()]);
-      for (const bucket of monitor.waiting.keys()) if (!buckets.has(bucket)) monitor.waiting.delete(bucket);
-      for (const bucket of buckets) if (!this.#followed.has(bucket)) void this.#follow(bucket);
+      for (const bucket of monitor.waiting.keys()) {
+        if (!buckets.has(bucket)) monitor.waiting.delete(bucket);
+      }
+      for (const bucket of buckets) {
+        if (!this.#followed.has(bucket)) void this.#follow(bucket);
+      }
       this.#hasListed = true;
       this.#notify();
       await sleep(DISCOVERY_MS, undefined, { signal });
@@ -292,7 +297,9 @@ export class SourceFeeds {
         if (item.upToDate && (phase === 'copy' || phase === 'recopy')) {
           phase = phase === 'recopy' && sink.scan ? 'sweep' : undefined;
           await this.#pushMarker('copyFinished', bucket, copy, { copy, bucketId, cursor, phase });
-        } else await this.#push({ bucket, records, position: { copy, bucketId, cursor, phase }, hasReads });
+        } else {
+          await this.#push({ bucket, records, position: { copy, bucketId, cursor, phase }, hasReads });
+        }
       }
     } finally {
       cancel();

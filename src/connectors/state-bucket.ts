@@ -7,7 +7,8 @@ import { CONNECTORS_BUCKET } from '../model/base/ids.js';
 import { toQualifiedName } from '../model/placement/stored-names.js';
 
 /** Before it creates the state bucket, a runner waits this long per peer with a lower id, up to a maximum. */
-const [CREATE_DELAY_MS, MAX_CREATE_DELAY_MS] = [2000, 10_000];
+const CREATE_DELAY_MS = 2000;
+const MAX_CREATE_DELAY_MS = 10_000;
 const POLL_MS = 100;
 
 export type ConnectorRequestKind = 'pause' | 'resync' | 'retry' | 'repair';
@@ -45,13 +46,14 @@ export async function ensureStateBucket(db: Database, signal: AbortSignal): Prom
     const peers = await db.getPeers({ signal });
     // The first peer also waits a little, because it may not have received the list of buckets yet.
     const turn = peers.filter(({ id }) => id === null || id < own).length + (peers.length > 0 ? 0.5 : 0);
-    if (performance.now() - startedAt >= Math.min(turn * CREATE_DELAY_MS, MAX_CREATE_DELAY_MS))
+    if (performance.now() - startedAt >= Math.min(turn * CREATE_DELAY_MS, MAX_CREATE_DELAY_MS)) {
       try {
         await db.createBucket(CONNECTORS_BUCKET, { policy: 'leader', signal });
         continue;
       } catch (thrown) {
         if (toRumeurError(thrown).code !== 'BUCKET_EXISTS') throw thrown;
       }
+    }
     await sleep(POLL_MS, undefined, { signal });
   }
 }

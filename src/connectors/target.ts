@@ -19,13 +19,16 @@ const TARGET_TIME_SHARE = 0.9;
 export function createChildController(...parents: readonly AbortSignal[]): AbortController {
   const child = new AbortController();
   const aborted = parents.find((parent) => parent.aborted);
-  if (aborted) child.abort(aborted.reason);
-  else
-    for (const parent of parents)
+  if (aborted) {
+    child.abort(aborted.reason);
+  } else {
+    for (const parent of parents) {
       whenAborted(
         child.signal,
         whenAborted(parent, () => child.abort(parent.reason)),
       );
+    }
+  }
   return child;
 }
 

@@ -20,7 +20,8 @@ const MAX_LISTED_DIFFERENCES = 500;
 const MAX_RECHECKED = 50_000;
 /** How long a repair waits for a runner that reports an error, in milliseconds. */
 const MAX_FAILING_MS = 30_000;
-const [RECHECK_DELAY_MS, POLL_MS] = [1000, 100];
+const RECHECK_DELAY_MS = 1000;
+const POLL_MS = 100;
 
 /** A key whose state at the target is wrong. A key is `extra` if only the target has it. */
 export interface TargetDifference extends RecordKey {
@@ -61,7 +62,7 @@ export async function verifyConnector(
   const { signal } = options;
   const connector = parseConnector(name, definition);
   const sink = await loadSink(connector);
-  if (!sink.scan || !sink.compare)
+  if (!sink.scan || !sink.compare) {
     throw new RumeurError(
       'INVALID_STATE',
       `cannot verify connector '${name}': its sink cannot read the target`,
@@ -69,6 +70,7 @@ export async function verifyConnector(
         hint: 'to deliver every key again, run "connector resync"',
       },
     );
+  }
   const secrets = new SecretFilter(connector.to);
   const target = new TargetSession(sink, connector, signal);
   let pass: Pass;
@@ -88,8 +90,9 @@ export async function verifyConnector(
   }
   const differences = [...pass.found.values()].slice(0, MAX_LISTED_DIFFERENCES);
   const isRepaired = options.repair === true && pass.count > 0;
-  if (isRepaired)
+  if (isRepaired) {
     await repair(db, name, pass.count > differences.length ? undefined : differences, { signal });
+  }
   return { checked: pass.checked, differenceCount: pass.count, differences, isRepaired };
 }
 
@@ -117,7 +120,9 @@ async function compareAll(
   };
   const compare = async (states: readonly SourceState[]): Promise<void> => {
     const all = await builder.build(states);
-    for (const record of all) if (record.error) add(record, 'different');
+    for (const record of all) {
+      if (record.error) add(record, 'different');
+    }
     const records = all.filter(({ value, error }) => value !== undefined && !error);
     const wrong = records.length > 0 ? await target.call(() => target.sink.compare?.(records)) : [];
     for (const { record, isMissing } of wrong ?? []) add(record, isMissing ? 'missing' : 'different');
@@ -126,12 +131,14 @@ async function compareAll(
   };
   for (const bucket of await listSourceBuckets(db, connector.from.bucket, signal)) {
     const page: SourceState[] = [];
-    for await (const entry of openStoredText(db, bucket).entries({ prefix: connector.from.prefix, signal }))
+    for await (const entry of openStoredText(db, bucket).entries({ prefix: connector.from.prefix, signal })) {
       if (page.push({ ...entry, bucket }) === PAGE_RECORDS) await compare(page.splice(0));
+    }
     await compare(page);
   }
-  for await (const deletes of target.findExtraKeys(db, builder))
+  for await (const deletes of target.findExtraKeys(db, builder)) {
     for (const record of deletes) add(record, 'extra');
+  }
   return pass;
 }
 
@@ -151,10 +158,11 @@ async function repair(
     if (!(await bucket.has(key, { consistency: 'linearizable', ...options }))) acceptedAt ??= Date.now();
     const { state, updatedAt, lastError } = await getConnector(db, name, options);
     if (acceptedAt !== undefined && (keys || (state === 'streaming' && updatedAt > acceptedAt))) return;
-    if (state === 'paused' || state === 'stopped' || (lastError && Date.now() > deadline))
+    if (state === 'paused' || state === 'stopped' || (lastError && Date.now() > deadline)) {
       throw new RumeurError('INVALID_STATE', `connector '${name}' is ${state}, so the repair is pending`, {
         hint: 'the runner makes the repair when it continues; see "connector status"',
       });
+    }
     await sleep(POLL_MS, undefined, options);
   }
 }

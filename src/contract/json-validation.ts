@@ -56,8 +56,9 @@ const isOmitted = (member: unknown): boolean =>
 /** Checks one value, and pushes it onto `levels` if it is a container. Returns its minimum length as text. */
 function visit(value: unknown, levels: Level[], limits: ValueLimits): number {
   if (typeof value === 'string') return value.length + 2;
-  if (value === null || typeof value === 'boolean' || (typeof value === 'number' && Number.isFinite(value)))
+  if (value === null || typeof value === 'boolean' || (typeof value === 'number' && Number.isFinite(value))) {
     return 1;
+  }
   if (typeof value !== 'object') throw createUnsupportedError(levels, value);
   const isArray = Array.isArray(value);
   if (!isArray && !isPlain(value)) throw createUnsupportedError(levels, value);
@@ -103,8 +104,9 @@ function describeUnsupported(value: unknown): [what: string, hint: string] {
   if (typeof value === 'bigint') return ['a bigint', 'write it as a string'];
   if (typeof value === 'number') return [String(value), 'use null or a string'];
   if (typeof value !== 'object' || value === null) return [describeType(value), 'omit it'];
-  if (isBinary(value))
+  if (isBinary(value)) {
     return ['binary data', 'binary data cannot be nested; store a Uint8Array as the whole value'];
+  }
   const { constructor }: { constructor?: unknown } = value;
   const what =
     typeof constructor === 'function' && constructor !== Object
@@ -127,8 +129,9 @@ function describeCycle(levels: readonly Level[], value: object): string {
 /** Formats a path such as `$.a[3]["odd name"]`. A very long path is shortened in the middle. */
 function formatPath(levels: readonly Level[]): string {
   let path = '$';
-  for (const { names, at } of levels)
+  for (const { names, at } of levels) {
     path += names === undefined ? `[${at}]` : formatMemberPath(names[at] ?? '');
+  }
   return path.length <= 200 ? path : `${path.slice(0, 100)}...${path.slice(-97)}`.toWellFormed();
 }
 

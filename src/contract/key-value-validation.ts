@@ -62,15 +62,18 @@ export function checkKeyPart(
 
 /** Converts an iterable of up to 1,000 items to an array. @throws `ARGUMENT_INVALID` */
 export function parseList(given: unknown, what: string): unknown[] {
-  if (typeof given !== 'object' || given === null || !(Symbol.iterator in given))
+  if (typeof given !== 'object' || given === null || !(Symbol.iterator in given)) {
     throw new RumeurError('ARGUMENT_INVALID', `expected a list of ${what}, not ${describeType(given)}`);
+  }
   const list: unknown[] = [];
   for (const item of given as Iterable<unknown>) {
-    if (list.length < MAX_LIST) list.push(item);
-    else
+    if (list.length < MAX_LIST) {
+      list.push(item);
+    } else {
       throw new RumeurError('ARGUMENT_INVALID', `at most ${MAX_LIST} ${what} are allowed in one call`, {
         hint: 'split the list across several calls',
       });
+    }
   }
   return list;
 }
@@ -165,8 +168,9 @@ export function encodeRaw(text: unknown, limits: ValueLimits): string {
   }
   checkSize(json, limits);
   // Check the depth before parsing, so the result does not depend on how the parser handles deep nesting.
-  if (json.length > limits.valueDepth && measureDepth(json) > limits.valueDepth)
+  if (json.length > limits.valueDepth && measureDepth(json) > limits.valueDepth) {
     throw valueTooDeep('', limits);
+  }
   parse(json);
   return json;
 }
@@ -234,9 +238,13 @@ export function measureDepth(text: string): number {
     if (inString) {
       if (code === 0x5c) i++;
       else if (code === 0x22) inString = false;
-    } else if (code === 0x22) inString = true;
-    else if (code === 0x5b || code === 0x7b) deepest = Math.max(deepest, ++depth);
-    else if (code === 0x5d || code === 0x7d) depth--;
+    } else if (code === 0x22) {
+      inString = true;
+    } else if (code === 0x5b || code === 0x7b) {
+      deepest = Math.max(deepest, ++depth);
+    } else if (code === 0x5d || code === 0x7d) {
+      depth--;
+    }
   }
   return deepest;
 }

@@ -11,7 +11,7 @@ const NO_RESPONSE_CODES: readonly ErrorCode[] = ['OUTCOME_UNKNOWN', 'TIMEOUT', '
  * restarts. Retrying is safe because every attempt carries the same lock id.
  */
 export async function retryWhile<T>(request: () => Promise<T>, isWanted: () => boolean): Promise<T> {
-  for (;;)
+  for (;;) {
     try {
       return await request();
     } catch (error) {
@@ -20,6 +20,7 @@ export async function retryWhile<T>(request: () => Promise<T>, isWanted: () => b
       if (isTransient && isWanted()) await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
       if (!isTransient || !isWanted()) throw error;
     }
+  }
 }
 
 export const lockedError = (name: string): RumeurError =>

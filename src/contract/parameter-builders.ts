@@ -201,8 +201,9 @@ function describeSchema(schema: JsonSchema): string {
   if (type === 'integer') return `an integer from ${minimum} to ${maximum}`;
   if (type === 'array') return `a list of at most ${maxItems} items, each ${describeSchema(items)}`;
   if (type !== 'string') return type === 'boolean' ? 'true or false' : type;
-  if (schema.pattern !== undefined && maxLength === undefined)
+  if (schema.pattern !== undefined && maxLength === undefined) {
     return `a string that matches ${schema.pattern}`;
+  }
   return maxLength === undefined ? 'a string' : `a string of 1 to ${maxLength} characters`;
 }
 

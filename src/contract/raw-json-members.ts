@@ -5,17 +5,21 @@
  */
 export function splitJson(json: string): string[] {
   const parts: string[] = [];
-  let [depth, begin] = [0, 0];
+  let depth = 0;
+  let begin = 0;
   for (let i = 0; i < json.length; i++) {
     const char = json[i];
-    if (char === '"') i = findStringEnd(json, i);
-    else if (char === '[' || char === '{') {
+    if (char === '"') {
+      i = findStringEnd(json, i);
+    } else if (char === '[' || char === '{') {
       if (++depth === 1) begin = i + 1;
     } else if (depth === 1 && (char === ',' || char === ']' || char === '}')) {
       parts.push(json.slice(begin, i));
       begin = i + 1;
       if (char !== ',') break;
-    } else if (char === ']' || char === '}') depth--;
+    } else if (char === ']' || char === '}') {
+      depth--;
+    }
   }
   return parts.length === 1 && parts[0]?.trim() === '' ? [] : parts;
 }

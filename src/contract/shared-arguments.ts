@@ -195,16 +195,18 @@ export const parseChangeList = <T extends object>(
 ): (T & Pick<OpOptions, 'ifVersion' | 'ttlMs' | 'expiresAt' | 'tags'>)[] =>
   parseItems(given, 'changes', 'change', (change) => {
     const expected = '{ key, value } or { key, deleted: true }';
-    if (typeof change !== 'object' || change === null)
+    if (typeof change !== 'object' || change === null) {
       return `must be ${expected}, not ${describeType(change)}`;
+    }
     const { key, value, deleted, ...opOptions } = change as Record<string, unknown>;
     const unknown = Object.keys(change).find((name) => !CHANGE_MEMBERS.includes(name));
     if (unknown !== undefined) return `has an unknown field ${quote(unknown)}; expected ${expected}`;
     const isValid = value === undefined ? deleted === true : deleted === undefined || deleted === false;
     if (!isValid) return `must be either ${expected}`;
     return () => {
-      for (const [name, option] of Object.entries(opOptions))
+      for (const [name, option] of Object.entries(opOptions)) {
         if (option !== undefined) checkOption(CHANGE_OPTIONS, name, option);
+      }
       return { ...parseOp(key, value), ...parseWriteOptions(opOptions) };
     };
   });
@@ -223,8 +225,9 @@ function parseItems<T>(
 ): T[] {
   return parseList(given, listName).map((item, index) => {
     const parseOp = read(item);
-    if (typeof parseOp === 'string')
+    if (typeof parseOp === 'string') {
       throw new RumeurError('ARGUMENT_INVALID', `${itemName} ${index} ${parseOp}; nothing was written`);
+    }
     return checkItem(itemName, index, parseOp);
   });
 }
@@ -256,8 +259,9 @@ export function parseWriteOptions(
   'ttlMs' | 'expiresAt' | 'idempotencyKey' | 'tags'
 > {
   const { context, ttlMs, expiresAt, idempotencyKey, tags } = opOptions;
-  if ((context ?? ttlMs ?? expiresAt ?? idempotencyKey ?? tags) === undefined)
+  if ((context ?? ttlMs ?? expiresAt ?? idempotencyKey ?? tags) === undefined) {
     return parseCondition(opOptions);
+  }
   return {
     ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
     ...(tags === undefined ? {} : { tags }),
@@ -290,8 +294,9 @@ const NO_CONDITION = Object.freeze({});
 
 function parseCondition({ ifVersion }: { readonly ifVersion?: unknown }): { ifVersion?: string | null } {
   if (ifVersion === undefined) return NO_CONDITION;
-  if (ifVersion === null || (typeof ifVersion === 'string' && (ifVersion === '*' || isDot(ifVersion))))
+  if (ifVersion === null || (typeof ifVersion === 'string' && (ifVersion === '*' || isDot(ifVersion)))) {
     return { ifVersion };
+  }
   const found = typeof ifVersion === 'string' ? quote(ifVersion) : describeType(ifVersion);
   throw new RumeurError(
     'ARGUMENT_INVALID',

@@ -123,10 +123,11 @@ export class StreamBuffer<T> implements AsyncIterableIterator<T> {
  *   that the reader has received.
  */
 export function createOverflowError(message: string, cursor: string | undefined): RumeurError {
-  if (cursor === undefined)
+  if (cursor === undefined) {
     return new RumeurError('WATCH_OVERFLOW', message, {
       hint: 'read faster, or narrow the prefix or pattern',
     });
+  }
   return new RumeurError('WATCH_OVERFLOW', message, {
     hint: 'watch again with the "since" option set to details.cursor. The resumed stream misses no changes, even with a slow reader',
     details: { cursor },

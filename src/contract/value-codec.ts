@@ -89,8 +89,9 @@ export function renderJson(value: unknown, attached: Uint8Array[] = []): string 
   }
   for (const name of Object.keys(value)) {
     const member = (value as Record<string, unknown>)[name];
-    if (member !== undefined)
+    if (member !== undefined) {
       text += `${text === '' ? '' : ','}${getLabel(name)}${renderJson(member, attached)}`;
+    }
   }
   return `{${text}}`;
 }

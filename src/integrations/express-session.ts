@@ -187,8 +187,9 @@ export class RumeurStore extends Store {
     const sessions = [];
     for await (const entry of scan(this.#dataPrefix)) {
       const id = idsByDataKey.get(entry.key);
-      if (id !== undefined)
+      if (id !== undefined) {
         sessions.push(this.#markStored(id, { ...(fromRecord(entry) as SessionData), id }));
+      }
     }
     return sessions;
   }

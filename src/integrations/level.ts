@@ -61,8 +61,9 @@ export class RumeurLevel<K = string, V = string> extends AbstractLevel<Bytes, K,
 
   async _clear(range: Range) {
     if (range.limit < 0) await this.#bucket.clear({ ...this.#toKeyRange(range), all: this.#prefix === '' });
-    if (range.limit > 0)
+    if (range.limit > 0) {
       for await (const [key] of this.#rows({ ...range, values: false })) await this._del(key);
+    }
   }
 
   _iterator(range: Range) {
@@ -80,10 +81,11 @@ export class RumeurLevel<K = string, V = string> extends AbstractLevel<Bytes, K,
       else keyRange.from = key;
     }
     const options = { ...keyRange, reverse, limit: limit < 0 ? undefined : limit };
-    if (values === false)
+    if (values === false) {
       for await (const key of this.#bucket.keys(options)) yield [this.#decodeKey(key), undefined];
-    else
+    } else {
       for await (const { key, value } of this.#bucket.entries(options)) yield [this.#decodeKey(key), value];
+    }
   }
 
   #toKeyRange({ gte, gt, lte, lt }: Range) {

@@ -49,8 +49,9 @@ export function omitIncompleteBatches<T extends Batched>(
   let isComplete = true;
   const complete = writes.filter(({ writerId, batch }) => {
     if (batch === undefined) return true;
-    if (batch !== checked)
+    if (batch !== checked) {
       isComplete = subtract([batch.first, batch.last], getCoveredSeqs(writerId)).length === 0;
+    }
     checked = batch;
     return isComplete;
   });

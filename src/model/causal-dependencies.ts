@@ -17,9 +17,11 @@ export type CausalMeta = Pick<EntryMeta, 'after' | 'inherited'>;
 /** Returns the first `MAX_DEPENDENCIES` intervals of a vector, or `undefined` if it is empty. */
 export function toDependencies(dots: VersionVector): Dependencies | undefined {
   const rows: [WriterId, number, number][] = [];
-  for (const [writerId, seqs] of dots.entries())
-    for (let i = 0; i < seqs.length && rows.length < MAX_DEPENDENCIES; i += 2)
+  for (const [writerId, seqs] of dots.entries()) {
+    for (let i = 0; i < seqs.length && rows.length < MAX_DEPENDENCIES; i += 2) {
       rows.push([writerId, seqs[i] as number, seqs[i + 1] as number]);
+    }
+  }
   return rows.length > 0 ? rows : undefined;
 }
 
@@ -58,8 +60,9 @@ export function buildRenewalDependencies(
   const { after = [], inherited } = renewed.meta ?? {};
   // Readers infer the earlier writes of the same writer.
   if (renewed.writerId === writerId && after.length === 0) return own && { after: own };
-  if (inherited === undefined || after.length === 0)
+  if (inherited === undefined || after.length === 0) {
     return joinDependencies([[renewed.writerId, 1, renewed.seq], ...after], own);
+  }
   const ofRenewals = inheritDependencies(own, [after.slice(inherited)], local);
   return joinDependencies(after.slice(0, inherited), ofRenewals);
 }

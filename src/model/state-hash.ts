@@ -35,8 +35,9 @@ export function hashWrite(writerId: WriterId, seq: number, key: string, check: n
   const high = scatter(seq / 2 ** 32);
   const content = scatter(check);
   const name = scatter(hashKey(key));
-  for (let i = 0; i < 4; i++)
+  for (let i = 0; i < 4; i++) {
     scratch[i] = finalize(mix(mix(mix(mix(last.seeds[i] as number, low), high), content), name));
+  }
   return scratch;
 }
 

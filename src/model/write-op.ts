@@ -150,8 +150,9 @@ export function estimateOpSize(op: LocalOp): number {
 export function checkPrecondition(visible: Cell, { key, ifVersion }: PutOp | IncrementOp): void {
   const present = visible.at(-1);
   const dot = present && dotToText(present);
-  if (ifVersion === undefined || (ifVersion === '*' ? dot !== undefined : dot === (ifVersion ?? undefined)))
+  if (ifVersion === undefined || (ifVersion === '*' ? dot !== undefined : dot === (ifVersion ?? undefined))) {
     return;
+  }
   const found = dot === undefined ? 'the key has no value' : `the current version is ${dot}`;
   throw new RumeurError('PRECONDITION_FAILED', `the precondition on '${key}' failed: ${found}`, {
     hint: 'read the key again, and retry if the write still applies',

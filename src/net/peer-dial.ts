@@ -92,12 +92,14 @@ export function dialPeer(url: string, options: DialOptions, events: DialEvents):
     secureSocket = connection;
     return aborter.signal.aborted ? secureSocket?.destroy() : socket.connect();
   };
-  if (options.secureChannels)
+  if (options.secureChannels) {
     options.secureChannels
       .dial(url, aborter.signal)
       .then(begin)
       .catch((error: unknown) => fail(describeError(error)));
-  else begin();
+  } else {
+    begin();
+  }
   return fail;
 }
 

@@ -49,8 +49,9 @@ class Decoder extends EventEmitter {
   }
 
   #message(chunk: unknown): Packet {
-    if (!this.#connected || !(chunk instanceof Uint8Array))
+    if (!this.#connected || !(chunk instanceof Uint8Array)) {
       throw new Error('received a message before the connect packet');
+    }
     return { type: EVENT, nsp: '/', data: [MESSAGE, chunk] };
   }
 
@@ -69,8 +70,9 @@ class Decoder extends EventEmitter {
     if (!isObject || type === DISCONNECT) throw new Error('malformed control packet');
     // Validate the message here. Socket.IO builds an `Error` from it in a later tick, where an exception
     // could not be caught.
-    if (type === CONNECT_ERROR && typeof (data as { message?: unknown }).message !== 'string')
+    if (type === CONNECT_ERROR && typeof (data as { message?: unknown }).message !== 'string') {
       throw new Error('connect error packet has no message');
+    }
     return { type, nsp: '/', data };
   }
 }

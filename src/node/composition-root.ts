@@ -179,8 +179,9 @@ export class PeerNode {
       const node = await PeerNode.#open(config, clock, environment);
       node.#unregister = unregister;
       const { trustedServer } = environment;
-      if (trustedServer)
+      if (trustedServer) {
         node.#trustedSocketIo = attachSocketIo(trustedServer, node.dispatcher, node.#getClientOptions());
+      }
       return node;
     } catch (error) {
       unregister();
@@ -336,9 +337,11 @@ export class PeerNode {
 function serveNodeSummary({ secureChannels }: SecurityModule, { diagnostics }: Services): void {
   secureChannels.innerServer.on('request', ({ socket }, response) => {
     response.setHeader('connection', 'close');
-    if (secureChannels.isMemberConnection(socket))
+    if (secureChannels.isMemberConnection(socket)) {
       response.end(diagnostics.monitor.nodeSummary({ isRedacted: true }));
-    else response.writeHead(403).end();
+    } else {
+      response.writeHead(403).end();
+    }
   });
 }
 

@@ -81,9 +81,10 @@ export class ConnectorHost {
   }
 
   #checkRole(): void {
-    if (this.#dependencies.isRestricted())
+    if (this.#dependencies.isRestricted()) {
       throw new RumeurError('FORBIDDEN', 'a peer with the role "member" cannot run connectors', {
         hint: 'move "connectors" to the config of a peer with the role "admin"',
       });
+    }
   }
 }

@@ -84,8 +84,9 @@ export function createServices(environment: ServiceEnvironment): Services {
 
   // The watch service is added last, because it runs callbacks that expect the other services to be up to
   // date.
-  for (const listener of [diagnostics, ttl, ephemeral, kv, pubsub, sessions, watch])
+  for (const listener of [diagnostics, ttl, ephemeral, kv, pubsub, sessions, watch]) {
     engine.addListener(listener);
+  }
   const state = new DecommissionState(engine, config, environment.decommissionStage);
   const decommission: Services['decommission'] = async (peer, isDryRun) =>
     (await import('../services/lifecycle/on-demand.js')).decommission(

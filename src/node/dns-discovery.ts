@@ -68,11 +68,13 @@ export class DnsDiscovery {
     const message = `${name.entry}: ${after.error ?? `resolved to ${after.addresses.join(', ')}`}`;
     if (after.error !== undefined) {
       if (before.error === undefined) this.#onLog({ level: 'warn', event: 'dns-failed', message });
-    } else if (before.error !== undefined || before.addresses.join() !== after.addresses.join())
+    } else if (before.error !== undefined || before.addresses.join() !== after.addresses.join()) {
       this.#onLog({ level: 'info', event: 'dns-resolved', message });
+    }
     // Until DNS has answered once, the replica uses the addresses that it stored before the restart. An
     // unchanged answer is sent too, because the replica may have been replaced after a disk failure.
-    if (this.status.some(({ resolvedAt }) => resolvedAt !== null))
+    if (this.status.some(({ resolvedAt }) => resolvedAt !== null)) {
       engine.enqueue({ kind: 'resolved', urls: this.status.flatMap(({ addresses }) => addresses) });
+    }
   }
 }

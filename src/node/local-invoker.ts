@@ -41,7 +41,10 @@ export function createLocalInvoker(
       dispatcher.call(name, args, options, signal ? { ...caller, signal } : caller),
     stream(name, args, options) {
       let source: StreamSource | undefined;
-      const keep = (opened: StreamSource): string => ((source = opened), '');
+      const keep = (opened: StreamSource): string => {
+        source = opened;
+        return '';
+      };
       const watches: Caller['watches'] = {
         start: (bucket, prefix, _raw, since) =>
           keep(openWatch(new RoutedWatch(caller, { bucket, prefix }, since))),
@@ -96,15 +99,19 @@ function readFeed(caller: Caller, scope: StreamScope, since: string): StreamSour
     next: () => items.next(),
     // Abort before calling `return`. Otherwise a generator that is waiting for a change would not finish
     // until that change arrives.
-    return: () => (ending.abort(), items.return(undefined)),
+    return: () => {
+      ending.abort();
+      return items.return(undefined);
+    },
     end: () => ending.abort(),
   };
 }
 
 async function* flattenFeed(feed: AsyncIterable<FeedBatch>): AsyncGenerator<StreamItem, undefined> {
   for await (const { rows, cursor, isUpToDate } of feed) {
-    for (const [i, row] of rows.entries())
+    for (const [i, row] of rows.entries()) {
       yield i < rows.length - 1 ? toItem(row) : { ...toItem(row), ...toCursorField(cursor) };
+    }
     if (isUpToDate) yield { upToDate: true, cursor };
   }
 }

@@ -139,13 +139,17 @@ export class AddressBook {
 
   /** Yields all addresses except removed ones and this peer's own. */
   *active(): Iterable<KnownAddress> {
-    for (const known of this.#known.values()) if (!known.record.removed && !known.self) yield known;
+    for (const known of this.#known.values()) {
+      if (!known.record.removed && !known.self) yield known;
+    }
   }
 
   /** Whether the address or the peer was removed manually. */
   isRemoved(url: string | null, id: PeerId): boolean {
     if (url !== null && this.#known.get(url)?.record.removed) return true;
-    for (const { record } of this.#known.values()) if (record.removed && record.id === id) return true;
+    for (const { record } of this.#known.values()) {
+      if (record.removed && record.id === id) return true;
+    }
     return false;
   }
 
@@ -216,12 +220,15 @@ export class AddressBook {
   pin(group: string, peers: readonly PinnedPeer[]): void {
     if (peers.length > 0) this.#pinned.set(group, peers);
     else this.#pinned.delete(group);
-    for (const { url, peer, name } of peers)
+    for (const { url, peer, name } of peers) {
       if (url !== null && isCanonicalUrl(url)) this.learn(url, peer, name);
+    }
   }
 
   isPinned(id: PeerId | undefined): boolean {
-    for (const peers of this.#pinned.values()) if (peers.some(({ peer }) => peer === id)) return true;
+    for (const peers of this.#pinned.values()) {
+      if (peers.some(({ peer }) => peer === id)) return true;
+    }
     return false;
   }
 
@@ -352,8 +359,9 @@ export class AddressBook {
       const next = answer.has(url) ? reviseListed(known, link) : this.#reviseUnlisted(known, link);
       if (next === record) continue;
       this.#changed = true;
-      if (next?.url === url) known.record = next;
-      else {
+      if (next?.url === url) {
+        known.record = next;
+      } else {
         this.#known.delete(url);
         if (next) this.#insert(next);
       }
@@ -370,8 +378,9 @@ export class AddressBook {
     const { url, id, source, removed } = record;
     // Another peer may get this address, so only the id of a removed peer stays blocked.
     if (removed) return source === 'dns' ? id && { ...record, url: `id:${id}`, source: 'added' } : record;
-    if (link?.url === url || link?.hello?.url === url)
+    if (link?.url === url || link?.hello?.url === url) {
       return source === 'dns' ? { ...record, source: 'gossip' } : record;
+    }
     const isDead = failures >= MAX_FAILURES_OUTSIDE_DNS && !this.isPinned(id);
     return source === 'dns' || link || isDead ? undefined : record;
   }
@@ -382,8 +391,9 @@ export class AddressBook {
    */
   forgetPeer(id: PeerId): void {
     for (const { record } of this.active()) {
-      if (record.id !== id || record.readmits || record.source === 'config' || record.source === 'dns')
+      if (record.id !== id || record.readmits || record.source === 'config' || record.source === 'dns') {
         continue;
+      }
       this.#known.delete(record.url);
       this.#changed = true;
     }

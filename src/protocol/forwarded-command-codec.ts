@@ -156,7 +156,8 @@ function createCommandSchema(): z.ZodType<LeaderCommand> {
 export type CommandResponse = CommandResult & { readonly error?: ErrorBody };
 
 export function createResponseSchema(): z.ZodType<CommandResponse> {
-  const [text, number] = [z.string().exactOptional(), z.number().exactOptional()];
+  const text = z.string().exactOptional();
+  const number = z.number().exactOptional();
   const lock = z.object({
     name: z.string(),
     mode: createLockModeSchema(),

@@ -90,22 +90,22 @@ function splitIntoRuns(blocks: readonly Block[]): Run[] {
 }
 
 function readRun(from: FieldReader, name: Field<WriterId>, blocks: Block[]): void {
-  const [writerId, level, first, sums] = [
-    name.read(from),
-    uint.read(from),
-    uint.read(from),
-    bytes.read(from),
-  ];
+  const writerId = name.read(from);
+  const level = uint.read(from);
+  const first = uint.read(from);
+  const sums = bytes.read(from);
   const count = sums.length / SUM_BYTES;
-  if (!Number.isInteger(count) || count === 0)
+  if (!Number.isInteger(count) || count === 0) {
     throw new MalformedMessage('block hashes have an invalid size');
+  }
   if (blocks.length + count > MAX_BLOCKS) throw new MalformedMessage('list is too long');
   if (!isBlock(level, first + count - 1)) throw new MalformedMessage('block level or index is out of range');
-  for (let i = 0; i < count; i++)
+  for (let i = 0; i < count; i++) {
     blocks.push({
       writerId,
       level,
       index: first + i,
       sum: sums.subarray(i * SUM_BYTES, (i + 1) * SUM_BYTES),
     });
+  }
 }

@@ -18,7 +18,8 @@ export const SECRET_BYTES = 16;
  * Lengths in characters. The body contains the secret and the fingerprint. The checksum catches typos, which
  * would otherwise be reported as an attack.
  */
-const [BODY_LENGTH, CHECKSUM_LENGTH] = [64, 4];
+const BODY_LENGTH = 64;
+const CHECKSUM_LENGTH = 4;
 
 const computeChecksum = (body: string): string => computeDigest(body).slice(0, CHECKSUM_LENGTH);
 
@@ -44,12 +45,14 @@ export function parseInvitation(invitation: string): ParsedInvitation {
   const [, address, code = ''] =
     /^rumeur(s?:\/\/[^/#]*)\/?#([\w-]*)/.exec(invitation.replace(/\s/g, '')) ?? [];
   const body = code.slice(0, BODY_LENGTH);
-  if (code.length < BODY_LENGTH + CHECKSUM_LENGTH || address === undefined)
+  if (code.length < BODY_LENGTH + CHECKSUM_LENGTH || address === undefined) {
     throw createInvalidError(
       `is truncated: it has ${code.length} of the ${BODY_LENGTH + CHECKSUM_LENGTH} characters after #`,
     );
-  if (code.slice(BODY_LENGTH) !== computeChecksum(body))
+  }
+  if (code.slice(BODY_LENGTH) !== computeChecksum(body)) {
     throw createInvalidError('has a wrong character after #');
+  }
   const bytes = Buffer.from(body, 'base64url');
   return {
     url: parsePeerUrl(`http${address}`),

@@ -283,12 +283,15 @@ export function findDuplicateLinks(link: Link, others: readonly Link[], self: Pe
   for (const other of others) {
     // The two links lead to different processes of the remote peer. Keep the link that was opened later. The
     // order of the `hello` messages is unreliable, because the old process's `hello` may arrive last.
-    if (other.hello?.session !== hello.session) losers.push(other.openedAt > link.openedAt ? link : other);
-    else if (other.direction !== link.direction) {
+    if (other.hello?.session !== hello.session) {
+      losers.push(other.openedAt > link.openedAt ? link : other);
+    } else if (other.direction !== link.direction) {
       const kept = self < hello.peer ? 'out' : 'in';
       const isLater = link.openedAt - other.openedAt > SAME_TIME_MS;
       losers.push(isLater || link.direction === kept ? other : link);
-    } else if (link.direction === 'out') losers.push(link);
+    } else if (link.direction === 'out') {
+      losers.push(link);
+    }
   }
   return losers;
 }

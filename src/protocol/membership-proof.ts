@@ -58,7 +58,8 @@ export function verifyMembershipProof(
 ): { chain: string[]; evictions: Eviction[] } | undefined {
   const proof = parseAs(membershipProof, json);
   if (!proof || !verifier.verify(proof.key, buildSignedText(binding), proof.signature)) return undefined;
-  const [admissions, chain] = [new TrustStore(verifier), [anchor]];
+  const admissions = new TrustStore(verifier);
+  const chain = [anchor];
   for (const record of proof.path) {
     // A peer with the role `member` must not receive tokens, because it could use them at an admin.
     const isNext = admissions.add(

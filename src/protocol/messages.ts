@@ -77,8 +77,9 @@ export const frames: Field<readonly Frame[]> = {
       validateFrame(opened);
       count += opened.count;
       if (count > MAX_OPERATIONS) throw new MalformedMessage('message has too many writes');
-      if (opened.first <= (latest.get(opened.writerId) ?? 0))
+      if (opened.first <= (latest.get(opened.writerId) ?? 0)) {
         throw new MalformedMessage('frames are out of order');
+      }
       latest.set(opened.writerId, opened.last);
       return opened;
     };
@@ -173,9 +174,11 @@ const requestedWrites = uniqueList(
 
 /** The versions requested by a graft. Their number is limited, because the receiver reads them from disk. */
 const graftDots = checked(vectors, (buckets) => {
-  for (const [, dots] of buckets)
-    for (const [, set] of dots.entries())
+  for (const [, dots] of buckets) {
+    for (const [, set] of dots.entries()) {
       if (count(set) > MAX_GRAFT_DOTS) throw new MalformedMessage('graft requests too many writes');
+    }
+  }
 });
 
 const traced = record({ bucket, writerId, seq });

@@ -195,8 +195,9 @@ export function* dial(context: HandshakeContext, invited?: HeldInvitation): Hand
   const { key, clock } = yield* prove(context, 'dialer', 'listener');
   if (invited && key !== invited.key) return yield* refuse('impostor');
   if (invited && trustStore.state.getRole(key) === 'member') return yield* refuse('restricted');
-  if (invited && Math.abs(context.clock - clock) > invited.maxClockDriftMs)
+  if (invited && Math.abs(context.clock - clock) > invited.maxClockDriftMs) {
     throw createClockDriftError(context.clock - clock);
+  }
   yield JSON.stringify({
     ...buildClaim(context, 'dialer', key),
     invitation: invited?.secret,
@@ -208,8 +209,9 @@ export function* dial(context: HandshakeContext, invited?: HeldInvitation): Hand
   yield JSON.stringify({ ...context.profile, root: proposeRoot(context) } satisfies PeerProfile);
   const result = toResult(key, by, yield* receive(profile));
   const { welcome, root } = result.profile;
-  if (invited && welcome?.admission !== undefined)
+  if (invited && welcome?.admission !== undefined) {
     trustStore.add(welcome.admission, (signer, { subject }) => signer === key && subject === trustStore.self);
+  }
   yield* admit(context, result, invited ? { url: invited.url, root } : credential && {});
   return result;
 }
@@ -257,8 +259,9 @@ function* prove(
     ...(appeal.length > 0 && { appeal }),
   });
   const received = yield* receive(proof);
-  if (!signer.verify(received.key, buildSignedText(context, theirs), received.signature))
+  if (!signer.verify(received.key, buildSignedText(context, theirs), received.signature)) {
     return yield* refuse('unproven');
+  }
   const key = computeFingerprint(received.key);
   applyAppeal(context.trustStore, key, received.appeal ?? []);
   return context.trustStore.state.isEvicted(key) ? yield* refuse('evicted') : { key, clock: received.clock };

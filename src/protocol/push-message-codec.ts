@@ -53,11 +53,13 @@ export function decodePush(bytes: Uint8Array, hops: number, open: (frame: Uint8A
   let { count, last } = frame;
   for (let at = length; at < bytes.length;) {
     const next = open(bytes.subarray(at, at + readFrameLength(bytes, at)));
-    if (next.bucket !== frame.bucket || next.writerId !== frame.writerId || next.first <= last)
+    if (next.bucket !== frame.bucket || next.writerId !== frame.writerId || next.first <= last) {
       throw new MalformedMessage('frames of a push must ascend and share a bucket and writer id');
+    }
     count += next.count;
-    if (moreFrames.push(next) >= MAX_PUSH_FRAMES || count > MAX_OPERATIONS)
+    if (moreFrames.push(next) >= MAX_PUSH_FRAMES || count > MAX_OPERATIONS) {
       throw new MalformedMessage('push has too many frames or writes');
+    }
     last = next.last;
     at += next.length;
   }

@@ -23,8 +23,9 @@ export type PatchBases = Map<BucketName, VersionVector>;
  * of a vector does not count.
  */
 export function hasLargeVector(message: PeerMessage): message is VectorMessage {
-  if (message.type !== 'deltaRequest' && message.type !== 'vectors' && message.type !== 'members')
+  if (message.type !== 'deltaRequest' && message.type !== 'vectors' && message.type !== 'members') {
     return false;
+  }
   if (message.patches) return true;
   if (message.type === 'deltaRequest') return message.vector.isLarge;
   if (message.type === 'vectors') return message.changes !== true && message.buckets.some(isLarge);
@@ -90,9 +91,11 @@ export function expand(
   const patches = new Map(message.patches?.map((patch) => [patch.index, patch]));
   let intervals = 0;
   return mapVectors(message, (bucket, rows, index) => {
-    const [patch, base] = [patches.get(index), bases.get(bucket)];
-    if (patch && !(base && equalBytes(base.hash(), patch.base)))
+    const patch = patches.get(index);
+    const base = bases.get(bucket);
+    if (patch && !(base && equalBytes(base.hash(), patch.base))) {
       throw new MalformedMessage('the base vector of a patch is unknown');
+    }
     const vector = patch && base ? base.patched({ rows, removed: patch.removed }) : rows;
     intervals += vector.intervalCount();
     if (intervals > 2 * MAX_ELEMENTS) throw new MalformedMessage('patches expand to too many intervals');

@@ -194,10 +194,13 @@ export class Replica {
     const turn = new Turn(now, core.view, core.counters, this.#components.emit);
     core.pauses.beforeInput(now.mono);
     this.#components.begin(turn);
-    if (input.kind === 'received')
+    if (input.kind === 'received') {
       for (const message of input.messages) this.#receiver.receive(turn, message);
-    else if (input.kind === 'wake') this.#components.wake(turn);
-    else this.#components.dispatchInput(turn, input);
+    } else if (input.kind === 'wake') {
+      this.#components.wake(turn);
+    } else {
+      this.#components.dispatchInput(turn, input);
+    }
     this.#components.end(turn);
     const wakeAt = this.#components.nextWakeAt(now.mono);
     core.pauses.afterInput(wakeAt);
@@ -223,7 +226,8 @@ function registerCoreTables({ tables, buckets, addresses }: ReplicaCore, setting
 }
 
 function createTrustReplication(core: ReplicaCore): (TrustReplication | MemberExchange)[] {
-  const [{ trustStore }, bucket] = [core.options, core.buckets.get(TRUST_BUCKET)];
+  const { trustStore } = core.options;
+  const bucket = core.buckets.get(TRUST_BUCKET);
   return trustStore && bucket
     ? [new TrustReplication(core, trustStore, bucket), new MemberExchange(core, trustStore)]
     : [];
@@ -236,8 +240,9 @@ function buildConsensusOptions(
 ): ConsensusOptions {
   if (!Object.hasOwn(buckets, bucket)) return followDefinition(leader, () => catalog.findOwner(bucket));
   const { voters, forward = false } = buckets[bucket] ?? {};
-  if (typeof voters === 'number')
+  if (typeof voters === 'number') {
     return { ...leader, forward, initialVoters: [], hasExplicitVoters: true, voterCount: voters };
+  }
   return { ...leader, forward, initialVoters: voters ?? peers, hasExplicitVoters: voters !== undefined };
 }
 

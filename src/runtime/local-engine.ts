@@ -109,8 +109,9 @@ export class LocalEngine implements Engine {
     const wall = this.#options.wallClock();
     const now = performance.now();
     // Every write with a TTL calls this method, so compute the offset at most once per millisecond.
-    if (wall !== this.#offset.wall || now - this.#offset.now >= 1)
+    if (wall !== this.#offset.wall || now - this.#offset.now >= 1) {
       this.#offset = { wall, now, ms: getClockOffset(this.#core, { now, wall }) };
+    }
     return wall + this.#offset.ms;
   }
 
@@ -197,9 +198,11 @@ export class LocalEngine implements Engine {
     if (isSystemBucket(change.bucket) || !this.#core.buckets.has(change.bucket)) return;
     const { bucket, from } = change;
     const list = 'changes' in change ? change : { bucket, from, changes: [change] };
-    if ('changes' in change || isVisible(change))
+    if ('changes' in change || isVisible(change)) {
       for (const listener of this.#listeners) listener.onChanges?.(list, at);
-    else for (const listener of this.#listeners) listener.onCollect?.(list);
+    } else {
+      for (const listener of this.#listeners) listener.onCollect?.(list);
+    }
   }
 
   #emitAbsentDelete(bucket: BucketName, key: string): void {
@@ -209,7 +212,9 @@ export class LocalEngine implements Engine {
 
   #emitRemovals(name: BucketName): void {
     const bucket = this.#core.buckets.get(name);
-    if (bucket) for (const listener of this.#listeners) listener.onRemovals?.(bucket);
+    if (bucket) {
+      for (const listener of this.#listeners) listener.onRemovals?.(bucket);
+    }
   }
 
   /** Makes any reads in progress fail with `CLOSED`. Call it before the supervisor closes the store. */

@@ -122,9 +122,11 @@ export class Inbox {
   /** Queues a command. Consecutive commands are proposed together. */
   command(command: SubmittedCommand): void {
     const last = this.#inputs.at(-1);
-    if (last?.kind === 'commands' && last.commands.length < MAX_TURN_WRITES)
+    if (last?.kind === 'commands' && last.commands.length < MAX_TURN_WRITES) {
       (last.commands as SubmittedCommand[]).push(command);
-    else this.#inputs.push({ kind: 'commands', commands: [command] });
+    } else {
+      this.#inputs.push({ kind: 'commands', commands: [command] });
+    }
   }
 
   /** Prevents the next write from being merged into the last entry in the queue. */
@@ -135,15 +137,17 @@ export class Inbox {
   received(message: ReceivedMessage): void {
     const { link } = message;
     let waiting = this.#waiting.get(link);
-    if (!waiting)
+    if (!waiting) {
       this.#waiting.set(link, (waiting = { bytes: 0, queued: 0, overflow: [], moved: 0, isPaused: false }));
+    }
     waiting.bytes += estimateCost(message);
     if (waiting.bytes >= MAX_LINK_BYTES && !waiting.isPaused) {
       waiting.isPaused = true;
       this.#flow.pause(link);
     }
-    if (waiting.queued < SHARE_BYTES && !this.#overflowing.has(link)) this.#queue(message, waiting);
-    else {
+    if (waiting.queued < SHARE_BYTES && !this.#overflowing.has(link)) {
+      this.#queue(message, waiting);
+    } else {
       waiting.overflow.push(message);
       this.#overflowing.add(link);
     }
@@ -164,7 +168,9 @@ export class Inbox {
 
   take(): ReplicaInput | undefined {
     const input = this.#inputs.shift();
-    if (input?.kind === 'received') for (const message of input.messages) this.#release(message);
+    if (input?.kind === 'received') {
+      for (const message of input.messages) this.#release(message);
+    }
     for (const link of this.#overflowing) this.#refill(link);
     return input;
   }

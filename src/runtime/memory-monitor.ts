@@ -185,8 +185,9 @@ export class MemoryMonitor {
  * the initial memory state. Call it after loading the store.
  */
 export async function settleHeap(heap: JsHeap, heapPercent: number): Promise<void> {
-  if (heap.readUsedBytes() >= ((heapPercent + THRESHOLDS.warning) * heap.maxBytes) / 100)
+  if (heap.readUsedBytes() >= ((heapPercent + THRESHOLDS.warning) * heap.maxBytes) / 100) {
     await heap.collect();
+  }
 }
 
 /**
@@ -200,8 +201,9 @@ export function createLoadCheck(heap: JsHeap, heapPercent: number): (indexBytes:
   return async (indexBytes) => {
     // Use the larger of the measured and the estimated size. The measurement misses the newest keys, which
     // are still in V8's young generation.
-    if (Math.max(heap.readUsedBytes(), otherBytes + indexBytes) < toBytes(OPEN_THRESHOLD + HYSTERESIS))
+    if (Math.max(heap.readUsedBytes(), otherBytes + indexBytes) < toBytes(OPEN_THRESHOLD + HYSTERESIS)) {
       return;
+    }
     await heap.collect();
     otherBytes = heap.readUsedBytes() - indexBytes;
     if (otherBytes + indexBytes < toBytes(OPEN_THRESHOLD)) return;
@@ -218,8 +220,9 @@ export function createLoadCheck(heap: JsHeap, heapPercent: number): (indexBytes:
 function buildStateEvent({ state, ...fields }: MemoryStatus): LogEvent {
   const usage = `${toMib(fields.usedBytes)} MB used, limit ${toMib(fields.limitBytes)} MB`;
   const event = `memory-${state}`;
-  if (state === 'ok')
+  if (state === 'ok') {
     return { level: 'info', event, message: `the heap has free space again (${usage})`, fields };
+  }
   const message = `${MEMORY_EFFECTS[state]} (${usage}): ${MEMORY_HINT}`;
   return { level: state === 'warning' ? 'warn' : 'error', event, message, fields };
 }

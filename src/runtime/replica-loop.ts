@@ -295,9 +295,12 @@ export class ReplicaLoop {
     for (const reply of effects.replies) this.#requests.reply(reply);
     for (const change of effects.changes) this.#options.onChange(change, wall);
     for (const { bucket, key } of effects.absentDeletes ?? []) this.#options.onAbsentDelete?.(bucket, key);
-    if (effects.copyChanges) for (const change of effects.copyChanges) this.#options.onCopyChange?.(change);
-    if (effects.persist?.removalChanges)
+    if (effects.copyChanges) {
+      for (const change of effects.copyChanges) this.#options.onCopyChange?.(change);
+    }
+    if (effects.persist?.removalChanges) {
       for (const { bucket } of effects.persist.removalChanges) this.#options.onRemovals?.(bucket);
+    }
     for (const delivery of effects.deliveries ?? []) this.#options.onDelivery(delivery);
     for (const event of effects.logEvents) this.#options.onLog(event);
     this.#wakeAt = effects.wakeAt;

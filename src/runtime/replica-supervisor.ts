@@ -81,8 +81,9 @@ export class Supervisor {
     const { error, since } = this.#recovery.error
       ? this.#recovery
       : (this.#running?.loop.stalled ?? NO_ERROR);
-    if (!this.incarnation.handle.closeReason)
+    if (!this.incarnation.handle.closeReason) {
       this.#sizes = (this.#running ?? this.#store)?.sizes() ?? this.#sizes;
+    }
     return { error, since, sizes: this.#sizes, salvaged: this.#salvaged };
   }
 
@@ -135,8 +136,9 @@ export class Supervisor {
 
   async #run(first: RecoveryAction): Promise<void> {
     let action: RecoveryAction | undefined = first;
-    while (action && !this.#closed)
+    while (action && !this.#closed) {
       action = this.#recovery.next(await this.#perform(action), performance.now());
+    }
   }
 
   /** Never rejects. A failure is returned as an outcome. */
@@ -162,8 +164,9 @@ export class Supervisor {
       const error = toRumeurError(thrown);
       // Skip logging if the error is a repeat. Also skip `IN_USE`, which only means that this peer's old
       // handle has not closed yet.
-      if (error.code !== 'IN_USE' && error.message !== this.#recovery.error?.message)
+      if (error.code !== 'IN_USE' && error.message !== this.#recovery.error?.message) {
         this.#options.onLog(buildFailureEvent(error));
+      }
       return { kind: 'failed', error };
     }
   }
@@ -171,8 +174,9 @@ export class Supervisor {
   async #releaseStore(): Promise<void> {
     const former = this.#running ?? this.#store;
     if (this.#running ?? this.#store?.stored) this.#formerBytes = this.#sizes?.fileBytes ?? 0;
-    if (this.#running)
+    if (this.#running) {
       this.#stopping = Promise.all([this.#stopping, this.#running.stop()]).then(() => undefined);
+    }
     this.#running = this.#store = undefined;
     try {
       await former?.close();

@@ -27,11 +27,12 @@ export async function replaySalvage(
 
 /** Restores one batch, and retries if the disk stalls. Retrying is safe because restoring is idempotent. */
 async function restore(store: Store, loop: ReplicaLoop, batch: SalvagedEntries): Promise<number> {
-  for (;;)
+  for (;;) {
     try {
       return (await loop.request({ kind: 'restore', bucket: batch.bucket, entries: batch.entries })).count;
     } catch (error) {
       if (loop.failure) throw error;
       await store.flushed();
     }
+  }
 }

@@ -46,13 +46,14 @@ function logAdmission(
 ): HandshakeResult {
   const { key: fingerprint, by, profile, isGuest } = result;
   const fields = { fingerprint, by, from };
-  if (by !== 'record')
+  if (by !== 'record') {
     hooks.onLog({
       level: 'info',
       event: 'member-added',
       message: `admitted ${profile.name} by ${by}${isGuest ? ', for this connection only' : ''}`,
       fields,
     });
+  }
   return result;
 }
 
@@ -100,8 +101,9 @@ class LineReader {
       const chunk = await this.#chunk();
       const end = chunk.indexOf(NEWLINE) + 1;
       this.#remainingBytes -= end || chunk.length;
-      if (this.#remainingBytes < 0)
+      if (this.#remainingBytes < 0) {
         throw new RumeurError('PROTOCOL_MISMATCH', 'the handshake exceeds its size limit');
+      }
       parts.push(chunk.subarray(0, end || undefined));
       if (end === 0) continue;
       if (end < chunk.length) this.#socket.unshift(chunk.subarray(end));

@@ -118,7 +118,8 @@ export class Credentials {
   }
 
   async #renewOwnCertificate(): Promise<string> {
-    const [now, { cert: current, checkedAt }] = [this.#hooks.clock(), this.#own];
+    const now = this.#hooks.clock();
+    const { cert: current, checkedAt } = this.#own;
     if (Math.abs(now - checkedAt) < RENEWAL_CHECK_MS) return current;
     const cert = await ensureOwnCertificate(this.#config, this.#key, current, now);
     if (cert !== current) await writeAtomically(getKeyFilePaths(this.#config.dataDir).certificate, cert);
@@ -132,8 +133,9 @@ export class Credentials {
       // Validate the CA file. If it were empty, Node.js would trust its default CAs instead.
       if (ca !== undefined) new X509Certificate(ca);
       const certificate = new X509Certificate(cert);
-      if (!certificate.checkPrivateKey(createPrivateKey(key)))
+      if (!certificate.checkPrivateKey(createPrivateKey(key))) {
         throw new Error('the private key does not match the certificate');
+      }
       // Pass an empty list, or Node.js would load about a hundred default CAs that are never used.
       const context = createSecureContext({ cert, key, ca: ca ?? [], minVersion: 'TLSv1.3' });
       this.#current = { files, context, expiresAt: Date.parse(certificate.validTo) };
@@ -163,8 +165,9 @@ function parseSecrets(text: string | undefined): string[] {
   // comment then fail the minimum length check for secrets. Splitting only on line breaks would accept a long
   // comment line as a secret.
   const secrets = text.trim().split(/\s+/);
-  if (secrets.length <= MAX_SECRETS && secrets.every(({ length }) => length >= MIN_SECRET_LENGTH))
+  if (secrets.length <= MAX_SECRETS && secrets.every(({ length }) => length >= MIN_SECRET_LENGTH)) {
     return secrets;
+  }
   throw new RumeurError(
     'CONFIG_INVALID',
     `cluster.secretFile: expected 1 to ${MAX_SECRETS} lines of at least ${MIN_SECRET_LENGTH} random characters, and nothing else`,

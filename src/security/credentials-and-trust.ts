@@ -88,10 +88,11 @@ export class Keyring {
 
   /** The records of a temporary peer do not replicate. */
   #checkPermanent(): void {
-    if (this.config.temporary)
+    if (this.config.temporary) {
       throw new RumeurError('INVALID_STATE', 'a temporary peer cannot change the members or the tokens', {
         hint: 'run the command at a permanent peer',
       });
+    }
   }
 
   /** @throws RumeurError `DISK_FULL`, `DISK_FAILED` */

@@ -11,7 +11,8 @@ const MAX_DELAY_MS = 2_000;
  * delay exceeds `BLOCK_THRESHOLD_MS`, the address is blocked. The delay is capped at `MAX_PENALTY_MS`, so
  * that the block ends soon after the failures stop.
  */
-const [BLOCK_THRESHOLD_MS, MAX_PENALTY_MS] = [2_500, 5_000];
+const BLOCK_THRESHOLD_MS = 2_500;
+const MAX_PENALTY_MS = 5_000;
 
 /**
  * Returns the rate-limiting key of an address: the whole IPv4 address, or the /64 prefix of an IPv6 address.
@@ -91,9 +92,11 @@ export class IpRateLimiter {
     const { connectsPerSecond, failuresPerSecond } = this.#limits;
     const { connects, failures } = this.#getBuckets(toAddressKey(address), now);
     const isAllowed = failures.readyAt(now) <= now;
-    if (isAllowed) failures.spend(now, 1);
-    else if (connects.readyAt(now) < now + MAX_PENALTY_MS)
+    if (isAllowed) {
+      failures.spend(now, 1);
+    } else if (connects.readyAt(now) < now + MAX_PENALTY_MS) {
       connects.spend(now, connectsPerSecond / failuresPerSecond);
+    }
     return isAllowed;
   }
 

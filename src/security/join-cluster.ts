@@ -26,10 +26,11 @@ export async function join(
     mustStayAdmin: mustStayAdmin(keyring, hasWrites),
   };
   const { url } = invited;
-  if (invited.key === keyring.trustStore.self)
+  if (invited.key === keyring.trustStore.self) {
     throw new RumeurError('ARGUMENT_INVALID', 'this peer created the invitation, so it cannot use it', {
       hint: 'run the "join" command on the new peer',
     });
+  }
   try {
     const signal = AbortSignal.timeout(gossip.dialTimeoutMs);
     const { socket, profile } = await dialMember(keyring, {

@@ -78,8 +78,9 @@ async function publishWithoutLink(tempPath: string, path: string): Promise<void>
   await rm(offer, { recursive: true, force: true });
   const [candidate] = (await readdir(claim).catch(ignoreLostRace)) ?? [];
   // The order matters: if the file is still absent after the listing, the candidate is the first one.
-  if (candidate !== undefined && (await readIfExists(path)) === undefined)
+  if (candidate !== undefined && (await readIfExists(path)) === undefined) {
     await rename(join(claim, candidate), path).catch(ignoreLostRace);
+  }
   await rm(claim, { recursive: true, force: true }).catch(ignoreLostRace);
 }
 

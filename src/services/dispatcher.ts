@@ -72,8 +72,9 @@ export function findOperation(name: unknown): Operation {
   if (operation !== undefined) return operation;
   const names = OPERATIONS.map((op) => op.name);
   const known = `the events are ${names.join(', ')}`;
-  if (typeof name !== 'string')
+  if (typeof name !== 'string') {
     throw new RumeurError('EVENT_UNKNOWN', 'the event name must be a string', { hint: known });
+  }
   throw new RumeurError('EVENT_UNKNOWN', `unknown event ${quote(name)}`, {
     hint: didYouMean(name, names, known),
   });

@@ -162,7 +162,9 @@ function* findProblems(
 function buildReport({ index, state }: ReplayResult): Record<string, BucketReport> {
   const copies = [...state.buckets].flatMap(([name, { copy }]) => (copy ? name : []));
   const buckets = [...new Set([...index.buckets, ...copies])].map((name): [string, BucketReport] => {
-    let [keys, entries, tombstones] = [0, 0, 0];
+    let keys = 0;
+    let entries = 0;
+    let tombstones = 0;
     for (const cell of index.all(name)) {
       if (isInternalRecordKey(getCellKey(cell))) continue;
       if (hasLive(cell)) keys++;
@@ -180,8 +182,9 @@ async function checkIsStore(directory: string): Promise<void> {
   if (
     found?.isDirectory() === true &&
     new DiskFileSystem(directory).list().some((name) => name.endsWith('.log'))
-  )
+  ) {
     return;
+  }
   throw new RumeurError('CONFIG_INVALID', `there is no store in ${directory}`, {
     hint: 'start the peer once, or pass the config that it runs with',
   });

@@ -171,8 +171,9 @@ class ReadableLog implements ReadableStore {
       // aside and start a new log before writing.
       const isUnreliable = this.#setup.isUnreliable === true;
       if (isUnreliable) this.#found = await runCooperatively(new Replay(this.#fs).run(true));
-      if (this.#setup.hasRunningCopy === true)
+      if (this.#setup.hasRunningCopy === true) {
         this.#found = { ...this.#found, isCopy: true, isUntouched: false };
+      }
       if (this.#setup.manifest) recordManifest(this.#found.state, this.#setup.manifest);
       const ids = chooseIds(this.#found, this.#setup.newId);
       const known = isUnreliable ? undefined : this.stored;
@@ -214,8 +215,9 @@ class ReadableLog implements ReadableStore {
 export async function makeDirectory(directory: string, mode?: number): Promise<void> {
   const topmost = await mkdir(directory, { recursive: true, mode });
   if (topmost === undefined) return;
-  for (let made = directory; made.length >= topmost.length; made = dirname(made))
+  for (let made = directory; made.length >= topmost.length; made = dirname(made)) {
     await flushDirectory(dirname(made));
+  }
 }
 
 /** Converts an error from creating or opening a data directory. */

@@ -41,7 +41,9 @@ export async function discardPartialRestore(directory: string): Promise<void> {
     const names = await readdir(directory);
     // Another process may have finished the restore before this one got the lock.
     if (!names.includes(MARKER)) return;
-    for (const name of names) if (parseSegmentNumber(name) !== undefined) await rm(join(directory, name));
+    for (const name of names) {
+      if (parseSegmentNumber(name) !== undefined) await rm(join(directory, name));
+    }
     await flushDirectory(directory);
     await setRestoreMarker(directory, false);
   } catch (error) {

@@ -53,8 +53,9 @@ export async function buildPatched(folder: string, patches: readonly Patch[]): P
     const path = join(REPOSITORY, 'src', `${file}.ts`);
     const before = sources.get(path) ?? readFileSync(path, 'utf8');
     sources.set(path, before.replace(from, to));
-    if (sources.get(path) === before)
+    if (sources.get(path) === before) {
       throw new Error(`update this patch: src/${file}.ts lacks ${String(from)}`);
+    }
   }
   const { dependencies } = readJson(join(REPOSITORY, 'package.json')) as { dependencies: object };
   await build({
@@ -102,9 +103,11 @@ export function buildOld(folder: string, source: string): string {
   execFileSync('git', ['archive', '--output', join(folder, 'source.tar'), source], { cwd: REPOSITORY });
   execFileSync('tar', ['-xf', 'source.tar'], { cwd: folder });
   const readLock = (root: string): string => readFileSync(join(root, 'package-lock.json'), 'utf8');
-  if (readLock(folder) === readLock(REPOSITORY))
+  if (readLock(folder) === readLock(REPOSITORY)) {
     symlinkSync(join(REPOSITORY, 'node_modules'), join(folder, 'node_modules'), 'junction');
-  else execFileSync('npm', ['ci', '--ignore-scripts'], { cwd: folder });
+  } else {
+    execFileSync('npm', ['ci', '--ignore-scripts'], { cwd: folder });
+  }
   execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: folder });
   return join(folder, 'cli.js');
 }

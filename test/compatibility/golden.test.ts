@@ -57,9 +57,11 @@ describe('the peer protocol', () => {
 
   test('decodes the samples of every supported version', () =>
     explainFailure('protocol', () => {
-      for (const [version, folder] of listGolden('protocol'))
-        for (const { message, hex } of version < PROTOCOL_MIN ? [] : readSamples(folder))
+      for (const [version, folder] of listGolden('protocol')) {
+        for (const { message, hex } of version < PROTOCOL_MIN ? [] : readSamples(folder)) {
           expect(describeMessage(Buffer.from(hex, 'hex'))).toMatchObject(message);
+        }
+      }
     }));
 });
 
@@ -121,8 +123,10 @@ test('every release has golden files, and this build supports the protocol of th
     ([, name = '']) => name,
   );
   expect(listed.filter((name) => !(name in releases))).toEqual([]);
-  for (const formats of Object.values(releases))
-    for (const name of ['protocol', 'log', 'backup'] as const)
+  for (const formats of Object.values(releases)) {
+    for (const name of ['protocol', 'log', 'backup'] as const) {
       expect(listGolden(name).map(([version]) => version)).toContain(formats[name]);
+    }
+  }
   expect(PROTOCOL_MIN).toBeLessThanOrEqual(Object.values(releases).at(-1)?.protocol ?? PROTOCOL_MIN);
 });

@@ -48,10 +48,12 @@ export async function regenerate(folder: string): Promise<string[]> {
   try {
     await writeSamples(scratch);
     return (Object.entries(CURRENT_FORMATS) as [FormatName, number][]).map(([name, version]) => {
-      if (isReleased(name, version, releases))
+      if (isReleased(name, version, releases)) {
         return `${name}-${version}: released, so not overwritten. To change the format, raise its version`;
-      for (const [other, path] of listGolden(name, folder))
+      }
+      for (const [other, path] of listGolden(name, folder)) {
         if (!isReleased(name, other, releases)) rmSync(path, { recursive: true });
+      }
       cpSync(join(scratch, name), join(folder, `${name}-${version}`), { recursive: true });
       return `${name}-${version}: written`;
     });
@@ -63,15 +65,18 @@ export async function regenerate(folder: string): Promise<string[]> {
 export async function main(args: string[]): Promise<number> {
   const options = { release: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } } as const;
   const { release, help } = parseArgs({ args, options }).values;
-  if (help) console.log('golden [--release]: with --release, marks the current golden files as released');
-  else if (!release) console.log((await regenerate(GOLDEN)).join('\n'));
-  else {
+  if (help) {
+    console.log('golden [--release]: with --release, marks the current golden files as released');
+  } else if (!release) {
+    console.log((await regenerate(GOLDEN)).join('\n'));
+  } else {
     const missing = Object.entries(CURRENT_FORMATS).find(
       ([name, n]) => !existsSync(join(GOLDEN, `${name}-${n}`)),
     );
     if (missing) throw new Error(`${missing.join('-')} has no golden files: run without --release first`);
-    if (VERSION in readReleases())
+    if (VERSION in readReleases()) {
       throw new Error(`${VERSION} is already released: raise the package version`);
+    }
     writeJson(join(GOLDEN, 'released.json'), { ...readReleases(), [VERSION]: CURRENT_FORMATS });
   }
   return 0;

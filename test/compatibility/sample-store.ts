@@ -13,7 +13,8 @@ import { eventually } from '../tools/eventually.js';
 import { REPOSITORY } from './golden-files.js';
 
 /** The store keeps the addresses of its peers. No test listens on these ports. */
-const [OWN_URL, OTHER_URL] = ['http://127.0.0.1:7', 'http://127.0.0.1:9'];
+const OWN_URL = 'http://127.0.0.1:7';
+const OTHER_URL = 'http://127.0.0.1:9';
 
 const BUCKETS = {
   lww: { policy: 'lww' },
@@ -79,7 +80,8 @@ export async function writeSampleStore(dataDir: string, otherDir: string): Promi
   await earlier.bucket('lww').set('copied', 0);
   await earlier.close();
   await compactStore(dataDir, newId);
-  const [one, two] = [await openSampleStore(dataDir), await open('two', otherDir, { advertise: OTHER_URL })];
+  const one = await openSampleStore(dataDir);
+  const two = await open('two', otherDir, { advertise: OTHER_URL });
   for (const [peer, by] of [
     [one, 2],
     [two, 3],

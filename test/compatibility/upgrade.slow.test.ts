@@ -62,7 +62,7 @@ class Load {
 
 /** Waits until each peer gets a status reply from all three, and sees all voters. */
 async function waitForFullCluster(peers: readonly TestPeer[]): Promise<void> {
-  for (const peer of peers)
+  for (const peer of peers) {
     await eventually(
       `${peer.name} sees the whole cluster`,
       async () => {
@@ -73,6 +73,7 @@ async function waitForFullCluster(peers: readonly TestPeer[]): Promise<void> {
       },
       PATIENT,
     );
+  }
 }
 
 /** Follows docs/guides/upgrade.md from `from` to `to` and back, under load. */
@@ -88,7 +89,7 @@ async function upgradeAndRollBack(from: string, to: string): Promise<TestPeer[]>
   const load = new Load(db);
   try {
     await load.waitForProgress();
-    for (const build of [to, from])
+    for (const build of [to, from]) {
       for (const peer of peers) {
         await peer.kill('SIGTERM');
         peer.build = build;
@@ -96,6 +97,7 @@ async function upgradeAndRollBack(from: string, to: string): Promise<TestPeer[]>
         await waitForFullCluster(peers);
         await load.waitForProgress();
       }
+    }
   } finally {
     await load.stop();
     await db.close();
@@ -152,10 +154,11 @@ test('a build with no common protocol or log format is refused by name, and chan
   await current.set('k', 'current');
   await newer.start();
   await newer.set('k', 'newer');
-  for (const peer of [current, newer])
+  for (const peer of [current, newer]) {
     await eventually('the refusal is logged', () =>
       /supports protocol.*PROTOCOL_MISMATCH|PROTOCOL_MISMATCH.*supports protocol/.test(peer.log),
     );
+  }
   const report = await waitForCodes(
     current,
     'PARTITION',
@@ -164,10 +167,12 @@ test('a build with no common protocol or log format is refused by name, and chan
     'VERSIONS_DIFFER',
   );
   expect(getFinding(report, 'PROTOCOL_MISMATCH')?.message).toMatch(/^current supports .* but newer needs/);
-  expect([await current.get('k'), await newer.get('k')]).toEqual(['current', 'newer']);
+  expect(await current.get('k')).toBe('current');
+  expect(await newer.get('k')).toBe('newer');
 
   await newer.kill('SIGTERM');
-  const [incompatible, before] = [newer.build, readLog(newer)];
+  const incompatible = newer.build;
+  const before = readLog(newer);
   newer.build = CLI;
   await expect(newer.start()).rejects.toThrow(/has format \d+, but this version .*run the newer version/);
   expect(getFinding(await runDoctor([newer.config]), 'DATA_DIR_UNUSABLE')?.message).toContain('has format');

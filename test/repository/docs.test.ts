@@ -191,8 +191,9 @@ function findLogEvents(): string[] {
       node.expression.name.text === 'log'
     ) {
       const event = node.arguments[1];
-      if (event === undefined || !ts.isStringLiteral(event))
+      if (event === undefined || !ts.isStringLiteral(event)) {
         throw new Error(`the log event name is not a string literal: ${node.getText()}`);
+      }
       events.push(event.text);
     }
     ts.forEachChild(node, visit);

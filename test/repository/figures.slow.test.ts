@@ -31,8 +31,10 @@ test.each(['docs/internals/simulator.md'])('%s shows the current output of `simu
       .slice(0, former.split('\n').length - 1)
       .map((line) => `${line}\n`)
       .join('');
-    if (process.env['RUMEUR_WRITE_FIGURES'] === '1')
+    if (process.env['RUMEUR_WRITE_FIGURES'] === '1') {
       writeFileSync(file, page.replace(whole, whole.replace(former, part)));
-    else expect(former).toBe(part);
+    } else {
+      expect(former).toBe(part);
+    }
   }
 });

@@ -102,7 +102,8 @@ describe('docs/internals/protocol.md', () => {
     test(`${heading}: the hex and JSON examples encode and decode to each other`, () => {
       const examples = findBlocks(heading, 'json');
       const hex = findBlocks(heading, 'hex');
-      expect([examples.length, hex.length]).toEqual([1, 1]);
+      expect(examples.length).toBe(1);
+      expect(hex.length).toBe(1);
       const described = JSON.parse(examples[0] ?? '') as Record<string, unknown>;
       expect(described['type']).toBe(type);
       expect(hex[0]).toBe(formatHex(encodeDescribed(described)));
@@ -203,8 +204,9 @@ function buildPreimage({ value, seq, key, context }: UnsealedEntry): Buffer {
   const sum = crc32(Buffer.concat([Buffer.from(value ?? ''), contextHash ?? Buffer.alloc(0)]));
   bytes.writeUInt32LE(sum - (sum % 2) + (value === null ? 0 : 1), 8);
   let keyHash = 2_166_136_261n;
-  for (let i = 0; i < key.length; i++)
+  for (let i = 0; i < key.length; i++) {
     keyHash = BigInt.asUintN(32, (keyHash ^ BigInt(key.charCodeAt(i))) * 16_777_619n);
+  }
   bytes.writeUInt32LE(Number(keyHash), 12);
   return bytes;
 }

@@ -29,7 +29,8 @@ describe('the supply chain checks', () => {
     const { code, lines } = await checkSupplyChain(
       projectWithReports(buildAuditReport('tool'), { invalid: [], missing: [] }),
     );
-    expect([code, lines.filter((line) => line.endsWith(': passed')).length]).toEqual([0, 5]);
+    expect(code).toBe(0);
+    expect(lines.filter((line) => line.endsWith(': passed')).length).toBe(5);
   });
 
   test('detect problems in the lock file and in installed packages', async () => {
@@ -99,6 +100,7 @@ describe('the supply chain checks', () => {
 
   test('do not pass when a bundled package is missing from the lock file', async () => {
     const { code, lines } = await checkSupplyChain({ packages: {}, bundled: ['stray'] }, '--local');
-    expect([code, lines[1]]).toEqual([2, expect.stringContaining('stray is bundled')]);
+    expect(code).toBe(2);
+    expect(lines[1]).toContain('stray is bundled');
   });
 });

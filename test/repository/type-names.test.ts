@@ -17,8 +17,9 @@ function findExportedTypes(): Map<string, string[]> {
     const paths = readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' });
     for (const path of paths.filter((name) => /\.tsx?$/.test(name) && !name.includes('node_modules'))) {
       const source = readFileSync(join(ROOT, folder, path), 'utf8');
-      for (const name of new Set(Array.from(source.matchAll(EXPORTED_TYPE), ([, found = '']) => found)))
+      for (const name of new Set(Array.from(source.matchAll(EXPORTED_TYPE), ([, found = '']) => found))) {
         filesByName.set(name, [...(filesByName.get(name) ?? []), join(folder, path)]);
+      }
     }
   }
   return filesByName;

@@ -18,7 +18,8 @@ test('a peer catches up although a neighbour is ahead at every check', () => {
     links[0]?.vectors.get(source.bucket.name)?.merge(source.bucket.vector);
     return tracker.measure(replica, links).source;
   };
-  expect([writeAndCheck(), writeAndCheck()]).toEqual([source.url, source.url]);
+  expect(writeAndCheck()).toEqual(source.url);
+  expect(writeAndCheck()).toEqual(source.url);
   world.run(world.now + 1_000);
   expect(writeAndCheck()).toBeUndefined();
 });
@@ -28,8 +29,9 @@ test('a restarted voter is catching up until it has the committed writes', () =>
   const [leader, , lagging] = [cluster.add([0, 1, 2]), cluster.add([0, 1, 2]), cluster.add([0, 1, 2])];
   cluster.within(2_000);
   lagging.leave();
-  for (let i = 0; i < 300; i++)
+  for (let i = 0; i < 300; i++) {
     cluster.send(leader, { do: 'write', ops: [{ key: `k${i}`, value: '1' }], leaderOnlyAck: false });
+  }
   cluster.within(1_000);
   lagging.start();
   const group = getRaftGroup(lagging);

@@ -53,10 +53,13 @@ function evictLost(world: World): void {
  * adding the banned peer again.
  */
 function readmitPresent(world: World): void {
-  for (const peer of world.running)
-    for (const other of world.running)
-      if (peer.replica.members.isBanned(other.replica.peerId))
+  for (const peer of world.running) {
+    for (const other of world.running) {
+      if (peer.replica.members.isBanned(other.replica.peerId)) {
         peer.request({ kind: 'addPeer', url: other.url });
+      }
+    }
+  }
 }
 
 /**

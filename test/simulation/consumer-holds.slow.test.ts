@@ -12,7 +12,8 @@ const KEY = toHoldKey(BUCKET, 'consumer');
 function startCluster(seed: number) {
   const world = new World(seed, { policies: { [BUCKET]: 'lww', [WRITERS_BUCKET]: 'lww' } });
   const first = world.addPeer();
-  const [second, third] = [world.addPeer({ peers: [first.url] }), world.addPeer({ peers: [first.url] })];
+  const second = world.addPeer({ peers: [first.url] });
+  const third = world.addPeer({ peers: [first.url] });
   const run = (ms: number): boolean => world.run(world.now + ms);
   const hold = (covered = first.bucket.vector): void => {
     const value = formatHold(covered, world.time);

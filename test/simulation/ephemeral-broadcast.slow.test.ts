@@ -20,11 +20,15 @@ function startCluster(seed: number, count: number, fullMeshMaxPeers = 50): SimPe
   outcomes = new Map();
   world.observer = {
     handled: (peer, _input, { deliveries = [], replies }) => {
-      for (const { message } of deliveries.filter((one) => 'topic' in one))
+      for (const { message } of deliveries.filter((one) => 'topic' in one)) {
         received.set(peer, [...(received.get(peer) ?? []), message]);
-      for (const { host } of deliveries.filter((one) => 'host' in one))
+      }
+      for (const { host } of deliveries.filter((one) => 'host' in one)) {
         received.set(peer, [...(received.get(peer) ?? []), host]);
-      for (const { request, outcome } of replies) if ('kind' in outcome) outcomes.set(request, outcome);
+      }
+      for (const { request, outcome } of replies) {
+        if ('kind' in outcome) outcomes.set(request, outcome);
+      }
     },
   };
   for (let i = 0; i < count; i++) {
@@ -55,7 +59,9 @@ test('in a partial view, the heartbeats of a host reach exactly the peers on its
   const isolated = others.at(-1) as SimPeer;
   expect(host.replica.core.isPartialView).toBe(true);
   expect(sendHeartbeats('before')).toHaveLength(0);
-  for (const peer of world.peers) if (peer !== isolated) world.network.partition(peer, isolated);
+  for (const peer of world.peers) {
+    if (peer !== isolated) world.network.partition(peer, isolated);
+  }
   expect(sendHeartbeats('during').map((peer) => peer === isolated)).toEqual([true]);
   world.heal();
   world.run(world.now + 30_000);
@@ -291,11 +297,13 @@ test.each([
     world.observer = {
       handled: (peer, _input, { deliveries = [] }) => {
         for (const one of deliveries.filter((any) => 'type' in any)) {
-          if (one.type === 'statusResponse') answered.push(one.text);
-          else
+          if (one.type === 'statusResponse') {
+            answered.push(one.text);
+          } else {
             world.after(1, () =>
               peer.take({ kind: 'statusResponse', to: one.sender, round: one.round, text: peer.url }),
             );
+          }
         }
       },
     };

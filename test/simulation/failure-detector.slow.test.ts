@@ -56,7 +56,9 @@ describe('the failure detector with 20 peers', () => {
     // The same must hold for a slow peer that processes events only every 2 s.
     (world.peers[4] as SimPeer).slowDown(2_000, 40_000);
     world.run(world.now + 40_000);
-    expect([[...world.announced], world.dials, world.closed]).toEqual([[], 0, 0]);
+    expect([...world.announced]).toEqual([]);
+    expect(world.dials).toBe(0);
+    expect(world.closed).toBe(0);
   });
 });
 
@@ -96,7 +98,8 @@ describe('the failure detector with 8 peers', () => {
     world.network.partitionOneWay(a, b, 'lose');
     world.run(world.now + 30_000);
     // The link was closed as broken before the heartbeat timeout (`pingTimeoutMs`) could expire.
-    expect([b.hasLogged('link-broken'), b.hasLogged('heartbeat-timeout')]).toEqual([true, false]);
+    expect(b.hasLogged('link-broken')).toBe(true);
+    expect(b.hasLogged('heartbeat-timeout')).toBe(false);
     world.run(world.now + 60_000);
     expect([...world.announced]).toEqual([]);
     expect(a.replica.liveness.isSuspect(b.replica.peerId)).toBe(true);
@@ -111,7 +114,9 @@ describe('the failure detector with 8 peers', () => {
   test('an isolated peer declares the other peers down only locally, without witnesses', () => {
     const world = new Mesh(8, 6);
     const alone = world.peers[3] as SimPeer;
-    for (const other of world.peers) if (other !== alone) world.network.partition(alone, other, 'lose');
+    for (const other of world.peers) {
+      if (other !== alone) world.network.partition(alone, other, 'lose');
+    }
     world.run(world.now + 60_000);
     expect(world.peers.filter(({ replica }) => alone.replica.liveness.isDown(replica.peerId))).toHaveLength(
       7,

@@ -20,8 +20,9 @@ const KEEPALIVE_TYPES: ReadonlySet<PeerMessage['type']> = new Set([
 function addSinks(world: World, count: number): void {
   const peers = world.peers.map(({ url }) => url);
   const sinks = new Set<SimPeer>();
-  for (let i = 0; i < count; i++)
+  for (let i = 0; i < count; i++) {
     sinks.add(world.addPeer({ peers, settings: { url: null, discovery: false }, durable: false }));
+  }
   world.network.tamper = (from, _, bytes) =>
     !sinks.has(from) || KEEPALIVE_TYPES.has(decodeMessage(bytes).type) ? bytes : undefined;
 }

@@ -35,7 +35,8 @@ test.each(['lww', 'fww'] as const)(
   (policy) => {
     const plan = IDEMPOTENCY_PLANS.LATE_RETRIES(1);
     const { tally, world } = runPlan({ ...plan, setup: { ...plan.setup, policies: { a: policy } } });
-    expect([tally.get('replays'), tally.get('remoteReplays')]).toEqual([1, 1]);
+    expect(tally.get('replays')).toBe(1);
+    expect(tally.get('remoteReplays')).toBe(1);
     // Three keys remain: two values, and the idempotency record of the last retry, which ran as a new
     // request.
     for (const peer of world.peers) expect([...peer.view.cells('a' as BucketName, {})]).toHaveLength(3);

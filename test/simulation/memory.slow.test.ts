@@ -30,7 +30,8 @@ function commit(world: World, peer: SimPeer, ops: LocalOp[], bucket: BucketName 
 
 function openPair(seed: number): [World, SimPeer, SimPeer] {
   const world = new World(seed);
-  const [large, small] = [world.addPeer({}), world.addPeer({ peers: [buildPeerUrl(0)] })];
+  const large = world.addPeer({});
+  const small = world.addPeer({ peers: [buildPeerUrl(0)] });
   advance(world, 2_000);
   return [world, large, small];
 }
@@ -85,7 +86,8 @@ describe.each([1, 2, 3])('replication, seed %i', (seed) => {
       large.setAll(makeKeys(`${round}:`, 10), 'v');
       advance(world, 1_000);
     }
-    expect([listKeys(small), small.bucket.vector.count()]).toEqual([['old'], 1]);
+    expect(listKeys(small)).toEqual(['old']);
+    expect(small.bucket.vector.count()).toBe(1);
     // The peer that is critically low on memory does not download the data repeatedly, and does not lose its
     // link.
     expect(small.replica.core.counters.graftsSent).toBe(0);
@@ -103,7 +105,8 @@ describe.each([1, 2, 3])('replication, seed %i', (seed) => {
     setMemory(small, 'critical');
     for (const key of makeKeys('old', 10)) large.delete(key);
     advance(world, 60_000);
-    expect([large.bucket.tombstones, small.bucket.keys]).toEqual([10, 10]);
+    expect(large.bucket.tombstones).toBe(10);
+    expect(small.bucket.keys).toBe(10);
     large.request({ kind: 'evict', target: small.replica.peerId });
     advance(world, 60_000);
     expect(large.bucket.tombstones).toBe(0);
@@ -141,8 +144,9 @@ describe('a leader bucket', () => {
   test('continues without a follower whose memory is critical, and the follower catches up afterwards', () => {
     const [cluster, leader, follower] = openVoters();
     setMemory(follower, 'critical');
-    for (const key of makeKeys('new', 20))
+    for (const key of makeKeys('new', 20)) {
       expect(cluster.execute(leader, write(key, '1'))).toHaveProperty('rows');
+    }
     cluster.within(5_000);
     expect(listKeys(follower)).toEqual(['old']);
     setMemory(follower, 'ok');

@@ -15,8 +15,9 @@ const rows: string[] = [];
 
 afterAll(() => {
   const path = process.env[TABLE_VARIABLE];
-  if (path)
+  if (path) {
     writeFileSync(path, `${['| Mutant | Seeds | Violation |', '| - | -: | - |', ...rows].join('\n')}\n`);
+  }
 });
 
 describe('the simulator detects each mutant', () => {

@@ -19,7 +19,9 @@ function distances(graph: ReadonlyMap<SimPeer, readonly SimPeer[]>): number[] {
   const [first] = graph.keys();
   const reached = new Map(first ? [[first, 0]] : []);
   for (const [peer, distance] of reached) {
-    for (const other of graph.get(peer) ?? []) if (!reached.has(other)) reached.set(other, distance + 1);
+    for (const other of graph.get(peer) ?? []) {
+      if (!reached.has(other)) reached.set(other, distance + 1);
+    }
   }
   return [...reached.values()];
 }
@@ -60,8 +62,9 @@ longTest('120 peers keep a few links each, and recover when 50% and then 80% of 
   world.run(world.now + 10_000);
   expectViews(world);
   // No peer keeps more than twice `fullMeshMaxPeers` addresses.
-  for (const { replica } of world.peers)
+  for (const { replica } of world.peers) {
     expect([...replica.core.addresses.active()].length).toBeLessThanOrEqual(32);
+  }
   crash(world, 60);
   world.run(world.now + 3_000);
   expectViews(world);

@@ -188,7 +188,8 @@ export class PlanExecutor {
         return network.lag(fault.link, fault.ms, fault.forMs);
       case 'cut':
         for (const [from, to] of fault.directions) {
-          const [a, b] = [peers[from], peers[to]];
+          const a = peers[from];
+          const b = peers[to];
           if (a && b) network.partitionOneWay(a, b, fault.how);
         }
         return fault.directions.length > 0;
@@ -220,7 +221,8 @@ const buildSlotKey = (name: BucketName, { slot, key }: { slot: number; key: stri
  * `PAST` is an expiry time before the start of every run, and `FUTURE` is one after the end of every run.
  * Both are in milliseconds since 1970.
  */
-const [PAST, FUTURE] = [1, 3e15];
+const PAST = 1;
+const FUTURE = 3e15;
 
 const SHORT_TTL_MS = 3000;
 

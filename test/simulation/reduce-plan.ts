@@ -32,8 +32,11 @@ export function reduce(
     if (smaller) {
       best = smaller;
       parts = Math.max(2, parts - 1);
-    } else if (parts >= best.actions.length) break;
-    else parts = Math.min(best.actions.length, parts * 2);
+    } else if (parts >= best.actions.length) {
+      break;
+    } else {
+      parts = Math.min(best.actions.length, parts * 2);
+    }
   }
   for (
     let fewer = withoutLastPeer(best);

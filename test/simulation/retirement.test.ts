@@ -7,7 +7,8 @@ test.each([1, 2, 3])(
   (seed) => {
     const world = new World(seed);
     const first = world.addPeer();
-    const [second, leaver] = [world.addPeer({ peers: [first.url] }), world.addPeer({ peers: [first.url] })];
+    const second = world.addPeer({ peers: [first.url] });
+    const leaver = world.addPeer({ peers: [first.url] });
     const others = [first, second].map(({ replica }) => replica);
     world.run(2_000);
     leaver.set('last', 'write');
@@ -18,8 +19,9 @@ test.each([1, 2, 3])(
 
     const replies: string[] = [];
     world.observer.handled = (_peer, _input, effects) => {
-      for (const { outcome } of effects.replies)
+      for (const { outcome } of effects.replies) {
         replies.push('isReached' in outcome ? `${outcome.holders.length} holders` : 'evicted');
+      }
     };
     const { name: bucket, vector: dots } = leaver.bucket;
     leaver.take({ kind: 'confirm', request: 1, bucket, dots, wanted: 3, withinMs: 1_000 });
@@ -29,7 +31,8 @@ test.each([1, 2, 3])(
     expect(replies).toEqual(['2 holders', 'evicted']);
     for (const { core } of others) {
       expect(core.members.isBanned(leaver.replica.peerId)).toBe(true);
-      expect([activeLinks(core).length, core.addresses.get(leaver.url)]).toEqual([1, undefined]);
+      expect(activeLinks(core).length).toBe(1);
+      expect(core.addresses.get(leaver.url)).toBeUndefined();
     }
   },
 );

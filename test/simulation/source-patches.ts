@@ -17,8 +17,9 @@ export function patchSources(root: string, patches: readonly SourcePatch[]): Map
   for (const [file, text, replacement] of patches) {
     const path = join(root, 'src', `${file}.ts`);
     const parts = (sources.get(path) ?? readFileSync(path, 'utf8')).split(text);
-    if (parts.length !== 2)
+    if (parts.length !== 2) {
       throw new Error(`${file}.ts contains ${JSON.stringify(text)} ${parts.length - 1} times, expected once`);
+    }
     sources.set(path, parts.join(replacement));
   }
   return sources;

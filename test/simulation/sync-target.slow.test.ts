@@ -140,7 +140,9 @@ describe.each([
     const { world, syncing, outdated, runUntil } = prepare();
     outdated.start();
     expect(runUntil(() => storesSecret(syncing))).toBe(false);
-    for (const peer of world.peers) if (!world.running.includes(peer)) peer.start();
+    for (const peer of world.peers) {
+      if (!world.running.includes(peer)) peer.start();
+    }
     expect(runUntil(() => world.isConverged)).toBe(true);
     expect(world.peers.some(storesSecret)).toBe(false);
     expect(getOnlyBucket(syncing).syncTarget).toBeUndefined();
@@ -159,9 +161,11 @@ describe.each([
     const added = join(world.peers.indexOf(syncing));
     expect(runUntil(() => getOnlyBucket(added).keys > 0)).toBe(false);
     expect(syncing.logEvents.map(({ event }) => event)).toContain('outdated-neighbour');
-    for (const { peer } of [...syncing.replica.members.all()])
-      if (world.running.every(({ replica }) => replica.peerId !== peer))
+    for (const { peer } of [...syncing.replica.members.all()]) {
+      if (world.running.every(({ replica }) => replica.peerId !== peer)) {
         syncing.request({ kind: 'evict', target: peer });
+      }
+    }
     expect(runUntil(() => getOnlyBucket(added).keys > 0)).toBe(true);
   });
 

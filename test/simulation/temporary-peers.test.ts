@@ -31,7 +31,8 @@ test('a crashed temporary peer leaves no member and no address, and its old disk
   first.delete('other');
   expect(within(30_000, isCollected)).toBe(true);
   expect(first.replica.members.size).toBe(2);
-  expect([listAddresses(first), listAddresses(second)]).toEqual([[second.url], [first.url]]);
+  expect(listAddresses(first)).toEqual([second.url]);
+  expect(listAddresses(second)).toEqual([first.url]);
   temporary.start();
   expect(temporary.bucket.keys).toBe(2);
   expect(within(30_000, () => world.isConverged)).toBe(true);
@@ -79,7 +80,8 @@ test('a temporary peer becomes a voter neither by the config, nor by a change, n
   for (const peer of listed) expect(getRaftGroup(peer).leadership.warning).toContain('is temporary');
 
   const cluster = new LeaderCluster(1);
-  const [voter, temporary] = [cluster.add([0]), cluster.add([0], { settings })];
+  const voter = cluster.add([0]);
+  const temporary = cluster.add([0], { settings });
   cluster.within(2_000);
   const change = cluster.execute(temporary, { do: 'voters', peers: [temporary.replica.peerId] });
   expect(change).toMatchObject({ code: 'ARGUMENT_INVALID' });

@@ -18,9 +18,9 @@ export function getViolationKind(thrown: unknown): string {
   return `threw: ${message.replace(/[\w-]{21}|'[^']*'|\d+/g, '_').slice(0, 80)}`;
 }
 
-export const getErrorMessage = (thrown: unknown): string =>
-  thrown instanceof Error
-    ? thrown instanceof Violation
-      ? thrown.message
-      : (thrown.stack ?? thrown.message)
-    : String(thrown);
+export const getErrorMessage = (thrown: unknown): string => {
+  if (thrown instanceof Error) {
+    return thrown instanceof Violation ? thrown.message : (thrown.stack ?? thrown.message);
+  }
+  return String(thrown);
+};

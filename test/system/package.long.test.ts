@@ -217,11 +217,13 @@ describe('the package', () => {
   }, 60_000);
 
   test('forms a secure cluster, as a library and as a bundle', async () => {
-    const [program, alone] = [join(project, 'secure.js'), join(folder, 'alone', 'secure.mjs')];
+    const program = join(project, 'secure.js');
+    const alone = join(folder, 'alone', 'secure.mjs');
     writeFileSync(program, `import { Peer } from 'rumeur'; ${SECURE} console.log(await secure('imported'));`);
     await bundle(program, alone);
-    for (const file of [program, alone])
+    for (const file of [program, alone]) {
       expect((await run(process.execPath, [file], { cwd: dirname(file) })).stdout).toBe('Lyon\n');
+    }
   }, 60_000);
 
   test('includes type declarations', async () => {

@@ -39,7 +39,8 @@ function createCertificate(
   daysAgo: number,
   args: readonly string[],
 ): { cert: string; key: string } {
-  const [cert, key] = [`${base}.crt`, `${base}.key`];
+  const cert = `${base}.crt`;
+  const key = `${base}.key`;
   execFileSync(
     requireProgram('faketime'),
     [

@@ -21,7 +21,8 @@ function collector(chunks) {
 }
 
 parentPort.on('message', ({ args, env, input }) => {
-  const [stdout, stderr] = [[], []];
+  const stdout = [];
+  const stderr = [];
   setStream('stdin', Readable.from([Buffer.from(input)]));
   setStream('stdout', collector(stdout));
   setStream('stderr', collector(stderr));

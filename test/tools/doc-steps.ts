@@ -22,10 +22,12 @@ export function parseSteps(page: string): DocStep[] {
   return [...page.matchAll(STEPS)].flatMap((block): DocStep[] => {
     const [, language, code, below, peer = ''] = block;
     const line = countLines(page.slice(0, block.index));
-    if (code === undefined)
+    if (code === undefined) {
       return [{ kind: 'interrupt', line, text: `Ctrl-C ${peer}`.trim(), prints: undefined }];
-    if (language === 'js')
+    }
+    if (language === 'js') {
       return [{ kind: 'program', line: line + 1, text: code, prints: extractExpectedOutput(code) }];
+    }
     // Split the block into commands. A trailing backslash continues a command on the next line.
     return [...code.matchAll(/(?:\\\n|.)+/g)].map(({ 0: written, index }) => {
       const [text = '', prints = below] = written.split(/ +# /);

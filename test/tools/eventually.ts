@@ -14,8 +14,9 @@ export async function eventually<T>(
     } catch (error) {
       last = error;
     }
-    if (performance.now() > until)
+    if (performance.now() > until) {
       throw new Error(`timed out after ${withinMs} ms waiting until ${what}; last result: ${String(last)}`);
+    }
     await new Promise((resolve) => setTimeout(resolve, everyMs));
   }
 }

@@ -52,7 +52,10 @@ export class FakeService {
     const services = Object.fromEntries(names.map((name) => [name, this as unknown]));
     const list = (): object[] =>
       [...this.#buckets.keys()].map((name) => ({ name, label: name, policy: lww, stored: [name] }));
-    const resolveOne = (name: string): string => (this.#rows(name), name);
+    const resolveOne = (name: string): string => {
+      this.#rows(name);
+      return name;
+    };
     const placement = { isPlain: () => true, checkPlainAccess: () => undefined, list, resolveOne };
     return {
       ...services,
@@ -237,8 +240,9 @@ export class FakeService {
   }
 
   addPeer(url: string): Promise<void> {
-    if (url === 'not a url')
+    if (url === 'not a url') {
       return Promise.reject(new RumeurError('ARGUMENT_INVALID', 'not a valid peer address'));
+    }
     const row: PeerInfo = {
       url,
       id: null,
@@ -300,8 +304,9 @@ export class FakeService {
 
   #rows(bucket: string): Map<string, Row> {
     const rows = this.#buckets.get(bucket);
-    if (rows === undefined)
+    if (rows === undefined) {
       throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket ${JSON.stringify(bucket)}`);
+    }
     return rows;
   }
 
@@ -313,8 +318,9 @@ export class FakeService {
     if (value === null) rows.delete(key);
     else rows.set(key, { key, value, ...written });
     for (const watch of [...this.watches]) {
-      if (watch.bucket === bucket && key.startsWith(watch.prefix))
+      if (watch.bucket === bucket && key.startsWith(watch.prefix)) {
         watch.listener({ bucket, key, value: value && value, ...written });
+      }
     }
     return { found, ...written };
   }

@@ -19,8 +19,9 @@ function flipBitInSegment(dataDir: string, name: string, text: string): boolean 
   const file = openSync(path, 'r+');
   let at = bytes.indexOf(text);
   const isFound = at >= 0;
-  for (; at >= 0; at = bytes.indexOf(text, at + 1))
+  for (; at >= 0; at = bytes.indexOf(text, at + 1)) {
     writeSync(file, Uint8Array.of((bytes[at] ?? 0) ^ 1), 0, 1, at);
+  }
   closeSync(file);
   return isFound;
 }

@@ -160,8 +160,9 @@ export class HostilePeerFixture {
   async flood(messages: (i: number) => PeerMessage, count: number): Promise<void> {
     for (let i = 0; i < count && !this.raw.closed; i++) {
       this.raw.send(messages(i));
-      if (this.raw.backlog > 2 ** 22 || i % 100 === 99)
+      if (this.raw.backlog > 2 ** 22 || i % 100 === 99) {
         await eventually('the send buffer drains', () => this.raw.closed || this.raw.backlog < 2 ** 20);
+      }
     }
   }
 

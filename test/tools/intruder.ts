@@ -174,7 +174,8 @@ export class Intruder {
  */
 export async function acceptsGarbage(socket: Socket, mebibytes = 64): Promise<boolean> {
   const garbage = Buffer.alloc(2 ** 20, 'x');
-  for (let sent = 0; sent < mebibytes; sent++)
+  for (let sent = 0; sent < mebibytes; sent++) {
     if (await new Promise((resolve) => socket.write(garbage, resolve))) return false;
+  }
   return true;
 }

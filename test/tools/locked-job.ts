@@ -34,7 +34,8 @@ export class LockedJob {
 
   /** @param ending the script's last command */
   constructor(folder: string, name: string, ending = 'wait') {
-    const [node, pids] = [JSON.stringify(process.execPath), `${name}.pids`];
+    const node = JSON.stringify(process.execPath);
+    const pids = `${name}.pids`;
     this.script = `${name}.sh`;
     this.#pidFile = join(folder, pids);
     writeFileSync(join(folder, 'step.cjs'), STEP);

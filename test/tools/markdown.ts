@@ -49,12 +49,16 @@ export function parseCodeBlocks(page: MarkdownPage): Block[] {
   let open: { language: string; lines: string[] } | undefined;
   for (const line of page.text.split('\n')) {
     const fence = /^```(\w*)/.exec(line);
-    if (fence !== null && open === undefined) open = { language: fence[1] ?? '', lines: [] };
-    else if (fence !== null && open !== undefined) {
+    if (fence !== null && open === undefined) {
+      open = { language: fence[1] ?? '', lines: [] };
+    } else if (fence !== null && open !== undefined) {
       blocks.push({ language: open.language, text: open.lines.join('\n'), heading });
       open = undefined;
-    } else if (open !== undefined) open.lines.push(line);
-    else heading = /^#+ (.*)$/.exec(line)?.[1] ?? heading;
+    } else if (open !== undefined) {
+      open.lines.push(line);
+    } else {
+      heading = /^#+ (.*)$/.exec(line)?.[1] ?? heading;
+    }
   }
   if (open !== undefined) throw new Error(`${page.path}: a block under '${heading}' is not closed`);
   return blocks;

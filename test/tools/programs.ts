@@ -73,10 +73,11 @@ export function findProgram(name: string): string | undefined {
  * @throws Error if called during `npm test`, which must not depend on external programs.
  */
 export function requireProgram(name: keyof typeof PACKAGES | keyof typeof CONDA_PACKAGES): string {
-  if (process.env['RUMEUR_TEST'] === 'core')
+  if (process.env['RUMEUR_TEST'] === 'core') {
     throw new Error(
       `npm test must not depend on external programs: move the test that runs ${name} to test/system`,
     );
+  }
   const path = findProgram(name);
   if (path !== undefined) return path;
   const source = name in PACKAGES ? 'Debian' : 'conda-forge';

@@ -8,7 +8,9 @@ import { isLong } from './long.js';
 export const scaleRuns = (longRunCount: number): number =>
   isLong ? longRunCount : Math.ceil(longRunCount / 4);
 
-const [SURROGATES_AT, SURROGATES, LAST_POINT] = [0xd800, 0x800, 0x10ffff];
+const SURROGATES_AT = 0xd800;
+const SURROGATES = 0x800;
+const LAST_POINT = 0x10ffff;
 
 /**
  * Generates any Unicode character. It replaces fast-check's `binary` unit, which would rebuild a table of a

@@ -81,8 +81,9 @@ export class ProxiedCluster {
 
   async findLeader(): Promise<ProxiedPeer> {
     const leader = await eventually('a peer is the leader', async () => {
-      for (const peer of this.peers.filter(({ process }) => process.running))
+      for (const peer of this.peers.filter(({ process }) => process.running)) {
         if (((await peer.process.value('voters')) as { role: string }).role === 'leader') return peer;
+      }
       return undefined;
     });
     return leader as ProxiedPeer;
@@ -90,7 +91,8 @@ export class ProxiedCluster {
 
   async close(): Promise<void> {
     await this.cluster.stop();
-    for (const proxy of new Set(this.peers.flatMap(({ front, links }) => [front, ...links])))
+    for (const proxy of new Set(this.peers.flatMap(({ front, links }) => [front, ...links]))) {
       await proxy.close();
+    }
   }
 }

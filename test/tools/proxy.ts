@@ -91,10 +91,12 @@ export class Proxy {
 
   /** Silently stalls traffic in one or both directions. The data is delivered after `heal`. */
   hold(which: Direction | 'both'): void {
-    for (const direction of which === 'both' ? (['towards', 'back'] as const) : [which])
+    for (const direction of which === 'both' ? (['towards', 'back'] as const) : [which]) {
       this.#held.add(direction);
-    for (const [socket, { to, way: direction }] of this.#flows)
+    }
+    for (const [socket, { to, way: direction }] of this.#flows) {
       if (this.#held.has(direction)) socket.unpipe(to).pause();
+    }
   }
 
   /**
@@ -120,8 +122,9 @@ export class Proxy {
   /** Undoes `partition` and `hold`. */
   heal(): void {
     this.#isPartitioned = false;
-    for (const [socket, { to, way: direction }] of this.#flows)
+    for (const [socket, { to, way: direction }] of this.#flows) {
       if (this.#held.has(direction)) socket.pipe(to);
+    }
     this.#held.clear();
   }
 

@@ -64,7 +64,8 @@ function describeType({ enum: values, anyOf, type = '', minimum, maximum }: Fiel
   if (values) return values.map((value) => code(JSON.stringify(value))).join(', ');
   if (anyOf) return anyOf.map(describeType).join(' or ');
   if (minimum === undefined || maximum === undefined) return type;
-  const [min, max] = [minimum.toLocaleString('en-US'), maximum.toLocaleString('en-US')];
+  const min = minimum.toLocaleString('en-US');
+  const max = maximum.toLocaleString('en-US');
   return maximum === Number.MAX_SAFE_INTEGER ? `at least ${min}` : `${min} to ${max}`;
 }
 
@@ -234,8 +235,9 @@ const isPublic = (member: ts.ClassElement | ts.TypeElement): boolean =>
 
 function renderDeclaration(node: ts.Statement): string[] {
   const isExported = node.getText().startsWith('export ');
-  if (isExported && (ts.isFunctionDeclaration(node) || ts.isTypeAliasDeclaration(node)))
+  if (isExported && (ts.isFunctionDeclaration(node) || ts.isTypeAliasDeclaration(node))) {
     return [`### ${node.name?.text ?? ''}`, readDocstring(node), fence('ts', readSignature(node))];
+  }
   if (!isExported || !(ts.isInterfaceDeclaration(node) || ts.isClassDeclaration(node))) return [];
   const members = [...node.members].filter(isPublic);
   const heritage = (node.heritageClauses ?? []).map((clause) => code(clause.getText().replace(/\s+/g, ' ')));

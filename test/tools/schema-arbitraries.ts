@@ -47,8 +47,9 @@ function valuesOfType(type: string, schema: Schema): fc.Arbitrary<unknown> {
   if (type === 'null') return fc.constant(null);
   if (type === 'boolean') return fc.boolean();
   if (type === 'integer') return fc.oneof(fc.constantFrom(min, max), fc.integer({ min, max }));
-  if (type === 'array')
+  if (type === 'array') {
     return fc.array(validValues(items), { minLength: minItems, maxLength: Math.min(maxItems, 5) });
+  }
   if (type === 'object') return validRecords(properties, required);
   if (schema.enum) return fc.constantFrom(...schema.enum);
   const text = fc.string({ unit: anyCharacter, minLength, maxLength: 30 });
@@ -76,13 +77,15 @@ export function invalidValues(given: Schema): fc.Arbitrary<unknown>[] {
   if (maximum !== undefined) found.push(fc.constantFrom(maximum + 1, 1e300));
   if (types.includes('string')) {
     if (minLength > 0) found.push(fc.constant(''));
-    if (maxLength !== undefined)
+    if (maxLength !== undefined) {
       found.push(fc.constantFrom('k'.repeat(maxLength + 1), '𝄞'.repeat(maxLength)));
+    }
   }
   if (types.includes('array')) {
     if (minItems > 0) found.push(fc.constant([]));
-    if (maxItems !== undefined)
+    if (maxItems !== undefined) {
       found.push(validValues(items ?? {}).map((item) => new Array<unknown>(maxItems + 1).fill(item)));
+    }
     for (const item of invalidValues(items ?? {})) found.push(fc.tuple(validValues(items ?? {}), item));
   }
   if (properties) found.push(...invalidRecords(properties, schema.required));

@@ -64,7 +64,9 @@ export const waitUntilLinked = (...peers: Peer[]): Promise<unknown> =>
   eventually(`${peers.map(({ name }) => name).join(', ')} are linked`, async () => {
     for (const one of peers) {
       if (!(await one.status()).inSync) return false;
-      for (const other of peers) if (one !== other && !(await isLinked(one, other))) return false;
+      for (const other of peers) {
+        if (one !== other && !(await isLinked(one, other))) return false;
+      }
     }
     return true;
   });

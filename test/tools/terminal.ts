@@ -11,8 +11,9 @@ export class Terminal {
 
   constructor([program = '', ...args]: readonly string[], cwd: string) {
     this.child = spawn(program, args, { cwd, detached: true });
-    for (const stream of ['stdout', 'stderr'] as const)
+    for (const stream of ['stdout', 'stderr'] as const) {
       this.child[stream].setEncoding('utf8').on('data', (text: string) => (this.#output[stream] += text));
+    }
     this.ended = once(this.child, 'close').then(() => ({ code: this.child.exitCode ?? -1, ...this.#output }));
   }
 

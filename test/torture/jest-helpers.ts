@@ -28,8 +28,9 @@ export async function runCases(
     const todo = [...choose(suite.cases)];
     const results: CaseResult[] = [];
     const work = async (): Promise<void> => {
-      for (let ids = todo.splice(0, suite.chunk); ids.length > 0; ids = todo.splice(0, suite.chunk))
+      for (let ids = todo.splice(0, suite.chunk); ids.length > 0; ids = todo.splice(0, suite.chunk)) {
         for await (const result of suite.run(ids)) results.push(withSeed(result, seed));
+      }
     };
     await Promise.all(Array.from({ length: workers }, work));
     return results;

@@ -74,8 +74,9 @@ function buildCommand(suites: readonly Suite[], write: (text: string) => void): 
     .option('--journal <folder>', 'folder for the NDJSON journals of completed cases', '.rumeur/torture')
     .exitOverride()
     .configureOutput({ writeOut: write, writeErr: write });
-  for (const { name, about, count } of suites)
+  for (const { name, about, count } of suites) {
     command.option(`--${name} <n>`, `number of cases (default ${count}). ${about}`, parseWholeNumber);
+  }
   return command;
 }
 

@@ -104,7 +104,7 @@ export class PlaygroundController {
     const isNoOp = (fault.do === 'start') === (peer.state === 'running');
     if (isNoOp) return;
     if (fault.do === 'start') return this.#start(peer);
-    if (this.#running.length === 1)
+    if (this.#running.length === 1) {
       throw new RumeurError(
         'ARGUMENT_INVALID',
         `cannot stop ${peer.name}: it is the last running peer, and the demo needs a running peer to start the others`,
@@ -112,6 +112,7 @@ export class PlaygroundController {
           hint: 'start another peer first, or end the demo with Ctrl-C',
         },
       );
+    }
     if (fault.do === 'kill-in-commit') return peer.killInCommit();
     const state = fault.do === 'kill' ? 'killed' : 'stopped';
     if (peer.name === receiver) {
@@ -149,7 +150,8 @@ export class PlaygroundController {
   }
 
   #findLink(pair: LinkEnds): DemoLink {
-    const [one, other] = [this.#findPeer(pair[0]).name, this.#findPeer(pair[1]).name];
+    const one = this.#findPeer(pair[0]).name;
+    const other = this.#findPeer(pair[1]).name;
     const own = this.#links.filter(({ ends }) => ends.includes(one));
     const link = own.find(({ ends }) => isSameLink(ends, pair));
     if (link) return link;

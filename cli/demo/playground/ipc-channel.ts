@@ -100,7 +100,8 @@ export class IpcChannel<Local extends Calls<Local>, Remote extends Calls<Remote>
   }
 
   #rejectPending(): void {
-    for (const settle of this.#pending.values())
+    for (const settle of this.#pending.values()) {
       settle({ error: { code: 'PEER_UNREACHABLE', message: `${this.#other} has exited` } });
+    }
   }
 }

@@ -47,8 +47,9 @@ export async function writeEvents(cluster: DemoCluster, url: string): Promise<vo
   try {
     await client.call('createBucket', BUCKET, { shards: SHARDS });
     await cluster.waitUntil(isServed, START_TIMEOUT_MS);
-    for (let id = 1; id <= EVENTS; id++)
+    for (let id = 1; id <= EVENTS; id++) {
       await client.call('set', `visit:${id}`, { page: `/products/${id}` }, { bucket: BUCKET });
+    }
   } finally {
     client.close();
   }

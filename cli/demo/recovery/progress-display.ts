@@ -42,12 +42,15 @@ export class ProgressDisplay {
       // Redraw immediately. The progress bar library buffers log lines until the next redraw, and loses them
       // if the bars are stopped first.
       this.#multi.update();
-    } else process.stdout.write(`${text}\n`);
+    } else {
+      process.stdout.write(`${text}\n`);
+    }
   }
 
   show(peers: readonly PeerProgress[]): void {
-    if (process.stderr.isTTY) this.#draw(peers);
-    else if (performance.now() - this.#lastLineAt >= LINE_EVERY_MS) {
+    if (process.stderr.isTTY) {
+      this.#draw(peers);
+    } else if (performance.now() - this.#lastLineAt >= LINE_EVERY_MS) {
       this.#lastLineAt = performance.now();
       const parts = peers.map(({ name, keys, note }) => `${name} ${note === '' ? formatCount(keys) : note}`);
       process.stderr.write(`${parts.join(', ')} of ${formatCount(this.#total)} keys\n`);

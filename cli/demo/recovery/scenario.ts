@@ -78,10 +78,13 @@ class RecoveryScenario {
 
   async #runSteps(): Promise<ConnectedPeer[]> {
     const { entries, credit } = this.#data;
-    const [display, monitor] = [this.#display, this.#monitor];
+    const display = this.#display;
+    const monitor = this.#monitor;
     const total = formatCount(entries.length);
     display.print(`Four peers and ${total} cities: every write reaches every peer, despite a crash.\n`);
-    const [first, second, third] = [await this.#start(0), await this.#start(1), await this.#start(2)];
+    const first = await this.#start(0);
+    const second = await this.#start(1);
+    const third = await this.#start(2);
     display.log(`writing ${total} cities through peer1`);
     let crashed: Promise<void> | undefined;
     let joined: Promise<ConnectedPeer> | undefined;
@@ -195,8 +198,9 @@ class RecoveryScenario {
     const last = this.#data.entries.findLast(({ key }) => !deleted.includes(key));
     if (last !== undefined) {
       const { value } = await client.call('get', last.key, { raw: true });
-      if (value !== last.value)
+      if (value !== last.value) {
         throw new Error(`${name} has the wrong value ${String(value)} for ${last.key}`);
+      }
       this.#display.log(`${name} has a key that was written while it was down: ${last.key}`);
     }
     for (const key of deleted) {

@@ -20,17 +20,21 @@ export const isUtf8 = (bytes: Uint8Array): boolean =>
   isAscii(bytes) || Buffer.compare(Buffer.from(Buffer.from(bytes).toString()), bytes) === 0;
 
 export function hash(algorithm: string, bytes: Uint8Array, encoding: string): Buffer {
-  if (algorithm !== 'sha256' || encoding !== 'buffer')
+  if (algorithm !== 'sha256' || encoding !== 'buffer') {
     throw new TypeError(
       `${algorithm} with encoding ${encoding} is not supported in the browser: add it to console/simulate/worker/node-shims.ts`,
     );
+  }
   return Buffer.from(sha256(bytes));
 }
 
 export const crc32 = (data: string | Uint8Array, sum = 0): number =>
   crc.buf(typeof data === 'string' ? Buffer.from(data) : data, sum) >>> 0;
 
-export const isIP = (text: string): number =>
-  ip.IPv4.isValidFourPartDecimal(text) ? 4 : ip.IPv6.isValid(text) ? 6 : 0;
+export const isIP = (text: string): number => {
+  if (ip.IPv4.isValidFourPartDecimal(text)) return 4;
+  if (ip.IPv6.isValid(text)) return 6;
+  return 0;
+};
 
 export const setImmediate = (): Promise<void> => new Promise((resolve) => setTimeout(resolve));

@@ -50,10 +50,11 @@ export async function* encodeBlocks(blocks: AsyncIterable<BackupBlock>): AsyncGe
   const encode = async ({ kind, content }: BackupBlock): Promise<Buffer> => {
     const params = { [constants.BROTLI_PARAM_QUALITY]: 1 };
     const stored = await promisify(brotliCompress)(content, { chunkSize, params });
-    if (Math.max(content.length, stored.length) > MAX_BLOCK_BYTES)
+    if (Math.max(content.length, stored.length) > MAX_BLOCK_BYTES) {
       throw new RumeurError('VALUE_TOO_LARGE', `a backup block would exceed ${MAX_BLOCK_BYTES} bytes`, {
         hint: 'all siblings of a key must fit into one block: resolve the conflicts of large values',
       });
+    }
     const prefix = Buffer.alloc(PREFIX_BYTES, kind);
     prefix.writeUInt32LE(stored.length, 1);
     digest = chainDigest(digest, prefix, stored);
@@ -75,12 +76,14 @@ export async function* decodeBlocks(bytes: AsyncIterable<Uint8Array>): AsyncGene
     for (;;) {
       const where = `the block at byte ${input.offset}`;
       const prefix = await input.read(PREFIX_BYTES);
-      const [kind, length] = [prefix.readUInt8(0), prefix.readUInt32LE(1)];
+      const kind = prefix.readUInt8(0);
+      const length = prefix.readUInt32LE(1);
       if (length > MAX_BLOCK_BYTES) throw createInvalidError('corrupt', `${where} is too large`);
       const stored = await input.read(length);
       digest = chainDigest(digest, prefix, stored);
-      if (!digest.equals(await input.read(DIGEST_BYTES)))
+      if (!digest.equals(await input.read(DIGEST_BYTES))) {
         throw createInvalidError('corrupt', `${where} has a wrong checksum`);
+      }
       if (kind === BLOCK_KINDS.end) break;
       const options = { chunkSize, maxOutputLength: MAX_BLOCK_BYTES };
       const content = await promisify(brotliDecompress)(stored, options).catch(() => {
@@ -98,15 +101,19 @@ export async function* decodeBlocks(bytes: AsyncIterable<Uint8Array>): AsyncGene
 }
 
 function checkPreamble(preamble: Buffer): Buffer {
-  if (!MAGIC.subarray(0, preamble.length).equals(preamble.subarray(0, MAGIC.length)))
+  if (!MAGIC.subarray(0, preamble.length).equals(preamble.subarray(0, MAGIC.length))) {
     throw createInvalidError('foreign', `it does not start with "${MAGIC.toString()}"`);
-  if (preamble.length < PREAMBLE_BYTES)
+  }
+  if (preamble.length < PREAMBLE_BYTES) {
     throw createInvalidError('truncated', `it has ${preamble.length} bytes`);
+  }
   const format = preamble.readUInt16LE(MAGIC.length);
-  if (format === 0 || format !== preamble.readUInt16LE(MAGIC.length + 2))
+  if (format === 0 || format !== preamble.readUInt16LE(MAGIC.length + 2)) {
     throw createInvalidError('corrupt', 'its format version is invalid');
-  if (format > BACKUP_FORMAT)
+  }
+  if (format > BACKUP_FORMAT) {
     throw createInvalidError('newer', `got version ${format}, but this build reads up to ${BACKUP_FORMAT}`);
+  }
   return preamble;
 }
 

@@ -117,8 +117,9 @@ export const encodeHeader = (header: BackupHeader): Buffer =>
 /** @throws RumeurError `BACKUP_INVALID` */
 export function decodeHeader(content: Buffer): BackupHeader {
   const header = parseAs(HEADER, content.toString());
-  if (!header?.buckets.every((one) => matchesCatalog(header, one)))
+  if (!header?.buckets.every((one) => matchesCatalog(header, one))) {
     throw createInvalidError('corrupt', 'its header is invalid');
+  }
   return header;
 }
 

@@ -22,7 +22,9 @@ export function addPrivateKey(
       if (header && trust.self === key.fingerprint) {
         const sections = { ...header.sections, [PRIVATE_KEY_SECTION]: key.pem };
         yield { kind: block.kind, content: encodeHeader({ ...header, sections }) };
-      } else yield block;
+      } else {
+        yield block;
+      }
     }
   }
   return encodeBlocks(copyBlocks());

@@ -66,10 +66,11 @@ export async function readBackup(bytes: AsyncIterable<Uint8Array>, expectedId?: 
   const blocks = decodeBlocks(bytes);
   try {
     const header = await takeHeader(blocks);
-    if (expectedId !== undefined && header.id !== expectedId)
+    if (expectedId !== undefined && header.id !== expectedId) {
       throw new RumeurError('INVALID_STATE', 'the backup was replaced by another backup during the restore', {
         hint: 'nothing was written; run the command again',
       });
+    }
     return { header, chunks: readChunks(header, blocks) };
   } catch (error) {
     await blocks.return();
@@ -92,15 +93,18 @@ async function* readChunks(
   for await (const block of blocks) {
     const frames = decodeFrames(block);
     while (index < buckets.length && buckets[index]?.name !== frames[0]?.bucket) index++;
-    const [bucket, hash] = [buckets[index], hashes[index]];
-    if (!bucket || !hash || frames.some((frame) => frame.bucket !== bucket.name))
+    const bucket = buckets[index];
+    const hash = hashes[index];
+    if (!bucket || !hash || frames.some((frame) => frame.bucket !== bucket.name)) {
       throw createInvalidError('corrupt', 'its blocks do not match the buckets in its header');
+    }
     const cells = new Map<string, Entry[]>();
-    for (const { entries } of frames)
+    for (const { entries } of frames) {
       for (const entry of entries) {
         if (isLive(entry)) hash.add(hashWrite(entry.writerId, entry.seq, entry.key, entry.check));
         getOrCreate(cells, entry.key, () => []).push(entry);
       }
+    }
     yield { bucket, cells: Array.from(cells.values(), (cell) => cell.sort(compareEntries)) };
   }
   const wrong = buckets.find(({ hash }, i) => hash !== hashes[i]?.toText());
@@ -159,10 +163,8 @@ export async function* passVerified(
     ]),
   );
   for await (const { bucket, cells } of chunks) {
-    const [summary, policy] = [
-      buckets[displayNames.get(bucket.name) as string] as BucketCounts,
-      getPolicy(bucket.policy),
-    ];
+    const summary = buckets[displayNames.get(bucket.name) as string] as BucketCounts;
+    const policy = getPolicy(bucket.policy);
     for (const cell of cells) {
       const key = getCellKey(cell);
       const isInternal = isInternalRecordKey(key) || policy.isReserved?.(key) === true;

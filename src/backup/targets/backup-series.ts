@@ -26,10 +26,11 @@ export class BackupSeries {
    */
   async requireNoBackups(): Promise<void> {
     const last = (await listTarget(this.#target)).findLast(({ cluster }) => cluster === this.#cluster);
-    if (last)
+    if (last) {
       throw new RumeurError('INVALID_STATE', `the cluster has no keys, but ${last.location} exists`, {
         hint: 'restore that backup if the data was lost; backups resume when the cluster has a key',
       });
+    }
   }
 
   /** Removes the partial files of interrupted backups. It skips recent ones, which may still be in progress. */

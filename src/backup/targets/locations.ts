@@ -128,10 +128,11 @@ function selectNewest(backups: ListedBackup[], location: string, cluster?: strin
   const clusters = [...new Set(backups.map((backup) => backup.cluster))];
   const newest = backups.findLast((backup) => clusters.length === 1 || backup.cluster === cluster);
   if (newest) return newest;
-  if (clusters.length === 0)
+  if (clusters.length === 0) {
     throw new RumeurError('NOT_FOUND', `there is no backup in ${location}`, {
       hint: 'check the location; if you chose the name of the backup yourself, pass its full path',
     });
+  }
   const message = `${location} has backups of the clusters ${clusters.join(', ')}`;
   const hint = 'pass the full path of one backup; "backup list" shows them';
   throw new RumeurError('ARGUMENT_INVALID', message, { hint });

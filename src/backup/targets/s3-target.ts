@@ -44,10 +44,11 @@ export class S3Target implements Target {
   /** @throws RumeurError `ARGUMENT_INVALID` for an invalid URL; the errors of `createS3Client` */
   static async open(url: string, { signal, timeoutMs }: S3Options = {}): Promise<S3Target> {
     const [bucket = '', ...folders] = url.slice('s3://'.length).split('/');
-    if (!/^\w[\w.-]+$/.test(bucket) || folders.some((folder) => folder === '.' || folder === '..'))
+    if (!/^\w[\w.-]+$/.test(bucket) || folders.some((folder) => folder === '.' || folder === '..')) {
       throw new RumeurError('ARGUMENT_INVALID', 'an S3 location must have the form s3://bucket/prefix', {
         hint: 'pass the endpoint in AWS_ENDPOINT_URL, and the credentials in the other AWS_* variables',
       });
+    }
     const prefix = [...folders.filter(Boolean), ''].join('/');
     return new S3Target(await createS3Client(timeoutMs), bucket, prefix, signal);
   }

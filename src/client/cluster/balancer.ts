@@ -68,7 +68,8 @@ function chooseByLatency<E extends BalancedEndpoint>(candidates: readonly E[], r
   const near = candidates.filter(({ rttMs }) => (rttMs ?? 0) <= fastestMs + LATENCY_WINDOW_MS);
   const index = Math.floor(random() * near.length);
   const otherIndex = (index + 1 + Math.floor(random() * (near.length - 1))) % near.length;
-  const [one, other] = [near[index] as E, near[otherIndex] as E];
+  const one = near[index] as E;
+  const other = near[otherIndex] as E;
   return other.inFlight < one.inFlight ? other : one;
 }
 

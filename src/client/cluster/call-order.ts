@@ -56,8 +56,9 @@ export class CallOrder {
         group?.unsettled === 0 && !group.blocked;
         group = group.next
       ) {
-        if (!group.next) this.#newest.delete(group.key);
-        else {
+        if (!group.next) {
+          this.#newest.delete(group.key);
+        } else {
           group.next.blocked?.release();
           group.next.blocked = undefined;
         }

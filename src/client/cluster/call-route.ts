@@ -87,8 +87,9 @@ function findTarget(
   options: CallRoute['options'],
 ): CallRoute['target'] {
   if (isPinned) return 'pinned';
-  if (KEY_CALLS.has(name) || KEY_LIST_CALLS.has(name) || RANGE_CALLS.has(name))
+  if (KEY_CALLS.has(name) || KEY_LIST_CALLS.has(name) || RANGE_CALLS.has(name)) {
     return isWrite || options['consistency'] === 'linearizable' ? 'leader' : 'balanced';
+  }
   if (LOCK_CALLS.has(name)) return 'leader';
   return PEER_CHANGES.has(name) ? 'first' : 'first-available';
 }
@@ -98,9 +99,11 @@ function listKeys(name: string, subject: unknown, prefix: string): string[] {
   if (name === 'publish') return [''];
   if (KEY_CALLS.has(name)) return typeof subject === 'string' ? [prefix + subject] : [];
   if (!KEY_LIST_CALLS.has(name) || !Array.isArray(subject)) return [];
-  const keys = subject.map((item: unknown): unknown =>
-    Array.isArray(item) ? item[0] : isRecord(item) ? item['key'] : item,
-  );
+  const keys = subject.map((item: unknown): unknown => {
+    if (Array.isArray(item)) return item[0];
+    if (isRecord(item)) return item['key'];
+    return item;
+  });
   return [...new Set(keys)].flatMap((key) => (typeof key === 'string' ? prefix + key : []));
 }
 

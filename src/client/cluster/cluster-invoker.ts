@@ -134,12 +134,13 @@ export class ClusterInvoker implements Invoker {
     streams?: Promise<unknown>,
     session?: SessionRouting,
   ): Promise<T> {
-    if (this.#pending >= MAX_PENDING_CALLS)
+    if (this.#pending >= MAX_PENDING_CALLS) {
       throw new RumeurError(
         'OVERLOADED',
         `this client has ${MAX_PENDING_CALLS} pending calls, which is its limit`,
         { hint: 'wait for some calls to settle before making more' },
       );
+    }
     const { timeoutMs } = route.options;
     const startedAt = performance.now();
     const deadline =
@@ -158,16 +159,19 @@ export class ClusterInvoker implements Invoker {
           call.tried,
           affinity && startedAt < affinity.until ? affinity.endpoint : undefined,
         );
-        if (!endpoint || call.tried?.has(endpoint)) await this.#pause(call, endpoint !== undefined);
-        else
+        if (!endpoint || call.tried?.has(endpoint)) {
+          await this.#pause(call, endpoint !== undefined);
+        } else {
           try {
             const result = await attempt(endpoint, call);
-            if (session && call.failure?.error.code === 'SESSION_BEHIND')
+            if (session && call.failure?.error.code === 'SESSION_BEHIND') {
               session.affinity = { endpoint, until: performance.now() + SESSION_AFFINITY_MS };
+            }
             return result;
           } catch (thrown) {
             this.#recordFailure(call, endpoint, toRumeurError(thrown));
           }
+        }
       }
     } catch (thrown) {
       throw call.mayBeApplied ? toUnknownOutcome(route.name, toRumeurError(thrown)) : thrown;
@@ -204,10 +208,11 @@ export class ClusterInvoker implements Invoker {
   /** @throws if the call is aborted or past its deadline, or if the client is closed */
   #throwIfEnded<T>({ signal, deadline, failure }: PendingCall<T>): void {
     signal?.throwIfAborted();
-    if (this.#pool.isClosed)
+    if (this.#pool.isClosed) {
       throw new RumeurError('CLOSED', 'the database was closed before the call finished', {
         hint: 'await calls before close()',
       });
+    }
     if (performance.now() >= deadline) throw failure?.error ?? this.#pool.explainOutage();
   }
 
@@ -234,8 +239,9 @@ export class ClusterInvoker implements Invoker {
     if (verdict === 'unknown') call.mayBeApplied = true;
     if (verdict === 'fail') throw error;
     const seesFirstAttempt = isLeaderBucket || this.#pool.reachesOneStore(route);
-    if (verdict === 'unknown' && !canReplay(route, seesFirstAttempt, performance.now() - call.startedAt))
+    if (verdict === 'unknown' && !canReplay(route, seesFirstAttempt, performance.now() - call.startedAt)) {
       throw error;
+    }
     if (isNotStarted(error)) call.expirations++;
     call.failure = { error, verdict };
     (call.tried ??= new Set()).add(endpoint);

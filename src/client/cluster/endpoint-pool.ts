@@ -142,8 +142,9 @@ export class EndpointPool {
       const endpoint = target === 'first' ? this.#endpoints[0] : this.#findPinned();
       return endpoint && acceptsCalls(endpoint) ? endpoint : undefined;
     }
-    if (target === 'first-available')
+    if (target === 'first-available') {
       return this.#available.find((one) => !tried?.has(one)) ?? this.#available[0];
+    }
     const leaderId = target === 'leader' ? this.#findLeader(route)?.id : undefined;
     const holders = this.#hasCopies ? listHolders(this.#available, route) : [];
     if (typeof leaderId !== 'string') {
@@ -206,22 +207,28 @@ export class EndpointPool {
     if (!endpoint) return;
     const isReplacement = this.#pinned !== undefined;
     this.#pinned = { endpoint, connection: endpoint.connection };
-    if (isReplacement) for (const listener of [...this.pinnedListeners]) listener();
+    if (isReplacement) {
+      for (const listener of [...this.pinnedListeners]) listener();
+    }
   }
 
   #tick(): void {
-    const [all, now] = [this.#endpoints, performance.now()];
+    const all = this.#endpoints;
+    const now = performance.now();
     this.#ticks++;
     if (this.#ticks % (REBALANCE_MS / TICK_MS) === 0) this.#balancer.keepOnly([]);
     for (const endpoint of all) endpoint.tick();
     for (const endpoint of all) {
       // Wait until the writes in flight have expired, because their callers may write again at once.
-      if (isFrozen(endpoint, all, this.#options.timeoutMs) && now >= endpoint.writesExpireAt)
+      if (isFrozen(endpoint, all, this.#options.timeoutMs) && now >= endpoint.writesExpireAt) {
         endpoint.disconnect();
-      else this.#moveStreamsIfImpaired(endpoint);
+      } else {
+        this.#moveStreamsIfImpaired(endpoint);
+      }
       const { listedAt = now, connection } = endpoint;
-      if (!connection && now - listedAt > DEPARTED_AFTER_MS && this.#available.length > 0)
+      if (!connection && now - listedAt > DEPARTED_AFTER_MS && this.#available.length > 0) {
         this.#remove(endpoint);
+      }
     }
     this.#update();
   }
@@ -287,8 +294,9 @@ export class EndpointPool {
           (one.report?.id === id && (one.connection !== undefined || one.listedAt === undefined)),
       );
       if (known?.listedAt !== undefined) known.listedAt = now;
-      if (known || this.#endpoints.length >= this.#options.endpoints.length + MAX_DISCOVERED_ENDPOINTS)
+      if (known || this.#endpoints.length >= this.#options.endpoints.length + MAX_DISCOVERED_ENDPOINTS) {
         continue;
+      }
       const endpoint = new ClusterEndpoint(url, 1, this.#host);
       endpoint.listedAt = now;
       this.#endpoints = [...this.#endpoints, endpoint];

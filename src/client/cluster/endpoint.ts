@@ -115,7 +115,9 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
 
   get circuit(): EndpointInfo['circuit'] {
     const { state } = this.#breaker;
-    return state === CircuitState.Closed ? 'closed' : state === CircuitState.HalfOpen ? 'half-open' : 'open';
+    if (state === CircuitState.Closed) return 'closed';
+    if (state === CircuitState.HalfOpen) return 'half-open';
+    return 'open';
   }
 
   tick(): void {
@@ -215,10 +217,11 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   async #requestReport(connection: Connection, listsPeers: boolean, timeoutMs: number): Promise<PeerReport> {
     const sentAt = performance.now();
     const { value: report } = await connection.callWithin(timeoutMs, PROBE_EVENT, listsPeers);
-    if (!isReport(report) || (listsPeers && !isRecord(report.identity)))
+    if (!isReport(report) || (listsPeers && !isRecord(report.identity))) {
       throw new RumeurError('INTERNAL', `${this.url} sent an invalid report`, {
         hint: 'check that the server is a Rumeur peer of the same version',
       });
+    }
     const now = performance.now();
     this.lastRttMs = now - sentAt;
     this.rttMs = averageRtt(this.rttMs, this.lastRttMs);

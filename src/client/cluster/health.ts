@@ -69,10 +69,11 @@ export function isFrozen(
 /** Returns the leader of each leader bucket, according to the report with the highest term. */
 export function mergeLeaders(all: readonly ObservedEndpoint[]): Map<string, ReportedLeader> {
   const leaders = new Map<string, ReportedLeader>();
-  for (const { report } of all.filter(acceptsCalls))
+  for (const { report } of all.filter(acceptsCalls)) {
     for (const [bucket, leader] of Object.entries(report?.leaders ?? {})) {
       const { term = -1, id = null } = leaders.get(bucket) ?? {};
       if (leader.term > term || (leader.term === term && id === null)) leaders.set(bucket, leader);
     }
+  }
   return leaders;
 }

@@ -79,24 +79,29 @@ export function parseEndpointOptions(
   { endpoints: given, balance = 'latency', discover = true, zone }: EndpointOptions,
   resolveUrl: (address: string) => string,
 ): ClusterSettings {
-  if (!Array.isArray(given) || given.length === 0 || given.length > MAX_LISTED_ENDPOINTS)
+  if (!Array.isArray(given) || given.length === 0 || given.length > MAX_LISTED_ENDPOINTS) {
     throw invalid(
       `option "endpoints" must be an array of 1 to ${MAX_LISTED_ENDPOINTS} addresses`,
       "for example, ['db1:3001', 'db2:3001']",
     );
-  if (!BALANCE_RULES.includes(balance))
+  }
+  if (!BALANCE_RULES.includes(balance)) {
     throw invalid('option "balance" is invalid', `valid values: ${BALANCE_RULES.join(', ')}`);
-  if (typeof discover !== 'boolean')
+  }
+  if (typeof discover !== 'boolean') {
     throw invalid('option "discover" must be true or false', 'the default is true');
-  if (zone !== undefined && (typeof zone !== 'string' || zone === ''))
+  }
+  if (zone !== undefined && (typeof zone !== 'string' || zone === '')) {
     throw invalid(
       'option "zone" must be a non-empty string',
       'use the value of the "zone" label of the nearest peers',
     );
+  }
   const listed = given.map((endpoint: unknown) => parseEndpoint(endpoint, resolveUrl));
   const repeated = listed.find(({ url }, i) => listed.findIndex((other) => other.url === url) < i);
-  if (repeated)
+  if (repeated) {
     throw invalid(`the endpoint ${repeated.url} is listed twice`, 'to send it more calls, give it a weight');
+  }
   return { endpoints: listed, balance, discover, zone };
 }
 
@@ -108,8 +113,9 @@ function parseEndpoint(
   const { url: address, weight = 1, ...unknown } = fields as Record<string, unknown>;
   const url = resolveUrl(address as string);
   const [name] = Object.keys(unknown);
-  if (name !== undefined)
+  if (name !== undefined) {
     throw invalid(`unknown field "${name}" in the endpoint ${url}`, 'valid fields: url, weight');
+  }
   if (typeof weight === 'number' && weight > 0 && weight < Infinity) return { url, weight };
   throw invalid(
     `the weight of ${url} must be a positive number`,

@@ -47,9 +47,15 @@ export class ResumingStream implements StreamSource {
       void this.#source?.return?.();
       this.#pause?.release();
     };
-    this.#buffer = new StreamBuffer((push) => ((this.#push = push), onEnd), {
-      getCursor: () => this.#cursor,
-    });
+    this.#buffer = new StreamBuffer(
+      (push) => {
+        this.#push = push;
+        return onEnd;
+      },
+      {
+        getCursor: () => this.#cursor,
+      },
+    );
     this.#run(options, start).catch((thrown: unknown) => this.#buffer.fail(toRumeurError(thrown)));
   }
 
@@ -89,8 +95,9 @@ export class ResumingStream implements StreamSource {
       if (this.#isFeed && !('cursor' in value || 'partialCursor' in value)) continue;
       for (const item of page.splice(0)) this.#receive(item);
       // The source pauses the feed at the peer once its own buffer has filled too.
-      if (this.#isFeed && this.#buffer.bytes > MAX_FEED_BUFFER_BYTES)
+      if (this.#isFeed && this.#buffer.bytes > MAX_FEED_BUFFER_BYTES) {
         await (this.#pause = createLatch()).promise;
+      }
     }
   }
 
@@ -101,8 +108,9 @@ export class ResumingStream implements StreamSource {
     const isNew = 'key' in change && !this.#isRepeated(change);
     const isMarker = !('key' in item || 'upToDate' in item);
     // The reader of a feed needs each cursor, even if its change is a repetition. Markers stay internal.
-    if (isNew || (this.#isFeed && cursor !== undefined && !isMarker))
+    if (isNew || (this.#isFeed && cursor !== undefined && !isMarker)) {
       this.#push(this.#isFeed ? item : change, bytes);
+    }
     // After an overflow, the cursor must not move past the dropped change.
     if (this.#isEnded) return;
     if ('upToDate' in item) {
@@ -113,8 +121,11 @@ export class ResumingStream implements StreamSource {
       this.#cursor = cursor;
       this.#recent.clear();
       this.#recentBytes = 0;
-    } else if ((this.#recentBytes += bytes) <= MAX_RECENT_BYTES) this.#recent.set(change['key'], change);
-    else this.#recent.delete(change['key']);
+    } else if ((this.#recentBytes += bytes) <= MAX_RECENT_BYTES) {
+      this.#recent.set(change['key'], change);
+    } else {
+      this.#recent.delete(change['key']);
+    }
   }
 
   #isRepeated(change: StreamItem): boolean {

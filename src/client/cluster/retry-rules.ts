@@ -57,12 +57,11 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
   const isLost = isUnanswered(error) || (code === 'PEER_UNREACHABLE' && !isAdminCall(route));
   if (isLost || code === 'OUTCOME_UNKNOWN') return route.isWrite ? 'unknown' : 'retry';
   if (isAdminCall(route)) return 'fail';
-  if (!route.isWrite)
-    return code === 'TIMEOUT'
-      ? 'retry'
-      : PEER_FAULTS.has(code)
-        ? 'elsewhere'
-        : (NOT_EXECUTED[code] ?? 'fail');
+  if (!route.isWrite) {
+    if (code === 'TIMEOUT') return 'retry';
+    if (PEER_FAULTS.has(code)) return 'elsewhere';
+    return NOT_EXECUTED[code] ?? 'fail';
+  }
   // These writes can fail after their first step: a bulk delete, a delete of a set, and a wait for `acks`.
   const hasSteps =
     route.isLong ||

@@ -27,7 +27,8 @@ export type Stopwatch = () => number;
  * sleeps, and the wall clock can be set back.
  */
 export function startStopwatch(): Stopwatch {
-  const [mono, wall] = [performance.now(), Date.now()];
+  const mono = performance.now();
+  const wall = Date.now();
   return () => Math.max(performance.now() - mono, Date.now() - wall);
 }
 
@@ -77,7 +78,8 @@ export class Lease {
 
   #check(): void {
     if (this.#isOver) return;
-    const [{ ttlMs }, age] = [this.#lock, this.#age()];
+    const { ttlMs } = this.#lock;
+    const age = this.#age();
     const lostAt = SAFE_TTL_FRACTION * ttlMs - this.#graceMs;
     if (age >= lostAt) return this.lose('it could not be renewed in time');
     if (age >= ttlMs / 3 && !this.#isRenewing) void this.#renew();

@@ -93,7 +93,9 @@ export class LockSession {
       const age = startStopwatch();
       const waitedMs = Math.floor(this.#waited());
       const waitMs = Math.max(0, Math.min(POLL_MS, timeoutMs - waitedMs));
-      const [id, mode, ttlMs] = [this.#id, this.#mode, this.ttlMs];
+      const id = this.#id;
+      const mode = this.#mode;
+      const ttlMs = this.ttlMs;
       const fencingToken = await this.#client.lock({ id, mode, ttlMs, waitMs, waitedMs });
       // The peer retries a request across leader elections, so the leader can grant the lock late. By then,
       // the caller may have aborted and the session may already have sent its release request. In that case,
@@ -101,7 +103,7 @@ export class LockSession {
       if (signal?.aborted === true) await this.#release();
       return { fencingToken, age };
     };
-    for (let late = 0; late < MAX_LATE_GRANTS;)
+    for (let late = 0; late < MAX_LATE_GRANTS;) {
       try {
         const grant = await retryWhile(request, isWanted);
         if (grant.age() < this.ttlMs / 3) return grant;
@@ -114,6 +116,7 @@ export class LockSession {
         if (ifAvailable) return null;
         throw error;
       }
+    }
     throw lockLostError(this.#name, 'its TTL is too short for the reply to arrive in time');
   }
 

@@ -42,7 +42,8 @@ function checkRequest(options: unknown, callback: unknown): asserts options is L
   const { ifAvailable = false, timeoutMs = 1 } = options;
   getAbortSignal(options);
   if (typeof ifAvailable !== 'boolean') throw invalid('option "ifAvailable"', 'true or false', ifAvailable);
-  if (!Number.isInteger(timeoutMs) || Number(timeoutMs) < 1 || Number(timeoutMs) > MAX_TIMEOUT_MS)
+  if (!Number.isInteger(timeoutMs) || Number(timeoutMs) < 1 || Number(timeoutMs) > MAX_TIMEOUT_MS) {
     throw invalid('option "timeoutMs"', `an integer from 1 to ${MAX_TIMEOUT_MS}`, timeoutMs);
+  }
   if (typeof callback !== 'function') throw invalid('the callback of a lock', 'a function', callback);
 }

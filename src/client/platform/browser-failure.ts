@@ -6,12 +6,13 @@ import { explainHttpFailure } from './http-failure.js';
 export async function explainBrowserFailure(attempt: FailedAttempt): Promise<ErrorBody> {
   const { url, status } = attempt;
   if (status > 0) return explainHttpFailure(attempt);
-  if (await isTlsRejected(url))
+  if (await isTlsRejected(url)) {
     return {
       code: 'PEER_REFUSED',
       message: `the certificate of ${url} is missing or not trusted`,
       hint: "set tls.certFile in the peer's config to a certificate that the browser trusts",
     };
+  }
   return {
     code: 'PEER_UNREACHABLE',
     message: `cannot reach ${url}: the browser does not reveal why`,

@@ -5,25 +5,27 @@ import type { FailedAttempt } from './client-platform.js';
 export function explainHttpFailure(attempt: FailedAttempt): ErrorBody {
   const { url, status } = attempt;
   if (status === 403) return explainForbidden(attempt);
-  if (status === 429)
+  if (status === 429) {
     return {
       code: 'RATE_LIMITED',
       message: `${url} has received too many connection attempts from this address`,
       hint: 'wait a few seconds',
     };
+  }
   const reason = status >= 500 ? 'the peer is not ready' : 'the server is not a Rumeur peer';
   return { code: 'PEER_UNREACHABLE', message: `cannot reach ${url}: ${reason} (HTTP ${status})` };
 }
 
 function explainForbidden({ url, body, tlsHint }: FailedAttempt): ErrorBody {
   // This body means that Engine.IO itself refused the request. The peer's own checks send other bodies.
-  if (body.startsWith('{"code":4'))
+  if (body.startsWith('{"code":4')) {
     return {
       code: 'OVERLOADED',
       message: `${url} is stopping, or has too many clients`,
       hint: 'try again later, or use another peer',
     };
-  if (body.includes('is not encrypted'))
+  }
+  if (body.includes('is not encrypted')) {
     return {
       code: 'FORBIDDEN',
       message: `${url} is a secure peer, and accepts remote clients only over TLS`,
@@ -31,12 +33,14 @@ function explainForbidden({ url, body, tlsHint }: FailedAttempt): ErrorBody {
         ? 'add the proxy to the peer\'s "trustedProxies", and make the proxy send X-Forwarded-Proto and X-Forwarded-For'
         : (tlsHint ?? 'connect with https://, a token and tls.ca'),
     };
-  if (body.includes('allowedOrigins'))
+  }
+  if (body.includes('allowedOrigins')) {
     return {
       code: 'FORBIDDEN',
       message: `${url} does not accept this origin`,
       hint: "add the origin of the web page to allowedOrigins in the peer's config",
     };
+  }
   return {
     code: 'FORBIDDEN',
     message: `${url} does not accept this host name`,

@@ -64,18 +64,20 @@ function trackSockets(url: string, given: unknown): { agent: AgentLike; release:
 function explainFailure(attempt: FailedAttempt): ErrorBody {
   const { url, status, code = 'the connection failed' } = attempt;
   if (status > 0) return explainHttpFailure(attempt);
-  if (NO_TLS_CODES.includes(code))
+  if (NO_TLS_CODES.includes(code)) {
     return {
       code: 'PEER_UNREACHABLE',
       message: `cannot reach ${url}: the server does not support TLS`,
       hint: 'check the port. A peer with security off accepts no tokens or invitations: change its security.mode',
     };
-  if (/CERT|_SIGNATURE/.test(code))
+  }
+  if (/CERT|_SIGNATURE/.test(code)) {
     return {
       code: 'PEER_REFUSED',
       message: `the certificate of ${url} is not trusted (${code})`,
       hint: 'pass tls: trustFingerprint(...) from rumeur/tls, or pass a CA as tls.ca and use a host name that the certificate lists',
     };
+  }
   return {
     code: 'PEER_UNREACHABLE',
     message: `cannot reach ${url}: ${REASONS[code] ?? code}`,

@@ -109,13 +109,14 @@ export class PlainSession {
       const cause = toRumeurError(thrown);
       if (EXECUTED_CODES.includes(cause.code)) this.#recordExecution(call);
       // A call that has waited for the writes of an earlier stall must not start another one.
-      if (cause.code === 'SESSION_BEHIND' && !stallBefore)
+      if (cause.code === 'SESSION_BEHIND' && !stallBefore) {
         this.#stall ??= {
           call,
           cause,
           until: startedAt + this.#timeoutMs,
           rows: [...this.state.rows.values()],
         };
+      }
       throw cause;
     }
   }

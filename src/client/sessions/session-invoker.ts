@@ -55,9 +55,11 @@ export class SessionInvoker implements Invoker {
       if (!reply.session) return reply;
       const received = parseSession(reply.session);
       // The sent token matters only if the peer has shortened it, or if the session has been reset since.
-      if (reply.session.includes(ALL_BUCKETS) || state !== this.state)
+      if (reply.session.includes(ALL_BUCKETS) || state !== this.state) {
         this.state.mergeReply(parseSession(sent), received);
-      else state.add(received);
+      } else {
+        state.add(received);
+      }
       return reply;
     });
   }

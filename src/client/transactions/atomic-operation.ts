@@ -28,7 +28,9 @@ export function createAtomicOperation(guard: CallGuard): AtomicOperation {
     async commit(options) {
       const list = getItems();
       items = undefined;
-      for (const item of list) if (item.deleted) discardLoads(guard, item, item.key);
+      for (const item of list) {
+        if (item.deleted) discardLoads(guard, item, item.key);
+      }
       return guard.call(WRITE, 'txn', [list], options);
     },
   };

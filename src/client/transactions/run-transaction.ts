@@ -24,11 +24,12 @@ export function runTransaction<T>(
 ): Promise<T> {
   return guard.run(options, async (signal) => {
     const deadline = performance.now() + parseTimeout(options);
-    if (typeof callback !== 'function')
+    if (typeof callback !== 'function') {
       throw new RumeurError(
         'ARGUMENT_INVALID',
         `the callback of a transaction must be a function, not ${describeType(callback)}`,
       );
+    }
     for (let runs = 1; ; runs++) {
       const run = new TransactionRun(guard, signal);
       const [outcome] = await Promise.allSettled([(async () => callback(run.createTransaction()))()]);
@@ -67,7 +68,9 @@ async function commit(
   const isReadOnly = writes.length === 0;
   // A single linearizable read is already strictly serializable.
   if (isReadOnly && checks.length <= 1) return undefined;
-  for (const { bucket, key, deleted } of writes) if (deleted) discardLoads(guard, { bucket }, key);
+  for (const { bucket, key, deleted } of writes) {
+    if (deleted) discardLoads(guard, { bucket }, key);
+  }
   try {
     const args = [[...checks, ...writes]];
     const result = await guard.call<TransactionResult>(isReadOnly ? READ : WRITE, 'txn', args, { signal });
@@ -77,8 +80,9 @@ async function commit(
   } catch (error) {
     if (!(error instanceof RumeurError)) throw error;
     // A run without writes is safe to repeat, whatever its outcome was.
-    if (CONFLICT_CODES.includes(error.code) || (isReadOnly && error.code === 'OUTCOME_UNKNOWN'))
+    if (CONFLICT_CODES.includes(error.code) || (isReadOnly && error.code === 'OUTCOME_UNKNOWN')) {
       return error.message;
+    }
     throw error;
   }
 }

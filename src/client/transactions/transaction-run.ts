@@ -68,10 +68,11 @@ export class TransactionRun {
   }
 
   #locate(key: unknown, options: unknown, ...otherOptions: string[]): KeyInBucket {
-    if (this.#hasEnded)
+    if (this.#hasEnded) {
       throw new RumeurError('INVALID_STATE', 'the transaction has ended', {
         hint: 'use it only inside its callback, and await all of its reads there',
       });
+    }
     checkKey(key);
     const { bucket = DEFAULT_BUCKET } = checkOptionNames(options, ['bucket', ...otherOptions]);
     // The peer validates the name.
@@ -115,8 +116,9 @@ export class TransactionRun {
 /** Returns the options of a call that only the client validates. @throws `ARGUMENT_INVALID` */
 export function checkOptionNames(options: unknown, valid: readonly string[]): Record<string, unknown> {
   if (options === undefined) return {};
-  if (!isRecord(options))
+  if (!isRecord(options)) {
     throw new RumeurError('ARGUMENT_INVALID', `the options must be an object, not ${describeType(options)}`);
+  }
   const name = Object.keys(options).find((given) => !valid.includes(given));
   if (name === undefined) return options;
   throw new RumeurError('ARGUMENT_INVALID', `unknown option "${name}"`, {

@@ -71,13 +71,15 @@ async function connectPublisher(options: NatsSinkOptions, session: SinkSession):
   const nats = await import('@nats-io/transport-node').catch(rejectMissingDriver('@nats-io/transport-node'));
   const { jetstream } = await import('@nats-io/jetstream').catch(rejectMissingDriver('@nats-io/jetstream'));
   const url = await readTargetUrl(options, session, ['nats:', 'tls:']);
-  const [user, pass] = [decodeURIComponent(url.username), decodeURIComponent(url.password)];
+  const user = decodeURIComponent(url.username);
+  const pass = decodeURIComponent(url.password);
   const tls = await readTlsOptions(url, options);
   const handshakeFirst = options.tlsFirst === true;
-  if (handshakeFirst && !tls)
+  if (handshakeFirst && !tls) {
     throw new RumeurError('CONFIG_INVALID', '"tlsFirst" needs a URL with TLS', {
       hint: 'start it with tls://',
     });
+  }
   const { signal } = session;
   const connect = (dialing: AbortSignal): ReturnType<typeof nats.connect> =>
     nats.connect({
@@ -98,7 +100,9 @@ async function connectPublisher(options: NatsSinkOptions, session: SinkSession):
   return {
     publish({ id, suffix, fields, body }) {
       const headers = nats.headers();
-      for (const [name, value] of Object.entries(fields)) if (value !== undefined) headers.set(name, value);
+      for (const [name, value] of Object.entries(fields)) {
+        if (value !== undefined) headers.set(name, value);
+      }
       // A stream deduplicates across all of its subjects, and two connectors may share it.
       const msgID = `${session.connector}:${id}`;
       return stream.publish(`${options.subject}.${suffix}`, body, { msgID, headers });
@@ -134,26 +138,30 @@ function throwNatsError(cause: unknown, { subject }: NatsSinkOptions): never {
   const { name, code } = Object(cause) as { name?: unknown; code?: unknown };
   const tlsError = explainTlsError(cause, 'NATS');
   if (tlsError) throw tlsError;
-  if (message.includes("does not support 'tls'"))
+  if (message.includes("does not support 'tls'")) {
     throw new RumeurError('TARGET_INVALID', 'the NATS server does not offer TLS', {
       hint: 'enable TLS there. Behind a TLS proxy, give the server "tls {}" and "allow_non_tls: true"',
     });
-  if (TOO_LARGE_CODES.includes(code) || message.includes('max_payload'))
+  }
+  if (TOO_LARGE_CODES.includes(code) || message.includes('max_payload')) {
     throw new RumeurError('RECORD_REJECTED', `the message is too large for NATS: ${message}`, {
       hint: 'raise max_payload and max_msg_size, or shorten the value in a transform; then retry the record',
       cause,
     });
+  }
   // The client reports this error whenever no stream answers.
-  if (name === 'JetStreamNotEnabled')
+  if (name === 'JetStreamNotEnabled') {
     throw new RumeurError('TARGET_INVALID', `no JetStream stream stores the subjects "${subject}.>"`, {
       hint: 'enable JetStream and create a stream with these subjects, or wait until the stream has a leader',
       cause,
     });
-  if (/authorization|permission/i.test(message))
+  }
+  if (/authorization|permission/i.test(message)) {
     throw new RumeurError('TARGET_INVALID', `NATS refused the connector: ${message}`, {
       hint: `check the credentials in the URL; they must allow publishing to "${subject}.>"`,
       cause,
     });
+  }
   throw new RumeurError('TARGET_FAILED', `the request to NATS failed: ${message}`, {
     hint: 'check that the server is running and that the stream is not full. Behind a TLS proxy, set "to.tlsFirst"; the connector retries',
     cause,

@@ -66,8 +66,9 @@ export function buildEquality(column: PostgresColumn, stored: string): string {
   // The options allow only word characters in the name of a column.
   const { name, baseType } = column;
   // The members of a composite type have no wide form.
-  if (column.isComposite)
+  if (column.isComposite) {
     return `coalesce(to_jsonb(${stored}), 'null') @> coalesce(source.fields -> '${name}', 'null')`;
+  }
   // A cast from a float to numeric would round.
   const widened = FLOAT_TYPES.includes(baseType) ? stored : `${stored}::${toWideType(column)}`;
   // Some types, such as json, have no equality operator.

@@ -195,7 +195,8 @@ function encodeRow(record: SinkRecord, columns?: readonly string[]): string {
 /** Returns `"name":text` for each field, with the unparsed text of the source. */
 function extractFields({ json }: SinkRecord, columns?: readonly string[]): string[] {
   if (!columns) return [`"value":${json ?? 'null'}`];
-  if (!json?.startsWith('{'))
+  if (!json?.startsWith('{')) {
     throw new RumeurError('RECORD_REJECTED', 'with "columns", the value must be a JSON object');
+  }
   return columns.map((name) => `"${name}":${getMemberText(json, name) ?? 'null'}`);
 }

@@ -107,7 +107,8 @@ export class PostgresSink implements Sink {
     const connection = this.#requireConnection();
     await this.#refreshShape(connection);
     const { query, sql } = connection;
-    const [present, equal] = [new Set<string>(), new Set<string>()];
+    const present = new Set<string>();
+    const equal = new Set<string>();
     const collect = async (ids: Set<string>, text: string, values: unknown[]): Promise<void> => {
       for (const row of await query<RecordKey>(text, values)) ids.add(identify(row));
     };
@@ -155,8 +156,9 @@ export class PostgresSink implements Sink {
       const message = `the field "${result.changedField}" is too long or too precise for its column`;
       throw new RumeurError('RECORD_REJECTED', message);
     }
-    if (!result?.isWritten)
+    if (!result?.isWritten) {
       throw new RumeurError('CONNECTOR_FENCED', `another runner now writes to ${this.#options.table}`);
+    }
   }
 
   /** Finds the records that PostgreSQL rejects, in a transaction that it then rolls back. */
@@ -260,22 +262,26 @@ function explainError(error: unknown): RumeurError {
   const message = `PostgreSQL: ${describeError(error)}`;
   const tlsError = explainTlsError(error, 'PostgreSQL');
   if (tlsError) return tlsError;
-  if (/does not support SSL|SSL required|no encryption|client certificate/.test(message))
+  if (/does not support SSL|SSL required|no encryption|client certificate/.test(message)) {
     return new RumeurError('TARGET_INVALID', message, {
       hint: 'make "sslmode" in the URL, "to.caFile" and "to.certFile" match what the server allows for this user',
     });
-  if (readCode(error) === QUERY_CANCELED)
+  }
+  if (readCode(error) === QUERY_CANCELED) {
     return new RumeurError('TARGET_FAILED', message, {
       hint: 'look for a lock or a slow trigger on the table, or raise "timeoutMs"; the connector retries',
     });
-  if (/^(28|3D|ERR_INVALID_URL)/.test(readCode(error)) || message.includes('SASL'))
+  }
+  if (/^(28|3D|ERR_INVALID_URL)/.test(readCode(error)) || message.includes('SASL')) {
     return new RumeurError('TARGET_INVALID', message, {
       hint: 'check the user, the password and the database in the URL',
     });
-  if (/^(42|3F|0A)/.test(readCode(error)))
+  }
+  if (/^(42|3F|0A)/.test(readCode(error))) {
     return new RumeurError('TARGET_INVALID', message, {
       hint: 'correct the table or the grants of the user; see docs/guides/connector-postgres.md',
     });
+  }
   return new RumeurError('TARGET_FAILED', message, {
     hint: 'check that PostgreSQL is reachable and accepts writes; the connector retries by itself',
   });

@@ -216,26 +216,30 @@ function throwRedisError(cause: unknown): never {
   const { message } = toRumeurError(cause);
   const tlsError = explainTlsError(cause, 'Redis');
   if (tlsError) throw tlsError;
-  if (message.startsWith('OOM'))
+  if (message.startsWith('OOM')) {
     throw new RumeurError('TARGET_FAILED', `Redis is full: ${message}`, {
       hint: 'raise maxmemory, or delete keys at the source; the connector still delivers deletes',
       details: { isFull: true },
     });
-  if (message.startsWith('FENCED'))
+  }
+  if (message.startsWith('FENCED')) {
     throw new RumeurError('CONNECTOR_FENCED', 'a newer runner of this connector writes to Redis');
-  if (message.startsWith('OTHERSCOPE'))
+  }
+  if (message.startsWith('OTHERSCOPE')) {
     throw new RumeurError('CONNECTOR_FENCED', 'a connector of another cluster writes to these Redis keys', {
       hint: 'choose another "keyPrefix", or run "connector resync" to take the keys over',
     });
+  }
   if (
     /^(WRONGPASS|NOAUTH|NOPERM|WRONGTYPE|CROSSSLOT|MOVED|ERR (AUTH|DB|unknown|The user|Error compiling))/.test(
       message,
     )
-  )
+  ) {
     throw new RumeurError('TARGET_INVALID', `Redis refused the connector: ${message}`, {
       hint: "check the URL and its user's permissions; the server must be Redis 7 or later, not a cluster",
       cause,
     });
+  }
   throw new RumeurError('TARGET_FAILED', `the request to Redis failed: ${message}`, {
     hint: 'check that the server is running and is the primary, and use rediss:// if it needs TLS; the connector retries',
     cause,

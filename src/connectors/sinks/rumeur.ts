@@ -78,8 +78,9 @@ export class RumeurSink implements Sink {
     const { db, session } = this.#state;
     const { bucket, acks } = this.#options;
     const sourceHolders = new Map<string, string | undefined>();
-    for (const name of new Set(records.filter(({ value }) => value !== undefined).map((one) => one.bucket)))
+    for (const name of new Set(records.filter(({ value }) => value !== undefined).map((one) => one.bucket))) {
       sourceHolders.set(name, (await listHolders(session.source, name))[0]);
+    }
     const toChange = async (record: SinkRecord): Promise<KeyChange<string>[]> => {
       const key = this.#toKey(record);
       const { expiresAt } = record;
@@ -90,8 +91,9 @@ export class RumeurSink implements Sink {
     const apply = async (some: readonly SinkRecord[]): Promise<RejectedRecord[]> => {
       try {
         const changes = (await Promise.all(some.map(toChange))).flat();
-        if (changes.length > 0)
+        if (changes.length > 0) {
           await openStoredText(db, bucket).batch(changes, { acks, signal: session.signal });
+        }
         return [];
       } catch (thrown) {
         const { code, message, hint } = toRumeurError(thrown);
@@ -180,8 +182,9 @@ export class RumeurSink implements Sink {
     const { session, holders } = this.#state;
     const path = [...parsePath(tags), { connector: session.connector, bucket, holder }];
     const isLoop = path.some((hop) => hop.bucket === this.#options.bucket && holders.includes(hop.holder));
-    if (!isLoop && path.length <= MAX_HOPS)
+    if (!isLoop && path.length <= MAX_HOPS) {
       return path.map((hop, i) => `via:${i}:${hop.connector}:${hop.bucket}:${hop.holder}`);
+    }
     const problem = isLoop ? 'would return to a bucket that it came from' : `would exceed ${MAX_HOPS} hops`;
     const route = `${path.map((hop) => `${hop.bucket} -(${hop.connector})-> `).join('')}${this.#options.bucket}`;
     throw new RumeurError('CONNECTOR_LOOP', `the key ${JSON.stringify(key)} ${problem}: ${route}`, {
@@ -215,8 +218,9 @@ function toTargetError(cause: unknown): RumeurError {
 
 function suggestFix({ code, message, hint }: RumeurError): string {
   if (code === 'UNSUPPORTED_BY_POLICY') return 'use a target bucket with the policy lww or leader';
-  if (code === 'PEER_REFUSED' && message.includes('certificate'))
+  if (code === 'PEER_REFUSED' && message.includes('certificate')) {
     return 'set "to.fingerprint" to the output of "fingerprint --cluster" at the target, or set "to.caFile"';
+  }
   return hint ?? 'check that the target is reachable';
 }
 

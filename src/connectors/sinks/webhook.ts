@@ -71,16 +71,18 @@ export class WebhookSink implements Sink {
 
   async open(session: SinkSession): Promise<undefined> {
     const url = await readTargetUrl(this.#options, session, ['https:', 'http:']);
-    if (url.username !== '' || url.password !== '')
+    if (url.username !== '' || url.password !== '') {
       throw new RumeurError('CONFIG_INVALID', 'the URL of a webhook must not have a user or a password', {
         hint: 'remove them. The receiver authenticates a request by its signature',
       });
+    }
     const keys = (await session.readSecret(this.#options.secretFile)).split(/\s+/).map(parseSecret);
     const tls = await readTlsOptions(url, this.#options);
     setMaxListeners(0, session.signal);
     // Another runner may have sent other states of the keys in the meantime.
-    if (session.fence?.token !== this.#endpoint?.session.fence?.token)
+    if (session.fence?.token !== this.#endpoint?.session.fence?.token) {
       this.#accepted = new LruMap(MAX_REMEMBERED_KEYS);
+    }
     this.#endpoint = { url, tls, keys, session };
   }
 
@@ -194,10 +196,11 @@ function checkResponse(url: URL, { statusCode = 0, headers }: IncomingMessage): 
 
 function toStatusError({ origin }: URL, status: number, retryAfter = ''): RumeurError {
   const message = `${origin} responded with HTTP ${status}`;
-  if (REJECTION_STATUSES.includes(status))
+  if (REJECTION_STATUSES.includes(status)) {
     return new RumeurError('RECORD_REJECTED', message, {
       hint: 'correct the value, the transform or the receiver, then run "connector retry"',
     });
+  }
   // `Retry-After` is a number of seconds or a date.
   const requestedMs = /^\d+$/.test(retryAfter)
     ? 1000 * Number(retryAfter)

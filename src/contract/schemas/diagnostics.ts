@@ -24,7 +24,8 @@ import {
   writeError,
 } from './shared-reply-fields.js';
 
-const [text, number] = [z.string(), z.number()];
+const text = z.string();
+const number = z.number();
 const id = text.refine((one): boolean => isId(one));
 const url = text.refine((one) => one === '' || (/^https?:/.test(one) && URL.canParse(one)));
 /** A `nodeSummary` has stored names. A `clusterStatus` has the users' names, which may be `<name>@config`. */

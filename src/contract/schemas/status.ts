@@ -16,7 +16,8 @@ import {
   writeError,
 } from './shared-reply-fields.js';
 
-const [text, number] = [z.string(), z.number()];
+const text = z.string();
+const number = z.number();
 
 const peerState = z.enum(['connected', 'connecting', 'suspect', 'down', 'alive']);
 /**

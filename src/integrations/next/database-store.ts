@@ -61,12 +61,14 @@ export class DatabaseStore<T> implements CacheStore<T> {
       onError = logError,
       ...unknown
     } = options;
-    if (typeof source !== 'function')
+    if (typeof source !== 'function') {
       throw new RumeurError('ARGUMENT_INVALID', 'expected a function that opens the database', {
         hint: 'pass `() => openShared(config)` or `() => connect(url)`',
       });
-    if (typeof onError !== 'function')
+    }
+    if (typeof onError !== 'function') {
       throw new RumeurError('ARGUMENT_INVALID', '"onError" must be a function');
+    }
     rejectUnknownOptions(unknown, 'bucket, prefix, ttlMs, timeoutMs, onError');
     checkString(bucket, '"bucket"');
     checkString(prefix, '"prefix"');

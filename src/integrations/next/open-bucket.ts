@@ -7,10 +7,11 @@ const POLL_MS = 100;
 
 export async function openDatabase(source: NextCacheSource): Promise<Database> {
   const db = await source();
-  if (!('bucket' in Object(db)))
+  if (!('bucket' in Object(db))) {
     throw new RumeurError('ARGUMENT_INVALID', 'the function must return a Rumeur database', {
       hint: 'to select a bucket, use the option "bucket"',
     });
+  }
   return db;
 }
 
@@ -26,9 +27,10 @@ export async function openBucket(db: Database, name: string): Promise<Bucket<unk
 /** Uses the list of buckets, because a narrow token cannot read the status. */
 async function isReady(db: Database): Promise<boolean> {
   const buckets = Object.values(await db.buckets());
-  if (buckets.length === 0)
+  if (buckets.length === 0) {
     throw new RumeurError('BUCKET_UNKNOWN', 'the peer has no bucket that the token may read', {
       hint: 'check the grants of the token, or wait until the peer has synced',
     });
+  }
   return !buckets.some(({ notReady }) => notReady);
 }

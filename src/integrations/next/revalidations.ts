@@ -78,8 +78,9 @@ export class Revalidations {
 
   /** Stores the unsent records with these keys. Default: all. After a failure, call it again. */
   async send(bucket: Bucket<unknown>, keys = [...this.#unsent.keys()]): Promise<void> {
-    for (const group of split(keys, MAX_CONCURRENT_WRITES))
+    for (const group of split(keys, MAX_CONCURRENT_WRITES)) {
       await Promise.all(group.map((key) => this.#sendRecord(bucket, key)));
+    }
   }
 
   async #sendRecord(bucket: Bucket<unknown>, key: string): Promise<void> {

@@ -168,8 +168,9 @@ export class AdapterGroup {
 
   /** Reports an error. If the message belongs to a request, the requester gets the error as its response. */
   #fail({ type, data: { requestId } }: AdapterMessage, requester: string, error: RumeurError): void {
-    if (requestId !== undefined && type !== 'failure')
+    if (requestId !== undefined && type !== 'failure') {
       this.send({ type: 'failure', data: { requestId, error: error.toBody() } }, requester);
+    }
     this.report(error);
   }
 
@@ -325,8 +326,9 @@ export class AdapterGroup {
       }
       const server = item.key.slice(prefix.length);
       unconfirmed.delete(server);
-      if (item.deleted) this.#onKeyDeleted(server);
-      else if (server !== this.id && !this.members.has(server)) {
+      if (item.deleted) {
+        this.#onKeyDeleted(server);
+      } else if (server !== this.id && !this.members.has(server)) {
         this.members.add(server);
         this.#sender.addReceiver(server);
         this.#listener.onJoin(server);
@@ -354,7 +356,9 @@ export class AdapterGroup {
     if (this.#ticksWithoutEcho < MAX_TICKS_WITHOUT_ECHO) return;
     this.#outage ??= new RumeurError('PEER_UNREACHABLE', 'the database does not respond');
     // No response can arrive, so a longer wait would only delay the exit of the process.
-    if (this.#isClosing) for (const request of this.#requests.values()) request.timeOut(this.#outage);
+    if (this.#isClosing) {
+      for (const request of this.#requests.values()) request.timeOut(this.#outage);
+    }
   }
 
   #tick(): void {

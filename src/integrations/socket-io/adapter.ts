@@ -77,8 +77,9 @@ export class RumeurAdapter extends ClusterAdapter {
       this.#group.send({ type, data: { ...data, rooms: [...this.rooms.keys()] } }, from);
       return;
     }
-    if (type !== MessageType.BROADCAST || data.requestId !== undefined || !data.opts)
+    if (type !== MessageType.BROADCAST || data.requestId !== undefined || !data.opts) {
       return this.onMessage({ type, nsp, data, uid: from } as ClusterMessage);
+    }
     const { rooms, except, flags = {} } = data.opts;
     if (flags.local) return;
     const packet = data.packet as EventPacket;

@@ -55,8 +55,9 @@ export function createAdapter(
   options: AdapterOptions = {},
 ): (nsp: Namespace) => NamespaceAdapter {
   const settings = parseOptions(options);
-  if (typeof (db as Partial<Database> | undefined)?.subscribe !== 'function')
+  if (typeof (db as Partial<Database> | undefined)?.subscribe !== 'function') {
     throw invalid('the first argument must be a database', 'pass the awaited result of Peer.open or connect');
+  }
   const hosts = new WeakMap<Server, AdapterHost>();
   // Socket.IO calls this function with `new`, so it cannot be an arrow function.
   return function (nsp) {
@@ -115,12 +116,15 @@ function parseOptions(options: AdapterOptions): GroupOptions {
     ...rest
   } = options;
   const [unknown] = Object.keys(rest);
-  if (unknown !== undefined)
+  if (unknown !== undefined) {
     throw invalid(`unknown option "${unknown}"`, 'valid options: name, bucket, timeoutMs, onError');
-  if (!/^[\w.:-]{1,200}$/.test(name))
+  }
+  if (!/^[\w.:-]{1,200}$/.test(name)) {
     throw invalid('option "name" is invalid', 'use 1 to 200 letters, digits, ".", ":", "_" or "-"');
-  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs >= 2 ** 31)
+  }
+  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs >= 2 ** 31) {
     throw invalid('option "timeoutMs" must be a positive integer', 'specify it in milliseconds');
+  }
   return { name, bucket, timeoutMs, onError };
 }
 

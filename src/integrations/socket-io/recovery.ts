@@ -66,8 +66,9 @@ export class Recovery {
   storePacket({ nsp, data: { opts, position = 0 } }: AdapterMessage, server: string, text?: string): string {
     const offset = `${server}:${position}`;
     this.#senders.set(server, { position, at: performance.now() });
-    if (text !== undefined)
+    if (text !== undefined) {
       this.#packets.set(offset, { nsp, opts, offset, index: ++this.#lastIndex, text }, text.length);
+    }
     return offset;
   }
 
@@ -82,16 +83,20 @@ export class Recovery {
     from: string,
     text: string,
   ): void {
-    if (type === 'sync') this.sendPositions(from);
-    else if (type === 'session' && session) this.#sessions.set(pid, { server: from, text }, text.length);
-    else if (type === 'session') this.#sessions.delete(pid);
-    else if (type === 'positions')
+    if (type === 'sync') {
+      this.sendPositions(from);
+    } else if (type === 'session' && session) {
+      this.#sessions.set(pid, { server: from, text }, text.length);
+    } else if (type === 'session') {
+      this.#sessions.delete(pid);
+    } else if (type === 'positions') {
       for (const [server, position] of positions) {
         const known = this.#senders.get(server)?.position ?? 0;
         // Backdate the position of a former member. Otherwise, the servers would forward it forever.
         const at = performance.now() - (server === from ? 0 : this.#retentionMs);
         if (server === from ? position > known : known === 0) this.#senders.set(server, { position, at });
       }
+    }
   }
 
   /** Sends the position of this server, and the positions of former members, which cannot send their own. */
@@ -165,8 +170,9 @@ export class Recovery {
     for (const map of [this.#packets, this.#sessions, this.#claims]) map.sweep();
     const { id, members } = this.#group;
     const oldestAt = performance.now() - 2 * this.#retentionMs;
-    for (const [server, { at }] of this.#senders)
+    for (const [server, { at }] of this.#senders) {
       if (at < oldestAt && server !== id && !members.has(server)) this.#senders.delete(server);
+    }
   }
 
   /** Returns the packets that the client has missed, or `undefined` if there is a gap. */

@@ -53,7 +53,9 @@ export async function followKeys(bucket: Bucket<unknown>, listener: Listener): P
       }
       const next = await reopen();
       if (!next) return;
-      for (const key of feed.keys) if (!next.keys.has(key)) notify('remove', key);
+      for (const key of feed.keys) {
+        if (!next.keys.has(key)) notify('remove', key);
+      }
       for (const key of next.keys) notify('update', key);
       feed = next;
     }

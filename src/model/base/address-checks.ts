@@ -23,7 +23,8 @@ const LOCAL_HOSTS: ReadonlySet<string> = new Set(['localhost', '127.0.0.1', '[::
 /** Whether two canonical URLs point to the same host and port. Does not resolve host names. */
 export function isSameAddress(a: string, b: string): boolean {
   if (a === b) return true;
-  const [one, other] = [new URL(a), new URL(b)];
+  const one = new URL(a);
+  const other = new URL(b);
   const areBothLocal = LOCAL_HOSTS.has(one.hostname) && LOCAL_HOSTS.has(other.hostname);
   return areBothLocal && one.protocol === other.protocol && one.port === other.port;
 }

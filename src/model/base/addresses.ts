@@ -34,19 +34,22 @@ const FORMAT_HINT = 'use http://host:port, host:port, or only the port of a peer
 export function parsePeerUrl(input: string | number): string {
   const text = typeof input === 'number' ? String(input) : input.trim();
   if (typeof input === 'number' || /^\d+$/.test(text)) return `http://127.0.0.1:${parsePort(text, text)}`;
-  if (text.length > MAX_URL_LENGTH)
+  if (text.length > MAX_URL_LENGTH) {
     throw createAddressError(`${text.slice(0, 40)}...`, `more than ${MAX_URL_LENGTH} characters`);
-  if (UNSAFE_CHARACTERS.test(text))
+  }
+  if (UNSAFE_CHARACTERS.test(text)) {
     throw createAddressError(text, 'white space, a control character or a backslash');
+  }
   if (text.includes('?') || text.includes('#')) throw createAddressError(text, 'a query or fragment');
   if (text.includes('@')) throw createAddressError(text, 'a user name or password');
   const parts = URL_PATTERN.exec(text);
   const authority = parts?.[2];
-  if (authority === undefined)
+  if (authority === undefined) {
     throw createAddressError(
       text,
       text === '' ? 'no characters' : 'an unexpected slash (a path is not allowed)',
     );
+  }
   const scheme = parts?.[1]?.toLowerCase();
   if (scheme !== undefined && scheme !== 'http' && scheme !== 'https') {
     throw createAddressError(text, `the unsupported scheme ${scheme}://`);
@@ -59,8 +62,9 @@ function canonicalize(text: string, scheme: 'http' | 'https' | undefined, author
     throw createAddressError(text, 'more than one colon', 'put an IPv6 address in brackets: [::1]:3001');
   }
   const portText = /:([^:\]]*)$/.exec(authority)?.[1];
-  if (portText === undefined && scheme === undefined)
+  if (portText === undefined && scheme === undefined) {
     throw createAddressError(text, 'no port', `add a port, for example ${authority}:3001`);
+  }
   const port = portText === undefined ? (scheme === 'https' ? 443 : 80) : parsePort(text, portText);
   const url = `${scheme ?? 'http'}://${authority}`;
   if (!URL.canParse(url)) throw createAddressError(text, 'no valid host name or IP address');

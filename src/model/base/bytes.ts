@@ -32,5 +32,8 @@ export function compareUtf8(a: string, b: string): number {
   return a.length - b.length;
 }
 
-const codePointRank = (unit: number): number =>
-  unit < 0xd800 ? unit : unit < 0xe000 ? unit + 0x2000 : unit - 0x800;
+const codePointRank = (unit: number): number => {
+  if (unit < 0xd800) return unit;
+  if (unit < 0xe000) return unit + 0x2000;
+  return unit - 0x800;
+};

@@ -15,7 +15,8 @@ export function getOrCreate<K, V>(table: Table<K, V>, key: K, create: () => NoIn
  * the predicate is true for an index, it must be true for all higher indexes.
  */
 export function lowerBound(length: number, predicate: (i: number) => boolean): number {
-  let [low, high] = [0, length];
+  let low = 0;
+  let high = length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (predicate(middle)) high = middle;

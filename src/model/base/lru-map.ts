@@ -24,7 +24,9 @@ export class LruMap<K, V> {
 
   *entries(): Iterable<[K, V]> {
     yield* this.#young;
-    for (const entry of this.#old) if (!this.#young.has(entry[0])) yield entry;
+    for (const entry of this.#old) {
+      if (!this.#young.has(entry[0])) yield entry;
+    }
   }
 
   *values(): Iterable<V> {

@@ -33,8 +33,9 @@ export class PrefixIndex<T extends { readonly prefix: string }> {
   }
 
   *match(key: string): Iterable<T> {
-    for (const length of this.#lengths.keys())
+    for (const length of this.#lengths.keys()) {
       if (length <= key.length) yield* this.#byPrefix.get(key.slice(0, length)) ?? [];
+    }
   }
 
   all(): T[] {

@@ -57,10 +57,12 @@ function explainFailedDial(reason: string, ends: LinkEnds): LinkFailure {
   if (reason === DIAL_FAILURES.securityRequired) return explainSecurityOffHere(ends);
   if (SECURITY_OFF_REASONS.some((text) => reason.startsWith(text))) return explainSecurityOffThere(ends);
   if (reason.includes(DIAL_FAILURES.notMembers)) return explainStrangers(ends);
-  if (reason.includes(DIAL_FAILURES.otherClusterName))
+  if (reason.includes(DIAL_FAILURES.otherClusterName)) {
     return explainOtherCluster(DIAL_FAILURES.otherClusterName, ends);
-  if (reason.startsWith(HANDSHAKE_REFUSAL) || reason === DIAL_FAILURES.forbidden)
+  }
+  if (reason.startsWith(HANDSHAKE_REFUSAL) || reason === DIAL_FAILURES.forbidden) {
     return explainRefusal(reason);
+  }
   return explainUnreachable(reason, ends);
 }
 
@@ -73,8 +75,9 @@ const listensOnLoopback = (ends: LinkEnds): boolean =>
 /** From another machine, a peer that listens on loopback looks exactly like a stopped one. */
 function explainClosedPort(ends: LinkEnds): LinkFailure {
   // A peer that has been part of the cluster has most likely stopped.
-  if (ends.peer !== undefined || !isOtherMachine(ends))
+  if (ends.peer !== undefined || !isOtherMachine(ends)) {
     return explainUnreachable(DIAL_FAILURES.refused, ends);
+  }
   const message = `${DIAL_FAILURES.refused}: that peer listens on loopback only, or is not running`;
   const fix = `at that peer, ${SET_HOST} and run \`rumeur <its config> start\``;
   if (!listensOnLoopback(ends)) return { cause: 'LOOPBACK_ONLY', message, fix };
@@ -109,8 +112,9 @@ const explainStrangers = (ends: LinkEnds): LinkFailure => ({
 
 /** A cluster invites the newcomer, provided that the newcomer can dial it. */
 function describeInvitation(ends: LinkEnds): string {
-  if (ends.hasMembers && !listensOnLoopback(ends))
+  if (ends.hasMembers && !listensOnLoopback(ends)) {
     return "run `rumeur <config> invite` here, then `rumeur <its config> join '<invitation>'` there";
+  }
   return "run `rumeur <its config> invite` there, then `rumeur <config> join '<invitation>'` here";
 }
 

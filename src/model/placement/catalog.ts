@@ -40,9 +40,11 @@ export class Catalog {
     if (statement.kind === 'delete') {
       this.#deleted.add(key);
       this.#latest.delete(key);
-    } else if (supersedes(statement, latest[statement.kind]))
+    } else if (supersedes(statement, latest[statement.kind])) {
       Object.assign(latest, { [statement.kind]: statement });
-    else return false;
+    } else {
+      return false;
+    }
     const definition = this.#deleted.has(key) ? undefined : toDefinition(latest);
     const named = [
       ...this.find(statement.name).filter(({ id }) => id !== statement.id),
@@ -50,12 +52,14 @@ export class Catalog {
     ];
     if (definition) this.#definitions.set(key, definition);
     else this.#definitions.delete(key);
-    if (named.length === 0) this.#byName.delete(statement.name);
-    else
+    if (named.length === 0) {
+      this.#byName.delete(statement.name);
+    } else {
       this.#byName.set(
         statement.name,
         named.sort((a, b) => (a.id < b.id ? -1 : 1)),
       );
+    }
     this.#version++;
     return true;
   }

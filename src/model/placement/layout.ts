@@ -40,7 +40,9 @@ export function computeLayout({ previous, candidates, replicas, seed }: LayoutRe
   const shards = previous.map((ids): Shard => {
     const shard = { holders: new Set<Holder>(), previous: ids, order: [...peers] };
     random.shuffle(shard.order);
-    for (const holder of peers) if (ids.includes(holder.peer)) assign(shard, holder);
+    for (const holder of peers) {
+      if (ids.includes(holder.peer)) assign(shard, holder);
+    }
     return shard;
   });
   for (const shard of shards) spread(shard, Math.min(replicas, peers.length));
@@ -61,9 +63,11 @@ function unassign(shard: Shard, holder: Holder): void {
 /** Counts the other holders of a shard that are in the zone of `holder`, apart from `replaced`. */
 function countZoneMates({ holders }: Shard, holder: Holder, replaced?: Holder): number {
   let count = 0;
-  if (holder.zone !== undefined)
-    for (const other of holders)
+  if (holder.zone !== undefined) {
+    for (const other of holders) {
       if (other !== holder && other !== replaced && other.zone === holder.zone) count++;
+    }
+  }
   return count;
 }
 
@@ -80,19 +84,23 @@ function spread(shard: Shard, size: number): void {
   for (;;) {
     const worst = rank(true).at(-1);
     const [best] = rank(false, shard.holders.size === size ? worst : undefined);
-    if (best && shard.holders.size < size) assign(shard, best);
-    else if (worst && shard.holders.size > size) unassign(shard, worst);
-    else if (worst && best && countZoneMates(shard, best, worst) < countZoneMates(shard, worst)) {
+    if (best && shard.holders.size < size) {
+      assign(shard, best);
+    } else if (worst && shard.holders.size > size) {
+      unassign(shard, worst);
+    } else if (worst && best && countZoneMates(shard, best, worst) < countZoneMates(shard, worst)) {
       unassign(shard, worst);
       assign(shard, best);
-    } else return;
+    } else {
+      return;
+    }
   }
 }
 
 /** Moves one shard to a peer that has at least two fewer. Returns whether it found such a move. */
 function balanceOnce(peers: readonly Holder[]): boolean {
   const byLoad = peers.toSorted((a, b) => a.shards.size - b.shards.size);
-  for (const to of byLoad)
+  for (const to of byLoad) {
     for (const from of byLoad.toReversed()) {
       if (from.shards.size < to.shards.size + 2) break;
       // A shard that is about to move anyway costs nothing to redirect.
@@ -105,5 +113,6 @@ function balanceOnce(peers: readonly Holder[]): boolean {
       assign(shard, to);
       return true;
     }
+  }
   return false;
 }

@@ -8,7 +8,9 @@ import type { PlacementView } from './placement-view.js';
 export function findQuorumPeers(placement: PlacementView, bucket: BucketName): Set<PeerId> {
   // If no member matches, the last layout remains. It may name a peer that has lost its access.
   const peers = new Set(placement.listAssigned(bucket).filter((peer) => placement.mayPeerHold(peer, bucket)));
-  for (const { peer, state } of placement.listCopies(bucket)) if (state === 'serving') peers.add(peer);
+  for (const { peer, state } of placement.listCopies(bucket)) {
+    if (state === 'serving') peers.add(peer);
+  }
   return peers;
 }
 

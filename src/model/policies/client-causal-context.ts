@@ -24,7 +24,9 @@ export const MAX_LISTED_SIBLINGS = 32;
 
 export function greatestStamp(cell: Cell): Stamp {
   let greatest = STAMP_ZERO;
-  for (const { stamp } of cell) if (stamp > greatest) greatest = stamp;
+  for (const { stamp } of cell) {
+    if (stamp > greatest) greatest = stamp;
+  }
   return greatest;
 }
 
@@ -33,7 +35,8 @@ export function greatestStamp(cell: Cell): Stamp {
  * history.
  */
 export function buildReadContext(cell: Cell): WriteContext {
-  const [dots, stamp] = [new VersionVector(), greatestStamp(cell)];
+  const dots = new VersionVector();
+  const stamp = greatestStamp(cell);
   if (cell.length > MAX_LISTED_SIBLINGS) return { dots, stamp, hash: hashDots(cell) };
   for (const { writerId, seq } of cell) dots.add(writerId, seq, seq);
   return { dots, stamp };
@@ -52,8 +55,9 @@ export function hasReceived(context: WriteContext, cell: Cell, vector: VersionVe
   // the version vector. The replica updates the vector only after it has finished handling the current event.
   for (const [writerId, set] of context.dots.minus(vector).entries()) {
     for (let i = 0; i < set.length; i += 2) {
-      for (let seq = set[i] as number; seq <= (set[i + 1] as number); seq++)
+      for (let seq = set[i] as number; seq <= (set[i + 1] as number); seq++) {
         if (!findByDot(cell, { writerId, seq })) return false;
+      }
     }
   }
   return true;
@@ -68,12 +72,13 @@ export function hasReceived(context: WriteContext, cell: Cell, vector: VersionVe
 export function resolveContext(key: string, context: WriteContext, cell: Cell, vector: VersionVector): Cell {
   if (!hasReceived(context, cell, vector)) {
     const hint = 'read the key with its siblings at this peer, and write with that context';
-    if (context.hash !== undefined)
+    if (context.hash !== undefined) {
       throw new RumeurError(
         'PRECONDITION_FAILED',
         `the concurrent values of '${key}' have changed since you read them`,
         { hint },
       );
+    }
     const message = `the context refers to writes of '${key}' that this peer has not received`;
     throw new RumeurError('CATCHING_UP', message, { hint: `try again later, or ${hint}` });
   }
@@ -116,8 +121,9 @@ export function contextToText({ dots, stamp, hash }: WriteContext): string {
 /** @throws RumeurError `ARGUMENT_INVALID` unless `text` is a result of `contextToText` */
 export function contextFromText(text: unknown): WriteContext {
   if (typeof text !== 'string') throw createContextError('it is not a string');
-  if (text.length > MAX_CONTEXT_LENGTH)
+  if (text.length > MAX_CONTEXT_LENGTH) {
     throw createContextError(`it has more than ${MAX_CONTEXT_LENGTH} characters`);
+  }
   const [stampText = '', ...rows] = Buffer.from(text, 'base64url').toString('latin1').split(';').slice(0, -1);
   const stamp = stampFromText(stampText);
   if (stamp === undefined) throw createContextError('it was not issued by a peer');
@@ -125,8 +131,9 @@ export function contextFromText(text: unknown): WriteContext {
   const context: WriteContext = HASH.test(hash)
     ? { dots: new VersionVector(), stamp, hash }
     : { dots: new VersionVector(rows.map(readRow)), stamp };
-  if (context.dots.intervalCount() > MAX_LISTED_SIBLINGS)
+  if (context.dots.intervalCount() > MAX_LISTED_SIBLINGS) {
     throw createContextError(`it has more than ${MAX_LISTED_SIBLINGS} intervals`);
+  }
   // Each context has exactly one valid encoding. Encode the context again and compare the texts, to detect
   // rows that are truncated, modified, duplicated or out of order.
   if (contextToText(context) !== text) throw createContextError('it is truncated or modified');

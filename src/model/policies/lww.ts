@@ -127,7 +127,8 @@ function rewriteUnderNewWriterId(
   const { value, stamp: above, meta } = entry;
   const version = getVersion(entry);
   const isOwnVersion = version.writerId === entry.writerId && version.seq >= firstSeq;
-  if (isRenewal(entry) && isOwnVersion && cell[0] && isSameDot(cell[0], entry))
+  if (isRenewal(entry) && isOwnVersion && cell[0] && isSameDot(cell[0], entry)) {
     return { value, above, meta: buildValueMeta(meta ?? {}, meta?.owner) };
+  }
   return { value, above, ...(meta && { meta }) };
 }

@@ -137,7 +137,7 @@ export interface WriteContent {
 /** @throws RumeurError `UNSUPPORTED_BY_POLICY` if `op` is an increment, a renewal or an invalidation */
 export function asPut(op: LocalOp): PutOp {
   if ('value' in op) return op;
-  if (!('increment' in op))
+  if (!('increment' in op)) {
     throw new RumeurError(
       'UNSUPPORTED_BY_POLICY',
       `'${op.key}' cannot be renewed or invalidated: its bucket does not have the policy "lww"`,
@@ -145,6 +145,7 @@ export function asPut(op: LocalOp): PutOp {
         hint: 'use a bucket with the policy "lww" or "leader"',
       },
     );
+  }
   throw new RumeurError(
     'UNSUPPORTED_BY_POLICY',
     `'${op.key}' cannot be incremented: its bucket does not support counters`,

@@ -6,7 +6,9 @@ export type Access = 'read' | 'write' | 'admin';
  * `@cluster` grants access to the status of peers and buckets. `*` grants access to all buckets, and also to
  * `@topics` and `@cluster`.
  */
-export const [EVERYWHERE, TOPICS, CLUSTER] = ['*', '@topics', '@cluster'];
+export const EVERYWHERE = '*';
+export const TOPICS = '@topics';
+export const CLUSTER = '@cluster';
 
 /**
  * The keys that a request needs access to: one key, all keys with a prefix, or at least one key in the

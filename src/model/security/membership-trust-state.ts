@@ -76,16 +76,20 @@ export class TrustState {
     this.#reached = this.#walk(self);
     this.#admins = this.#listAdmins(this.#reached);
     this.evictions = evictions.map(({ statement }) => this.#dropUnknownKeys(statement));
-    for (const [key, admission] of this.#reached)
+    for (const [key, admission] of this.#reached) {
       if (admission && !this.isEvicted(key)) this.members.set(key, admission.statement.name);
-    for (const { statement } of this.#listValid('admit'))
-      if (statement.labels && (statement.at ?? 0) >= this.getInvitationTime(statement.subject))
+    }
+    for (const { statement } of this.#listValid('admit')) {
+      if (statement.labels && (statement.at ?? 0) >= this.getInvitationTime(statement.subject)) {
         this.#invitations.set(statement.subject, statement);
+      }
+    }
     this.catalog = this.#listValid('catalog').map(({ statement }) => statement.subject);
     for (const { statement } of this.#listValid('token')) this.tokens.set(statement.subject, statement);
     // A revocation counts even if its signer was evicted, so that an eviction revives no token.
-    for (const { by, statement } of this.all('revoke'))
+    for (const { by, statement } of this.all('revoke')) {
       if (this.#everAdmins.has(by)) this.tokens.delete(statement.subject);
+    }
     this.#resolvePeerIds();
   }
 
@@ -121,7 +125,8 @@ export class TrustState {
 
   /** Returns `undefined` for a key that is unknown or evicted. */
   getRole(key: string): PeerRole | undefined {
-    return this.isMember(key) ? (this.#admins.has(key) ? 'admin' : 'member') : undefined;
+    if (this.isMember(key)) return this.#admins.has(key) ? 'admin' : 'member';
+    return undefined;
   }
 
   /** Returns the labels of the key's latest invitation. */
@@ -199,8 +204,9 @@ export class TrustState {
       isRetirement(record) ? this.#everAdmitted.has(record.by) : this.#everAdmins.has(record.by),
     );
     const ranks = rankAdmins(all.length > 0 ? this.root?.key : undefined, this.#admissionsBy);
-    for (const record of all)
+    for (const record of all) {
       getOrCreate(byRank, ranks.get(record.by) ?? Number.MAX_VALUE, () => []).push(record);
+    }
     const valid: EvictionRecord[] = [];
     for (const [, group] of [...byRank].sort(([a], [b]) => a - b)) {
       // A key that has evicted itself cannot evict another key later, however senior it is.
@@ -253,7 +259,9 @@ export class TrustState {
   /** The local key is an admin, unless the other admins have admitted it only as a `member`. */
   #listAdmins(reached: Reached): Set<string> {
     const admins = new Set<string>();
-    for (const [key, admission] of reached) if (admission && !admission.statement.role) admins.add(key);
+    for (const [key, admission] of reached) {
+      if (admission && !admission.statement.role) admins.add(key);
+    }
     const own = [...this.#admissionsBy.values()]
       .flat()
       .filter(({ statement }) => statement.subject === this.#self);
@@ -267,13 +275,17 @@ export class TrustState {
   #walk(from: string): Reached {
     const admins = new Map<string, AdmissionRecord | undefined>([[from, undefined]]);
     const members = new Map<string, AdmissionRecord>();
-    for (const key of admins.keys())
+    for (const key of admins.keys()) {
       for (const admission of this.#admissionsBy.get(key) ?? []) {
         const { subject, role } = admission.statement;
-        if (!admins.has(subject) && this.#isFollowed(admission))
+        if (!admins.has(subject) && this.#isFollowed(admission)) {
           (role ? members : admins).set(subject, admission);
+        }
       }
-    for (const [key, admission] of members) if (!admins.has(key)) admins.set(key, admission);
+    }
+    for (const [key, admission] of members) {
+      if (!admins.has(key)) admins.set(key, admission);
+    }
     return admins;
   }
 }

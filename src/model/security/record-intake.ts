@@ -70,9 +70,12 @@ export function applyAppeal(store: TrustStore, key: string, evictions: readonly 
   const { state } = store;
   if (state.isMember(key) || !state.wasAdmin(key)) return;
   const offered = new TrustStore(store.signer);
-  for (const json of evictions)
+  for (const json of evictions) {
     offered.add(json, (by, { kind }) => kind === 'evict' && by !== key && state.wasAdmin(by));
+  }
   if (offered.records.length === 0) return;
   const result = store.evaluateWith(offered.records);
-  if (result.isMember(key)) for (const { json } of offered.records) store.add(json);
+  if (result.isMember(key)) {
+    for (const { json } of offered.records) store.add(json);
+  }
 }

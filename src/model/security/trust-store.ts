@@ -73,10 +73,11 @@ export class TrustStore {
 
   /** @throws RumeurError `FORBIDDEN` if the local peer has the role `member` */
   checkAdmin(): void {
-    if (this.state.isRestricted)
+    if (this.state.isRestricted) {
       throw new RumeurError('FORBIDDEN', 'this peer has the role "member", so it cannot change the cluster', {
         hint: 'run the command at a peer with the role "admin"; getPeers shows the roles',
       });
+    }
   }
 
   /**
@@ -88,7 +89,7 @@ export class TrustStore {
     if (
       (kind === 'admit' || kind === 'token' || (kind === 'catalog' && statement.subject.kind !== 'delete')) &&
       this.#records.length >= MAX_TRUST_RECORDS
-    )
+    ) {
       throw new RumeurError(
         'OVERLOADED',
         `this cluster has reached the limit of ${MAX_TRUST_RECORDS} member, token and bucket records`,
@@ -96,13 +97,15 @@ export class TrustStore {
           hint: 'records are never deleted: move the data to a new cluster, and create one token per program instead of one per session',
         },
       );
+    }
     const says = JSON.stringify(statement);
     const record = { says, key: this.signer.publicKey, signature: this.signer.sign(signable(says)) };
-    if (!this.add(JSON.stringify(record)))
+    if (!this.add(JSON.stringify(record))) {
       throw new RumeurError(
         'ARGUMENT_INVALID',
         `the ${kind} record is invalid, so other members would reject it`,
       );
+    }
     this.declarations++;
     return JSON.stringify(record);
   }

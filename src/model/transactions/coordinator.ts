@@ -28,14 +28,16 @@ export function* coordinate(plan: TransactionPlan): StepMachine {
   const { checks, ops } = plan;
   const buckets = [...new Set([...checks, ...ops].map(({ bucket }) => bucket))].sort();
   const [decider] = buckets;
-  if (decider === undefined) yield { steps: [], outcome: { rows: [] } };
-  else if (
+  if (decider === undefined) {
+    yield { steps: [], outcome: { rows: [] } };
+  } else if (
     buckets.length > MAX_TRANSACTION_BUCKETS ||
     Math.max(checks.length, ops.length) > MAX_TRANSACTION_ITEMS
-  )
+  ) {
     yield { steps: [], outcome: createTooLargeError() };
-  else if (buckets.length > 1) yield* commitInTwoPhases(plan, decider, buckets);
-  else {
+  } else if (buckets.length > 1) {
+    yield* commitInTwoPhases(plan, decider, buckets);
+  } else {
     const command = { do: 'commit', ...selectPart(plan, decider), ...describeIdempotency(plan) } as const;
     const [reply] = yield { steps: [{ bucket: decider, command }] };
     yield { steps: [], outcome: toOutcome(toResult(reply, decider)) };
@@ -44,7 +46,8 @@ export function* coordinate(plan: TransactionPlan): StepMachine {
 
 function* commitInTwoPhases(plan: TransactionPlan, decider: BucketName, buckets: BucketName[]): StepMachine {
   const { id, startedAt } = plan;
-  const [header, idempotent] = [{ id, startedAt, buckets }, describeIdempotency(plan)];
+  const header = { id, startedAt, buckets };
+  const idempotent = describeIdempotency(plan);
   const replies = yield {
     steps: buckets.map((bucket) => ({
       bucket,
@@ -90,13 +93,15 @@ function* decide(
   proposed: StepResult | RumeurError,
   idempotent: Idempotent,
 ): Phase<StepResult | RumeurError | undefined> {
-  if (proposed instanceof RumeurError || !proposed.verdict || proposed.replayOf !== undefined)
+  if (proposed instanceof RumeurError || !proposed.verdict || proposed.replayOf !== undefined) {
     return proposed;
+  }
   const { verdict } = proposed;
   const steps = toSteps([bucket], { do: 'decide', id, verdict, ...idempotent });
   // Only this coordinator can propose a commit, so an abort needs no record, except to answer a retry.
-  if (!('rows' in verdict))
+  if (!('rows' in verdict)) {
     return idempotent.idempotency ? toVote(toResult((yield { steps })[0], bucket)) : proposed;
+  }
   for (let attempt = 0; attempt < MAX_DECIDE_ATTEMPTS; attempt++) {
     const result = toResult((yield { steps })[0], bucket);
     if (result instanceof RumeurError) continue;
@@ -161,8 +166,9 @@ const toResult = (reply: StepReply | undefined, bucket: BucketName): StepResult 
 /** Interprets the reply to a step that cannot commit. If its outcome is unknown, the coordinator aborts. */
 function toVote(result: StepResult | RumeurError): StepResult | RumeurError {
   if (!(result instanceof RumeurError)) {
-    if (result.isPaused)
+    if (result.isPaused) {
       return createAbortedError('a backup, a read or a deletion has paused one of its buckets');
+    }
     return result.verdict ? result : createAbortedError('a vote is missing');
   }
   const isUnknown = result.code === 'OUTCOME_UNKNOWN' || result.code === 'TIMEOUT';

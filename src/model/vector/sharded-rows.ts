@@ -93,7 +93,8 @@ export class ShardedRows {
   differingFrom(other: ShardedRows): [WriterId, Intervals][] {
     const differing: [WriterId, Intervals][] = [];
     for (let i = 0; i < SHARDS; i++) {
-      const [ours, theirs] = [this.#shards[i] as Shard, other.#shards[i] as Shard];
+      const ours = this.#shards[i] as Shard;
+      const theirs = other.#shards[i] as Shard;
       if (ours === theirs) continue;
       const before = differing.length;
       ours.rows.forEach((set, writerId) => {

@@ -79,7 +79,8 @@ export class VersionVector {
    * are exactly the rows that differ. Otherwise all rows are returned.
    */
   #rowsToCompare(other: VersionVector): Iterable<[WriterId, Intervals]> {
-    const [ours, theirs] = [this.#writerIds, other.#writerIds];
+    const ours = this.#writerIds;
+    const theirs = other.#writerIds;
     return ours instanceof Map || theirs instanceof Map ? ours.entries() : ours.differingFrom(theirs);
   }
 
@@ -93,9 +94,11 @@ export class VersionVector {
       if (!intervals.equal(set, before)) rows.#set(writerId, set);
     }
     const removed: WriterId[] = [];
-    if (base.size + added > this.size)
-      for (const [writerId] of base.#rowsToCompare(this))
+    if (base.size + added > this.size) {
+      for (const [writerId] of base.#rowsToCompare(this)) {
         if (this.get(writerId).length === 0) removed.push(writerId);
+      }
+    }
     return { rows, removed };
   }
 
@@ -164,8 +167,9 @@ export class VersionVector {
     this.#bounds += set.length - former.length;
     this.#writerIds.set(writerId, set);
     this.#hash = undefined;
-    if (former.length === 0 && this.isLarge && this.#writerIds instanceof Map)
+    if (former.length === 0 && this.isLarge && this.#writerIds instanceof Map) {
       this.#writerIds = new ShardedRows(this.#writerIds);
+    }
   }
 
   /** Removes versions. A store may remove a version only if it no longer holds that write. */
@@ -186,8 +190,9 @@ export class VersionVector {
       return rest;
     }
     const rest = new VersionVector();
-    for (const [writerId, set] of this.#rowsToCompare(other))
+    for (const [writerId, set] of this.#rowsToCompare(other)) {
       rest.#set(writerId, intervals.subtract(set, other.get(writerId)));
+    }
     return rest;
   }
 
@@ -211,8 +216,9 @@ export class VersionVector {
    */
   equals(other: VersionVector): boolean {
     if (this.size !== other.size || this.#bounds !== other.#bounds) return false;
-    for (const [writerId, set] of this.#rowsToCompare(other))
+    for (const [writerId, set] of this.#rowsToCompare(other)) {
       if (!intervals.equal(set, other.get(writerId))) return false;
+    }
     return true;
   }
 

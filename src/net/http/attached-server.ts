@@ -88,8 +88,9 @@ export class AttachedHttpServer extends HttpMux {
     // Register an `upgrade` listener. Without one, Node.js treats upgrades as ordinary requests.
     const onUpgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
       const isOnlyListener = server.listenerCount('upgrade') === 1;
-      if (isOnlyListener && !ignoreUpgradeOffer(server, request, socket, head))
+      if (isOnlyListener && !ignoreUpgradeOffer(server, request, socket, head)) {
         rejectUpgrade(request, socket);
+      }
     };
     server.on('upgrade', onUpgrade);
     this.#detach = () => {
@@ -111,8 +112,9 @@ export class AttachedHttpServer extends HttpMux {
     if (!url.startsWith(PEERS_PATH)) return false;
     if (event === 'upgrade') {
       // An error event without a listener would crash the process.
-      if (this.upgrade(this.#server, request, response as Duplex, head))
+      if (this.upgrade(this.#server, request, response as Duplex, head)) {
         this.#track(response.on('error', () => undefined));
+      }
       return true;
     }
     // Set `baseUrl` as Express does, so that handlers know the mount path.

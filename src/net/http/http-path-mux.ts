@@ -92,8 +92,9 @@ export abstract class HttpMux {
     const isFromClient = request.url?.startsWith(CLIENTS_PATH) === true;
     stripClientPrefix(request);
     lingerAfterResponse(request, response, connectionFilter);
-    if (connectionFilter && isPeerRequest(request))
+    if (connectionFilter && isPeerRequest(request)) {
       return this.#reject(response.setHeader('upgrade', TLS_UPGRADE), 426, TLS_UPGRADE_REQUIRED);
+    }
     const rejection = this.#findRejection(request);
     // Without this header, a browser hides the rejection, and the client reports an unreachable peer.
     // The body contains only fixed text and parts of the request.
@@ -129,10 +130,13 @@ export abstract class HttpMux {
     if (ignoreUpgradeOffer(server, request, socket, head)) return false;
     stripClientPrefix(request);
     const rejection = this.#findRejection(request);
-    if (secureChannels?.isOptional === false && isPeerRequest(request))
+    if (secureChannels?.isOptional === false && isPeerRequest(request)) {
       endUpgrade(socket, 426, TLS_UPGRADE_REQUIRED);
-    else if (rejection) endUpgrade(socket, 403, rejection);
-    else this.#forwardUpgrade(request, socket, head);
+    } else if (rejection) {
+      endUpgrade(socket, 403, rejection);
+    } else {
+      this.#forwardUpgrade(request, socket, head);
+    }
     return true;
   }
 
@@ -191,8 +195,9 @@ export const isPeerRequest = ({ url = '' }: IncomingMessage): boolean => url.sta
 /** Removes the prefix from the paths that clients use at both standalone and shared servers. */
 function stripClientPrefix(request: IncomingMessage): void {
   const { url = '' } = request;
-  if (url.startsWith(CLIENTS_PATH) || url.startsWith(MEMBERSHIP_PATH))
+  if (url.startsWith(CLIENTS_PATH) || url.startsWith(MEMBERSHIP_PATH)) {
     request.url = url.slice(ATTACHED_PREFIX.length);
+  }
 }
 
 const TLS_UPGRADE_REQUIRED = forbiddenError(
@@ -241,9 +246,11 @@ export function ignoreUpgradeOffer(
   if (isWebSocket(request)) return false;
   const { method = '', url = '', rawHeaders } = request;
   let text = `${method} ${url} HTTP/1.1\r\n`;
-  for (let i = 0; i + 1 < rawHeaders.length; i += 2)
-    if (!/^(?:upgrade|connection|http2-settings)$/i.test(rawHeaders[i] ?? ''))
+  for (let i = 0; i + 1 < rawHeaders.length; i += 2) {
+    if (!/^(?:upgrade|connection|http2-settings)$/i.test(rawHeaders[i] ?? '')) {
       text += `${rawHeaders[i]}: ${rawHeaders[i + 1]}\r\n`;
+    }
+  }
   socket.unshift(Buffer.concat([Buffer.from(`${text}\r\n`, 'latin1'), head]));
   server.emit('setSecureContext' in server ? 'secureConnection' : 'connection', socket);
   return true;

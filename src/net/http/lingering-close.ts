@@ -42,7 +42,9 @@ export function lingerAfterResponse(
 }
 
 function discardBody(request: IncomingMessage, socket: Socket, maxBytes: number): void {
-  let [bytes, checkedBytes, intervals] = [0, 0, 0];
+  let bytes = 0;
+  let checkedBytes = 0;
+  let intervals = 0;
   let isClosing = false;
   const timer = setInterval(() => {
     if (bytes === checkedBytes || ++intervals >= MAX_INTERVALS) socket.destroy();

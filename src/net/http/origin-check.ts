@@ -54,15 +54,17 @@ export function createOriginCheck(options: OriginCheckOptions): OriginCheck {
   // Cache the last accepted host, because clients send the same one in each request.
   let lastHost: string | undefined;
   return (rawHeaders) => {
-    if (rawHeaders.length > 2 * MAX_HEADERS)
+    if (rawHeaders.length > 2 * MAX_HEADERS) {
       return reject(`more than ${MAX_HEADERS} header fields`, 'send fewer header fields');
+    }
     const [host, ...otherHosts] = getHeaderValues(rawHeaders, 'host');
     if (host === undefined || otherHosts.length > 0) return reject(NO_HOST, HEADER_HINT);
     if (host !== lastHost) {
       const name = parseHostName(host);
       if (name === undefined) return reject(NO_HOST, HEADER_HINT);
-      if (options.isAnyHost !== true && !isLoopbackName(name) && !isAddress(name) && !hosts.has(name))
+      if (options.isAnyHost !== true && !isLoopbackName(name) && !isAddress(name) && !hosts.has(name)) {
         return reject(`the host name ${name} is not allowed`, ALLOW_HOST_HINT);
+      }
       lastHost = host;
     }
     const isAllowed = (text: string): boolean => {

@@ -16,8 +16,9 @@ export function normalizeTarget(request: IncomingMessage): void {
   if (authority !== undefined) {
     request.url = `/${rest}`;
     setHost(request, authority);
-  } else if (request.httpVersion === '1.0' && request.headers.host === undefined)
+  } else if (request.httpVersion === '1.0' && request.headers.host === undefined) {
     setHost(request, 'localhost');
+  }
 }
 
 function setHost({ headers, rawHeaders }: IncomingMessage, host: string): void {
@@ -29,7 +30,8 @@ function setHost({ headers, rawHeaders }: IncomingMessage, host: string): void {
 
 /** Returns whether a request is an unauthenticated health check from a load balancer or an orchestrator. */
 export function isAnonymousProbe({ method = '', url = '', headers }: IncomingMessage): boolean {
-  if (headers.authorization !== undefined || headers.cookie !== undefined || headers.upgrade !== undefined)
+  if (headers.authorization !== undefined || headers.cookie !== undefined || headers.upgrade !== undefined) {
     return false;
+  }
   return /^(?:(?:GET|HEAD|OPTIONS) \/(?:livez|readyz)(?:\?[a-z&]*)?|OPTIONS [/*])$/.test(`${method} ${url}`);
 }

@@ -86,13 +86,15 @@ export class StandaloneHttpServer extends HttpMux {
       const isTakenOver = this.upgrade(this.#server, request, socket, head);
       // Remove the connection from `#silent`, so that it is not closed to make room for a new connection.
       // This is safe for a peer connection, because the peer handshake has its own timeout.
-      if (!options.connectionFilter || (isTakenOver && isPeerRequest(request)))
+      if (!options.connectionFilter || (isTakenOver && isPeerRequest(request))) {
         this.#silent.delete(request.socket);
+      }
     });
   }
 
   #receive(request: IncomingMessage, response: ServerResponse): void {
-    const [{ socket }, { connectionFilter }] = [request, this.options];
+    const { socket } = request;
+    const { connectionFilter } = this.options;
     if (!connectionFilter) this.#silent.delete(socket);
     normalizeTarget(request);
     runInRequestOrder(response, connectionFilter, () => {

@@ -53,10 +53,11 @@ interface RebuildContext {
 /** Like `opener.open`, but first fills an empty store. See `Peer.open` for the errors. */
 export async function openRebuiltStore(location: string, context: RebuildContext): Promise<ReadableStore> {
   const { config, opener, generation = '' } = context;
-  if (!GENERATION_NAME.test(generation))
+  if (!GENERATION_NAME.test(generation)) {
     throw new RumeurError('ARGUMENT_INVALID', `invalid generation ${JSON.stringify(generation)}`, {
       hint: 'use up to 64 letters, digits, dots, dashes and underscores',
     });
+  }
   const directory = config.storage === 'memory' ? undefined : config.dataDir;
   if (directory !== undefined) await discardPartialRestore(directory);
   const rebuild = new Rebuild(location, context);
@@ -100,10 +101,11 @@ class Rebuild {
   ): Promise<((store: Store) => Promise<void> | void) | undefined> {
     const { config, security, onLog } = this.#context;
     if (stored && hasData(stored)) {
-      if (!stored.generation || !(await this.#isSourceOf(stored.generation)))
+      if (!stored.generation || !(await this.#isSourceOf(stored.generation))) {
         throw new RumeurError('INVALID_STATE', `cannot restore: ${config.dataDir} has other data`, {
           hint: 'nothing was changed: empty the directory, or start without --restore-from. To restore into a running cluster, use the "restore" command',
         });
+      }
       const message = `not restoring: this peer was already rebuilt from backup ${stored.generation.id}`;
       onLog({ level: 'info', event: 'restore-skipped', message });
       return undefined;
@@ -114,10 +116,11 @@ class Rebuild {
       onLog({ level: 'warn', event: 'restore-skipped', message });
       return (store) => store.commit({ ...EMPTY_BATCH, generation });
     }
-    if (security?.keyring.trustStore.state.isRestricted === true)
+    if (security?.keyring.trustStore.state.isRestricted === true) {
       throw new RumeurError('FORBIDDEN', 'a peer with the role "member" cannot rebuild a cluster', {
         hint: 'rebuild an admin first, and start this peer without --restore-from',
       });
+    }
     checkCompatible(await readHeader(this.#read('reading')), this.#context);
     const { header } = await verifyBackup(this.#read('verifying'));
     return (store) => this.#load(store, header.id);
@@ -136,14 +139,16 @@ class Rebuild {
   async #openSource(): Promise<Source> {
     const { config, onLog } = this.#context;
     const source = await openSource(this.#location, config.cluster.name);
-    if (source.warning !== undefined)
+    if (source.warning !== undefined) {
       onLog({ level: 'warn', event: 'restore-order-unclear', message: source.warning });
+    }
     return source;
   }
 
   async *#read(action: string): AsyncIterable<Uint8Array> {
     const source = (this.#source ??= await this.#openSource());
-    let [bytes, loggedAt] = [0, performance.now()];
+    let bytes = 0;
+    let loggedAt = performance.now();
     for await (const part of source.read()) {
       yield part;
       bytes += part.length;
@@ -171,8 +176,9 @@ class Rebuild {
       TRUST_SECTION in header.sections && !security ? ', without its keys because security is off' : '';
     const message = `restored backup ${header.id} of ${new Date(header.createdAt).toISOString()}${keys}; locks and ephemeral keys are not restored`;
     onLog({ level: 'info', event: 'restored', message });
-    if (header.inconsistent)
+    if (header.inconsistent) {
       onLog({ level: 'warn', event: 'restore-incomplete', message: INCONSISTENT_WARNING });
+    }
     for (const bucket of listMissing(header)) {
       const warning = `the backup lacks data of '${bucket}'; \`bucket update ${bucket} --recover\` continues without it`;
       onLog({ level: 'warn', event: 'restore-incomplete', message: warning, fields: { bucket } });
@@ -192,12 +198,13 @@ function checkCompatible(
   { cluster, catalog, buckets, createdAt }: BackupHeader,
   { config, clock }: RebuildContext,
 ): void {
-  if (cluster !== config.cluster.name)
+  if (cluster !== config.cluster.name) {
     throw new RumeurError(
       'CLUSTER_MISMATCH',
       `the backup belongs to cluster '${cluster}', but the config names '${config.cluster.name}'`,
       { hint: 'set the same cluster name, or copy the data into this cluster with the "restore" command' },
     );
+  }
   for (const { name, policy } of buckets) {
     const configured = Object.hasOwn(config.buckets, name) ? config.buckets[name]?.policy : undefined;
     if (configured === policy || (!configured && findDefinition({ catalog }, name))) continue;
@@ -208,8 +215,9 @@ function checkCompatible(
     );
   }
   // Timestamps and fencing tokens after the rebuild derive from this clock.
-  if (createdAt > clock() + config.gossip.maxClockDriftMs)
+  if (createdAt > clock() + config.gossip.maxClockDriftMs) {
     throw new RumeurError('CLOCK_DRIFT', `the backup is from the future: ${new Date(createdAt).toJSON()}`, {
       hint: 'correct the clock of this machine. If it is right, start an empty cluster and use the `restore` command',
     });
+  }
 }

@@ -27,7 +27,9 @@ export function buildEntryBatch({ bucket: { name, policy, vector }, cells }: Bac
   for (const cell of cells) {
     const key = getCellKey(cell);
     if (rules.isReserved?.(key) === true || cell.some(({ meta }) => meta?.owner)) continue;
-    for (const { meta } of cell) for (const cause of meta?.after ?? []) vector.add(...cause);
+    for (const { meta } of cell) {
+      for (const cause of meta?.after ?? []) vector.add(...cause);
+    }
     puts.push({ bucket: name, key, before: EMPTY_CELL, after: cell });
   }
   return { ...EMPTY_BATCH, puts };

@@ -21,18 +21,20 @@ const TRUST = z.object({ self: z.string(), records: failFastList(z.string()) });
 export async function restoreTrust(keyring: Keyring, { sections, peer }: BackupHeader): Promise<void> {
   const { [TRUST_SECTION]: section, [PRIVATE_KEY_SECTION]: pem } = sections;
   if (section === undefined) return;
-  const [own, trust] = [keyring.trustStore, parseAs(TRUST, section)];
+  const own = keyring.trustStore;
+  const trust = parseAs(TRUST, section);
   if (!trust) throw createInvalidError('corrupt', 'its trust records are invalid');
   for (const record of trust.records) own.add(record);
   if (trust.self !== own.self) {
     const { root, isRestricted } = new TrustState(trust.self, own.records);
     // An admission would make the old key an admin, and would validate everything that it has signed.
-    if (isRestricted)
+    if (isRestricted) {
       throw new RumeurError(
         'BACKUP_INVALID',
         'the keys in this backup are from a peer with the role "member"',
         { hint: 'rebuild from a backup of an admin, or from one without keys' },
       );
+    }
     own.declare({ kind: 'admit', subject: trust.self, name: peer.name, root });
     const former = pem === undefined ? undefined : new TrustStore(new KeyPair(pem));
     former?.declare({

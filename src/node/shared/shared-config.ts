@@ -38,8 +38,9 @@ function listFields(value: unknown, path: readonly string[] = []): [path: string
   if (value === undefined) return [];
   // A connector's transform or sink may be code, whose text and state differ between processes.
   if (typeof value === 'function' || isSink(value)) return [[path.join('.'), 'code']];
-  if (typeof value !== 'object' || value === null || Array.isArray(value))
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     return [[path.join('.'), hashText(JSON.stringify(value))]];
+  }
   return Object.entries(value).flatMap(([name, field]) => listFields(field, [...path, name]));
 }
 

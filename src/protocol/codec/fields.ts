@@ -106,8 +106,9 @@ export const checked = <T>(field: Field<T>, check: (value: T) => void): Field<T>
 /** An unsigned integer up to 2^53 - 1. */
 export const uint = scalar((element) => {
   const number = typeof element === 'bigint' ? Number(element) : element;
-  if (!Number.isSafeInteger(number) || (number as number) < 0)
+  if (!Number.isSafeInteger(number) || (number as number) < 0) {
     throw new MalformedMessage('expected an unsigned integer');
+  }
   return number as number;
 });
 
@@ -122,8 +123,9 @@ export const seq = checked(uint, (number) => {
 
 export const stamp = scalar((element): Stamp => {
   if (typeof element === 'bigint' && element >= 0n) return element as Stamp;
-  if (typeof element === 'number' && Number.isSafeInteger(element) && element >= 0)
+  if (typeof element === 'number' && Number.isSafeInteger(element) && element >= 0) {
     return BigInt(element) as Stamp;
+  }
   throw new MalformedMessage('expected a stamp');
 });
 
@@ -325,8 +327,9 @@ export const vectorField = (name: Field<WriterId>): Field<VersionVector> => {
     write: (value, to) => list.write([...value.entries()], to),
     read(from) {
       const rows = list.read(from);
-      if (new Map(rows).size < rows.length || rows.some(([, set]) => set.length === 0))
+      if (new Map(rows).size < rows.length || rows.some(([, set]) => set.length === 0)) {
         throw new MalformedMessage('invalid version vector');
+      }
       return new VersionVector(rows);
     },
   };
@@ -363,7 +366,8 @@ export const withWriterIds = <T>(
   first: readonly WriterId[] = [],
 ): Field<T> => ({
   write(value, to) {
-    const [known, rest]: [WriterId[], unknown[]] = [[...first], []];
+    const known: WriterId[] = [...first];
+    const rest: unknown[] = [];
     field(writerIdIndex(known)).write(value, rest);
     to.push(known.slice(first.length), ...rest);
   },

@@ -84,15 +84,17 @@ class Unpacker {
     const at = this.#skip(length);
     const text = this.#bytes.toString('utf8', at, this.#at);
     // The decoder turns invalid UTF-8 into U+FFFD. Valid text can also contain U+FFFD, so check the bytes.
-    if (text.includes('\ufffd') && !isUtf8(this.#bytes.subarray(at, this.#at)))
+    if (text.includes('\ufffd') && !isUtf8(this.#bytes.subarray(at, this.#at))) {
       throw new MalformedMessage('string is not valid UTF-8');
+    }
     return text;
   }
 
   #readList(length: number, depth: number): unknown[] {
     this.#budget -= length;
-    if (this.#budget < 0 || (length > 0 && depth >= MAX_DEPTH))
+    if (this.#budget < 0 || (length > 0 && depth >= MAX_DEPTH)) {
       throw new MalformedMessage('lists are nested too deeply or have too many elements');
+    }
     const list: unknown[] = [];
     while (list.length < length) list.push(this.next(depth + 1));
     return list;

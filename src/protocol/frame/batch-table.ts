@@ -61,13 +61,15 @@ export function readBatchTable(
   let end = 0;
   return Array.from({ length: table.readUInt32LE(0) }, (_, i) => {
     const at = measureBatchTable(i);
-    const [from, to] = [table.readUInt32LE(at), table.readUInt32LE(at + 4)];
+    const from = table.readUInt32LE(at);
+    const to = table.readUInt32LE(at + 4);
     if (from < end || to <= from || to > frame.count) throw malformed('an invalid batch table');
     end = to;
     const first = frame.seq(from) - table.readUInt16LE(at + 8);
     const last = first + table.readUInt16LE(at + 10);
-    if (first < 1 || last < frame.seq(to - 1) || !Number.isSafeInteger(last))
+    if (first < 1 || last < frame.seq(to - 1) || !Number.isSafeInteger(last)) {
       throw malformed('a write outside its batch');
+    }
     return { from, to, batch: { first, last } };
   });
 }

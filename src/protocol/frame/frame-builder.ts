@@ -25,12 +25,14 @@ export class FrameBuilder {
    */
   frames(): Frame[] {
     const frames: Frame[] = [];
-    for (const [bucket, writerIds] of this.#buckets)
+    for (const [bucket, writerIds] of this.#buckets) {
       for (const entries of writerIds.values()) {
         entries.sort((a, b) => a.seq - b.seq);
-        for (const part of splitIntoFrames(entries))
+        for (const part of splitIntoFrames(entries)) {
           frames.push(findSourceFrame(part) ?? Frame.of(bucket, part));
+        }
       }
+    }
     return frames;
   }
 }
@@ -81,7 +83,8 @@ export function* splitIntoFrames(writes: readonly Entry[]): Iterable<Entry[]> {
     }
     if (part.length > 0 && isFull) {
       yield part;
-      [part, size] = [[], 0];
+      part = [];
+      size = 0;
     }
     part.push(write);
     size += bytes;

@@ -43,7 +43,8 @@ export const FRAME_SPAN = 2 ** 32;
  */
 export function readHeaderSize(bytes: Buffer): number | undefined {
   if (bytes.length <= FIXED_HEADER_BYTES || bytes[0] !== FRAME_KIND) return undefined;
-  const [length, valuesAt] = [bytes.readUInt32LE(8), bytes.readUInt32LE(12)];
+  const length = bytes.readUInt32LE(8);
+  const valuesAt = bytes.readUInt32LE(12);
   return valuesAt > FIXED_HEADER_BYTES && valuesAt <= length ? valuesAt : undefined;
 }
 

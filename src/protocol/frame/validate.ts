@@ -14,8 +14,9 @@ import { validateMetas } from './entry-metadata-codec.js';
  */
 export function validateFrame(frame: Frame): void {
   if (frame.isValidated) return;
-  if (!isId(frame.writerId) || !isStoredName(frame.bucket))
+  if (!isId(frame.writerId) || !isStoredName(frame.bucket)) {
     throw malformed('an invalid writer id or bucket name');
+  }
   if (frame.stamp(frame.count - 1) >= 1n << 64n) throw malformed('an invalid stamp');
   // Reading any one batch has the side effect of validating the frame's whole table of atomic batches.
   frame.batch(0);
@@ -31,11 +32,13 @@ export function validateFrame(frame: Frame): void {
  */
 export function checkStampsRise(frame: Frame): void {
   for (let i = 1; i < frame.count && !frame.hasConsecutiveStamps; i++) {
-    const [previous, stamp] = [frame.stamp(i - 1), frame.stamp(i)];
+    const previous = frame.stamp(i - 1);
+    const stamp = frame.stamp(i);
     if (stamp > previous) continue;
     const batch = frame.batch(i);
-    if (stamp < previous || batch === undefined || batch !== frame.batch(i - 1))
+    if (stamp < previous || batch === undefined || batch !== frame.batch(i - 1)) {
       throw malformed('stamps out of order');
+    }
   }
 }
 
@@ -57,8 +60,9 @@ function checkKeys(frame: Frame): void {
   } catch {
     throw malformed('keys that are not JSON');
   }
-  if (!Array.isArray(keys) || keys.length !== frame.count || !keys.every(isKey))
+  if (!Array.isArray(keys) || keys.length !== frame.count || !keys.every(isKey)) {
     throw malformed('invalid keys');
+  }
 }
 
 const isKey = (key: unknown): boolean =>
@@ -79,12 +83,14 @@ function checkValues(frame: Frame): void {
   let start = 0;
   for (let i = 0, at = FIXED_HEADER_BYTES + frame.bucket.length; i < count; i++, at += ROW_BYTES) {
     const end = bytes.readUInt32LE(at);
-    if (end < start || end > values.length || end - start > MAX_VALUE_BYTES)
+    if (end < start || end > values.length || end - start > MAX_VALUE_BYTES) {
       throw malformed('a value with an invalid size');
+    }
     const value = frame.value(i);
     if (value !== null && !isJson(value)) throw malformed('a value that is not JSON');
-    if (computeChecksum(value, contexts[i], metas[i]) !== bytes.readUInt32LE(at + 4))
+    if (computeChecksum(value, contexts[i], metas[i]) !== bytes.readUInt32LE(at + 4)) {
       throw malformed('a value with a wrong checksum');
+    }
     start = end;
   }
   if (start !== values.length) throw malformed('trailing bytes');

@@ -99,7 +99,8 @@ export class Frame {
       FIXED_HEADER_BYTES + (bytes[62] as number),
     ) as BucketName;
     if (((bytes[61] as number) & LISTED) === 0) return;
-    const [seqs, stamps] = [new Uint32Array(this.count), new BigUint64Array(this.count)];
+    const seqs = new Uint32Array(this.count);
+    const stamps = new BigUint64Array(this.count);
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     for (let i = 0, at = this.#getRowOffset(this.count); i < this.count; i++, at += LISTED_ROW_BYTES) {
       seqs[i] = view.getUint32(at, true);
@@ -146,8 +147,9 @@ export class Frame {
   static open(message: Uint8Array): Frame {
     const bytes = Buffer.from(message.buffer, message.byteOffset, message.byteLength);
     const size = readHeaderSize(bytes);
-    if (size === undefined || size > bytes.length || bytes.readUInt32LE(8) !== bytes.length)
+    if (size === undefined || size > bytes.length || bytes.readUInt32LE(8) !== bytes.length) {
       throw malformed('a wrong length');
+    }
     const frame = Frame.fromHeader(bytes);
     frame.#checkSeqs();
     return frame;
@@ -160,8 +162,9 @@ export class Frame {
   #checkSeqs(): void {
     const isValid = Number.isSafeInteger(this.first) && this.first > 0 && Number.isSafeInteger(this.last);
     if (!isValid || this.seq(0) !== this.first) throw malformed('an invalid sequence number');
-    for (let i = 1; i < this.count && !this.isDense; i++)
+    for (let i = 1; i < this.count && !this.isDense; i++) {
       if (this.seq(i) <= this.seq(i - 1)) throw malformed('writes out of order');
+    }
   }
 
   /**
@@ -172,7 +175,8 @@ export class Frame {
   static fromHeader(bytes: Buffer): Frame {
     const valuesAt = bytes.readUInt32LE(12);
     if (!isHeaderValid(bytes, valuesAt)) throw malformed('a wrong checksum');
-    const [keysEnd, count] = [bytes.readUInt32LE(16), bytes.readUInt32LE(20)];
+    const keysEnd = bytes.readUInt32LE(16);
+    const count = bytes.readUInt32LE(20);
     const isValid =
       count > 0 && count <= MAX_OPERATIONS && findKeys(bytes) < keysEnd && findContexts(bytes) <= valuesAt;
     if (!isValid) throw malformed('an invalid layout');
@@ -220,9 +224,11 @@ export class Frame {
    */
   load(): Frame {
     if (this.#bytes !== undefined || this.length > MAX_LOADED_BYTES) return this;
-    const [bytes, source] = [this.bytes, this.#source as FrameSource];
-    if (!isHeaderValid(bytes, this.#valuesAt))
+    const bytes = this.bytes;
+    const source = this.#source as FrameSource;
+    if (!isHeaderValid(bytes, this.#valuesAt)) {
       source.reportCorruption(`the header of the frame at byte ${this.#at}`);
+    }
     const frame = Frame.fromHeader(bytes);
     if (!frame.verifyChecksums()) source.reportCorruption(`a value of the frame at byte ${this.#at}`);
     return frame;
@@ -244,8 +250,9 @@ export class Frame {
   /** The sequence numbers of the writes. */
   get seqs(): Intervals {
     const intervals = [this.first];
-    for (let i = 1; i < this.count && !this.isDense; i++)
+    for (let i = 1; i < this.count && !this.isDense; i++) {
       if (this.seq(i) > this.seq(i - 1) + 1) intervals.push(this.seq(i - 1), this.seq(i));
+    }
     intervals.push(this.last);
     return intervals;
   }
@@ -351,8 +358,9 @@ export class Frame {
     if (this.#bytes === undefined) {
       const source = this.#source as FrameSource;
       const value = source.read(this.#at + this.#valuesAt + start, end - start);
-      if (computeChecksum(value, this.context(i), this.meta(i)) !== (check ?? this.check(i)))
+      if (computeChecksum(value, this.context(i), this.meta(i)) !== (check ?? this.check(i))) {
         source.reportCorruption(`the value of ${this.writerId}.${this.seq(i)}`);
+      }
       return value.toString();
     }
     this.#texts ??= isAscii(this.values) ? this.values.toString('latin1') : '';
@@ -429,8 +437,9 @@ export class Frame {
     if (lastHeader?.frame === this) return lastHeader.header;
     const source = this.#source as FrameSource;
     const header = source.read(this.#at, this.#valuesAt);
-    if (!isHeaderValid(header, this.#valuesAt))
+    if (!isHeaderValid(header, this.#valuesAt)) {
       source.reportCorruption(`the header of the frame at byte ${this.#at}`);
+    }
     lastHeader = { frame: this, header };
     return header;
   }
@@ -466,8 +475,13 @@ function packBytes(writes: readonly FrameEntry[]): PackedValues {
       for (let i = 0; i < writes.length;) {
         const { frame, valueStart } = writes[i] as FrameEntry;
         let valueEnd = valueStart;
-        for (let next = writes[i]; next?.frame === frame && next.valueStart === valueEnd; next = writes[++i])
+        for (
+          let next = writes[i];
+          next?.frame === frame && next.valueStart === valueEnd;
+          next = writes[++i]
+        ) {
           valueEnd = next.valueEnd;
+        }
         at += frame.values.copy(bytes, at, valueStart, valueEnd);
       }
     },

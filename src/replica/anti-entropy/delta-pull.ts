@@ -132,11 +132,13 @@ export class DeltaPull {
     if (!pull) return;
     const { bucket } = pull;
     if (chunk.n !== pull.nextChunk++) throw new MalformedMessage('delta chunk out of order');
-    if (chunk.frames.length > 0 && isReplicationPaused(this.#core, bucket))
+    if (chunk.frames.length > 0 && isReplicationPaused(this.#core, bucket)) {
       return this.#cancel(turn, pull, 'out of memory');
+    }
     // This peer may have learned of a current peer since it sent the request.
-    if (isOutdatedNeighbour(this.#core, link, bucket))
+    if (isOutdatedNeighbour(this.#core, link, bucket)) {
       return this.#cancel(turn, pull, 'the source is outdated');
+    }
     checkBucket(chunk.frames, bucket.name);
     const frameDots = collectDots(chunk.frames);
     const incoming = frameDots.clone();
@@ -154,7 +156,9 @@ export class DeltaPull {
       overLimit.size === 0 &&
       frameDots.intersect(bucket.vector).size === 0 &&
       !chunk.frames.some(({ maxStamp }) => clock.isBeyondHorizon(maxStamp, turn.wall));
-    if (acceptsAll) for (const frame of chunk.frames) this.#applyFrame(turn, pull, frame);
+    if (acceptsAll) {
+      for (const frame of chunk.frames) this.#applyFrame(turn, pull, frame);
+    }
     turn.coverAll(bucket, acceptsAll ? frameDots : this.#applyAccepted(turn, pull, chunk, overLimit));
     if (!pull.exact) {
       // The chunk's `claims` list the versions of writes that the source does not send. These may include
@@ -162,19 +166,23 @@ export class DeltaPull {
       // clock, so that those tombstones do not override later local writes.
       if (!clock.isBeyondHorizon(chunk.seenUpTo, turn.wall)) clock.observe(chunk.seenUpTo);
       const claims = overLimit.size === 0 ? chunk.claims : chunk.claims.minus(overLimit);
-      if (chunk.history)
+      if (chunk.history) {
         turn.editRemovals(bucket).adopt(chunk.history, claims.minus(bucket.vector), turn.wall);
+      }
       turn.coverAll(bucket, claims);
       link.vectors.get(bucket.name)?.merge(chunk.claims);
     }
     if (bucket.lastPurge && bucket.gcWatermark.within(bucket.vector)) bucket.lastPurge = undefined;
     bucket.lastPurge?.accept(link, link.vectors.get(bucket.name));
     clearReachedTarget(turn, bucket);
-    if (chunk.last) this.#finish(turn, pull);
-    else if (pull.exact && isFragmented(bucket.vector)) {
+    if (chunk.last) {
+      this.#finish(turn, pull);
+    } else if (pull.exact && isFragmented(bucket.vector)) {
       turn.send(link, { type: 'cancel', request, reason: 'too many gaps' });
       this.#finish(turn, pull);
-    } else turn.send(link, { type: 'credit', request, chunks: 1 });
+    } else {
+      turn.send(link, { type: 'credit', request, chunks: 1 });
+    }
   }
 
   /** Replaces a delta with a repair. The source keeps its rank once, so that the next delta comes from it. */
@@ -232,10 +240,13 @@ export class DeltaPull {
    * because they may include writes that only the skipped entry supersedes.
    */
   #accepts(turn: Turn, pull: Pull, entry: Entry, overLimit: VersionVector): boolean {
-    if (overLimit.covers(entry)) markSkipped(pull, Infinity);
-    else if (this.#core.clock.isBeyondHorizon(entry.stamp, turn.wall))
+    if (overLimit.covers(entry)) {
+      markSkipped(pull, Infinity);
+    } else if (this.#core.clock.isBeyondHorizon(entry.stamp, turn.wall)) {
       markSkipped(pull, stampMillis(entry.stamp));
-    else return true;
+    } else {
+      return true;
+    }
     return false;
   }
 
@@ -300,8 +311,9 @@ export class DeltaPull {
   }
 
   onUnshared(turn: Turn, link: Link, bucket: BucketState): void {
-    for (const pull of this.#pulls.values())
+    for (const pull of this.#pulls.values()) {
       if (pull.link === link && pull.bucket === bucket) this.#end(turn, pull);
+    }
   }
 
   onCancel(turn: Turn, link: Link, request: number): void {
@@ -354,8 +366,9 @@ export class DeltaPull {
 
   nextWakeAt(now: number): number {
     let next = Infinity;
-    for (const { link, mustYield, heardAt } of this.#pulls.values())
+    for (const { link, mustYield, heardAt } of this.#pulls.values()) {
       next = Math.min(next, link.closing || mustYield ? now : heardAt + STALL_MS);
+    }
     return next;
   }
 }

@@ -71,8 +71,9 @@ export class DeltaSource {
     }
     // Limit the number of intervals in the requester's version vector, because each gap between two intervals
     // costs a store lookup.
-    if (request.vector.intervalCount() > MAX_REMOTE_INTERVALS)
+    if (request.vector.intervalCount() > MAX_REMOTE_INTERVALS) {
       throw new MalformedMessage('version vector has too many intervals');
+    }
     mergeRemoteVector(link, bucket.name, request.vector);
     if (lacksRequiredLog(bucket, request)) return refuseOutdated(turn, link, request);
     this.stop(link, bucket);
@@ -182,8 +183,9 @@ export class DeltaSource {
     const horizon = createStamp(request.horizon, 0xffff);
     const entries: Entry[] = [];
     for (const entry of scanMissing(this.#core.view, bucket, covered, beyond)) {
-      if (cutter.endsBefore(entries.at(-1), entry, !budget.has(entry)) || entries.length === MAX_OPERATIONS)
+      if (cutter.endsBefore(entries.at(-1), entry, !budget.has(entry)) || entries.length === MAX_OPERATIONS) {
         return { entries, exhausted: false };
+      }
       if (entry.stamp > horizon) {
         const millis = stampMillis(entry.stamp);
         beyond.set(entry.writerId, Math.min(beyond.get(entry.writerId) ?? Infinity, entry.seq));
@@ -288,8 +290,9 @@ export function* scanMissing(
   try {
     for (const [writerId, set] of bucket.vector.minus(covered).entries()) {
       const gaps = takeBelow(set, beyond.get(writerId));
-      if (gaps.length > 0)
+      if (gaps.length > 0) {
         advance(readRows(view, bucket, writerId, gaps, isDescending ? 'falling' : 'rising'));
+      }
     }
     for (let top = heap.pop(); top; top = heap.pop()) {
       advance(top.rest);
@@ -312,7 +315,8 @@ function* readRows(
 ): Iterator<Entry> {
   for (let i = 0; i < gaps.length; i += 2) {
     const at = order === 'rising' ? i : gaps.length - 2 - i;
-    const [lo, hi] = [gaps[at] as number, gaps[at + 1] as number];
+    const lo = gaps[at] as number;
+    const hi = gaps[at + 1] as number;
     yield* view.dots(bucket.name, writerId, lo, hi, order);
   }
 }

@@ -59,14 +59,16 @@ export class DigestExchange {
 
   /** Sends the version vector of a shared bucket. Beyond the rate limit, the next digest does so instead. */
   sendVector(turn: Turn, link: Link, bucket: BucketState): void {
-    if (link.shared.has(bucket.name) && this.#chargeComparison(turn, link, [bucket]))
+    if (link.shared.has(bucket.name) && this.#chargeComparison(turn, link, [bucket])) {
       this.#sendVectors(turn, link, [bucket], false);
+    }
   }
 
   onDigest(turn: Turn, link: Link, message: Digest): void {
     link.traffic.rounds++;
-    if (!equalBytes(message.membersHash, this.#core.members.hash()))
+    if (!equalBytes(message.membersHash, this.#core.members.hash())) {
       turn.emit({ kind: 'membersDiffer', link });
+    }
     // Every digest needs a response, even if it exceeds the rate limit. In that case the response is an empty
     // `vectors` message, which does not imply that the peers agree.
     const names = message.buckets.map(({ bucket }) => bucket);
@@ -210,7 +212,9 @@ export class DigestExchange {
   }
 
   nextWakeAt(now: number): number {
-    for (const link of this.#core.links.values()) if (hasCaughtUp(link)) return now;
+    for (const link of this.#core.links.values()) {
+      if (hasCaughtUp(link)) return now;
+    }
     return Math.min(this.#nextRoundAt, this.#scheduler.nextWakeAt());
   }
 }

@@ -117,8 +117,9 @@ export class DigestRounds {
       this.#begunAt = turn.now;
       const awaited = new Map(activeLinks(this.#core).map((link) => [link, this.sendDigest(turn, link)]));
       const requests = this.#requests.splice(0);
-      if (requests.length > 0)
+      if (requests.length > 0) {
         this.#running.push({ requests, awaited, dueAt: turn.now + RESPONSE_TIMEOUT_MS });
+      }
     }
     this.completeRounds(turn);
   }

@@ -80,8 +80,9 @@ export class VectorExchange {
       const previous = changes ? received.get(name) : rows;
       if (!previous) throw new MalformedMessage('vector changes without a base vector');
       if (previous !== rows) previous.replaceRows(rows);
-      if (previous.intervalCount() > MAX_REMOTE_INTERVALS)
+      if (previous.intervalCount() > MAX_REMOTE_INTERVALS) {
         throw new MalformedMessage('version vector has too many intervals');
+      }
       received.set(name, previous);
     }
     return shared.map(([name]) => name);

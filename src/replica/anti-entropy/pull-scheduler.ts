@@ -77,7 +77,9 @@ export class PullScheduler {
     const buckets = [...this.#core.buckets.values()];
     for (const bucket of buckets) this.#releaseDeferred(turn, bucket);
     const running = new Map(activeLinks(this.#core).map((link) => [link, 0]));
-    for (const { activeSync } of buckets) if (activeSync) countPull(running, activeSync.link);
+    for (const { activeSync } of buckets) {
+      if (activeSync) countPull(running, activeSync.link);
+    }
     const from = this.#resumeAt;
     const outcomes = buckets.map((_, i) =>
       this.#start(turn, buckets[(from + i) % buckets.length] as BucketState, running),
@@ -87,8 +89,9 @@ export class PullScheduler {
   }
 
   #releaseDeferred(turn: Turn, { deferred }: BucketState): void {
-    for (const [link, { until }] of deferred)
+    for (const [link, { until }] of deferred) {
       if (turn.wall >= until || !this.#core.links.has(link)) deferred.delete(link);
+    }
     if (deferred.size > 0) this.schedule(turn.now + DEFERRED_CHECK_MS);
   }
 
@@ -100,8 +103,9 @@ export class PullScheduler {
   #start(turn: Turn, bucket: BucketState, running: Map<Link, number>): 'started' | 'waiting' | undefined {
     if (bucket.activeSync) return undefined;
     const isPaused = isReplicationPaused(this.#core, bucket);
-    if (isPaused && turn.now < (this.#pausedRequestAt.get(bucket) ?? -Infinity) + PAUSED_REQUEST_MS)
+    if (isPaused && turn.now < (this.#pausedRequestAt.get(bucket) ?? -Infinity) + PAUSED_REQUEST_MS) {
       return undefined;
+    }
     let best: { link: Link; count: number; rank: number } | undefined;
     let awaited: AwaitedPeer | undefined;
     for (const link of running.keys()) {
@@ -174,8 +178,9 @@ export class PullScheduler {
   }
 
   nextWakeAt(): number {
-    for (const { activeSync } of this.#core.buckets.values())
+    for (const { activeSync } of this.#core.buckets.values()) {
       if (activeSync) return Math.min(this.#dueAt, this.#fairnessCheckAt);
+    }
     return this.#dueAt;
   }
 }

@@ -45,8 +45,9 @@ export class Broadcast implements Component {
       wroteFrame: (turn, { bucket, frame }) => pushes.publishFrame(turn, bucket, frame),
       committed: (turn, { bucket, frame, from }) => pushes.publishFrame(turn, bucket, frame, from),
       linked: (_turn, { link, hello }) => {
-        for (const other of core.links.values())
+        for (const other of core.links.values()) {
           if (other !== link && other.hello?.peer === hello.peer) broadcast.linkDown(other.id);
+        }
         broadcast.linkUp(link.id);
       },
       unshared: (_turn, { link, bucket }) => {

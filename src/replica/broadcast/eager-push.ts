@@ -79,8 +79,9 @@ export class EagerPush {
    * bytes go to the links and to the store.
    */
   publish(turn: Turn, bucket: BucketState, entries: readonly Entry[]): void {
-    for (const frames of encodePushes(bucket, entries, 1))
+    for (const frames of encodePushes(bucket, entries, 1)) {
       this.#forward(turn, bucket, { frames, seqs: listSeqs(frames), hops: 0, from: undefined });
+    }
   }
 
   /**
@@ -133,8 +134,9 @@ export class EagerPush {
     const subset =
       isAllNew && this.#acceptsAll(turn, bucket, received) ? undefined : this.#select(turn, bucket, frames);
     this.#count(link, countWrites(frames), subset?.duplicates ?? 0);
-    if (bucket.policy.hasTooManySiblings?.(subset?.fresh ?? collectEntries(frames)) === true)
+    if (bucket.policy.hasTooManySiblings?.(subset?.fresh ?? collectEntries(frames)) === true) {
       throw new MalformedMessage('too many concurrent values for one key');
+    }
     const seqs = subset ? collectSeqs(subset.fresh) : received.seqs;
     const newDots = new VersionVector([[writerId, seqs]]);
     checkVectorGrowth(bucket.vector, newDots);
@@ -152,14 +154,20 @@ export class EagerPush {
     // which delivers the batch together with the newer writes.
     if (subset?.hasIncompleteBatch) turn.emit({ kind: 'mayFetch' });
     if (seqs.length === 0) return false;
-    if (subset) for (const entry of subset.fresh) applyRemoteWrite(this.#core, turn, bucket, entry);
-    else for (const one of frames) applyRemoteFrame(this.#core, turn, bucket, one);
+    if (subset) {
+      for (const entry of subset.fresh) applyRemoteWrite(this.#core, turn, bucket, entry);
+    } else {
+      for (const one of frames) applyRemoteFrame(this.#core, turn, bucket, one);
+    }
     turn.cover(bucket, writerId, seqs);
     this.#onNewWrites(turn, link, bucket, received);
-    if (!subset) this.#forward(turn, bucket, received);
-    else
-      for (const next of encodePushes(bucket, subset.fresh, 0))
+    if (!subset) {
+      this.#forward(turn, bucket, received);
+    } else {
+      for (const next of encodePushes(bucket, subset.fresh, 0)) {
         this.#forward(turn, bucket, { frames: next, seqs: listSeqs(next), hops, from: link });
+      }
+    }
     return true;
   }
 
@@ -194,7 +202,8 @@ export class EagerPush {
    * from the broadcast tree.
    */
   #onDuplicate(turn: Turn, link: Link, bucket: BucketState, { frames, seqs, hops }: PushedWrites): void {
-    const [{ writerId }, count] = [frames[0], countWrites(frames)];
+    const { writerId } = frames[0];
+    const count = countWrites(frames);
     this.#count(link, count, count);
     addRemoteDots(link, bucket, writerId, seqs);
     if (hops === 0) return this.#lazyPush.onNeedlessRepair(turn, bucket, writerId, seqs);
@@ -214,7 +223,9 @@ export class EagerPush {
       // Only regular push messages affect the broadcast tree. A resent write (0 hops) does not show which
       // path is fastest.
       this.#broadcast.delivered(toTreeId(this.#core.placement, bucket.name, writerId), link.id);
-    } else this.#lazyPush.onRepaired(turn, bucket, writerId, seqs);
+    } else {
+      this.#lazyPush.onRepaired(turn, bucket, writerId, seqs);
+    }
     this.#grafts.onPush(link);
   }
 
@@ -245,7 +256,8 @@ export class EagerPush {
    * send window. The other links are sent a `have` message later.
    */
   #forward(turn: Turn, bucket: BucketState, { frames, seqs, hops, from }: PushedWrites): void {
-    const [{ writerId }, count] = [frames[0], countWrites(frames)];
+    const { writerId } = frames[0];
+    const count = countWrites(frames);
     for (const frame of frames) turn.keepFrame(frame);
     const targets = listZoneTargets(this.#core, turn, bucket, from);
     if (frames.some(isLargeValue)) return this.#lazyPush.offer(turn, bucket, writerId, seqs, targets);

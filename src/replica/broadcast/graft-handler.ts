@@ -62,8 +62,9 @@ export class GraftHandler {
     for (const [name, vector] of buckets) {
       const bucket = getSharedBucket(this.#core, link, name);
       if (!bucket) continue;
-      for (const [writerId] of eager ? vector.entries() : [])
+      for (const [writerId] of eager ? vector.entries() : []) {
         this.#broadcast.graft(toTreeId(this.#core.placement, name, writerId), link.id);
+      }
       this.enqueue(link, bucket, vector.intersect(bucket.vector));
     }
   }
@@ -107,9 +108,11 @@ export class GraftHandler {
     for (const [link, pending] of this.#pending) {
       const [first] = pending;
       // If the send window is full, drop the request. Anti-entropy delivers the rest.
-      if (link.closing || !first || !canPush(link)) this.#pending.delete(link);
-      else if (link.quotas.graftBytes.readyAt(turn.now) <= turn.now)
+      if (link.closing || !first || !canPush(link)) {
+        this.#pending.delete(link);
+      } else if (link.quotas.graftBytes.readyAt(turn.now) <= turn.now) {
         this.#serveOne(turn, link, pending, ...first);
+      }
     }
   }
 
@@ -125,7 +128,8 @@ export class GraftHandler {
     for (const frames of groupIntoPushes(
       Array.from(splitIntoFrames(entries), (part) => Frame.of(bucket.name, part)),
     )) {
-      const [bytes, count] = [encodePush(frames, 0), countWrites(frames)];
+      const bytes = encodePush(frames, 0);
+      const count = countWrites(frames);
       turn.sendBytes(link, bytes);
       addRemoteDots(link, bucket, writerId, listSeqs(frames));
       link.traffic.pushesSent += count;

@@ -105,8 +105,9 @@ export class GraftRequester {
       if (isReplicationPaused(this.#core, bucket)) continue;
       const fresh = vector.minus(bucket.vector);
       const missing = fresh.size === 0 ? fresh : fresh.minus(findOverWriterLimit(bucket.vector, fresh));
-      for (const [writerId, set] of missing.entries())
+      for (const [writerId, set] of missing.entries()) {
         this.#addMissing(turn, link, { bucket, writerId, set, isLarge, dueAt: Infinity, tries: 0 });
+      }
     }
     return true;
   }
@@ -122,8 +123,9 @@ export class GraftRequester {
     const graceMs = fresh.isLarge ? 0 : GRACE_MS * (isCrossZone(link) ? 2 : 1) + (rttMs ?? 0);
     announced.dueAt = Math.min(announced.dueAt, now + graceMs);
     this.#dueAt = Math.min(this.#dueAt, announced.dueAt);
-    for (const one of fresh.isLarge ? this.#pending : [])
+    for (const one of fresh.isLarge ? this.#pending : []) {
       if (isSameSource(one, fresh) && one.askedAt + LATE_MS + 4 * (rttMs ?? 0) <= now) one.until = now;
+    }
   }
 
   /** Records that a push on this link has delivered new writes. */
@@ -142,7 +144,9 @@ export class GraftRequester {
     this.#expireRequests(turn.now);
     const links = activeLinks(this.#core);
     // Drop the links that have closed or were replaced.
-    for (const link of this.#missing.keys()) if (!links.includes(link)) this.#missing.delete(link);
+    for (const link of this.#missing.keys()) {
+      if (!links.includes(link)) this.#missing.delete(link);
+    }
     for (const link of links.sort((a, b) => this.#rankLink(a) - this.#rankLink(b))) {
       const eager: GraftRequest = new Map<BucketState, VersionVector>();
       const once: GraftRequest = new Map<BucketState, VersionVector>();
@@ -161,9 +165,11 @@ export class GraftRequester {
   }
 
   #expireRequests(now: number): void {
-    for (const { bucket, writerId, set, link, until } of this.#pending)
-      if (until <= now && subtract(set, bucket.vector.get(writerId)).length > 0)
+    for (const { bucket, writerId, set, link, until } of this.#pending) {
+      if (until <= now && subtract(set, bucket.vector.get(writerId)).length > 0) {
         this.#unanswered.set(link, (this.#unanswered.get(link) ?? 0) + 1);
+      }
+    }
     this.#pending = this.#pending.filter(({ until }) => until > now);
   }
 
@@ -207,9 +213,11 @@ export class GraftRequester {
     const buckets = [...request].map(([{ name }, vector]) => [name, vector] as const);
     this.#core.counters.graftsSent++;
     turn.send(link, { type: 'graft', buckets, eager });
-    for (const [name, vector] of eager ? buckets : [])
-      for (const [writerId] of vector.entries())
+    for (const [name, vector] of eager ? buckets : []) {
+      for (const [writerId] of vector.entries()) {
         this.#broadcast.graft(toTreeId(this.#core.placement, name, writerId), link.id);
+      }
+    }
   }
 
   nextWakeAt(): number {

@@ -73,8 +73,9 @@ export class LazyPush {
     gateways: readonly Link[],
   ): void {
     const dots = new Map([[bucket, new VersionVector([[writerId, seqs]])]]);
-    for (const link of activeLinks(this.#core))
+    for (const link of activeLinks(this.#core)) {
       if (!isZoneRouted(this.#core, link) || gateways.includes(link)) this.#sendHave(turn, link, dots, true);
+    }
   }
 
   /** Schedules a `prune`, which asks the remote peer to stop pushing the writes of the given writer. */
@@ -93,8 +94,9 @@ export class LazyPush {
 
   #scheduleRound(now: number): void {
     const { lazyPushIntervalMs } = this.#core.options;
-    if (this.#dueAt === Infinity)
+    if (this.#dueAt === Infinity) {
       this.#dueAt = now + (now < this.#alertUntil ? lazyPushIntervalMs / 2 : lazyPushIntervalMs);
+    }
   }
 
   /** Called when a neighbour has sent writes that this peer had missed. */
@@ -111,8 +113,9 @@ export class LazyPush {
    */
   onNeedlessRepair({ now }: Turn, bucket: BucketState, writerId: WriterId, seqs: Intervals): void {
     const repaired = this.#repaired.between(now - HISTORY_MS, now).get(bucket);
-    if (subtract(seqs, repaired?.get(writerId) ?? NO_INTERVALS).length > 0)
+    if (subtract(seqs, repaired?.get(writerId) ?? NO_INTERVALS).length > 0) {
       this.#lossTimeoutMs = Math.min(LOSS_TIMEOUT_MS.max, 1.5 * this.#lossTimeoutMs);
+    }
   }
 
   /**
@@ -126,8 +129,9 @@ export class LazyPush {
     if (isZoneRouted(this.#core, link)) return new Map();
     // Limit how often each link is checked. Only an abusive peer sends `have` messages fast enough to reach
     // this limit.
-    if (link.rttMs === null || now - (this.#checkedAt.get(link) ?? -Infinity) < lazyPushIntervalMs / 4)
+    if (link.rttMs === null || now - (this.#checkedAt.get(link) ?? -Infinity) < lazyPushIntervalMs / 4) {
       return new Map();
+    }
     this.#checkedAt.set(link, now);
     const until = now - link.rttMs / 2 - lossTimeoutMs;
     return filterUnknown(link, this.#recent.between(until - 1.5 * lazyPushIntervalMs, until));
@@ -136,11 +140,12 @@ export class LazyPush {
   wake(turn: Turn): void {
     if (turn.now < this.#dueAt) return;
     this.#dueAt = Infinity;
-    for (const [link, byBucket] of this.#prunes)
+    for (const [link, byBucket] of this.#prunes) {
       for (const [bucket, writerIds] of byBucket) {
         this.#core.counters.prunesSent++;
         turn.send(link, { type: 'prune', writerIds: [...writerIds], ...(bucket && { bucket }) });
       }
+    }
     this.#prunes.clear();
     const getSentAt = (link: Link): number => this.#sentAt.get(link) ?? -1;
     // Pick the neighbour that has gone longest without being sent a `have`. List all writes received since

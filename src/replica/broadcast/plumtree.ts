@@ -101,7 +101,9 @@ export class Plumtree implements BroadcastStrategy {
     if (this.#links.has(link)) return;
     this.#links.add(link);
     if (!this.#isFullMesh()) return;
-    for (const { directLink, lazy } of this.#trees.values()) if (directLink !== undefined) lazy.add(link);
+    for (const { directLink, lazy } of this.#trees.values()) {
+      if (directLink !== undefined) lazy.add(link);
+    }
   }
 
   linkDown(link: LinkId): void {
@@ -117,8 +119,9 @@ export class Plumtree implements BroadcastStrategy {
     const tree = known?.directLink !== undefined ? known : (this.#createStar(from, hops) ?? known);
     // Refresh the tree's position in the LRU map.
     if (tree) this.#trees.set(id, tree);
-    for (const link of this.#links)
+    for (const link of this.#links) {
       if (link !== from && link !== tree?.directLink && tree?.lazy.has(link) !== true) yield link;
+    }
   }
 
   #createStar(from: LinkId | undefined, hops: number): Tree | undefined {

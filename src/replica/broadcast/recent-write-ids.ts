@@ -50,9 +50,11 @@ export class RecentDots {
   /** Returns the versions of the writes in the time windows that end after `from` and no later than `to`. */
   between(from: number, to: number): DotsByBucket {
     const all = new Map<BucketState, VersionVector>();
-    for (const { dots, until } of this.#slices)
-      if (until > from && until <= to)
+    for (const { dots, until } of this.#slices) {
+      if (until > from && until <= to) {
         for (const [bucket, vector] of dots) getOrCreateVector(all, bucket).merge(vector);
+      }
+    }
     return all;
   }
 }
@@ -107,8 +109,9 @@ export class SentFrames {
 
   /** Removes the versions that were already sent on the link. It modifies `dots` in place. */
   without(link: Link, dots: DotsByBucket): DotsByBucket {
-    for (const { bucket, writerId, seqs } of dots.size > 0 ? (this.#frames.get(link) ?? []) : [])
+    for (const { bucket, writerId, seqs } of dots.size > 0 ? (this.#frames.get(link) ?? []) : []) {
       dots.get(bucket)?.removeAll(writerId, seqs);
+    }
     return dots;
   }
 }

@@ -48,7 +48,8 @@ export function listZoneTargets(
     if (costMs < (gateways.get(hello?.zone)?.costMs ?? Infinity)) gateways.set(hello?.zone, { link, costMs });
   }
   const links = [...gateways.values()].map(({ link }) => link);
-  for (const link of links)
+  for (const link of links) {
     if (!link.ping && turn.now - link.pingSentAt >= GATEWAY_PING_MS) turn.emit({ kind: 'rttWanted', link });
+  }
   return links;
 }

@@ -48,8 +48,9 @@ export function explainUnknownSeed(core: ReplicaCore): string | undefined {
     const peer = resolvePeerId(core, url);
     // The record of a member shows whether it is a holder.
     if (peer && core.members.get(peer)) continue;
-    if (isAwaited(core, seed))
+    if (isAwaited(core, seed)) {
       return `${name} has not reached its seed ${url}: start that seed, or remove it there with \`rumeur <config> removePeer\``;
+    }
   }
   return undefined;
 }

@@ -110,14 +110,18 @@ export class BootstrapEcho {
   }
 
   onLinkDown(turn: Turn, link: Link): void {
-    for (const visit of this.#visits.values())
-      if (visit.awaited.has(link))
+    for (const visit of this.#visits.values()) {
+      if (visit.awaited.has(link)) {
         endVisit(turn, visit, `${link.hello?.name} disconnected before it confirmed that the bucket is new`);
+      }
+    }
   }
 }
 
 function addPeers(set: Set<PeerId>, peers: readonly PeerId[]): void {
-  for (const peer of peers) if (set.size < MAX_MEMBERS) set.add(peer);
+  for (const peer of peers) {
+    if (set.size < MAX_MEMBERS) set.add(peer);
+  }
 }
 
 function endVisit(turn: Turn, visit: PollVisit, objection: string | null): void {

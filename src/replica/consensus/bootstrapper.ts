@@ -76,8 +76,9 @@ export class Bootstrapper {
     if (!link.hello || !link.shared.has(bucket.name)) return;
     // A new bucket has no writes that could overtake the hello, which follows after the flush.
     if (this.#isUnflushed && this.#context.options.initialHolder && bucket.vector.size === 0) return;
-    if (this.#isUnflushed) turn.close(link, 'a leader bucket is being bootstrapped');
-    else
+    if (this.#isUnflushed) {
+      turn.close(link, 'a leader bucket is being bootstrapped');
+    } else {
       turn.send(link, {
         type: 'voterHello',
         bucket: bucket.name,
@@ -87,6 +88,7 @@ export class Bootstrapper {
         isLeader: this.#isLeader,
         ...(this.#awaitsSeed && !hardState.bootstrapConfig && { awaitsSeed: true }),
       });
+    }
   }
 
   /**
@@ -105,10 +107,12 @@ export class Bootstrapper {
 
   onHello(turn: Turn, link: Link, hello: VoterHello): void {
     const { log, peers } = this.#context;
-    const [local, remote] = [log.hardState.bootstrapConfig, hello.bootstrapConfig];
+    const local = log.hardState.bootstrapConfig;
+    const remote = hello.bootstrapConfig;
     // A peer may vote only under its own id (rule "authenticated votes" in docs/internals/consensus.md).
-    if (!hello.voterId.startsWith(link.hello?.peer ?? ''))
+    if (!hello.voterId.startsWith(link.hello?.peer ?? '')) {
       return turn.reportViolation(link, 'voter id belongs to another peer');
+    }
     peers.add(link, hello);
     if (!remote || (local && formatGroupId(local) === formatGroupId(remote))) return;
     const conflict = local && findConflict(remote, local, highest(log.covered));
@@ -130,8 +134,9 @@ export class Bootstrapper {
   #adopt(turn: Turn, config: BootstrapConfig, uncommitted: readonly Frame[]): void {
     const { core, log } = this.#context;
     // Close all links, because messages still in flight were sent before the quorum recovery.
-    if (log.hardState.bootstrapConfig)
+    if (log.hardState.bootstrapConfig) {
       for (const link of core.links.values()) turn.close(link, 'the quorum of a bucket was recovered');
+    }
     log.saveHardState(turn, { bootstrapConfig: config, logTerm: 0 }, uncommitted);
     this.poll.cancel();
     this.#onBootstrapped(turn, false);
@@ -240,31 +245,36 @@ export class Bootstrapper {
     const { name, vector, gcWatermark } = log.bucket;
     // A restored bucket has a GC watermark that equals its vector, and no leader record.
     const isRestored = this.#isRestored;
-    if (isRestored && (gcWatermark.size === 0 || log.isBehindGcWatermark))
+    if (isRestored && (gcWatermark.size === 0 || log.isBehindGcWatermark)) {
       return 'this peer is still fetching the restored data';
-    if (vector.size > 0 && (!isRestored || core.view.get(name, LEADER_KEY).length > 0))
+    }
+    if (vector.size > 0 && (!isRestored || core.view.get(name, LEADER_KEY).length > 0)) {
       return (
         'the bootstrap config was lost when the store was corrupted; if no other peer has a copy, ' +
         `run \`rumeur <config> voters ${toUserName(log.bucket.name)} --recover-quorum\``
       );
+    }
     // The initial holder of a rebuilt bucket is lost, and several peers may have loaded the backup at the
     // same time.
     const initialVoters = isRestored ? core.placement.catalog.findOwner(name)?.initialVoters : undefined;
     if (initialVoters !== undefined) return selectVoters(this.#context, turn, initialVoters);
     if (options.initialHolder) return selectInitialHolder(this.#context, options.initialHolder);
     if (options.voterCount !== undefined) return selectVoters(this.#context, turn, options.voterCount);
-    if (!options.hasExplicitVoters && core.options.usesDns)
+    if (!options.hasExplicitVoters && core.options.usesDns) {
       return 'with DNS discovery, the config must set "voters" for the bucket, for example to 3';
+    }
     const voters = new Map<PeerId, Voter>();
     if (!options.hasExplicitVoters) voters.set(core.self.peer, peers.toVoter(core.self.peer) as Voter);
     for (const url of options.initialVoters) {
       const peer = core.addresses.get(url)?.self === true ? core.self.peer : resolvePeerId(core, url);
       const voter = peer && peers.toVoter(peer);
-      if (!voter)
+      if (!voter) {
         return `all voters must be online to bootstrap, but ${url} is unreachable or does not have the bucket`;
+      }
       if (peers.isTemporary(voter.peer)) return `${voter.name} is temporary, so it cannot be a voter`;
-      if (options.hasExplicitVoters && voters.has(voter.peer))
+      if (options.hasExplicitVoters && voters.has(voter.peer)) {
         return `the config lists ${voter.name} as a voter twice`;
+      }
       voters.set(voter.peer, voter);
     }
     if (options.hasExplicitVoters || DEFAULT_GROUP_SIZES.includes(voters.size)) return [...voters.values()];
@@ -285,10 +295,12 @@ function findConflict(
   local: BootstrapConfig,
   lastIndex: number,
 ): string | undefined {
-  if (formatGroupId(local).startsWith(formatGroupId(remote)))
+  if (formatGroupId(local).startsWith(formatGroupId(remote))) {
     return 'this peer has adopted a quorum recovery that the other peer has not adopted';
-  if (!formatGroupId(remote).startsWith(formatGroupId(local)))
+  }
+  if (!formatGroupId(remote).startsWith(formatGroupId(local))) {
     return 'the bucket was bootstrapped twice, and the two copies cannot be merged: export one copy, then empty the data directories of the peers that hold that copy';
+  }
   const kept = Math.min(...remote.recoveries.slice(local.recoveries.length).map(({ upTo }) => upTo));
   if (lastIndex <= kept) return undefined;
   return `a quorum recovery discarded the last ${lastIndex - kept} writes that this peer holds: export the bucket, then empty the data directory of this peer`;

@@ -58,13 +58,14 @@ export class Consensus implements Component {
 
   readonly inputs: InputHandlers = {
     commands: (turn, { commands }) => {
-      for (const input of commands)
+      for (const input of commands) {
         this.#findRequestedGroup(turn, input)?.queue.submit(
           turn,
           input.request,
           input.command,
           input.withinMs,
         );
+      }
     },
     catchUp: (turn, input) =>
       this.#findRequestedGroup(turn, input)?.readBarrier.wait(turn, input.request, input.withinMs),
@@ -91,8 +92,9 @@ export class Consensus implements Component {
     bucketOpened: (_turn, { bucket }) => this.#open(bucket),
     copyChanged: (turn, { bucket: { name, copy } }) => {
       const group = this.#markDirty(name);
-      if (copy === 'leaving')
+      if (copy === 'leaving') {
         group?.queue.failReads(turn, createNotServingError(this.#core.placement.catalog, name));
+      }
     },
     bucketClosed: (turn, { bucket: { name } }) => {
       this.groups.get(name)?.close(turn, createNotServingError(this.#core.placement.catalog, name));
@@ -110,7 +112,9 @@ export class Consensus implements Component {
     this.#getOptions = getOptions;
     this.#queries = queries;
     this.#echo = new BootstrapEcho(core, (turn, query) => this.#answerPoll(turn, query));
-    for (const [name, { raftLog }] of stored.buckets) if (raftLog) this.#storedLogs.set(name, raftLog);
+    for (const [name, { raftLog }] of stored.buckets) {
+      if (raftLog) this.#storedLogs.set(name, raftLog);
+    }
     for (const bucket of core.buckets.values()) this.#open(bucket);
   }
 

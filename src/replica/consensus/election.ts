@@ -75,8 +75,9 @@ export class Election {
     if (!preVote) log.saveHardState(turn, { term, votedFor: log.voterId });
     log.whenDurable(turn, (later) => {
       if (this.#campaign !== campaign) return;
-      for (const link of listVoters(voterSets).flatMap((voter) => peers.findVoterLink(voter) ?? []))
+      for (const link of listVoters(voterSets).flatMap((voter) => peers.findVoterLink(voter) ?? [])) {
         later.send(link, request);
+      }
       this.#countVotes(later, campaign);
     });
   }
@@ -108,8 +109,9 @@ export class Election {
   onVote(turn: Turn, link: Link, { term, preVote }: Vote): void {
     const campaign = this.#campaign;
     if (campaign?.request.term !== term || campaign.request.preVote !== preVote) return;
-    for (const voter of listVoters(campaign.voterSets))
+    for (const voter of listVoters(campaign.voterSets)) {
       if (this.#context.peers.isVoterLink(link, voter)) campaign.granted.add(voter.voterId);
+    }
     this.#countVotes(turn, campaign);
   }
 

@@ -57,12 +57,14 @@ export class Follower {
     log.whenDurable(turn, (later) => this.#sendAck(later, link, round, last));
     // If the flush is slow, repeat the previous ack. Otherwise the leader would mistake a slow disk for a
     // network partition (rule "check quorum" in docs/internals/consensus.md).
-    if (turn.now - this.#ackedAt > options.electionTimeoutMs / 2)
+    if (turn.now - this.#ackedAt > options.electionTimeoutMs / 2) {
       this.#sendAck(turn, link, round, this.#acked);
+    }
   }
 
   #sendAck(turn: Turn, link: Link, round: number, last: number): void {
-    [this.#acked, this.#ackedAt] = [last, turn.now];
+    this.#acked = last;
+    this.#ackedAt = turn.now;
     turn.send(link, {
       type: 'appendAck',
       bucket: this.#context.log.bucket.name,
@@ -75,21 +77,26 @@ export class Follower {
   #receiveFrames({ bucket, base, frames, commitIndex, round }: Append): void {
     checkBucket(frames, bucket);
     const isFullResend = base === commitIndex;
-    if (!isFullResend && (base !== this.#last || base < commitIndex))
+    if (!isFullResend && (base !== this.#last || base < commitIndex)) {
       throw new MalformedMessage('append does not follow the previous append');
+    }
     let last = base;
     for (const frame of frames) {
       const follows = frame.first <= last + 1 && frame.last > last && frame.seqs.length === 2;
-      if (!follows || frame.writerId !== this.#context.log.writerId)
+      if (!follows || frame.writerId !== this.#context.log.writerId) {
         throw new MalformedMessage('append has gaps or a wrong writer id');
+      }
       ({ last } = frame);
     }
     const received = isFullResend
       ? frames
       : [...this.#received.filter((frame) => frame.last > commitIndex), ...frames];
-    if (weighFrames(received) > 4 * MAX_TRANSACTION_BYTES)
+    if (weighFrames(received) > 4 * MAX_TRANSACTION_BYTES) {
       throw new MalformedMessage('uncommitted entries exceed the size limit');
-    [this.#received, this.#last, this.#round] = [received, last, round];
+    }
+    this.#received = received;
+    this.#last = last;
+    this.#round = round;
   }
 
   /**

@@ -95,7 +95,9 @@ export class GroupPeers {
   /** Returns the newest link to a peer, because an older link may be half-open. */
   findLink(peer: PeerId): Link | undefined {
     let found: Link | undefined;
-    for (const link of this.#hellos.keys()) if (link.hello?.peer === peer && !link.closing) found = link;
+    for (const link of this.#hellos.keys()) {
+      if (link.hello?.peer === peer && !link.closing) found = link;
+    }
     return found;
   }
 

@@ -183,7 +183,8 @@ export class Leader {
     if (turn.now < this.dueAt) return;
     const frames = this.pending.takeFrames();
     if (frames.length > 0) {
-      const [own, { lastIndex }] = [this.#progress.get(log.voterId), this.pending];
+      const own = this.#progress.get(log.voterId);
+      const { lastIndex } = this.pending;
       for (const { count } of frames) core.counters.writes += count;
       this.#uncommitted.push(...frames);
       log.append(turn, frames);
@@ -195,7 +196,8 @@ export class Leader {
   /** Starts a round: sends each voter its unsent entries, or an empty append as a heartbeat. */
   broadcastAppend(turn: Turn): void {
     const { log, peers, options } = this.#context;
-    const [round, commitIndex] = [++this.#round, this.#commitIndex];
+    const round = ++this.#round;
+    const commitIndex = this.#commitIndex;
     const header = {
       type: 'append',
       bucket: log.bucket.name,
@@ -228,8 +230,9 @@ export class Leader {
     const firstPending = this.#confirmations.findIndex(
       (waiter) => waiter.upTo > this.#commitIndex || waiter.round > ackedRound,
     );
-    for (const { then } of this.#confirmations.splice(0, firstPending < 0 ? Infinity : firstPending))
+    for (const { then } of this.#confirmations.splice(0, firstPending < 0 ? Infinity : firstPending)) {
       then(turn);
+    }
   }
 
   #commit(turn: Turn, upTo: number): void {

@@ -33,12 +33,19 @@ export class PinnedLinks {
     const { log, peers } = this.#context;
     const { voterSets, bucket } = log;
     const pinned: VoterCandidate[] = log.hardState.bootstrapConfig ? [] : [...peers.selected];
-    if (voterSets.some((list) => list.some(peers.isSelf))) for (const list of voterSets) pinned.push(...list);
-    for (const [peer, { other, until }] of this.#recent)
+    if (voterSets.some((list) => list.some(peers.isSelf))) {
+      for (const list of voterSets) pinned.push(...list);
+    }
+    for (const [peer, { other, until }] of this.#recent) {
       if (until > turn.now) pinned.push(other);
       else this.#recent.delete(peer);
-    if (pinned.length === this.#published.length && pinned.every((voter, i) => voter === this.#published[i]))
+    }
+    if (
+      pinned.length === this.#published.length &&
+      pinned.every((voter, i) => voter === this.#published[i])
+    ) {
       return;
+    }
     this.#published = pinned;
     turn.emit({ kind: 'linksPinned', bucket, peers: pinned });
   }

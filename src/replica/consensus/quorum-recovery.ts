@@ -56,8 +56,10 @@ export class QuorumRecovery {
     const { log, peers } = this.#context;
     const error = this.#findError(hearsLeader);
     if (error) return turn.reply(this.request, error);
-    const [config, kept] = [this.#buildNextConfig(turn), this.#listUncommitted(turn)];
-    const [{ writerId }, base] = [config, getBaseIndex(config)];
+    const config = this.#buildNextConfig(turn);
+    const kept = this.#listUncommitted(turn);
+    const { writerId } = config;
+    const base = getBaseIndex(config);
     const missing = listVoters(log.voterSets).flatMap((voter) =>
       peers.isConnected(voter) ? [] : voter.name,
     );
@@ -92,8 +94,9 @@ export class QuorumRecovery {
       recoveries.push({ id: core.random.id(), upTo: prefix(covered) });
       return { ...config, baseIndex: chooseBaseIndex(turn, Math.max(highest(covered), log.baseIndex)) };
     }
-    while (recoveries.length === previous?.recoveries.length || getBaseIndex(config) < highest(covered))
+    while (recoveries.length === previous?.recoveries.length || getBaseIndex(config) < highest(covered)) {
       recoveries.push({ id: core.random.id(), upTo: prefix(covered) });
+    }
     return config;
   }
 
@@ -120,30 +123,35 @@ export class QuorumRecovery {
   #findError(hearsLeader: boolean): RumeurError | undefined {
     const { core, log, peers } = this.#context;
     const { bucket, voterSets, hardState } = log;
-    if (core.options.temporary)
+    if (core.options.temporary) {
       return createStateError('a temporary peer cannot be a voter', 'run the recovery at a permanent peer');
+    }
     // The first election must be unanimous. Later elections need only a majority.
     const canElect =
       log.lastIndex <= log.baseIndex
         ? log.voters.every(peers.isConnected)
         : isMajority(voterSets, peers.isConnected);
-    if (hearsLeader || (hardState.bootstrapConfig && canElect))
+    if (hearsLeader || (hardState.bootstrapConfig && canElect)) {
       return createStateError(
         `a majority of the voters of '${bucket.name}' is reachable, so no recovery is needed`,
         `run \`rumeur <config> voters ${bucket.name} <peer>...\` instead; it changes the voters without losing writes`,
       );
-    if (this.#newerVoter !== undefined)
+    }
+    if (this.#newerVoter !== undefined) {
       return createStateError(
         `${this.#newerVoter} has more recent writes to '${bucket.name}' than this peer`,
         `run \`rumeur <config> voters ${bucket.name} --recover-quorum\` at that peer`,
       );
-    if (hardState.bootstrapConfig?.recoveries.length === MAX_RECOVERIES)
+    }
+    if (hardState.bootstrapConfig?.recoveries.length === MAX_RECOVERIES) {
       return createStateError(
         `'${bucket.name}' has reached the limit of ${MAX_RECOVERIES} quorum recoveries`,
         'export the bucket, and import it under another name',
       );
-    if (core.isRecovered && activeLinks(core).every((link) => findMissingDots(link, bucket).size === 0))
+    }
+    if (core.isRecovered && activeLinks(core).every((link) => findMissingDots(link, bucket).size === 0)) {
       return undefined;
+    }
     return new RumeurError(
       'CATCHING_UP',
       `this peer is still fetching the writes of bucket '${bucket.name}'`,

@@ -109,7 +109,9 @@ export class RaftGroup {
   }
 
   get role(): Role {
-    return this.#leader ? 'leader' : this.#election.isCandidate ? 'candidate' : 'follower';
+    if (this.#leader) return 'leader';
+    if (this.#election.isCandidate) return 'candidate';
+    return 'follower';
   }
 
   /**
@@ -179,17 +181,20 @@ export class RaftGroup {
     const { bucket, term } = append;
     this.#observeTerm(turn, term);
     const localTerm = this.context.log.hardState.term;
-    if (term < localTerm || !link.hello)
+    if (term < localTerm || !link.hello) {
       return turn.send(link, { type: 'appendAck', bucket, term: localTerm, last: 0, round: 0 });
+    }
     const { peer, name } = link.hello;
     if (this.#follower?.leaderRecord.term !== term) this.#follower = undefined;
-    if (((this.#leader ?? this.#follower)?.leaderRecord.peer ?? peer) !== peer)
+    if (((this.#leader ?? this.#follower)?.leaderRecord.peer ?? peer) !== peer) {
       throw new MalformedMessage('two leaders in the same term');
-    if (!this.#follower)
+    }
+    if (!this.#follower) {
       turn.log('info', 'leader-discovered', `${name} is the leader of bucket '${bucket}' in term ${term}`, {
         peer,
         term,
       });
+    }
     this.#follower ??= new Follower(this.context, { term, peer, name });
     this.#follower.onAppend(turn, link, append);
     this.#election.resetTimer(turn);
@@ -224,8 +229,9 @@ export class RaftGroup {
   #observeTerm(turn: Turn, term: number): void {
     const { log } = this.context;
     if (term <= log.hardState.term) return;
-    if (term > log.hardState.term + MAX_TERMS_AHEAD)
+    if (term > log.hardState.term + MAX_TERMS_AHEAD) {
       throw new MalformedMessage('term is too far ahead of the local term');
+    }
     log.saveHardState(turn, { term, votedFor: null });
     this.stepDown(turn);
   }
@@ -280,7 +286,7 @@ export class RaftGroup {
 
   recoverQuorum(turn: Turn, request: number, isDryRun = false): void {
     for (const { peer } of this.context.log.voters) this.#pinnedLinks.pin(turn, peer);
-    if (this.#quorumRecovery)
+    if (this.#quorumRecovery) {
       turn.reply(
         request,
         new RumeurError(
@@ -288,7 +294,9 @@ export class RaftGroup {
           'a quorum recovery of this bucket is already in progress',
         ),
       );
-    else this.#quorumRecovery = new QuorumRecovery(this.context, turn, request, isDryRun);
+    } else {
+      this.#quorumRecovery = new QuorumRecovery(this.context, turn, request, isDryRun);
+    }
   }
 
   /** Handles timeouts, role changes and queued requests. Runs at the end of each `Replica.handle` call. */
@@ -345,8 +353,9 @@ export class RaftGroup {
     const link = leaderRecord && this.context.peers.findLink(leaderRecord.peer);
     this.queue.forward(turn, link, leaderRecord !== undefined && this.#isRemoved(leaderRecord));
     // A leaving copy needs the leader's confirmation.
-    if (leaderRecord && (!this.queue.isEmpty || this.context.log.bucket.copy === 'leaving'))
+    if (leaderRecord && (!this.queue.isEmpty || this.context.log.bucket.copy === 'leaving')) {
       this.#pinnedLinks.pin(turn, leaderRecord.peer);
+    }
   }
 
   #isRemoved({ term, peer }: LeaderRecord): boolean {
@@ -359,8 +368,9 @@ export class RaftGroup {
     if (this.context.log.isBehindGcWatermark) return this.stepDown(turn);
     leader.advance(turn);
     if (!leader.checkQuorum(turn)) return this.stepDown(turn);
-    if (leader.hasCommittedInTerm && !turn.hasWritten)
+    if (leader.hasCommittedInTerm && !turn.hasWritten) {
       this.#handler ??= new ProposalHandler(this.context, leader, turn);
+    }
     if (this.#handler) this.#handler.drain(turn, this.queue.next);
     else leader.replicate(turn);
     // Advance again, because a group with a single voter can commit without waiting for other peers.
@@ -376,8 +386,9 @@ export class RaftGroup {
     const { voters, bucket } = log;
     const assigned = listAssigned(this.context);
     // A joining copy replays old changes, which the current placement cannot explain.
-    for (const { peer } of before)
+    for (const { peer } of before) {
       this.context.peers.pastVoters.set(peer, !this.#wasJoining && assigned?.includes(peer) !== false);
+    }
     for (const { peer } of voters) this.context.peers.pastVoters.set(peer, true);
     const isGrowing = voters.length < (this.context.options.voterCount ?? 0);
     const warning =

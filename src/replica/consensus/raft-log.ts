@@ -117,7 +117,8 @@ export class RaftLog {
     this.#changes = findVoterChanges(this.#uncommitted);
     // Use a new voter id if this peer may have lost the record of a vote, or if its store is a copy of
     // another peer's store. With the old id, this peer could vote twice in one term (rule "voter identity").
-    const [{ voterId }, { peer }] = [this.#hardState, core.self];
+    const { voterId } = this.#hardState;
+    const { peer } = core.self;
     // A peer may also have voted with an earlier copy of a bucket from the catalog.
     const isDefined = core.placement.catalog.findOwner(bucket.name) !== undefined;
     const mayHaveForgotten = stored !== undefined || !core.isRecovered || isDefined;
@@ -299,8 +300,13 @@ export class RaftLog {
     const unapplied = subtract(seqs, bucket.vector.get(writerId));
     if (unapplied.length === 0) return;
     const isAllNew = equal(unapplied, seqs);
-    if (isAllNew) turn.applyFrame(bucket, frame);
-    else for (const entry of frame.entries) if (has(unapplied, entry.seq)) turn.apply(bucket, entry);
+    if (isAllNew) {
+      turn.applyFrame(bucket, frame);
+    } else {
+      for (const entry of frame.entries) {
+        if (has(unapplied, entry.seq)) turn.apply(bucket, entry);
+      }
+    }
     turn.cover(bucket, writerId, seqs);
     if (endsTransaction(frame.stamp(count - 1))) this.#transactionEnd = last;
     for (const link of voters) addRemoteDots(link, bucket, writerId, seqs);

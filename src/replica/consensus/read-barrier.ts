@@ -44,8 +44,9 @@ export class ReadBarrier {
   }
 
   wait(turn: Turn, request: number, withinMs: number): void {
-    if (this.#waiting.length >= MAX_PENDING_REQUESTS)
+    if (this.#waiting.length >= MAX_PENDING_REQUESTS) {
       return turn.reply(request, this.#createCatchingUpError());
+    }
     this.#waiting.push({ request, upTo: this.#readIndex, until: turn.now + withinMs });
   }
 

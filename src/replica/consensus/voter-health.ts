@@ -67,20 +67,23 @@ export const countFailureTolerance = (voterSets: readonly (readonly VoterInfo[])
 export function describeMissingVoters(bucket: string, voters: readonly VoterInfo[]): string | undefined {
   const listNames = (wanted: VoterState): string[] =>
     voters.filter(({ state }) => state === wanted).map(({ name }) => name);
-  const [down, replaced] = [listNames('down'), listNames('replaced')];
+  const down = listNames('down');
+  const replaced = listNames('replaced');
   if (down.length + replaced.length === 0) return undefined;
   const quorum = countQuorum(voters);
   const command = `rumeur <config> voters ${bucket}`;
   const recover = `run \`${command} --recover-quorum\` at the peer with the latest data`;
   const lost = `${replaced.join(', ')} came back with an empty or copied data directory and cannot vote`;
   if (voters.length - replaced.length < quorum) return `${lost}. No leader can be elected: ${recover}`;
-  if (countFailureTolerance([voters]) < 0)
+  if (countFailureTolerance([voters]) < 0) {
     return (
       `a leader needs ${quorum} of the ${voters.length} voters: bring back ${down.join(' or ')}. ` +
       `If the voters are lost for good, ${recover}`
     );
-  if (replaced.length === 0)
+  }
+  if (replaced.length === 0) {
     return `cannot reach ${down.join(', ')}: restart the voter, or replace it with \`${command} <peer>...\``;
+  }
   const peers = voters.map(({ url, name }) => url ?? name).join(' ');
   return `${lost}. The leader replaces it if its name and address are unchanged. Otherwise run \`${command} ${peers}\``;
 }

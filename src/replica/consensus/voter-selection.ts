@@ -18,8 +18,9 @@ export function selectInitialHolder(
   { core, log, peers }: GroupContext,
   initialHolder: PeerId,
 ): Voter[] | string {
-  if (initialHolder === core.self.peer && log.bucket.copy === 'serving')
+  if (initialHolder === core.self.peer && log.bucket.copy === 'serving') {
     return [peers.toVoter(initialHolder) as Voter];
+  }
   return `waiting for a holder, or for the initial holder ${core.members.get(initialHolder)?.name ?? initialHolder}`;
 }
 
@@ -40,11 +41,13 @@ export function selectVoters(context: GroupContext, turn: Turn, count: number): 
   peers.selected = selected.some(({ peer }) => peer === core.self.peer) ? selected : [];
   if (selected.length < count) return `it needs ${count} permanent peers, and has found ${selected.length}`;
   const missing = selected.find(({ peer }) => !peers.toVoter(peer));
-  if (missing)
+  if (missing) {
     return `${missing.name} was selected as a voter, but is unreachable: start it, or evict it with \`rumeur <config> removePeer --evict -- ${missing.peer}\``;
+  }
   const voters = selected.flatMap(({ peer }) => peers.toVoter(peer) ?? []);
-  if (voters.some(({ peer }, i) => peer !== before[i]?.peer))
+  if (voters.some(({ peer }, i) => peer !== before[i]?.peer)) {
     log.saveHardState(turn, { selectedVoters: voters });
+  }
   if (!log.isDurable) return 'this peer is saving its selection of voters';
   return voters;
 }

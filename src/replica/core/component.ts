@@ -113,9 +113,11 @@ export class ComponentHost {
     getTable: (component: Component) => object | undefined,
   ): ReadonlyMap<string, readonly Listener<unknown>[]> {
     const all = new Map<string, Listener<unknown>[]>();
-    for (const component of this.#components)
-      for (const [kind, handle] of Object.entries(getTable(component) ?? {}))
+    for (const component of this.#components) {
+      for (const [kind, handle] of Object.entries(getTable(component) ?? {})) {
         getOrCreate(all, kind, () => []).push([component, handle as Listener<unknown>[1]]);
+      }
+    }
     return all;
   }
 
@@ -128,8 +130,9 @@ export class ComponentHost {
   }
 
   end(turn: Turn): void {
-    for (const component of this.#components)
+    for (const component of this.#components) {
       if (component.end) this.#guard(turn, component, () => component.end?.(turn));
+    }
   }
 
   /**
@@ -138,8 +141,9 @@ export class ComponentHost {
    * @throws any error that a handler throws. The caller treats the error as a failure of this link.
    */
   dispatchMessage(turn: Turn, link: Link, message: PeerMessage, size: number): boolean {
-    for (const [, handle] of this.#handlers.get(message.type) ?? [])
+    for (const [, handle] of this.#handlers.get(message.type) ?? []) {
       if (handle(turn, link, message, size) === 'unsolicited') return false;
+    }
     return true;
   }
 
@@ -152,8 +156,9 @@ export class ComponentHost {
   }
 
   readonly emit = (turn: Turn, event: ReplicaEvent): void => {
-    for (const [component, handle] of this.#events.get(event.kind) ?? [])
+    for (const [component, handle] of this.#events.get(event.kind) ?? []) {
       this.#guard(turn, component, () => handle(turn, event));
+    }
   };
 
   wake(turn: Turn): void {
@@ -166,11 +171,12 @@ export class ComponentHost {
 
   nextWakeAt(now: number): number {
     let next = Infinity;
-    for (const component of this.#components)
+    for (const component of this.#components) {
       next = Math.min(
         next,
         Math.max(component.nextWakeAt?.(now) ?? Infinity, this.#backoffUntil.get(component) ?? -Infinity),
       );
+    }
     return next;
   }
 

@@ -49,8 +49,9 @@ export class HybridClock {
   }
 
   isBeyondHorizon(stamp: Stamp, now: number): boolean {
-    if (now !== this.#horizonComputedAt)
+    if (now !== this.#horizonComputedAt) {
       [this.#horizonComputedAt, this.#horizonStamp] = [now, createStamp(this.horizon(now), 0xffff)];
+    }
     return stamp > this.#horizonStamp;
   }
 

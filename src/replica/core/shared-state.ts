@@ -241,7 +241,9 @@ export function activeLinks(core: ReplicaCore): Link[] {
  */
 export function linkedPeers(core: ReplicaCore): (id: PeerId) => boolean {
   const linked = new Set<PeerId>();
-  for (const { hello } of core.links.values()) if (hello) linked.add(hello.peer);
+  for (const { hello } of core.links.values()) {
+    if (hello) linked.add(hello.peer);
+  }
   return (id) => linked.has(id);
 }
 

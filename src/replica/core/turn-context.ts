@@ -199,8 +199,9 @@ export class Turn {
       const before = earlier?.after ?? stored?.[i] ?? this.#view.get(name, key);
       const check = frame.check(i);
       // Every policy admits the first write of a key.
-      if (before.length === 0) this.#inserted++;
-      else {
+      if (before.length === 0) {
+        this.#inserted++;
+      } else {
         const after = before.length === 1 ? policy.admit(before, update.entry(i)) : undefined;
         if (after?.length !== 1 || after[0] !== update.entry(i)) break;
         this.#replaced++;
@@ -244,17 +245,20 @@ export class Turn {
     else if (before.length === 0) this.#inserted++;
     else this.#replaced++;
     this.#getPuts(bucket).put(entry.key, before, after);
-    if (isInternalRecordKey(entry.key))
+    if (isInternalRecordKey(entry.key)) {
       return this.emit({ kind: 'recorded', bucket, key: entry.key, cell: after });
+    }
     if (bucket.policy.isReserved?.(entry.key) === true) return;
-    const [was, is] = [withoutShadowed(before), withoutShadowed(after)];
+    const was = withoutShadowed(before);
+    const is = withoutShadowed(after);
     bucket.keys += Number(hasLive(is)) - Number(hasLive(was));
     bucket.conflicts?.update(before, after);
     // Changes to shadowed entries are not reported, because readers never see those entries.
     const isUnshadowed = was === before && is === after;
     const [lost, gained] = isUnshadowed ? [removed, added] : [without(was, is), without(is, was)];
-    if (lost.some(isDeletable) || gained.some(isDeletable))
+    if (lost.some(isDeletable) || gained.some(isDeletable)) {
       this.#recordChange({ bucket: bucket.name, entry, before: was, cell: is, from: this.source });
+    }
     const staysAbsent = !is.some(hasValue) && !was.some(hasValue);
     if (staysAbsent && gained.length > 0) this.#recordAbsentDelete(bucket.name, entry.key);
   }
@@ -375,8 +379,11 @@ export class Turn {
       this.#dropped,
       this.#removals,
       this.#syncTargets,
-    ])
-      for (const bucket of changed?.keys() ?? []) if (bucket.name === row.bucket) changed?.delete(bucket);
+    ]) {
+      for (const bucket of changed?.keys() ?? []) {
+        if (bucket.name === row.bucket) changed?.delete(bucket);
+      }
+    }
     this.#raftLogChanges = this.#raftLogChanges?.filter(({ bucket }) => bucket !== row.bucket);
   }
 
@@ -406,10 +413,11 @@ export class Turn {
   }
 
   send(link: Link, message: PeerMessage): void {
-    if (message.type === 'pastWriters' || message.type === 'goodbye')
+    if (message.type === 'pastWriters' || message.type === 'goodbye') {
       this.#transmit(link, encodeMessage(message));
-    else if (!hasLargeVector(message)) this.sendBytes(link, encodeMessage(message));
-    else {
+    } else if (!hasLargeVector(message)) {
+      this.sendBytes(link, encodeMessage(message));
+    } else {
       const patches = (link.patches ??= new LinkPatches());
       (patches.queue ??= []).push(mapVectors(message, (_, vector) => vector.clone()));
       this.releaseQueue(link);
@@ -432,13 +440,15 @@ export class Turn {
     if (!patches?.queue) return;
     const { queue, pending, queuedBytes, sent } = patches;
     if (pending.size > 0 && queue.length < MAX_QUEUED && queuedBytes < PUSH_WINDOW_BYTES) return;
-    [patches.queue, patches.queuedBytes] = [undefined, 0];
+    patches.queue = undefined;
+    patches.queuedBytes = 0;
     const receiverHas = (name: BucketName): boolean => remoteBuckets.has(name);
-    for (const item of queue)
+    for (const item of queue) {
       this.#transmit(
         link,
         item instanceof Uint8Array ? item : encodeMessage(compress(item, sent, receiverHas)),
       );
+    }
   }
 
   #transmit(link: Link, bytes: Uint8Array): void {
@@ -502,8 +512,9 @@ export class Turn {
       this.#copies,
     ];
     const isIdle = changed.every((collection) => collection === undefined);
-    if (isIdle && (more.clock ?? more.writerId ?? more.generation ?? more.addresses) === undefined)
+    if (isIdle && (more.clock ?? more.writerId ?? more.generation ?? more.addresses) === undefined) {
       return undefined;
+    }
     const members = [...(this.#members ?? [])];
     // True if the frames passed to `keepFrame` contain exactly the changes in `puts`.
     const framesMatchPuts =

@@ -104,10 +104,13 @@ export class AckResponder {
     this.nextAt = Infinity;
     const found: PendingAck[] = [];
     for (const [to, requester] of this.#requesters) {
-      if (requester.expiresAt <= turn.now || this.#core.isRetiring) this.#removeRequester(to);
-      else if (requester.throttledUntil <= turn.now) this.#collectAcks(turn, to, requester, found);
-      else if (requester.rows.some((row) => this.#getCovered(row) !== row.seen))
+      if (requester.expiresAt <= turn.now || this.#core.isRetiring) {
+        this.#removeRequester(to);
+      } else if (requester.throttledUntil <= turn.now) {
+        this.#collectAcks(turn, to, requester, found);
+      } else if (requester.rows.some((row) => this.#getCovered(row) !== row.seen)) {
         this.nextAt = Math.min(this.nextAt, requester.throttledUntil);
+      }
     }
     if (found.length === 0) return;
     const { vectorRollbacks } = this.#core.counters;
@@ -127,8 +130,9 @@ export class AckResponder {
       if (isFirst || seqs.length > 0) found.push({ to, row, seqs });
     }
     const needsThrottle = this.#core.isPartialView && to !== this.#core.self.session;
-    if (found.length > before && needsThrottle)
+    if (found.length > before && needsThrottle) {
       requester.throttledUntil = now + this.#core.members.listActive().length / ACKS_PER_MS;
+    }
   }
 
   /**

@@ -114,7 +114,9 @@ export class EphemeralBroadcast implements Component {
   #evictIdleSenders({ now }: Turn): void {
     if (now < this.#forgetAt) return;
     this.#forgetAt = now + COMPARE_MS;
-    for (const [id, { at }] of this.#senders) if (now - at > SENDER_TTL_MS) this.#senders.delete(id);
+    for (const [id, { at }] of this.#senders) {
+      if (now - at > SENDER_TTL_MS) this.#senders.delete(id);
+    }
   }
 
   /** Returns the header for the next local message. */
@@ -131,13 +133,16 @@ export class EphemeralBroadcast implements Component {
     const isNew = !has(sender.numbers, n);
     if (hops < sender.level || sender.parent?.closing !== false) {
       const previous = sender.parent;
-      [sender.parent, sender.level] = [link, hops];
+      sender.parent = link;
+      sender.level = hops;
       // If this peer unsubscribed from the new parent link earlier, subscribe again. The earlier unsubscribe
       // request may still be in transit. Without a new subscription, that request would stop the publisher's
       // messages on the link.
       if (sender.pruned.has(link)) this.#subscribe(turn, link, [id], true);
       if (previous && previous !== link) this.#prune(turn, previous, id, sender);
-    } else if (!isNew && link !== sender.parent) this.#prune(turn, link, id, sender);
+    } else if (!isNew && link !== sender.parent) {
+      this.#prune(turn, link, id, sender);
+    }
     if (!isNew) return false;
     sender.numbers = add(sender.numbers, n, n);
     if (sender.numbers.length > 2 * MAX_GAPS) sender.numbers = [1, ...sender.numbers.slice(3)];
@@ -173,7 +178,8 @@ export class EphemeralBroadcast implements Component {
       sender.wanted.delete(link);
       sender.pruned.delete(link);
       if (sender.parent !== link) continue;
-      [sender.parent, sender.level] = [undefined, Infinity];
+      sender.parent = undefined;
+      sender.level = Infinity;
       if (turn.now - sender.at <= QUIET_MS && orphans.length < MAX_COMPARED) orphans.push(id);
     }
     for (const other of activeLinks(this.#core)) this.#subscribe(turn, other, orphans, true);
@@ -218,8 +224,9 @@ export class EphemeralBroadcast implements Component {
     for (const [id, sender] of this.#senders) {
       if (turn.now - sender.at > QUIET_MS || sender.last === 0) continue;
       isActive = true;
-      if (sender.lastAtComparison > 0 && senders.length < MAX_COMPARED)
+      if (sender.lastAtComparison > 0 && senders.length < MAX_COMPARED) {
         senders.push([id, sender.lastAtComparison]);
+      }
       sender.lastAtComparison = sender.last;
     }
     if (link && senders.length > 0) turn.send(link, { type: 'seenSeqs', senders });

@@ -74,9 +74,11 @@ export class Relay implements Component {
 
   #publish(turn: Turn): void {
     const { buckets, members, options } = this.#core;
-    for (const [peer, until] of this.#pinned)
-      if (until <= turn.now || this.#pinned.size > MAX_PINNED_SHARE * options.links)
+    for (const [peer, until] of this.#pinned) {
+      if (until <= turn.now || this.#pinned.size > MAX_PINNED_SHARE * options.links) {
         this.#pinned.delete(peer);
+      }
+    }
     const peers = [...this.#pinned.keys()].map((peer) => {
       const { name = '', url = null } = members.get(peer) ?? {};
       return { peer, voterId: peer, name, url };

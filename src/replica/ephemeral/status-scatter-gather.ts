@@ -49,14 +49,15 @@ export class ScatterGather implements Component {
         ...(checkupFor && { checkupFor }),
       }),
     statusResponse: (turn, { to, round, text }) => {
-      if (Buffer.byteLength(text) <= MAX_SUMMARY_BYTES)
+      if (Buffer.byteLength(text) <= MAX_SUMMARY_BYTES) {
         this.#sendBack(turn, { type: 'statusResponse', to, round, text });
-      else
+      } else {
         turn.log(
           'warn',
           'summary-too-large',
           'cannot answer a status request: this peer has too many writer ids',
         );
+      }
     },
   };
 
@@ -78,8 +79,9 @@ export class ScatterGather implements Component {
 
   #flood(turn: Turn, request: StatusRequest, from?: Link): void {
     const bytes = encodeMessage(request);
-    for (const link of activeLinks(this.#core))
+    for (const link of activeLinks(this.#core)) {
       if (link !== from && canRelay(link, turn)) turn.sendBytes(link, bytes);
+    }
   }
 
   #sendBack(turn: Turn, response: StatusResponse): void {

@@ -124,8 +124,9 @@ export class AckCollector implements Component {
       this.#probes.add(waiter);
       this.#requestAt = turn.now;
     } else {
-      for (const peer of waiter.rows[0]?.acked.keys() ?? [])
+      for (const peer of waiter.rows[0]?.acked.keys() ?? []) {
         if (hasAll(peer, waiter)) waiter.ackedBy.add(peer);
+      }
     }
     this.#nextDeadline = Math.min(this.#nextDeadline, waiter.until);
     this.#waitCount++;
@@ -163,8 +164,9 @@ export class AckCollector implements Component {
         const row = this.#rows.get(toRowKey(bucket, writerId));
         if (!row) continue;
         row.acked.set(peer, union(row.acked.get(peer) ?? NO_INTERVALS, seqs));
-        for (const waiter of row.waiters)
+        for (const waiter of row.waiters) {
           if (!this.#probes.has(waiter) && hasAll(peer, waiter)) confirmed.push(waiter);
+        }
       }
       for (const { ackedBy } of confirmed) ackedBy.add(peer);
       this.#completeIfQuorumReached(turn, bucket, confirmed);
@@ -191,7 +193,9 @@ export class AckCollector implements Component {
   #completeIfQuorumReached(turn: Turn, bucket: BucketName, waiters: readonly Waiter[]): void {
     if (waiters.length === 0) return;
     const base = findQuorumBase(this.#core, bucket);
-    for (const one of waiters) if (hasQuorum(this.#core, one, base)) this.#complete(turn, one, base, true);
+    for (const one of waiters) {
+      if (hasQuorum(this.#core, one, base)) this.#complete(turn, one, base, true);
+    }
   }
 
   #complete(turn: Turn, waiter: Waiter, base: QuorumBase, isReached: boolean): void {
@@ -216,8 +220,9 @@ export class AckCollector implements Component {
     for (const [key, row] of this.#rows) {
       if (row.bucket !== bucket) continue;
       this.#rows.delete(key);
-      for (const waiter of row.waiters)
+      for (const waiter of row.waiters) {
         if (this.#remove(waiter)) turn.reply(waiter.request.request, createBucketClosedError(bucket));
+      }
     }
   }
 
@@ -232,11 +237,15 @@ export class AckCollector implements Component {
 
   #expireWaiters(turn: Turn): void {
     this.#nextDeadline = Infinity;
-    for (const row of this.#rows.values())
-      for (const waiter of row.waiters)
-        if (waiter.until <= turn.now)
+    for (const row of this.#rows.values()) {
+      for (const waiter of row.waiters) {
+        if (waiter.until <= turn.now) {
           this.#complete(turn, waiter, findQuorumBase(this.#core, row.bucket), false);
-        else this.#nextDeadline = Math.min(this.#nextDeadline, waiter.until);
+        } else {
+          this.#nextDeadline = Math.min(this.#nextDeadline, waiter.until);
+        }
+      }
+    }
   }
 
   /**
@@ -324,7 +333,9 @@ function findQuorumBase(core: ReplicaCore, bucket: BucketName): QuorumBase {
   const { self, members, addresses, links, placement } = core;
   const peers = findQuorumPeers(placement, bucket);
   // A layout keeps an evicted peer until another peer can take its shards.
-  for (const peer of peers) if (members.get(peer) && !isMember(core, peer)) peers.delete(peer);
+  for (const peer of peers) {
+    if (members.get(peer) && !isMember(core, peer)) peers.delete(peer);
+  }
   if (!actsAsMember(core)) peers.delete(self.peer);
   const linkedAt = new Set([...links.values()].flatMap(({ url, hello }) => [url, hello?.url]));
   const isPlaced = placement.isPlaced(bucket);

@@ -26,7 +26,8 @@ import type { Turn } from '../core/turn-context.js';
  * Approximate encoded sizes in bytes. `RECORD_BYTES` is the size of a member record without its version
  * vectors. `INTERVAL_BYTES` is the size of one vector interval, assuming that records share their writer ids.
  */
-const [RECORD_BYTES, INTERVAL_BYTES] = [120, 8];
+const RECORD_BYTES = 120;
+const INTERVAL_BYTES = 8;
 /**
  * The target for the total bandwidth of the announcements that one peer receives from all members. If the
  * cluster has so many members or such large records that the target would be exceeded, members announce less

@@ -111,8 +111,9 @@ export class MemberTable {
     this.#version++;
     this.#hash.add(readHash128(hashMemberVersion(record)));
     this.#intervalCount += countIntervals(record);
-    if (record.peer === this.#core.self.peer)
+    if (record.peer === this.#core.self.peer) {
       this.#maxOwnNumber = maxStamp(this.#maxOwnNumber, getLatestStamp(record));
+    }
   }
 
   #drop(record: MemberRecord | undefined): void {
@@ -244,12 +245,14 @@ export class MemberTable {
   mergeRecord(turn: Turn, link: Link, received: MemberRecord): void {
     const record = this.#core.options.internRecord?.(received) ?? received;
     const previous = this.#records.get(record.peer);
-    if (this.#isSecondHand(link, record.peer) && (previous || !isBanned(record)))
+    if (this.#isSecondHand(link, record.peer) && (previous || !isBanned(record))) {
       return this.mergeVersion(turn, link, record);
+    }
     const incoming = this.isBeyondHorizon(record, turn.wall) ? record : clampDownStamp(record, record.number);
     const isSelf = record.peer === this.#core.self.peer;
-    if (isSelf && !this.isBeyondHorizon(record, turn.wall))
+    if (isSelf && !this.isBeyondHorizon(record, turn.wall)) {
       this.#checkOwnRecord(turn, link, record, previous);
+    }
     const isOutdated = !previous || this.isBeyondHorizon(previous, turn.wall);
     this.#accept(turn, link, previous, isOutdated ? incoming : mergeRecord(previous, incoming));
   }
@@ -307,10 +310,12 @@ export class MemberTable {
     // Dropping a status change because of the rate limit is safe. A later `roster` message delivers the
     // change again.
     if (next.number === previous?.number && !trySpend(link.quotas.memberUpdates, turn.now, 1)) return;
-    if (this.isBeyondHorizon(next, turn.wall))
+    if (this.isBeyondHorizon(next, turn.wall)) {
       return this.#log.refused(turn, link, next, 'is from the future');
-    if (countIntervals(next) > MAX_RECORD_INTERVALS)
+    }
+    if (countIntervals(next) > MAX_RECORD_INTERVALS) {
       return this.#log.refused(turn, link, next, 'is too large');
+    }
     const victims = this.#pickVictims(turn, previous, next);
     if (!victims) return this.#log.refused(turn, link, next, 'does not fit into the member table');
     for (const victim of victims) this.#displace(turn, victim, next);

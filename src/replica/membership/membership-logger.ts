@@ -43,29 +43,35 @@ export class MembershipLog {
   }
 
   changed(turn: Turn, previous: MemberRecord | undefined, next: MemberRecord): void {
-    const [before, after] = [previous && getState(previous), getState(next)];
+    const before = previous && getState(previous);
+    const after = getState(next);
     if (before === after || (next.peer === this.#self && after !== 'evicted')) return;
     const name = `member ${next.name}`;
     const fields = { peer: next.peer, number: stampMillis(next.number) };
     const warn = (): 'warn' | 'debug' => this.#logThrottle.level(next.peer, after, turn.now);
-    if (after === 'evicted')
+    if (after === 'evicted') {
       turn.log(
         warn(),
         'member-evicted',
         `${name} was evicted: tombstone collection no longer waits for it`,
         fields,
       );
-    else if (!before)
+    } else if (!before) {
       turn.log('info', 'member-joined', `${name} has joined: tombstone collection waits for it`, fields);
-    else if (before === 'evicted')
+    } else if (before === 'evicted') {
       turn.log('info', 'member-returned', `${name} is back: tombstone collection waits for it again`, fields);
-    else if (after === 'down')
+    } else if (after === 'down') {
       turn.log(warn(), 'member-down', `${name} is down: tombstone collection waits for it`, fields);
-    else turn.log('info', 'member-up', `${name} is up again`, fields);
+    } else {
+      turn.log('info', 'member-up', `${name} is up again`, fields);
+    }
   }
 }
 
-const getState = (record: MemberRecord): 'evicted' | 'down' | 'up' =>
-  isEvicted(record) ? 'evicted' : isDown(record) ? 'down' : 'up';
+const getState = (record: MemberRecord): 'evicted' | 'down' | 'up' => {
+  if (isEvicted(record)) return 'evicted';
+  if (isDown(record)) return 'down';
+  return 'up';
+};
 
 const describeRemote = ({ hello, remote }: Link): string => hello?.name ?? remote;

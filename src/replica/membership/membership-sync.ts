@@ -164,8 +164,9 @@ export class MembershipSync {
       budget.spend(turn.now, newer.length + sumIntervals(newer));
       for (const records of splitIntoMessages(newer)) this.#send(turn, link, records);
     }
-    if (members.some((version) => hasNewerStamps(version, this.#members.get(version.peer))))
+    if (members.some((version) => hasNewerStamps(version, this.#members.get(version.peer)))) {
       this.requestSync(turn, link);
+    }
   }
 
   #send(turn: Turn, link: Link, records: readonly MemberRecord[]): void {
@@ -192,7 +193,9 @@ export class MembershipSync {
    * spreads it to the other peers.
    */
   publish(turn: Turn, record: MemberRecord): void {
-    for (const link of activeLinks(this.#core)) if (canPush(link)) this.#send(turn, link, [record]);
+    for (const link of activeLinks(this.#core)) {
+      if (canPush(link)) this.#send(turn, link, [record]);
+    }
   }
 
   /**
@@ -227,8 +230,9 @@ export class MembershipSync {
  * peer reports more members than a member table can hold, all of its reported versions are discarded.
  */
 function recordRemoteVersion({ remoteVersions }: LinkState, version: MemberVersion): void {
-  if (hasNewerStamps(version, remoteVersions.get(version.peer)))
+  if (hasNewerStamps(version, remoteVersions.get(version.peer))) {
     remoteVersions.set(version.peer, toMemberVersion(version));
+  }
   if (remoteVersions.size > MAX_MEMBERS) remoteVersions.clear();
 }
 

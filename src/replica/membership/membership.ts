@@ -112,9 +112,11 @@ export class Membership implements Component {
     // announcement look stale.
     if (Math.abs(getClockOffset(this.#core, turn)) > maxClockDriftMs) return;
     const last = createStamp(turn.wall - evictAfterMs);
-    for (const record of this.members.listActive())
-      if (record.number <= last && !this.members.isSelfOrLinked(record.peer))
+    for (const record of this.members.listActive()) {
+      if (record.number <= last && !this.members.isSelfOrLinked(record.peer)) {
         this.members.evict(turn, record);
+      }
+    }
   }
 
   /** Returns whether every neighbour has sent its member records or timed out. */

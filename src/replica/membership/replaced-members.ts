@@ -33,8 +33,9 @@ export class ReplacedMembers {
   }
 
   onLinked({ now }: Turn, hello: Hello): void {
-    if (this.dueAt === Infinity && this.#members.listActive().some((member) => isSuccessor(member, hello)))
+    if (this.dueAt === Infinity && this.#members.listActive().some((member) => isSuccessor(member, hello))) {
       this.dueAt = now;
+    }
   }
 
   wake(turn: Turn): void {

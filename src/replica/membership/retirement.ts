@@ -44,13 +44,17 @@ export class Retirement {
   onTrustChanged(turn: Turn): void {
     const evictions = this.#core.options.trustStore?.state.all('evict') ?? [];
     const retired = new Set(evictions.flatMap(({ by, statement }) => (by === statement.subject ? by : [])));
-    for (const { hello, identity } of this.#core.links.values())
-      if (hello && identity && retired.has(identity.key) && !this.#members.isBanned(hello.peer))
+    for (const { hello, identity } of this.#core.links.values()) {
+      if (hello && identity && retired.has(identity.key) && !this.#members.isBanned(hello.peer)) {
         this.#ban(turn, hello);
+      }
+    }
     const state = this.#core.options.trustStore?.state;
-    for (const record of this.#members.listActive())
-      if (record.peer !== this.#core.self.peer && state?.isEvicted(state.findKey(record.peer) ?? ''))
+    for (const record of this.#members.listActive()) {
+      if (record.peer !== this.#core.self.peer && state?.isEvicted(state.findKey(record.peer) ?? '')) {
         this.#members.evict(turn, record);
+      }
+    }
   }
 
   #ban(turn: Turn, peer: Pick<MemberRecord, 'peer' | 'name' | 'url'>): void {

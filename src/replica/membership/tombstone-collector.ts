@@ -90,8 +90,9 @@ export class TombstoneCollector {
     this.#horizon.observe(turn);
     if (turn.now >= this.#scanAt) {
       this.#scanAt = turn.now + this.#publisher.getIntervalMs() / SCANS_PER_ANNOUNCEMENT;
-      for (const bucket of this.#core.buckets.values())
+      for (const bucket of this.#core.buckets.values()) {
         if (bucket.tombstones > 0 && !this.#due.has(bucket)) this.#startScan(turn, bucket);
+      }
     }
     for (const bucket of this.#due) {
       if (turn.hasWritten) return;
@@ -101,7 +102,9 @@ export class TombstoneCollector {
 
   nextWakeAt(now: number): number {
     if (this.#due.size > 0) return now;
-    for (const { tombstones } of this.#core.buckets.values()) if (tombstones > 0) return this.#scanAt;
+    for (const { tombstones } of this.#core.buckets.values()) {
+      if (tombstones > 0) return this.#scanAt;
+    }
     return Infinity;
   }
 
@@ -165,7 +168,9 @@ export class TombstoneCollector {
     const collectable = this.#findCollectable(turn, bucket);
     const progress = this.#progress.get(bucket);
     if (!collectable || !progress) return false;
-    let [scanned, dropped, upTo] = [0, 0, bucket.droppedUpTo];
+    let scanned = 0;
+    let dropped = 0;
+    let upTo = bucket.droppedUpTo;
     const horizon = this.#horizon.read(turn, this.#core.members.hasOthers || this.#core.links.size > 0);
     const expiredUpTo = Math.min(horizon, collectable.heldAfter);
     for (const row of this.#scanCandidates(bucket, progress, collectable)) {
@@ -268,8 +273,9 @@ export class ExpiryHorizon {
    */
   observe({ now, wall }: ClockReading): void {
     const gap = wall - now;
-    if (gap <= this.#baseline.gap || now - this.#baseline.seenAt > MAX_RETENTION_MS)
+    if (gap <= this.#baseline.gap || now - this.#baseline.seenAt > MAX_RETENTION_MS) {
       this.#baseline = { gap, seenAt: now };
+    }
   }
 
   /**

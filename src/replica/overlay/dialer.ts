@@ -59,8 +59,9 @@ export class Dialer {
     const isRenewing = this.#core.isPartialView && turn.now >= this.#renewAt;
     let next = Infinity;
     for (const { record, dueAt } of this.#selectAddresses(turn.now, isRenewing && this.#renewAt > 0)) {
-      if (dueAt > turn.now) next = Math.min(next, dueAt);
-      else {
+      if (dueAt > turn.now) {
+        next = Math.min(next, dueAt);
+      } else {
         addresses.dialStarted(record.url);
         turn.dial(record.url);
       }

@@ -64,8 +64,9 @@ export class Discovery {
     const batch = this.#pending.splice(0, MAX_ADDRESSES_PER_MESSAGE);
     for (const link of activeLinks(this.#core)) {
       const addresses = batch.filter(({ id }) => id !== link.hello?.peer);
-      if (addresses.length === 0 || !trySpend(link.quotas.addressesSent, turn.now, addresses.length))
+      if (addresses.length === 0 || !trySpend(link.quotas.addressesSent, turn.now, addresses.length)) {
         continue;
+      }
       turn.send(link, { type: 'peers', addresses });
     }
     return this.#pending.length === 0 ? Infinity : turn.now;
@@ -111,8 +112,9 @@ export class Discovery {
     const usable = addresses.filter(
       ({ url, id }) => id !== this.#core.self.peer && isCanonicalUrl(url) && isReachableFrom(from, url),
     );
-    for (const { url, id, name } of usable)
+    for (const { url, id, name } of usable) {
       if (!this.#core.members.isBanned(id)) this.#core.addresses.learn(url, id, name, limit);
+    }
   }
 }
 

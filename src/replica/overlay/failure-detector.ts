@@ -252,8 +252,9 @@ export class FailureDetector implements Liveness {
     // A live peer sends a message on each link at least once per ping interval. A neighbour that has received
     // nothing for two intervals therefore counts as no longer hearing from the suspect.
     const result = evaluateRound(round, awake - 2 * pingMs);
-    if (result.kind === 'heard' || result.kind === 'split')
+    if (result.kind === 'heard' || result.kind === 'split') {
       suspicion.deadline = Math.max(suspicion.deadline, awake + pingMs);
+    }
     if (result.kind === 'heard') this.#scheduleLinkClose(suspicion, result.heardAt, awake);
     if (this.#isExpired(suspicion, round.askedAt)) this.#declareDown(turn, suspicion, result, awake);
   }
@@ -266,8 +267,9 @@ export class FailureDetector implements Liveness {
     const link = findLink(this.#core, suspicion.peer);
     if (!link?.ping || suspicion.closeAt < Infinity) return;
     const timeoutMs = this.#heartbeat.timeoutMs(link);
-    if (heardAt > Math.max(link.ping.awakeAt, link.heardAt) + timeoutMs)
+    if (heardAt > Math.max(link.ping.awakeAt, link.heardAt) + timeoutMs) {
       suspicion.closeAt = awake + timeoutMs;
+    }
   }
 
   /**
@@ -295,21 +297,23 @@ export class FailureDetector implements Liveness {
     const fields = { peer, witnesses };
     // If other peers have already detected and logged this failure, log it only at `debug` level. The failure
     // may be old enough that those peers no longer remember the suspect.
-    if (wasKnown) turn.log('debug', 'peer-down', `${message}; already reported by other peers`, fields);
-    else if (isConfirmed) {
+    if (wasKnown) {
+      turn.log('debug', 'peer-down', `${message}; already reported by other peers`, fields);
+    } else if (isConfirmed) {
       const isMember = members.isDown(peer);
       const waiting = isMember ? '; tombstone collection waits for it' : '';
       const why = `${describeConfirmation(witnesses)}${waiting}`;
       turn.log(isMember ? 'warn' : 'info', 'peer-down', `${message}, ${why}`, fields);
     } else if (result.kind === 'unanswered') {
       turn.log('info', 'peer-down', `${message}, and no neighbour is available to confirm it`, fields);
-    } else
+    } else {
       turn.log(
         'debug',
         'peer-unreachable',
         `${message}, and no responding neighbour has a link to it`,
         fields,
       );
+    }
   }
 }
 
@@ -357,7 +361,8 @@ export type ProbeResult =
  */
 export function evaluateRound({ heardAt, answers }: ProbeRound, since: number): ProbeResult {
   const times = [...heardAt].sort((a, b) => a - b);
-  const [lower, upper] = [times[(times.length - 1) >> 1], times[times.length >> 1]];
+  const lower = times[(times.length - 1) >> 1];
+  const upper = times[times.length >> 1];
   if (lower === undefined || upper === undefined) return { kind: answers > 0 ? 'unknown' : 'unanswered' };
   if (lower > since) return { kind: 'heard', heardAt: lower };
   return upper > since ? { kind: 'split' } : { kind: 'silent', witnesses: times.length };

@@ -57,8 +57,9 @@ export function checkGeneration(core: ReplicaCore, turn: Turn, link: Link, hello
     isCredible &&
     isUnjoined(core) &&
     (!hasData(core) || (core.emptyAt ?? 0) > generation.createdAt)
-  )
+  ) {
     adopt(core, turn, link, generation);
+  }
   if (generation?.id === core.generation?.id) return undefined;
   const mayAdopt = !reportsData(hello) || (hello.emptyAt ?? 0) > (core.generation?.createdAt ?? 0);
   if (!generation && mayAdopt) return undefined;

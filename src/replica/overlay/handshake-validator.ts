@@ -63,8 +63,9 @@ export class HelloValidator {
     for (const { name, copy } of buckets) link.announced.set(name, copy);
     const copies = [...link.announced].filter(([, copy]) => copy !== 'serving');
     const large = buckets.filter(({ vector }) => vector.isLarge);
-    for (const { name, vector } of large)
+    for (const { name, vector } of large) {
       (link.patches ??= new LinkPatches()).pending.set(name, vector.clone());
+    }
     const zone = (link.zone = this.#core.placement.getLabels(self.peer)['zone']);
     const emptyAt = findEmptyAt(this.#core);
     return {
@@ -105,12 +106,15 @@ export class HelloValidator {
       return check.self ? { ...check, level: 'debug' } : check;
     }
     // Otherwise a member without an admission record could vote, and could be neither listed nor evicted.
-    if (link.identity?.isGuest && !hello.temporary)
+    if (link.identity?.isGuest && !hello.temporary) {
       return { code: 'PEER_REFUSED', reason: 'the peer was admitted as a temporary peer' };
-    if (link.url !== undefined && addresses.identify(link.url, hello.peer, hello.name))
+    }
+    if (link.url !== undefined && addresses.identify(link.url, hello.peer, hello.name)) {
       turn.emit({ kind: 'readmitted', peer: hello.peer });
-    if (addresses.isRemoved(hello.url, hello.peer) || members.isBanned(hello.peer))
+    }
+    if (addresses.isRemoved(hello.url, hello.peer) || members.isBanned(hello.peer)) {
       return rejectRemoved(this.#core.options.name);
+    }
     const banMs = this.#banList.getRemainingBanMs(link, hello.peer, addresses, turn.now);
     if (banMs > 0) {
       const reason = `this peer or its host is temporarily banned for abuse; try again in ${Math.ceil(banMs / 1000)} s`;

@@ -42,15 +42,18 @@ export class Heartbeat {
     const gap = turn.wall - turn.now;
     const hasJumped = Math.abs(gap - this.#gap) >= CLOCK_JUMP_MS;
     this.#gap = gap;
-    if (hasJumped) for (const link of activeLinks(this.#core)) this.ping(turn, link);
+    if (hasJumped) {
+      for (const link of activeLinks(this.#core)) this.ping(turn, link);
+    }
     return hasJumped;
   }
 
   /** Pings a link ahead of its schedule, unless a ping is pending or recent. */
   check(turn: Turn, id: LinkId): void {
     const link = this.#core.links.get(id);
-    if (link?.hello && !link.closing && !link.ping && turn.now - link.pingSentAt >= MIN_CHECK_INTERVAL_MS)
+    if (link?.hello && !link.closing && !link.ping && turn.now - link.pingSentAt >= MIN_CHECK_INTERVAL_MS) {
       this.ping(turn, link);
+    }
   }
 
   /** Sends the pings that are due and handles timeouts. Returns the next wake time. */
@@ -68,8 +71,9 @@ export class Heartbeat {
         continue;
       }
       if (link.ping && awake >= this.#getPongDeadline(link, link.ping)) {
-        if (link.ping.repeatedAt !== undefined) this.#onTimeout(turn, link);
-        else {
+        if (link.ping.repeatedAt !== undefined) {
+          this.#onTimeout(turn, link);
+        } else {
           link.ping.repeatedAt = awake;
           this.ping(turn, link);
         }

@@ -33,7 +33,8 @@ export class HolderLinks {
   wake(now: number): void {
     if (now < this.nextWakeAt()) return;
     const { addresses, buckets, isPartialView, placement, self } = this.#core;
-    [this.#version, this.#dueAt] = [this.#currentVersion, now + UPDATE_MS];
+    this.#version = this.#currentVersion;
+    this.#dueAt = now + UPDATE_MS;
     const pinned = new Map<PeerId, AnnouncedCopy>();
     for (const name of isPartialView ? buckets.keys() : []) {
       const holders = placement.isPlaced(name) ? placement.listCopies(name).filter((one) => !one.isDown) : [];

@@ -121,21 +121,24 @@ export class Overlay implements Component {
       resolved: (_, { urls }) => core.addresses.setResolved(urls, (id) => findLink(core, id)),
       addPeer: withReply((turn, { url }) => addPeer(core, turn, url)),
       removePeer: withReply((turn, { target }) => {
-        for (const link of removePeer(core, turn, target))
+        for (const link of removePeer(core, turn, target)) {
           this.#refuse(turn, link, 'PEER_REFUSED', 'this peer was removed with removePeer', 'debug');
+        }
       }),
       leave: (turn) => {
         this.#leaving = true;
-        for (const link of core.links.values())
+        for (const link of core.links.values()) {
           this.#refuse(turn, link, 'LEAVING', 'this peer is leaving', 'debug');
+        }
       },
     } satisfies InputHandlers);
     this.on = this.#withReschedule({
       // A single violation can be an accident, so the link is closed only when its violation budget is used
       // up.
       violation: (turn, { link, what, weight }) => {
-        if (!link.violationBudget.spend(turn.now, weight) && !link.closing)
+        if (!link.violationBudget.spend(turn.now, weight) && !link.closing) {
           this.#ban(turn, link, `repeated abuse: ${what}`);
+        }
       },
       malformed: (turn, { link, reason }) => this.#ban(turn, link, `malformed message: ${reason}`),
       linksPinned: (_turn, { bucket, peers }) =>
@@ -171,16 +174,17 @@ export class Overlay implements Component {
     this.#core.links.set(id, link);
     this.#recheckTrust(turn, link);
     turn.send(link, this.#validator.buildHello(link, turn.wall));
-    if (this.#leaving) this.#refuse(turn, link, 'LEAVING', 'this peer is leaving');
-    else if (direction === 'in' && this.#core.links.size > 2 * this.#core.options.links) {
+    if (this.#leaving) {
+      this.#refuse(turn, link, 'LEAVING', 'this peer is leaving');
+    } else if (direction === 'in' && this.#core.links.size > 2 * this.#core.options.links) {
       this.#refuse(turn, link, 'OVERLOADED', 'this peer has reached its link limit');
     }
   }
 
   #onBanned(turn: Turn, peer: PeerId): void {
     this.#core.addresses.forgetPeer(peer);
-    for (const link of this.#core.links.values())
-      if (link.hello?.peer === peer && !link.closing)
+    for (const link of this.#core.links.values()) {
+      if (link.hello?.peer === peer && !link.closing) {
         this.#refuse(
           turn,
           link,
@@ -188,6 +192,8 @@ export class Overlay implements Component {
           'this peer was evicted; call addPeer to readmit it',
           'debug',
         );
+      }
+    }
   }
 
   #recheckTrust(turn: Turn, link: Link): void {
@@ -222,9 +228,11 @@ export class Overlay implements Component {
     this.#discovery.onConnected(turn.now, link, hello);
     for (const duplicate of findDuplicateLinks(link, others, this.#core.self.peer)) {
       const isOtherSession = duplicate.hello?.session !== hello.session;
-      if (isOtherSession)
+      if (isOtherSession) {
         this.#refuse(turn, duplicate, 'REPLACED', 'another process uses the same peer id', 'debug');
-      else this.#refuse(turn, duplicate, 'DUPLICATE', 'duplicate link to the same peer', 'debug');
+      } else {
+        this.#refuse(turn, duplicate, 'DUPLICATE', 'duplicate link to the same peer', 'debug');
+      }
       if (duplicate !== link) turn.emit({ kind: 'unlinked', link: duplicate });
     }
     if (!link.closing) this.#activate(turn, link, hello, others);
@@ -241,7 +249,9 @@ export class Overlay implements Component {
       this.#discovery.share(turn, link, hello);
       const level = this.#core.isPartialView ? 'debug' : undefined;
       this.#refuse(turn, link, 'OVERLOADED', 'this peer has reached its link limit', level);
-    } else if (slot !== true) this.#evictLink(turn, slot);
+    } else if (slot !== true) {
+      this.#evictLink(turn, slot);
+    }
     return slot !== false;
   }
 
@@ -336,11 +346,13 @@ export class Overlay implements Component {
     }
     turn.emit({ kind: 'unlinked', link });
     const successor = findLink(this.#core, hello.peer);
-    if (successor)
+    if (successor) {
       return turn.emit({ kind: 'resumed', link: successor, isOlder: successor.openedAt <= link.openedAt });
+    }
     const isUsual = this.#core.isPartialView && PARTIAL_VIEW_GOODBYES.has(link.goodbye ?? '');
-    if (!isUsual && !hello.temporary)
+    if (!isUsual && !hello.temporary) {
       this.lastSeen.set(hello.peer, captureLastSeenState(this.#core, turn, link));
+    }
     const refused = link.goodbye !== undefined && !USUAL_GOODBYES.has(link.goodbye);
     this.#core.addresses.onLinkLost(hello.peer, turn.now, refused);
     if (link.goodbye === 'LEAVING') this.failureDetector.onLeave(turn, link);
@@ -499,7 +511,8 @@ export interface LastSeenState {
  */
 function captureLastSeenState(core: ReplicaCore, turn: Turn, link: Link): LastSeenState {
   const { vectors } = link;
-  for (const bucket of core.buckets.values())
+  for (const bucket of core.buckets.values()) {
     if (isPresumedInSync(link, bucket)) vectors.get(bucket.name)?.merge(bucket.vector);
+  }
   return { at: turn.wall, vectors, unconfirmed: countUnconfirmed(core, link) };
 }

@@ -124,7 +124,9 @@ export class PartialView {
     // If a neighbour advertises the same URL as an unverified address, that address almost certainly belongs
     // to the neighbour. Do not count it as a second peer.
     const linkedAt = new Set<string | null | undefined>();
-    for (const { hello } of counting) if (hello) live.add(hello.peer);
+    for (const { hello } of counting) {
+      if (hello) live.add(hello.peer);
+    }
     for (const { hello, url } of links) linkedAt.add(url).add(hello?.url);
     for (const { record, failures } of this.#core.addresses.active()) {
       const { id, url } = record;
@@ -147,8 +149,9 @@ export class PartialView {
       const temporary = active.filter((other) => other.hello?.temporary);
       return active.length < links && temporary.length < TEMPORARY_LINK_SHARE * links;
     }
-    if (active.length < links && this.#evictionPolicy.listUnpinned(active).length < this.maxLinks)
+    if (active.length < links && this.#evictionPolicy.listUnpinned(active).length < this.maxLinks) {
       return true;
+    }
     return this.#core.isPartialView && (this.#evictionPolicy.pickVictim(link, hello, active, now) ?? false);
   }
 

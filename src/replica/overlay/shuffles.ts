@@ -94,8 +94,9 @@ export class Shuffles {
     link.partialViewPeers = partialViewPeers;
     const others = this.#listLinksWithQuota(turn.now).filter((other) => other !== link);
     const next = hops > 0 ? this.#core.random.pick(others) : undefined;
-    if (next)
+    if (next) {
       return this.#send(turn, next, { hops: Math.min(hops, HOPS) - 1, addresses }, { link: link.id, id });
+    }
     const sample = this.#discovery.samplePassive(addresses.length, addresses);
     this.#discovery.learn(link, addresses);
     turn.send(link, {
@@ -116,14 +117,16 @@ export class Shuffles {
     this.#routes.delete(id);
     link.partialViewPeers = partialViewPeers;
     const back = route.from && this.#core.links.get(route.from.link);
-    if (!route.from) this.#discovery.learn(link, addresses);
-    else if (back)
+    if (!route.from) {
+      this.#discovery.learn(link, addresses);
+    } else if (back) {
       turn.send(back, {
         type: 'shuffled',
         id: route.from.id,
         partialViewPeers: this.#view.advertisedPeerCount,
         addresses,
       });
+    }
     return undefined;
   }
 }

@@ -62,8 +62,9 @@ export class PastWriters implements Component {
   #receive(turn: Turn, link: Link, { bucket, hash, except }: PastWritersMessage): void {
     const table = link.patches?.pending.get(bucket);
     const negotiation = table && this.#negotiations.get(table);
-    if (!table || negotiation?.expects !== (hash ? 'hash' : 'writers'))
+    if (!table || negotiation?.expects !== (hash ? 'hash' : 'writers')) {
       throw new MalformedMessage('pastWriters message out of order');
+    }
     if (hash) return this.#compare(turn, link, bucket, table, hash);
     exclude(table, except);
     negotiation.expects = 'hash';
@@ -101,6 +102,8 @@ function finish(turn: Turn, link: Link, bucket: BucketName, table: VersionVector
   pending.delete(bucket);
   // If the send queue filled up during the negotiation, a full version vector may have been sent already.
   // Keep that vector as the base for later patches.
-  for (const bases of [sent, received]) if (table && !bases.has(bucket)) bases.set(bucket, table);
+  for (const bases of [sent, received]) {
+    if (table && !bases.has(bucket)) bases.set(bucket, table);
+  }
   turn.releaseQueue(link);
 }

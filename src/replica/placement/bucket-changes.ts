@@ -38,14 +38,16 @@ export interface PlannedChange {
 export function planChange(core: ReplicaCore, wall: number, change: BucketChange): PlannedChange {
   const { trustStore, temporary } = core.options;
   trustStore?.checkAdmin();
-  if (trustStore && temporary)
+  if (trustStore && temporary) {
     throw new RumeurError('FORBIDDEN', 'a temporary peer cannot sign a change of the buckets', {
       hint: 'repeat the call at a permanent peer with the role "admin"',
     });
-  if (core.isRetiring)
+  }
+  if (core.isRetiring) {
     throw new RumeurError('READ_ONLY', 'this peer is being decommissioned, so the change could be lost', {
       hint: 'repeat the call at another peer',
     });
+  }
   if (change.do === 'delete') {
     const { name, id } = change;
     return { statement: { kind: 'delete', name, id }, definition: getDefinition(core, change) };
@@ -58,17 +60,19 @@ export function planChange(core: ReplicaCore, wall: number, change: BucketChange
 function planCreate(core: ReplicaCore, wall: number, change: Change<'create'>): BucketDefinition {
   const { name, policy, shards } = change;
   const { placement, random } = core;
-  if (placement.findBuckets(name).length > 0)
+  if (placement.findBuckets(name).length > 0) {
     throw new RumeurError('BUCKET_EXISTS', `bucket '${name}' already exists`, {
       hint: `choose another name, or change the bucket with \`bucket update ${name}\``,
     });
+  }
   const count = placement.catalog.list().reduce((sum, other) => sum + (other.shards ?? 1), shards ?? 1);
-  if (count > MAX_DEFINED_BUCKETS)
+  if (count > MAX_DEFINED_BUCKETS) {
     throw new RumeurError(
       'INVALID_STATE',
       `a cluster can have at most ${MAX_DEFINED_BUCKETS} buckets and shards, but it would have ${count}`,
       { hint: 'delete a bucket, or use fewer shards' },
     );
+  }
   const prefix = Array.from({ length: ID_PREFIX_LENGTH }, () => random.integer(0, 35).toString(36)).join('');
   return createDefinition(core, wall, { ...change, id: createBucketId(prefix, policy, shards) });
 }
@@ -116,10 +120,11 @@ function planUpdate(core: ReplicaCore, wall: number, change: Change<'update'>): 
   const isLost = listStoredNames(current).some((stored) =>
     core.placement.listCopies(stored).every(({ state }) => state === 'joining'),
   );
-  if (!isLost)
+  if (!isLost) {
     throw new RumeurError('INVALID_STATE', `members still announce a complete copy of '${current.name}'`, {
       hint: 'start these members again, or evict them if their data is lost; `bucket show` lists them',
     });
+  }
   // The revision exceeds every epoch that an earlier statement can have used.
   return {
     ...next,
@@ -163,10 +168,11 @@ function getDefinition({ placement }: ReplicaCore, bucket: BucketRef): BucketDef
   const { name } = bucket;
   const definition = placement.catalog.get(bucket);
   if (definition) return definition;
-  if (bucket.id === CONFIG_ID && placement.findBuckets(name).some(({ id }) => id === CONFIG_ID))
+  if (bucket.id === CONFIG_ID && placement.findBuckets(name).some(({ id }) => id === CONFIG_ID)) {
     throw new RumeurError('INVALID_STATE', `bucket '${name}' is declared in the config of this peer`, {
       hint: 'change the config of each peer, and restart the peer',
     });
+  }
   throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${name}'`, {
     hint: '`buckets` lists the buckets',
   });
@@ -206,13 +212,16 @@ function validate(definition: BucketDefinition): void {
   const fail = (message: string, hint: string): never => {
     throw new RumeurError('ARGUMENT_INVALID', message, { hint });
   };
-  for (const { path, message } of error?.issues ?? [])
+  for (const { path, message } of error?.issues ?? []) {
     fail(`invalid bucket definition: "${String(path[0])}": ${message}`, 'see `bucket --help`');
-  if (shards !== undefined && getPolicy(policy).usesConsensus)
+  }
+  if (shards !== undefined && getPolicy(policy).usesConsensus) {
     fail('a leader bucket cannot be sharded', 'omit `shards`, or create several leader buckets');
-  if (shards === undefined && replicas !== undefined)
+  }
+  if (shards === undefined && replicas !== undefined) {
     fail(
       '`replicas` applies only to a sharded bucket',
       'every peer that matches `on` holds an unsharded bucket',
     );
+  }
 }

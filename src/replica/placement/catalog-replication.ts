@@ -43,7 +43,9 @@ export class CatalogReplication {
     this.#state = state;
     this.#bucket = bucket;
     this.#loadedKeys = bucket.keys;
-    if (bucket.keys > 0) for (const cell of core.view.cells(CATALOG_BUCKET, {})) this.#load(cell);
+    if (bucket.keys > 0) {
+      for (const cell of core.view.cells(CATALOG_BUCKET, {})) this.#load(cell);
+    }
     this.#loadSigned();
     core.tables.register('catalog_statements', MAX_STATEMENTS, () => bucket.keys);
   }
@@ -69,8 +71,9 @@ export class CatalogReplication {
     for (const { value } of cell) {
       const statement = value === null ? undefined : parseStatement(value);
       if (!statement) continue;
-      if (!this.#core.options.trustStore) this.#state.catalog.add(statement);
-      else {
+      if (!this.#core.options.trustStore) {
+        this.#state.catalog.add(statement);
+      } else {
         this.#stored.push(statement);
         this.#loadedRecords = -1;
       }
@@ -114,9 +117,11 @@ export class CatalogReplication {
 
   #signStored(): void {
     const { trustStore, temporary } = this.#core.options;
-    for (const subject of this.#unsigned.splice(0))
-      if (trustStore && !temporary && this.#hasRoomFor(subject))
+    for (const subject of this.#unsigned.splice(0)) {
+      if (trustStore && !temporary && this.#hasRoomFor(subject)) {
         trustStore.declare({ kind: 'catalog', subject });
+      }
+    }
   }
 
   #hasRoomFor({ kind }: CatalogStatement): boolean {
@@ -129,10 +134,11 @@ export class CatalogReplication {
    * @returns `OVERLOADED` or `CLOCK_DRIFT` if it cannot
    */
   add(turn: Turn, statement: CatalogStatement): RumeurError | undefined {
-    if (!this.#hasRoomFor(statement))
+    if (!this.#hasRoomFor(statement)) {
       return new RumeurError('OVERLOADED', `the bucket catalog has reached ${MAX_STATEMENTS} statements`, {
         hint: 'rebuild the cluster from a backup, which keeps only the current definitions. In a secure cluster, the records of members and tokens count too',
       });
+    }
     const entry = toCatalogEntry(statement);
     turn.emit({ kind: 'internalWrite', write: { bucket: CATALOG_BUCKET, ops: [entry] } });
     if (turn.get(this.#bucket, entry.key).length > 0) return undefined;

@@ -58,8 +58,9 @@ export class CopyLifecycle {
       this.#reconcile(turn);
     }
     if (this.#joining.length + this.#unassigned.length === 0) return;
-    for (const bucket of this.#joining)
+    for (const bucket of this.#joining) {
       if (this.#hasCaughtUp(turn, bucket)) this.#copies.update(turn, bucket, 'serving');
+    }
     if (turn.now < this.#pollAt) return;
     this.#pollAt = turn.now + POLL_MS;
     for (const bucket of this.#unassigned) this.#handover.advance(turn, bucket);
@@ -75,23 +76,28 @@ export class CopyLifecycle {
    * the recovered writes are the best copy that exists.
    */
   onRecovered(turn: Turn): void {
-    for (const bucket of this.#salvaged.splice(0))
-      if (this.#core.buckets.get(bucket.name) === bucket && !this.#isCompleteAnywhere(bucket.name))
+    for (const bucket of this.#salvaged.splice(0)) {
+      if (this.#core.buckets.get(bucket.name) === bucket && !this.#isCompleteAnywhere(bucket.name)) {
         this.#copies.update(turn, bucket, 'serving');
+      }
+    }
     this.#version = -1;
   }
 
   #reconcile(turn: Turn): void {
     const { placement, buckets } = this.#core;
     const { catalog } = placement;
-    if (catalog.version > 0)
-      for (const name of this.#copies.listStored())
+    if (catalog.version > 0) {
+      for (const name of this.#copies.listStored()) {
         if (catalog.isDeleted(parseStoredName(name))) this.#copies.delete(turn, name);
+      }
+    }
     const isActive = (bucket: BucketState): boolean =>
       bucket.copy === 'joining' && turn.now < (this.#activeAt.get(bucket) ?? -Infinity) + SOURCE_WAIT_MS;
     this.#freeSlots = Math.max(0, MAX_JOINING_SHARDS - [...buckets.values()].filter(isActive).length);
-    for (const definition of catalog.list())
+    for (const definition of catalog.list()) {
       for (const name of listStoredNames(definition)) this.#reconcileCopy(turn, definition, name);
+    }
     const open = [...buckets.values()];
     this.#joining = open.filter(({ copy }) => copy === 'joining');
     this.#unassigned = open.filter(({ name, copy }) => copy !== 'joining' && !placement.wantsCopy(name));
@@ -109,10 +115,11 @@ export class CopyLifecycle {
     const { policy } = definition;
     if (!bucket) {
       const isThrottled = isWanted && !isFirst && definition.shards !== undefined && --this.#freeSlots < 0;
-      if ((isFirst || isWanted) && !isThrottled && this.#hasRoom(turn, name))
+      if ((isFirst || isWanted) && !isThrottled && this.#hasRoom(turn, name)) {
         this.#copies.open(turn, name, policy, isFirst ? 'serving' : 'joining', epoch);
-      else if (isRecovered && (isInitialHolder || definition.id === CONFIG_ID))
+      } else if (isRecovered && (isInitialHolder || definition.id === CONFIG_ID)) {
         this.#copies.putMarker(turn, name, policy, epoch);
+      }
       return;
     }
     const serves = isFirst || (isWanted && bucket.copy === 'leaving');

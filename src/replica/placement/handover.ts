@@ -33,10 +33,12 @@ export class Handover {
     // No link replicates a copy that this peer may not hold. It must not serve, and its writes must stay.
     const isForbidden = !this.#state.mayPeerHold(this.#core.self.peer, bucket.name);
     // Even an empty copy must stay while it is the only complete one, because new copies need it to join.
-    if (isForbidden && bucket.vector.size === 0 && !bucket.isVoter && this.#isReplaced(bucket.name))
+    if (isForbidden && bucket.vector.size === 0 && !bucket.isVoter && this.#isReplaced(bucket.name)) {
       return this.#copies.drop(turn, bucket);
-    if (!isForbidden && (bucket.isVoter || !this.#isReplaced(bucket.name)))
+    }
+    if (!isForbidden && (bucket.isVoter || !this.#isReplaced(bucket.name))) {
       return this.#copies.update(turn, bucket, 'serving');
+    }
     if (bucket.copy === 'serving') {
       this.#vectors.set(bucket, bucket.vector.clone());
       this.#copies.update(turn, bucket, 'leaving');

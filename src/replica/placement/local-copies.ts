@@ -40,7 +40,9 @@ export class LocalCopies {
         const bucket = core.buckets.get(name) ?? openBucket(name, copy.policy, stored);
         bucket.copy = copy.state === 'joining' ? 'joining' : 'serving';
         core.buckets.set(name, bucket);
-      } else if (!core.buckets.has(name)) this.#closed.set(name, stored);
+      } else if (!core.buckets.has(name)) {
+        this.#closed.set(name, stored);
+      }
     }
     // An empty copy must not serve before the catalog says whether the bucket has data elsewhere.
     for (const [name, bucket] of state.configured as ReadonlyMap<BucketName, ConfigBucket>) {

@@ -90,8 +90,9 @@ export class PlacementState implements PlacementView {
     const definition = this.catalog.findOwner(stored);
     if (!definition) return this.listCopies(stored).map(({ peer }) => peer);
     const { shard } = parseStoredName(stored);
-    if (shard === undefined)
+    if (shard === undefined) {
       return this.listMatching(definition.on).filter((peer) => this.mayPeerHold(peer, stored));
+    }
     const layout = this.catalog.getLayout(definition);
     return layout?.holders[shard]?.flatMap((index) => layout.peers[index] ?? []) ?? [];
   }
@@ -122,8 +123,9 @@ export class PlacementState implements PlacementView {
   wantsCopy(stored: BucketName): boolean {
     const { self, buckets } = this.#getCore();
     const definition = this.catalog.findOwner(stored);
-    if (definition?.shards !== undefined)
+    if (definition?.shards !== undefined) {
       return this.listAssigned(stored).includes(self.peer) && this.mayPeerHold(self.peer, stored);
+    }
     if (!definition) return buckets.has(stored);
     return matchesSelectors(definition.on, this.getLabels(self.peer)) && this.mayPeerHold(self.peer, stored);
   }

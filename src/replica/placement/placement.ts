@@ -77,8 +77,9 @@ export class Placement implements Component {
   #change(turn: Turn, request: number, change: BucketChange): void {
     try {
       const { statement, definition } = planChange(this.#core, turn.wall, change);
-      if (change.do === 'delete' && change.dryRun)
+      if (change.do === 'delete' && change.dryRun) {
         return turn.reply(request, { kind: 'bucketChanged', definition });
+      }
       const error = this.#catalog.add(turn, statement);
       if (error) throw error;
       this.#upkeep.onChanged(definition);
@@ -90,14 +91,16 @@ export class Placement implements Component {
 
   #replyUpTo(turn: Turn, upTo: number): void {
     if (this.#flushing.length === 0) return;
-    for (const { mark, request, definition } of this.#flushing)
+    for (const { mark, request, definition } of this.#flushing) {
       if (mark <= upTo) turn.reply(request, { kind: 'bucketChanged', definition });
+    }
     this.#flushing = this.#flushing.filter(({ mark }) => mark > upTo);
   }
 
   wake(turn: Turn): void {
-    for (const statement of [...this.#seeding.takeDue(turn), ...this.#upkeep.takeDue(turn)])
+    for (const statement of [...this.#seeding.takeDue(turn), ...this.#upkeep.takeDue(turn)]) {
       this.#catalog.add(turn, statement);
+    }
   }
 
   end(turn: Turn): void {

@@ -127,8 +127,9 @@ function applyCompeting(
     .filter((other) => other !== undefined);
   const sameDot = own.find((other) => isSameDot(other, entry));
   const duplicate = sameDot && isSameWrite(sameDot, entry) ? undefined : sameDot;
-  if (duplicate) resolveDuplicateDot(turn, session, entry, duplicate);
-  else {
+  if (duplicate) {
+    resolveDuplicateDot(turn, session, entry, duplicate);
+  } else {
     core.clock.observe(entry.stamp);
     invalidateIfCollected(turn, bucket, entry);
     if (!mayBeCollected(bucket, entry) && turn.apply(bucket, entry)) stats.repaired++;
@@ -145,8 +146,9 @@ function applyCompeting(
  *   will deliver that entry later.
  */
 function mustWait(core: ReplicaCore, turn: Turn, bucket: BucketState, entry: Entry): boolean {
-  if (core.clock.isBeyondHorizon(entry.stamp, turn.wall) || !canAddWriter(bucket.vector, entry.writerId))
+  if (core.clock.isBeyondHorizon(entry.stamp, turn.wall) || !canAddWriter(bucket.vector, entry.writerId)) {
     return true;
+  }
   if (bucket.vector.covers(entry) || !isLive(entry)) return false;
   return isFragmented(bucket.vector);
 }

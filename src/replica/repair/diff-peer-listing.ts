@@ -137,7 +137,8 @@ function findDotUnderOtherKey(
   bucket: BucketState,
   item: ListedEntry,
 ): Entry | undefined {
-  for (const row of view.dots(bucket.name, item.writerId, item.seq, item.seq, 'rising'))
+  for (const row of view.dots(bucket.name, item.writerId, item.seq, item.seq, 'rising')) {
     return findByDot(cells.get(row.key), item);
+  }
   return undefined;
 }

@@ -117,9 +117,11 @@ export class HashTreeWalk {
   nextExpiring(covered: VersionVector): RepairQuery | undefined {
     if (this.#hasListedExpiring) return undefined;
     this.#hasListedExpiring = true;
-    for (const [writerId, set] of covered.entries())
-      for (const [from, to] of pairs(set))
+    for (const [writerId, set] of covered.entries()) {
+      for (const [from, to] of pairs(set)) {
         this.#stack.push({ writerId, level: 0, from, to, isExpiring: true });
+      }
+    }
     return this.next();
   }
 
@@ -243,9 +245,10 @@ export class HashTreeWalk {
     const entries: Entry[] = [];
     // Read one entry beyond the limit. The extra entry shows the caller that more entries remain, so the
     // caller queues the rest of the span.
-    for (const entry of this.#view.tombstones(name, writerId, from, to))
+    for (const entry of this.#view.tombstones(name, writerId, from, to)) {
       if (isInternalRecordKey(entry.key) || getExpiry(entry) === Infinity) continue;
       else if (entries.push(entry) > this.#listingLimit) break;
+    }
     return entries;
   }
 
@@ -255,8 +258,9 @@ export class HashTreeWalk {
    */
   #buildDotQueries(writerId: WriterId, from: number, to: number): ListedEntry[] {
     const queries: ListedEntry[] = [];
-    for (let seq = from; this.#isThorough && seq <= to; seq++)
+    for (let seq = from; this.#isThorough && seq <= to; seq++) {
       if (this.#bucket.vector.covers({ writerId, seq })) queries.push(createDotQuery(writerId, seq));
+    }
     return queries;
   }
 }

@@ -142,12 +142,14 @@ export class RepairInitiator {
 
   #finish(turn: Turn, session: RepairSession): void {
     const { mode, bucket, stats } = session;
-    if (mode !== 'purge') this.#end(turn, session, 'done');
-    else if (hasConcurrentWrites(session)) {
+    if (mode !== 'purge') {
+      this.#end(turn, session, 'done');
+    } else if (hasConcurrentWrites(session)) {
       if (stats.passes >= MAX_PASSES) this.#end(turn, session, 'concurrentWrites');
       else this.#startPass(session, session.start);
-    } else if (!session.start || session.isDeferred) this.#end(turn, session, 'deferred');
-    else {
+    } else if (!session.start || session.isDeferred) {
+      this.#end(turn, session, 'deferred');
+    } else {
       adoptWatermark(turn, bucket, session.start);
       bucket.lastPurge = new PurgeRecord(bucket, session.link, session.start);
       this.#end(turn, session, 'done');
@@ -164,8 +166,9 @@ export class RepairInitiator {
     if (!session) return rejectResponse(link);
     const query = takeQuery(session, message, size);
     const { n, start } = message;
-    if (query.kind !== 'compare' || (n === 0) !== (start !== null))
+    if (query.kind !== 'compare' || (n === 0) !== (start !== null)) {
       throw new MalformedMessage('repair response does not match the query');
+    }
     if (start) {
       const accepted = acceptStart(session, start);
       session.start = session.firstStart ?? accepted;
@@ -184,8 +187,9 @@ export class RepairInitiator {
     const session = this.#find(link, message.request);
     if (!session) return rejectResponse(link);
     const query = takeQuery(session, message, size);
-    if (query.kind !== 'listing' || !hasStarted(session))
+    if (query.kind !== 'listing' || !hasStarted(session)) {
       throw new MalformedMessage('repair response does not match the query');
+    }
     const answered =
       session.mode === 'verify'
         ? recordDifferences(turn, session, query.items, message)
@@ -205,8 +209,9 @@ export class RepairInitiator {
   }
 
   #find(link: Link, request: number): RepairSession | undefined {
-    for (const session of this.#sessions.values())
+    for (const session of this.#sessions.values()) {
       if (session.link === link && session.request === request) return session;
+    }
     return undefined;
   }
 
@@ -290,8 +295,9 @@ function takeQuery(
   size: number,
 ): RepairQuery {
   const { pending, stats } = session;
-  if (!pending || message.n !== session.n - 1)
+  if (!pending || message.n !== session.n - 1) {
     throw new MalformedMessage('repair response without a matching query');
+  }
   session.pending = undefined;
   stats.roundTrips++;
   stats.bytes += size;

@@ -37,15 +37,17 @@ export function parseAnswer(
   answer: AnswerMessage,
 ): ParsedAnswer {
   const { answered } = answer;
-  if (answered < 1 || answered > items.length)
+  if (answered < 1 || answered > items.length) {
     throw new MalformedMessage('repair response does not match the listing');
+  }
   checkBucket(answer.frames, bucket.name);
   const competing = matchEntries(bucket, items, answer);
   const gone = answer.drop.map((index) => {
     const item = items[index];
     if (!item) throw new MalformedMessage('repair response names an entry that was not listed');
-    if (index >= answered)
+    if (index >= answered) {
       throw new MalformedMessage('repair response names an entry beyond its answered count');
+    }
     return item;
   });
   return { competing, gone, answered };
@@ -57,9 +59,11 @@ function matchEntries(
   answer: AnswerMessage,
 ): CompetingEntry[] {
   const indexes = new Map<string, number[]>();
-  for (const [index, item] of items.entries())
-    for (const name of [`key ${item.key}`, `dot ${dotToText(item)}`])
+  for (const [index, item] of items.entries()) {
+    for (const name of [`key ${item.key}`, `dot ${dotToText(item)}`]) {
       getOrCreate(indexes, name, () => []).push(index);
+    }
+  }
   return collectEntries(answer.frames).map((entry) => {
     const candidates = [
       ...(indexes.get(`key ${entry.key}`) ?? []),
@@ -69,8 +73,9 @@ function matchEntries(
       .sort((a, b) => a - b)
       .filter((index) => competesWith(bucket, entry, items[index] as ListedEntry));
     const [index] = against;
-    if (index === undefined || index >= answer.answered)
+    if (index === undefined || index >= answer.answered) {
       throw new MalformedMessage('repair response contains an unrequested entry');
+    }
     return { entry, items: against.map((at) => items[at] as ListedEntry) };
   });
 }

@@ -85,8 +85,9 @@ export class Verification {
   }
 
   #resolvePeers(target: string | undefined): PeerId[] {
-    if (target === undefined)
+    if (target === undefined) {
       return activeLinks(this.#core).flatMap(({ hello }) => (hello ? [hello.peer] : []));
+    }
     const peer = resolvePeerId(this.#core, target);
     if (peer !== undefined && findLink(this.#core, peer)) return [peer];
     const known = [...this.#core.addresses.active()].map(({ record }) => record);
@@ -100,8 +101,9 @@ export class Verification {
   }
 
   #resolveBuckets(name: BucketName | undefined): BucketState[] {
-    if (name === undefined)
+    if (name === undefined) {
       return [...this.#core.buckets.values()].filter((one) => !UNVERIFIED.has(one.name));
+    }
     const bucket = UNVERIFIED.has(name) ? undefined : this.#core.buckets.get(name);
     if (!bucket) throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${name}'`);
     return [bucket];
@@ -110,8 +112,9 @@ export class Verification {
   wake(turn: Turn): void {
     for (let [verify] = this.#waiting; verify && this.#dueAt <= turn.now; [verify] = this.#waiting) {
       const [job] = verify.jobs;
-      if (job) this.#startJob(turn, verify, job);
-      else {
+      if (job) {
+        this.#startJob(turn, verify, job);
+      } else {
         this.#waiting.shift();
         turn.reply(verify.request, { kind: 'verified', comparisons: verify.comparisons });
       }
@@ -134,8 +137,9 @@ export class Verification {
     this.#dueAt = now;
     const [verify] = this.#waiting;
     const until = verify?.jobs[0]?.until ?? 0;
-    if (verify && (report.outcome !== 'interrupted' || now >= until))
+    if (verify && (report.outcome !== 'interrupted' || now >= until)) {
       finishJob(verify, report.outcome, report);
+    }
   }
 
   nextWakeAt(): number {

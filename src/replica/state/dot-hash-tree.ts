@@ -76,8 +76,9 @@ export class RangeHashTree {
         const block = Math.floor(fine * getSizeRatio(0, level));
         if (block >= from && block <= to) getOrCreate(sums, block, createHash).add(sum.words);
       }
-      for (const block of [...sums.keys()].sort(ascending))
+      for (const block of [...sums.keys()].sort(ascending)) {
         yield { index: block, sum: (sums.get(block) as SetHash).toBytes() };
+      }
     }
     return undefined;
   }

@@ -96,8 +96,9 @@ export class IdempotencyTable {
   }
 
   removeBucket(bucket: BucketName): void {
-    for (const records of this.#records.get(bucket)?.values() ?? [])
+    for (const records of this.#records.get(bucket)?.values() ?? []) {
       for (const { key, bytes } of records) this.#shares.charge(readCaller(key), -bytes);
+    }
     this.#records.delete(bucket);
   }
 

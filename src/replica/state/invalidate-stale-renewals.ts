@@ -34,8 +34,9 @@ export function invalidateIfCollected(turn: Turn, bucket: BucketState, incoming:
   if (follows) {
     // This is the restore of an ephemeral value. Its own version is in no version vector.
     const hasSeenValue = bucket.vector.covers(fromVersionRef(follows));
-    if (hasSeenValue && lacksOriginal(turn.get(bucket, incoming.key), version))
+    if (hasSeenValue && lacksOriginal(turn.get(bucket, incoming.key), version)) {
       invalidate(turn, bucket, incoming);
+    }
     return;
   }
   if (!bucket.vector.covers(version)) return;
@@ -61,7 +62,9 @@ export function invalidateShadowedBy(turn: Turn, bucket: BucketState, entry: Ent
   };
   const hidden = listHidden();
   // A release that outlived the delete of its ephemeral key would let the owner restore the value.
-  for (const other of hidden) if (isRelease(other)) turn.remove(bucket, other);
+  for (const other of hidden) {
+    if (isRelease(other)) turn.remove(bucket, other);
+  }
   const renewal = hidden.find(isRenewal);
   if (!renewal) return true;
   // One invalidation is enough, because it also supersedes the renewals of all older versions.

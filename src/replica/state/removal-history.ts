@@ -32,7 +32,9 @@ export class RemovalHistory {
   constructor(gcWatermark: VersionVector, stored?: RemovalList) {
     this.#gcWatermark = gcWatermark;
     this.#list = [...(stored?.removals ?? [])];
-    for (const { stamp } of this.#list) if (stamp > this.#latestStamp) this.#latestStamp = stamp;
+    for (const { stamp } of this.#list) {
+      if (stamp > this.#latestStamp) this.#latestStamp = stamp;
+    }
     this.#forgotten = stored?.forgotten ?? { dots: gcWatermark.clone(), expiredUpTo: 0 };
     this.#storedCount = this.#list.length;
     this.#storedForgotten = stored?.forgotten;

@@ -50,21 +50,23 @@ export class SortedKeys {
   *within(range: IndexRange): Generator<string, undefined, undefined> {
     const { lower, isBeyond } = toKeyBounds(range);
     if (range.reverse === true) return yield* this.#descend(lower, isBeyond);
-    for (let at = this.#findBlock(lower); at < this.#blocks.length; at++)
+    for (let at = this.#findBlock(lower); at < this.#blocks.length; at++) {
       for (const key of sortBlock(this.#blocks[at] as Block)) {
         if (isBeyond(key)) return undefined;
         if (key !== range.after && compareUtf8(key, lower) >= 0) yield key;
       }
+    }
     return undefined;
   }
 
   *#descend(lower: string, isBeyond: KeyBounds['isBeyond']): Generator<string, undefined, undefined> {
     const end = lowerBound(this.#blocks.length, (at) => isBeyond((this.#blocks[at] as Block).from));
-    for (let at = end - 1; at >= 0; at--)
+    for (let at = end - 1; at >= 0; at--) {
       for (const key of sortBlock(this.#blocks[at] as Block).toReversed()) {
         if (compareUtf8(key, lower) < 0) return undefined;
         if (!isBeyond(key)) yield key;
       }
+    }
     return undefined;
   }
 
@@ -75,8 +77,9 @@ export class SortedKeys {
       const block = this.#blocks[at];
       return block === undefined || (isNative ? block.from > key : compareUtf8(block.from, key) > 0);
     };
-    if (startsAfterKey(this.#last) || !startsAfterKey(this.#last + 1))
+    if (startsAfterKey(this.#last) || !startsAfterKey(this.#last + 1)) {
       this.#last = lowerBound(this.#blocks.length, startsAfterKey) - 1;
+    }
     return this.#last;
   }
 }

@@ -48,7 +48,8 @@ export class TtlHash {
    * @param cutoff minutes since 1970
    */
   read(cutoff: number): Uint8Array {
-    const [low, high] = [Math.min(cutoff, this.#cutoff), Math.max(cutoff, this.#cutoff)];
+    const low = Math.min(cutoff, this.#cutoff);
+    const high = Math.max(cutoff, this.#cutoff);
     const by = cutoff > this.#cutoff ? -1 : 1;
     const minutes =
       high - low < this.#byMinute.size

@@ -57,8 +57,9 @@ export function widenGcWatermark(
 ): VersionVector {
   if (!isFragmented(gcWatermark)) return dots;
   const wider = dots.clone();
-  for (const [writerId, set] of dots.entries())
+  for (const [writerId, set] of dots.entries()) {
     wider.addAll(writerId, atMost(vector.get(writerId), highest(set)));
+  }
   return wider;
 }
 
@@ -95,8 +96,9 @@ export function findOverWriterLimit(vector: VersionVector, more: VersionVector):
   const overLimit = new VersionVector();
   let free = MAX_REMOTE_WRITERS - vector.size;
   if (more.size <= free) return overLimit;
-  for (const [writerId, set] of more.entries())
+  for (const [writerId, set] of more.entries()) {
     if (vector.get(writerId).length === 0 && --free < 0) overLimit.addAll(writerId, set);
+  }
   return overLimit;
 }
 

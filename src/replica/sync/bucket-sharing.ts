@@ -55,10 +55,12 @@ export class BucketSharing implements Component {
       records: core.options.trustStore?.records.length ?? 0,
       catalog: core.placement.catalog.version,
     };
-    for (const link of core.links.values())
-      for (const bucket of core.buckets.values())
+    for (const link of core.links.values()) {
+      for (const bucket of core.buckets.values()) {
         if (mayShare(core, link, bucket)) this.#offer(turn, link, bucket);
         else withdraw(turn, link, bucket);
+      }
+    }
   }
 
   get #isStale(): boolean {
@@ -74,8 +76,9 @@ export class BucketSharing implements Component {
 
   #onLinked(turn: Turn, link: Link, hello: Hello): void {
     const copies = new Map(hello.copies);
-    for (const { bucket, policy } of hello.buckets)
+    for (const { bucket, policy } of hello.buckets) {
       link.remoteBuckets.set(bucket, { policy, copy: copies.get(bucket) ?? 'serving' });
+    }
     for (const bucket of this.#core.buckets.values()) this.#tryShare(turn, link, bucket);
     // Buckets may have opened or changed since this peer sent its `hello`.
     for (const bucket of this.#core.buckets.values()) this.#offer(turn, link, bucket);
@@ -84,8 +87,9 @@ export class BucketSharing implements Component {
   /** Announces a bucket or its new state, and shares the bucket if the remote peer holds it too. */
   #offer(turn: Turn, link: Link, bucket: BucketState): void {
     const { name, policy, copy } = bucket;
-    if (!link.hello || link.closing || link.withdrawn.has(name) || !mayShare(this.#core, link, bucket))
+    if (!link.hello || link.closing || link.withdrawn.has(name) || !mayShare(this.#core, link, bucket)) {
       return;
+    }
     if (link.announced.get(name) !== copy) {
       link.announced.set(name, copy);
       turn.send(link, { type: 'bucketHeld', bucket: name, policy: policy.name, copy });
@@ -97,9 +101,12 @@ export class BucketSharing implements Component {
   #tryShare(turn: Turn, link: Link, { name, policy }: BucketState): boolean {
     const remote = link.remoteBuckets.get(name);
     if (!remote || !link.announced.has(name) || link.shared.has(name) || link.refused.has(name)) return false;
-    const [ours, theirs, peer] = [policy.name, remote.policy, link.hello?.peer];
-    if (ours === theirs) link.shared.set(name, remote.copy);
-    else {
+    const ours = policy.name;
+    const theirs = remote.policy;
+    const peer = link.hello?.peer;
+    if (ours === theirs) {
+      link.shared.set(name, remote.copy);
+    } else {
       const reason = `its policy is ${theirs} on the remote peer and ${ours} on this peer`;
       link.refused.set(name, reason);
       const level = this.#logThrottle.level(peer ?? '', `policy of ${name}`, turn.now);

@@ -45,8 +45,9 @@ export class MessageReceiver {
       what = message.type;
       this.#dispatch(turn, link, this.#expand(link, message), bytes.length);
     } catch (error) {
-      if (error instanceof MalformedMessage)
+      if (error instanceof MalformedMessage) {
         return turn.emit({ kind: 'malformed', link, reason: error.message });
+      }
       reportFailure(turn, what, error);
       turn.reportViolation(link, `internal error while handling ${what}`, HANDLER_ERROR_WEIGHT);
     } finally {
@@ -62,18 +63,21 @@ export class MessageReceiver {
 
   #dispatch(turn: Turn, link: Link, message: PeerMessage, size: number): void {
     const { type } = message;
-    if (!link.hello && type !== 'hello' && type !== 'goodbye')
+    if (!link.hello && type !== 'hello' && type !== 'goodbye') {
       throw new MalformedMessage(`${type} before hello`);
+    }
     acknowledge(turn, link, size);
-    if (!chargeMessageQuota(link, message, turn.now)) turn.reportViolation(link, `too many ${type} messages`);
-    else if (type === 'ack')
+    if (!chargeMessageQuota(link, message, turn.now)) {
+      turn.reportViolation(link, `too many ${type} messages`);
+    } else if (type === 'ack') {
       link.flow.acknowledged = Math.max(link.flow.acknowledged, Math.min(message.bytes, link.flow.sent));
-    else {
+    } else {
       const via = DELIVERY_PATHS[type];
       if (via && link.hello) turn.source = { peer: link.hello.peer, via };
       // A response must match a request (rule "one session" in docs/internals/replication.md).
-      if (!this.#components.dispatchMessage(turn, link, message, size))
+      if (!this.#components.dispatchMessage(turn, link, message, size)) {
         turn.reportViolation(link, `unsolicited ${type} message`);
+      }
     }
   }
 }

@@ -44,7 +44,8 @@ export class PurgeRecord {
    * @param known the source's version vector
    */
   accept(source: Link, known: VersionVector | undefined): void {
-    if (source.id === this.responder || (known && this.#copy.gcWatermark.within(known)))
+    if (source.id === this.responder || (known && this.#copy.gcWatermark.within(known))) {
       this.#unchecked = this.#unchecked.minus(this.#copy.vector);
+    }
   }
 }

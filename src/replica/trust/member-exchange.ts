@@ -32,9 +32,11 @@ export class MemberExchange implements Component {
     trust: (_turn, { identity }, { records }) => {
       const store = this.#trustStore;
       const role = identity && getAccess(store.state, identity)?.role;
-      if (role === 'admin') for (const json of records) store.add(json);
-      else if (role && !addRecordsFromMember(store, records))
+      if (role === 'admin') {
+        for (const json of records) store.add(json);
+      } else if (role && !addRecordsFromMember(store, records)) {
         throw new MalformedMessage('a trust record has an invalid signature');
+      }
     },
   };
 
@@ -60,8 +62,9 @@ export class MemberExchange implements Component {
       const records = this.#listBatch(from);
       if (records.length > 0) turn.send(link, { type: 'trust', records });
       this.#sent.set(link, from + records.length);
-      if (from + records.length < this.#outbox.length)
+      if (from + records.length < this.#outbox.length) {
         this.#sendAt = Math.min(this.#sendAt, turn.now + INTERVAL_MS);
+      }
     }
   }
 

@@ -56,8 +56,9 @@ export class TrustReplication implements Component {
     if (this.#appliedCount === this.#trustStore.records.length) return;
     this.#appliedCount = this.#trustStore.records.length;
     turn.emit({ kind: 'trustChanged' });
-    for (const { statement } of this.#trustStore.state.all('peer'))
+    for (const { statement } of this.#trustStore.state.all('peer')) {
       this.#liftInvalidBan(turn, statement.subject as PeerId);
+    }
   }
 
   /** An eviction comes with an unsigned ban of the peer id. If the eviction is invalid, so is the ban. */
@@ -67,7 +68,9 @@ export class TrustReplication implements Component {
   }
 
   #loadCell(cell: Cell): void {
-    for (const { value } of cell) if (value !== null) this.#trustStore.add(value);
+    for (const { value } of cell) {
+      if (value !== null) this.#trustStore.add(value);
+    }
   }
 
   wake(turn: Turn): void {

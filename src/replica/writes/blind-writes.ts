@@ -36,8 +36,15 @@ export function writeBlind(core: ReplicaCore, turn: Turn, writes: readonly Local
     const { bucket: name, ops } = writes[i] as LocalWrite;
     const op = ops[0];
     const bucket = draft?.bucket.name === name ? draft.bucket : core.buckets.get(name);
-    if (!op || ops.length > 1 || !isBlind(op) || !bucket?.policy.hasBlindWrites || bucket.copy !== 'serving')
+    if (
+      !op ||
+      ops.length > 1 ||
+      !isBlind(op) ||
+      !bucket?.policy.hasBlindWrites ||
+      bucket.copy !== 'serving'
+    ) {
       break;
+    }
     if (draft?.bucket !== bucket) draft = drafts.get(bucket);
     if (!draft?.hasRoom(op)) {
       if (findWriterLimitError(bucket)) break;
@@ -122,7 +129,10 @@ class FrameDraft {
 
   /** Assigns versions and timestamps, then applies and broadcasts the frame. */
   commit(): void {
-    const [core, turn, { bucket }, keys] = [this.#core, this.#turn, this, this.#keys];
+    const core = this.#core;
+    const turn = this.#turn;
+    const { bucket } = this;
+    const keys = this.#keys;
     if (keys.length === 0) return;
     const { writerId } = core;
     const columns = {

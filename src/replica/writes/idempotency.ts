@@ -51,7 +51,8 @@ export interface IdempotentWrite {
  */
 export function writeIdempotent(core: ReplicaCore, turn: Turn, write: IdempotentWrite): WriteOutcome {
   const { bucket, ops } = write;
-  const [recordId, fingerprint] = [toRecordId(write.idempotencyKey), fingerprintRequest(ops)];
+  const recordId = toRecordId(write.idempotencyKey);
+  const fingerprint = fingerprintRequest(ops);
   const known = findOutcome(readRecords(core, turn, bucket, recordId), fingerprint);
   if (known instanceof RumeurError) return known;
   if (known) return known.map((row, i) => toResult(row, ops[i]?.key ?? ''));
@@ -172,8 +173,9 @@ export class RecordRetention {
   }
 
   loadBucket(turn: Turn, name: BucketName): void {
-    for (const cell of this.#core.view.cells(name, { prefix: RECORD_PREFIX }))
+    for (const cell of this.#core.view.cells(name, { prefix: RECORD_PREFIX })) {
       this.update(turn, name, cell[0]?.key ?? '', cell);
+    }
   }
 
   /** Updates the idempotency table after a record has been stored or removed. */
@@ -204,8 +206,11 @@ export class RecordRetention {
       const bucket = record && buckets.get(record.bucket);
       if (!record || !bucket) return;
       const cell = turn.get(bucket, record.key);
-      if (this.#isRepeatedRule(turn, cell)) this.update(turn, bucket.name, record.key, cell);
-      else for (const entry of cell) turn.remove(bucket, entry);
+      if (this.#isRepeatedRule(turn, cell)) {
+        this.update(turn, bucket.name, record.key, cell);
+      } else {
+        for (const entry of cell) turn.remove(bucket, entry);
+      }
     }
   }
 

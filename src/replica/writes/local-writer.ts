@@ -95,8 +95,9 @@ export class LocalWriter {
 
   /** A retired writer id is left to `replaceRetiredWriter`, which must reissue its writes. */
   onOwnWritesWiped(turn: Turn): void {
-    if (this.#core.writerRetiredReason === undefined)
+    if (this.#core.writerRetiredReason === undefined) {
       this.#changeWriterId(turn, 'this peer holds a bucket again that it had dropped', 'info');
+    }
   }
 
   /**
@@ -119,8 +120,9 @@ export class LocalWriter {
     if (!rejection && (!this.#isAlone || isExhausted(clock.last)) && clock.ranAhead(turn.wall)) {
       this.#changeWriterId(turn, 'the wall clock ran ahead and was corrected');
     }
-    if (this.#core.writerId === this.#departedId)
+    if (this.#core.writerId === this.#departedId) {
       this.#changeWriterId(turn, 'this peer has returned after it left the cluster', 'info');
+    }
     // An internal write runs in an event listener, where an exception would not stop the replica.
     const outcomes = rejection || !isAwaited ? [] : writeBlind(this.#core, turn, writes);
     for (const write of writes.slice(outcomes.length)) {
@@ -137,9 +139,11 @@ export class LocalWriter {
 
   /** Broadcasts the writes that were waiting for this flush. */
   onFlushed(turn: Turn, upTo: number): void {
-    while ((this.#awaitingFlush[0]?.mark ?? Infinity) <= upTo)
-      for (const [bucket, entries] of this.#awaitingFlush.shift()?.fresh ?? [])
+    while ((this.#awaitingFlush[0]?.mark ?? Infinity) <= upTo) {
+      for (const [bucket, entries] of this.#awaitingFlush.shift()?.fresh ?? []) {
         turn.emit({ kind: 'wrote', bucket, entries, wasDelayed: true });
+      }
+    }
   }
 
   /**
@@ -178,8 +182,9 @@ export class LocalWriter {
    */
   #applyWrite(turn: Turn, write: LocalWrite, fresh: NewEntries, slot?: RecordSlot): WriteOutcome {
     const bucket = this.#core.buckets.get(write.bucket);
-    if (!bucket && !this.#core.placement.catalog.findOwner(write.bucket))
+    if (!bucket && !this.#core.placement.catalog.findOwner(write.bucket)) {
       return new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${toUserName(write.bucket)}'`);
+    }
     if (bucket?.copy !== 'serving') return createNotServingError(this.#core.placement.catalog, write.bucket);
     const { ops } = write;
     // Allocate the arrays at their exact size, because most writes have only one op. An array that grows by
@@ -231,12 +236,14 @@ export class LocalWriter {
     prepared: (Prepared | undefined)[],
     planned: Planned[],
   ): OpenBatch | undefined {
-    if (hasKeyTwice(ops)) this.#validateInOrder(turn, bucket, ops, planned);
-    else
+    if (hasKeyTwice(ops)) {
+      this.#validateInOrder(turn, bucket, ops, planned);
+    } else {
       for (const [i, op] of ops.entries()) {
         const { content } = (prepared[i] = this.#validateOp(turn, bucket, op));
         if (content) planned.push(plan(op.key, content));
       }
+    }
     if (planned.length < 2) return undefined;
     checkBatchSize(planned);
     const first = bucket.ownSeq + 1;
@@ -289,10 +296,12 @@ export class LocalWriter {
     // that the delete wins against a concurrent renewal on another peer.
     if ('touch' in op && !found) return { cell, found, content: undefined };
     // An invalidation frees memory, so a full heap must not reject its rule.
-    if (typeof content?.value === 'string' && !isSystemBucket(bucket.name) && !isInternalRecordKey(op.key))
+    if (typeof content?.value === 'string' && !isSystemBucket(bucket.name) && !isInternalRecordKey(op.key)) {
       checkMemory(this.#core.memory, cell);
-    if ('value' in op && content?.value === null && !isSystemBucket(bucket.name))
+    }
+    if ('value' in op && content?.value === null && !isSystemBucket(bucket.name)) {
       checkDeleteMemory(this.#core.memory, cell);
+    }
     const causes = findDependencies(op, visible, bucket, this.#core.writerId);
     return {
       cell,
@@ -415,7 +424,8 @@ export class LocalWriter {
     writerId: WriterId,
   ): { entries: Entry[]; dots: Intervals } {
     const { view, clock } = this.#core;
-    const [first, last] = [bucket.ownSeqAtOpen + 1, bucket.ownSeq];
+    const first = bucket.ownSeqAtOpen + 1;
+    const last = bucket.ownSeq;
     if (last < first) return { entries: [], dots: NO_INTERVALS };
     const rows = [...view.dots(bucket.name, writerId, first, last, 'rising')];
     const future = rows.filter(({ stamp }) => clock.isBeyondHorizon(stamp, turn.wall)).map(({ seq }) => seq);
@@ -494,8 +504,9 @@ export interface OpenBatch {
  */
 function findGreatestAbove(writes: readonly { readonly above?: Stamp | undefined }[]): Stamp | undefined {
   let greatest: Stamp | undefined;
-  for (const { above } of writes)
+  for (const { above } of writes) {
     if (above !== undefined && (greatest === undefined || above > greatest)) greatest = above;
+  }
   return greatest;
 }
 

@@ -122,12 +122,13 @@ export class RollbackDetector {
   check(turn: Turn, link: Link): void {
     for (const bucket of this.#core.buckets.values()) {
       const known = [bucket.vector, bucket.gcWatermark, link.vectors.get(bucket.name)];
-      if (known.some((dots) => dots && this.#check(bucket, dots)))
+      if (known.some((dots) => dots && this.#check(bucket, dots))) {
         turn.reportViolation(
           link,
           'writes that this peer never made under its writer id',
           ROLLBACK_CLAIM_WEIGHT,
         );
+      }
     }
   }
 

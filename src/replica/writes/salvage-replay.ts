@@ -100,8 +100,9 @@ export class SalvageReplay {
       return Infinity;
     }
     let awaited = this.#awaited.get(link);
-    if (!awaited || left < awaited.remaining)
+    if (!awaited || left < awaited.remaining) {
       this.#awaited.set(link, (awaited = { remaining: left, since: now }));
+    }
     return awaited.since + STALL_MS;
   }
 

@@ -72,7 +72,8 @@ export class WritePath implements Component {
       ownWritesWiped: (turn) => writer.onOwnWritesWiped(turn),
       internalWrite: (turn, { write }) => writer.write(turn, [write], false),
       wrote: (_turn, { bucket, entries, wasDelayed }) => {
-        const [first, last] = [entries[0], entries.at(-1)];
+        const first = entries[0];
+        const last = entries.at(-1);
         if (!wasDelayed && first && last) rollbackDetector.onLocalWrite(bucket, first.seq, last.seq);
       },
       wroteFrame: (_turn, { bucket, frame }) =>

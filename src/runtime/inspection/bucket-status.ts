@@ -163,8 +163,9 @@ function listGcBlockers(view: StoreView, members: MemberTable, bucket: BucketSta
   );
   for (const [{ peer, name, number }, vector] of announced) {
     if (blockers.length === MAX_GC_BLOCKERS) break;
-    if (hasTombstone(view, bucket, bucket.vector.minus(vector), budget))
+    if (hasTombstone(view, bucket, bucket.vector.minus(vector), budget)) {
       blockers.push({ peer, name, since: stampMillis(number) });
+    }
   }
   return blockers;
 }

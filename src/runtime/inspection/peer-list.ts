@@ -58,8 +58,9 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
   }
   // In a cluster too large for a full mesh, the address book holds only a sample of the peers. With DNS
   // discovery, it lacks the peers that are down. Add the rest from the member table, which is complete.
-  if (membership.isPartialView || core.options.usesDns)
+  if (membership.isPartialView || core.options.usesDns) {
     rows.push(...listUnaddressedMembers(core, listed, membership));
+  }
   return rows.sort((a, b) => compareNaturally(a.url ?? '', b.url ?? ''));
 }
 
@@ -72,8 +73,9 @@ export function findLinkOutcome(
   const known = core.addresses.get(url);
   // The other peer can still reject a link after its `hello`. Only its first pong shows that it has not.
   const confirmed = links.filter(({ rttMs }) => rttMs !== null);
-  if (confirmed.some(({ hello }) => hello?.peer === known?.record.id || hello?.url === url))
+  if (confirmed.some(({ hello }) => hello?.peer === known?.record.id || hello?.url === url)) {
     return { connected: true };
+  }
   const failure = known && explainLastFailure(core, known);
   return failure && { connected: false, failure };
 }
@@ -184,7 +186,9 @@ export function listReplacedMembers(
 ): Pick<Status, 'replacedMembers'> {
   const { self, options, members } = core;
   const running = new Map([[self.peer, { name: options.name, url: options.url }]]);
-  for (const { hello } of links) if (hello) running.set(hello.peer, hello);
+  for (const { hello } of links) {
+    if (hello) running.set(hello.peer, hello);
+  }
   // Do not report a member as replaced while the address book still has an address for it. Such a member
   // appears in the peer list instead.
   const known = new Set([...core.addresses.active()].map(({ record }) => record.id));

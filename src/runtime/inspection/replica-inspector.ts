@@ -181,8 +181,9 @@ export class ReplicaInspector {
   identifyWriter(writerId: WriterId): PeerRef | null {
     const { core, members } = this.#replica;
     if (writerId === core.writerId) return { id: core.self.peer, name: core.options.name };
-    for (const { peer, name, writerIds } of members.all())
+    for (const { peer, name, writerIds } of members.all()) {
       if (writerIds.includes(writerId)) return { id: peer, name };
+    }
     return null;
   }
 
@@ -451,7 +452,8 @@ export class ReplicaInspector {
       members,
       handle.closeReason ? undefined : core.view,
     );
-    const [trust, catalog] = [core.buckets.get(TRUST_BUCKET), core.buckets.get(CATALOG_BUCKET)];
+    const trust = core.buckets.get(TRUST_BUCKET);
+    const catalog = core.buckets.get(CATALOG_BUCKET);
     const isLinkInSync = (link: Link): boolean =>
       !describeRefusedBuckets(link).refused &&
       (!catalog || link.identity !== undefined || isInSync(core, catalog, link)) &&

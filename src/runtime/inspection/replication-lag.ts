@@ -39,12 +39,13 @@ const isVectorPending = ({ name }: BucketState, { differsSince, completeVectors 
  */
 export function isInSync(core: ReplicaCore, bucket: BucketState, link: Link): boolean {
   const remoteCopy = link.shared.get(bucket.name);
-  if (remoteCopy === undefined)
+  if (remoteCopy === undefined) {
     return (
       !core.placement.mayHold(link.identity, bucket.name) ||
       (!link.refused.has(bucket.name) &&
         !core.placement.listAssigned(bucket.name).some((peer) => peer === link.hello?.peer))
     );
+  }
   return (
     remoteCopy !== 'joining' &&
     !isVectorPending(bucket, link) &&

@@ -21,7 +21,7 @@ export function hasFingerprint(socket: TLSSocket, fingerprint: string): boolean 
 export function createFingerprintVerifier(fingerprint: string): ServerVerifier {
   if (DIGEST.test(fingerprint)) return createPeerVerifier(fingerprint);
   const [prefix, anchor = '', ...evictions] = fingerprint.split('.');
-  if (prefix !== 'cluster' || ![anchor, ...evictions].every((digest) => DIGEST.test(digest)))
+  if (prefix !== 'cluster' || ![anchor, ...evictions].every((digest) => DIGEST.test(digest))) {
     throw new RumeurError(
       'ARGUMENT_INVALID',
       'a fingerprint must be 43 characters long (letters, digits, - and _), or be a cluster fingerprint',
@@ -29,6 +29,7 @@ export function createFingerprintVerifier(fingerprint: string): ServerVerifier {
         hint: 'pass the whole output of the "fingerprint --cluster" command, run on the machine of any peer',
       },
     );
+  }
   checkChannelBinding(
     'a cluster fingerprint',
     'use the fingerprint of one peer or a CA, or run on Node.js or Bun',

@@ -52,12 +52,13 @@ export class MembershipVerifier implements ServerVerifier {
     const known = new Map(this.#evictions);
     for (const eviction of proof.evictions) known.set(getEvictionDigest(eviction), eviction);
     const lacksEviction = this.#requiredEvictions.some((digest) => !known.has(digest));
-    if (lacksEviction || isChainEvicted(proof.chain, [...known.values()]))
+    if (lacksEviction || isChainEvicted(proof.chain, [...known.values()])) {
       throw verificationError(
         url,
         'was evicted from the cluster, or has not yet received an eviction',
         'use another peer, and run getPeers there to check whether this peer is still a member',
       );
+    }
     if (known.size > this.#evictions.size) this.#remember(known);
     this.#track(socket, url, proof.chain);
   }
@@ -66,7 +67,9 @@ export class MembershipVerifier implements ServerVerifier {
     const evictions = [...known.values()];
     const digests = evictions.reduce((sum, { kept }) => sum + 1 + kept.length, 0);
     if (digests <= MAX_REMEMBERED_DIGESTS) this.#evictions = known;
-    for (const [socket, chain] of this.#chains) if (isChainEvicted(chain, evictions)) socket.destroy();
+    for (const [socket, chain] of this.#chains) {
+      if (isChainEvicted(chain, evictions)) socket.destroy();
+    }
   }
 
   #track(socket: TLSSocket, url: string, chain: readonly string[]): void {
@@ -100,11 +103,13 @@ async function fetchProof(socket: TLSSocket, url: string, anchor: string): Promi
   const closed = new AbortController();
   request.once('close', () => closed.abort());
   const [response] = (await once(request, 'response', { signal: closed.signal })) as [IncomingMessage];
-  if (response.statusCode === 503)
+  if (response.statusCode === 503) {
     throw new RumeurError('PEER_UNREACHABLE', `cannot reach ${url}: the server is not ready (HTTP 503)`);
+  }
   let text = '';
-  for await (const chunk of response.setEncoding('utf8'))
+  for await (const chunk of response.setEncoding('utf8')) {
     if ((text += String(chunk)).length > MAX_PROOF_BYTES) throw notMemberError(url);
+  }
   return text;
 }
 

@@ -98,7 +98,7 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
     return sendError(reply, app.getAuthContext(request).redactError(error));
   });
   app.setNotFoundHandler((request, reply) => sendNotFound(request, reply));
-  for (const { method, url } of PATHS)
+  for (const { method, url } of PATHS) {
     app.route({
       method,
       url,
@@ -111,8 +111,10 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
         serve(dispatcher, caller, request, reply);
       },
     });
-  for (const { url, items, operation } of STREAMS)
+  }
+  for (const { url, items, operation } of STREAMS) {
     app.get(url, (request, reply) => STREAM_SENDERS[items](defaultCaller, operation, request, reply));
+  }
   addProbes(app, service);
   addMetrics(app, service, { ...options, meter });
   addDocsRoutes(app, service, options.name);
@@ -137,8 +139,9 @@ const reserveBodyBytes: preParsingHookHandler = (request, reply, body, next) => 
     return next(null, body.once('error', (error) => measured.destroy(error)).pipe(measured));
   }
   // Reserve nothing for an oversized body, so that Fastify rejects it as too large.
-  if (Number(length ?? 0) <= (initialConfig.bodyLimit ?? 0))
+  if (Number(length ?? 0) <= (initialConfig.bodyLimit ?? 0)) {
     inflightBytes.reserve(reply.raw, Number(length ?? 0));
+  }
   next(null, body);
 };
 
@@ -149,10 +152,11 @@ const reserveBodyBytes: preParsingHookHandler = (request, reply, body, next) => 
  */
 function serve(dispatcher: Dispatcher, caller: Caller, request: FastifyRequest, reply: FastifyReply): void {
   const response = respond(dispatcher, caller, request, reply);
-  if (response instanceof Promise)
+  if (response instanceof Promise) {
     response.catch(
       (thrown: unknown) => void reply.send(thrown instanceof Error ? thrown : toRumeurError(thrown)),
     );
+  }
 }
 
 function respond(
@@ -170,8 +174,9 @@ function respond(
     (bucket) => caller.service.placement.resolve(bucket).policy.keepsSiblings,
   );
   const call = addSession(parsed, operation, request);
-  if (operation.ndjsonVariant && accepts(request.raw).type(['application/json', NDJSON]) === NDJSON)
+  if (operation.ndjsonVariant && accepts(request.raw).type(['application/json', NDJSON]) === NDJSON) {
     return sendRows(dispatcher, caller, operation.ndjsonVariant, call, reply);
+  }
   // Build the response context before starting the operation. `buildResponseContext` throws for an unknown
   // bucket. If the operation had already started by then, its promise would never be awaited.
   const context = buildResponseContext(caller.service, operation, call);

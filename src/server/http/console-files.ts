@@ -54,13 +54,16 @@ export class ConsoleFiles {
   serve(request: IncomingMessage, response: ServerResponse): boolean {
     const { method, url = '' } = request;
     if (method !== 'GET' && method !== 'HEAD') return false;
-    if (FILES.has(url)) void this.#send(url, request, response);
-    else if (
+    if (FILES.has(url)) {
+      void this.#send(url, request, response);
+    } else if (
       (url === '/' || url.startsWith('/?')) &&
       request.headers.accept?.includes('text/html') === true
     ) {
       void this.#sendPage(response);
-    } else return false;
+    } else {
+      return false;
+    }
     return true;
   }
 

@@ -91,15 +91,17 @@ export function normalizeError(thrown: unknown): RumeurError {
 
 function fromFrameworkError(thrown: unknown): RumeurError {
   const { code, statusCode = 500, message } = thrown as Error & { code?: string; statusCode?: number };
-  if (code === 'FST_ERR_CTP_BODY_TOO_LARGE')
+  if (code === 'FST_ERR_CTP_BODY_TOO_LARGE') {
     return new RumeurError('VALUE_TOO_LARGE', 'the request body exceeds the size limit', {
       hint: 'split the data across several keys, or raise limits.valueBytes on every peer',
       cause: thrown,
     });
-  if (code === 'FST_ERR_BAD_URL' || thrown instanceof URIError)
+  }
+  if (code === 'FST_ERR_BAD_URL' || thrown instanceof URIError) {
     return new RumeurError('KEY_INVALID', 'the path is not percent-encoded UTF-8', {
       hint: 'encode the key with encodeURIComponent; a percent sign is %25',
       cause: thrown,
     });
+  }
   return new RumeurError(statusCode < 500 ? 'ARGUMENT_INVALID' : 'INTERNAL', message, { cause: thrown });
 }

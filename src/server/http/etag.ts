@@ -42,26 +42,31 @@ export function parseConditions(
   headers: Readonly<Record<string, string | readonly string[] | undefined>>,
   keepsSiblings: () => boolean,
 ): Condition {
-  const [match, noMatch] = [headers['if-match'], headers['if-none-match']];
+  const match = headers['if-match'];
+  const noMatch = headers['if-none-match'];
   if (match === undefined && noMatch === undefined) return {};
-  if (!('ifVersion' in options))
+  if (!('ifVersion' in options)) {
     throw invalidCondition('this operation does not support If-Match or If-None-Match');
+  }
   if (noMatch !== undefined) {
-    if (noMatch !== '*' || match !== undefined)
+    if (noMatch !== '*' || match !== undefined) {
       throw invalidCondition('a write accepts either If-Match or If-None-Match: *');
+    }
     return { ifVersion: null };
   }
   if (match === '*') return { ifVersion: '*' };
   const tags = parseEtags(String(match)) ?? [];
   const [tag] = tags;
-  if (tag === undefined || tags.length > MAX_ETAGS)
+  if (tag === undefined || tags.length > MAX_ETAGS) {
     throw invalidCondition(`If-Match must be *, or 1 to ${MAX_ETAGS} ETags in quotes`);
+  }
   const [ifVersion, ...otherVersions] = tags.filter((candidate) => isDot(candidate));
   const hasContext = !tags.every((candidate) => isDot(candidate)) && keepsSiblings();
-  if (tags.length > 1 && (hasContext || headers['idempotency-key'] !== undefined))
+  if (tags.length > 1 && (hasContext || headers['idempotency-key'] !== undefined)) {
     throw invalidCondition(
       'If-Match must be a single ETag when the write replaces siblings or has an Idempotency-Key',
     );
+  }
   if (hasContext) return { context: tag };
   if (ifVersion !== undefined) return { ifVersion, otherVersions };
   throw new RumeurError('PRECONDITION_FAILED', 'no value ever had this ETag', {

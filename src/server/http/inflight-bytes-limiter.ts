@@ -84,13 +84,15 @@ export class InflightBytesLimiter {
 
   /** Reserves bytes for a body of unknown length as its chunks arrive. */
   reserveStreamed(response: ServerResponse): Transform {
-    let [received, reserved] = [0, MAX_UNCOUNTED_BYTES];
+    let received = 0;
+    let reserved = MAX_UNCOUNTED_BYTES;
     return new Transform({
       transform: (chunk: Buffer, _encoding, done) => {
         received += chunk.length;
         try {
-          for (; received > reserved; reserved += 2 * MAX_UNCOUNTED_BYTES)
+          for (; received > reserved; reserved += 2 * MAX_UNCOUNTED_BYTES) {
             this.reserve(response, 2 * MAX_UNCOUNTED_BYTES);
+          }
           done(null, chunk);
         } catch (error) {
           done(error as RumeurError);

@@ -51,18 +51,22 @@ const SEND_UNCOMPRESSED = 'send the body uncompressed';
  */
 export function checkBody(headers: Headers, body: Uint8Array): void {
   const read = (name: string): string => String(headers[name] ?? '');
-  if (!/^(?:chunked)?$/i.test(read('transfer-encoding')))
+  if (!/^(?:chunked)?$/i.test(read('transfer-encoding'))) {
     throw new UnsupportedRequest(501, 'the only supported Transfer-Encoding is chunked', SEND_UNCOMPRESSED);
-  if (!/^(?:identity)?$/i.test(read('content-encoding')))
+  }
+  if (!/^(?:identity)?$/i.test(read('content-encoding'))) {
     throw new UnsupportedRequest(415, 'Content-Encoding is not supported', SEND_UNCOMPRESSED, {
       'accept-encoding': 'identity',
     });
-  if (read('content-range') !== '')
+  }
+  if (read('content-range') !== '') {
     throw new UnsupportedRequest(400, 'Content-Range is not supported', 'send the whole value');
+  }
   const type = read('content-type');
   const charset = /;\s*charset="?([^";\s]+)/i.exec(type)?.[1];
-  if (charset === undefined || /^application\/octet-stream\b/i.test(type) || readsAsUtf8(charset, body))
+  if (charset === undefined || /^application\/octet-stream\b/i.test(type) || readsAsUtf8(charset, body)) {
     return;
+  }
   throw new UnsupportedRequest(
     415,
     `the body must be UTF-8, but its charset is ${quote(charset)}`,

@@ -87,10 +87,12 @@ function buildCall({ operation, argument }: RouteMatch, request: RequestParts, o
     if (readBodyText(request) !== '') throw invalidArgument('this operation does not accept a body', NO_BODY);
     return { subject, args: pathArgs, options };
   }
-  if (body.httpBody === 'value')
+  if (body.httpBody === 'value') {
     return { subject, args: [...pathArgs, readBodyValue(request)], options: { raw: true, ...options } };
-  if (body.httpBody === 'changes')
+  }
+  if (body.httpBody === 'changes') {
     return { subject, args: [parseChanges(readBodyText(request))], options: { raw: true, ...options } };
+  }
   return { subject, args: [...pathArgs, readBodyMember(request, body)], options };
 }
 
@@ -152,11 +154,12 @@ export function parseQuery(operation: OperationSpec, query: RequestParts['query'
     const selectsForm = name === 'raw' && operation.http?.sendsEntry === true;
     const known = selectsForm ? operation.options : getQueryOptions(operation);
     const option = Object.hasOwn(known, name) ? known[name] : undefined;
-    if (text === '' && option?.destructive)
+    if (text === '' && option?.destructive) {
       throw invalidArgument(
         `parameter ${name} must not be empty`,
         `write ${name}=true to confirm the operation`,
       );
+    }
     const value = option ? parseQueryValue(option, text) : text;
     checkOption(known, name, value);
     if (!selectsForm) options[name] = value;
@@ -183,14 +186,17 @@ function parseTtl(seconds: string | readonly string[]): number {
  */
 function parseQueryValue(option: Option, text: string | readonly string[]): unknown {
   const schema = toJsonSchema(option);
-  if (allowsType(schema, 'boolean'))
+  if (allowsType(schema, 'boolean')) {
     return text === '' || text === 'true' || (text === 'false' ? false : text);
-  if (allowsType(schema, 'array'))
+  }
+  if (allowsType(schema, 'array')) {
     return [text].flat().flatMap((item) => (option.commaSeparated ? item.split(',') : item));
-  if (allowsType(schema, 'object') && !allowsType(schema, 'string'))
+  }
+  if (allowsType(schema, 'object') && !allowsType(schema, 'string')) {
     return Object.fromEntries(
       [text].flat().map((pair) => [pair.split('=', 1)[0] ?? '', pair.replace(/^[^=]*=?/, '')]),
     );
+  }
   const isInteger = /^-?\d{1,16}$/.test(String(text)) && Number.isSafeInteger(Number(text));
   return allowsType(schema, 'integer') && isInteger ? Number(text) : text;
 }
@@ -205,8 +211,9 @@ function readBodyText({ body }: RequestParts): string {
 /** Returns the body as bytes or as JSON text. A `text/plain` body becomes a JSON string. */
 function readBodyValue(request: RequestParts): string | Uint8Array {
   const type = String(request.headers['content-type'] ?? '');
-  if (/^application\/octet-stream\b/i.test(type))
+  if (/^application\/octet-stream\b/i.test(type)) {
     return (request.body as Uint8Array | undefined) ?? new Uint8Array();
+  }
   const text = readBodyText(request);
   return /^text\/plain\b/i.test(type) ? JSON.stringify(text) : text;
 }

@@ -115,10 +115,11 @@ function sendEntry(
   if (ifMatch !== undefined && !matchesEtag(ifMatch, etag)) return sendError(reply, NO_MATCH, { key });
   if (etag !== undefined) reply.header('etag', etag);
   if (matchesEtag(ifNoneMatch, etag)) return reply.code(304).header('cache-control', 'no-cache').send();
-  if (stored instanceof Uint8Array)
+  if (stored instanceof Uint8Array) {
     return isBare
       ? sendBare(reply, BYTES_TYPE, Buffer.from(stored))
       : sendJson(reply, { ...row, value: undefined, bytes: stored.length });
+  }
   return stored && isBare ? sendRaw(reply, stored.text) : sendJson(reply, row);
 }
 

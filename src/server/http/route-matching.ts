@@ -106,8 +106,9 @@ export function addMethodDiscovery(app: FastifyInstance): void {
     return methods.length === 0 ? [] : [...methods, 'OPTIONS'];
   });
   app.addHook('onRequest', (request, reply, done) => {
-    if (request.method !== 'OPTIONS' || request.headers['access-control-request-method'] !== undefined)
+    if (request.method !== 'OPTIONS' || request.headers['access-control-request-method'] !== undefined) {
       return done();
+    }
     const methods = app.listMethods(getPath(request));
     if (methods.length === 0) void reply.code(404).send();
     else void reply.code(200).header('allow', methods.join(', ')).send();

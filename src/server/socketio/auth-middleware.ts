@@ -134,8 +134,9 @@ export class SocketAuthMiddleware {
   admit(client: Socket, takeSlot: () => void): Authorizer {
     const session = this.#getSession(client.conn);
     try {
-      if (!session.isWaiting || client.conn.readyState !== 'open')
+      if (!session.isWaiting || client.conn.readyState !== 'open') {
         throw unauthenticatedError('a connection may attempt to authenticate only once');
+      }
       const authResult = this.#authenticator.identify(
         client.request,
         client.handshake.auth,
@@ -169,13 +170,15 @@ export class SocketAuthMiddleware {
       });
     }
     if (!auth.isAnonymous) return;
-    if (grants.length === 0)
+    if (grants.length === 0) {
       throw auth.reject({ act: 'connect' }, unauthenticatedError('this peer requires a token'));
-    if (this.#anonymousSlots === 0)
+    }
+    if (this.#anonymousSlots === 0) {
       throw overloaded(
         'this peer has reached its limit of clients without a token',
         'use a token, or another peer',
       );
+    }
     this.#anonymousSlots--;
     client.conn.once('close', () => this.#anonymousSlots++);
   }

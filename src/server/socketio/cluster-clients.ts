@@ -41,10 +41,11 @@ export class ClusterClients {
 export function consumeExpiry(options: unknown): void {
   const given = options as { notAfter?: unknown } | null | undefined;
   if (typeof given?.notAfter !== 'number') return;
-  if (performance.now() > given.notAfter)
+  if (performance.now() > given.notAfter) {
     throw new RumeurError('OVERLOADED', 'the request expired before this peer read it; nothing was written', {
       hint: 'try again',
       details: NOT_STARTED,
     });
+  }
   given.notAfter = undefined;
 }

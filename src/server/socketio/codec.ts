@@ -21,8 +21,9 @@ export class Attachments {
  */
 export class ClientEncoder extends Encoder {
   override encode(packet: Packet): (string | Uint8Array)[] {
-    if (packet.type !== PacketType.EVENT && packet.type !== PacketType.ACK)
+    if (packet.type !== PacketType.EVENT && packet.type !== PacketType.ACK) {
       return super.encode(packet) as string[];
+    }
     const address = `${packet.nsp === '/' ? '' : `${packet.nsp},`}${packet.id ?? ''}`;
     const attached: Uint8Array[] = [];
     const text = renderJson(packet.data, attached);
@@ -65,10 +66,12 @@ export class ClientDecoder extends EventEmitter {
     this.#maxBytes = maxBytes;
     this.#inner.on('decoded', (packet: Packet) => {
       // socket.io-parser accepts such an event before 4.2.8, and refuses it since.
-      if (packet.type === PacketType.EVENT && packet.data === undefined)
+      if (packet.type === PacketType.EVENT && packet.data === undefined) {
         throw new Error('the event has no name');
-      if (Array.isArray(packet.data) && packet.data.length > MAX_ARGUMENTS)
+      }
+      if (Array.isArray(packet.data) && packet.data.length > MAX_ARGUMENTS) {
         throw new Error('too many arguments');
+      }
       if (this.#waiting) packet.data = this.#insertAttachments(packet.data, this.#waiting.count);
       this.emit('decoded', packet);
     });
@@ -77,8 +80,9 @@ export class ClientDecoder extends EventEmitter {
   /** @throws Error on a protocol violation. Socket.IO then closes the connection. */
   add(frame: unknown): void {
     if (typeof frame !== 'string') return this.#attach(frame as Uint8Array);
-    if (this.#remaining > 0)
+    if (this.#remaining > 0) {
       throw new Error('received a new packet before all attachments of the previous packet');
+    }
     const header = /^([56])(\d{1,9})-/.exec(frame);
     if (header === null) {
       this.#inner.add(frame);

@@ -105,8 +105,9 @@ export class ClientConnection implements Caller {
     });
     if (!isLibrary) return;
     const timeoutMs: unknown = socket.handshake.auth['timeoutMs'];
-    if (typeof timeoutMs === 'number' && !Number.isNaN(timeoutMs))
+    if (typeof timeoutMs === 'number' && !Number.isNaN(timeoutMs)) {
       this.#session = new ConnectionSession(this.service.sessions, this, timeoutMs);
+    }
     const { keyBytes, valueBytes, valueDepth } = this.limits;
     const messageBytes = maxMessageBytes(this.limits);
     socket.emit(
@@ -120,13 +121,15 @@ export class ClientConnection implements Caller {
     if (this.#owner) return this.#owner;
     const owner = (this.#owner = this.service.ephemeral.openOwner(this.auth.callerId ?? this.#socket.id));
     // A request may run after its connection has ended, if it had to wait first.
-    if (this.#socket.connected)
+    if (this.#socket.connected) {
       pingOwner(
         this.#socket,
         () => owner.keys.size + this.service.ephemeral.remoteKeys.count(owner) > 0,
         () => this.#outbox.terminate(),
       );
-    else this.service.ephemeral.closeOwner(owner);
+    } else {
+      this.service.ephemeral.closeOwner(owner);
+    }
     return owner;
   }
 
@@ -234,11 +237,12 @@ export class ClientConnection implements Caller {
       const message = `this client has ${this.#requests} pending requests, which is its current limit`;
       throw overloaded(message, 'wait for some acks before sending more');
     }
-    if (this.#shared.stopping)
+    if (this.#shared.stopping) {
       throw new RumeurError('OVERLOADED', 'this peer is stopping', {
         hint: 'connect to another peer',
         ...(this.isClusterClient && { details: NOT_STARTED }),
       });
+    }
   }
 
   #await(reply: Promise<void>, name: string, ack: Ack | undefined): void {

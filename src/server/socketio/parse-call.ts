@@ -32,8 +32,9 @@ function rejectAttachments(signature: Signature, first: unknown): void {
   const problem = `got ${first.count} binary attachment${first.count === 1 ? '' : 's'}`;
   const hint =
     'binary data must be a whole value, not part of one, and an event may have at most 1,000 attachments';
-  if (!signature.args.some(({ name }) => name.includes('value')))
+  if (!signature.args.some(({ name }) => name.includes('value'))) {
     throw createUsageError(signature, problem, hint);
+  }
   throw invalidValue(`a value must be entirely JSON or entirely bytes, but ${problem} inside a JSON value`, {
     hint,
   });

@@ -7,7 +7,8 @@ import { MAX_PAUSE_MS } from '../../services/auth/caller-quota.js';
 import type { Authorizer } from '../../services/auth/authorizer.js';
 
 /** The limits on bytes and time for a connection that has not authenticated yet. */
-const [MAX_HANDSHAKE_BYTES, HANDSHAKE_TIMEOUT_MS] = [4096, 5_000];
+const MAX_HANDSHAKE_BYTES = 4096;
+const HANDSHAKE_TIMEOUT_MS = 5_000;
 /**
  * The number of bytes charged for each frame in addition to its size, because even an empty frame causes
  * work.
@@ -113,8 +114,11 @@ export class ThrottledSession {
     if (!quota) return;
     quota.chargeBytes(bytes);
     const { pauseMs } = quota;
-    if (pauseMs > MAX_PAUSE_MS) this.end(FLOOD);
-    else if (pauseMs > 0) for (const websocket of this.#websockets) this.#pause(websocket);
+    if (pauseMs > MAX_PAUSE_MS) {
+      this.end(FLOOD);
+    } else if (pauseMs > 0) {
+      for (const websocket of this.#websockets) this.#pause(websocket);
+    }
   }
 
   #pause(websocket: WebSocket): void {

@@ -213,8 +213,9 @@ function buildResponseSchema(operation: Operation): z.ZodType {
   if (http?.method === 'GET') return value;
   const fields: Record<string, z.core.$ZodType> = { ...(value instanceof z.ZodObject ? value.shape : {}) };
   // A missing key results in a 404 response, so a successful response always has a version and a timestamp.
-  if ('found' in fields)
+  if ('found' in fields) {
     Object.assign(fields, { version: row.shape.version, timestamp: row.shape.timestamp });
+  }
   delete fields['found'];
   const all = z.strictObject({
     success: z.literal(true),

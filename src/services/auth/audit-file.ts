@@ -42,7 +42,8 @@ export class AuditFile {
   }
 
   #flush(): void {
-    const [lines, lost] = [this.#lines, this.#lost];
+    const lines = this.#lines;
+    const lost = this.#lost;
     this.#lines = [];
     this.#timer = undefined;
     const isStuck = (this.#stream?.writableLength ?? 0) > MAX_PENDING_BYTES;

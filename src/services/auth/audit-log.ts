@@ -56,8 +56,9 @@ export class AuditLog {
         event: 'audit-failed',
         message: `audit log lines were lost: ${reason}`,
       });
-    for (const category of CATEGORIES_BY_LEVEL[audit.level])
+    for (const category of CATEGORIES_BY_LEVEL[audit.level]) {
       this.#files.set(category, new AuditFile(join(dataDir, 'audit'), `${category}.ndjson`, audit, onLoss));
+    }
   }
 
   isEnabled(category: AuditCategory): boolean {
@@ -75,10 +76,8 @@ export class AuditLog {
   }
 
   #applyRateLimit(category: AuditCategory, line: AuditRecord): AuditRecord | undefined {
-    const [now, caller] = [
-      performance.now(),
-      `${category === 'administration' ? line.act : category} ${line.id} ${toAddressKey(line.from)}`,
-    ];
+    const now = performance.now();
+    const caller = `${category === 'administration' ? line.act : category} ${line.id} ${toAddressKey(line.from)}`;
     const rateLimit = this.#rateLimits.get(caller) ?? {
       lines: new TokenBucket(now, BASE_CATEGORY_RATE),
       skipped: 0,
@@ -95,14 +94,16 @@ export class AuditLog {
   recordLogEvent({ event, fields = {} }: LogEvent): void {
     const { fingerprint, by, from } = fields;
     const where = { who: null, from: String(from) };
-    if (event === 'member-added')
+    if (event === 'member-added') {
       this.record(
         'administration',
         { ...where, act: 'admit', subject: fingerprint, by, outcome: 'ok' },
         true,
       );
-    if (event === 'peer-auth-failed')
+    }
+    if (event === 'peer-auth-failed') {
       this.record('refusals', { ...where, act: 'link', outcome: 'PEER_REFUSED' });
+    }
   }
 
   async close(): Promise<void> {

@@ -67,7 +67,8 @@ export class Authenticator {
     handshakeAuth: Readonly<Record<string, unknown>> = {},
     address = this.secureListener.resolveSource(request).address,
   ): AuthResult {
-    const [token, proof] = [handshakeAuth['token'] ?? parseBearerToken(request), handshakeAuth['proof']];
+    const token = handshakeAuth['token'] ?? parseBearerToken(request);
+    const proof = handshakeAuth['proof'];
     if (token === undefined && proof === undefined) return { auth: this.createAuthorizer(address) };
     const principal =
       token === undefined
@@ -99,7 +100,8 @@ export class Authenticator {
       this.secureListener.rateLimiter.recordFailure(auth.address);
       throw auth.reject({ act: 'login' }, unauthenticatedError(failure));
     }
-    const [release, session] = [auth.acquire('connections'), { auth, end }];
+    const release = auth.acquire('connections');
+    const session = { auth, end };
     this.#sessions.add(session);
     return () => {
       this.#sessions.delete(session);

@@ -111,8 +111,9 @@ export class Authorizer implements AuthContext {
     const { name, resource } = request.operation;
     const endReason = this.principal.getEndReason?.();
     if (endReason !== undefined) return unauthenticatedError(endReason);
-    if (this.isAnonymous && (missing || changesTrust(request) || this.principal.grants.length === 0))
+    if (this.isAnonymous && (missing || changesTrust(request) || this.principal.grants.length === 0)) {
       return unauthenticatedError(`the operation "${name}" requires a token`);
+    }
     if (!missing) return undefined;
     const granted = this.identity.grants.map((grant) => `"${grant}"`).join(', ');
     return new RumeurError(
@@ -216,15 +217,17 @@ export class Authorizer implements AuthContext {
     const { code, message } = error;
     if (MALFORMED_REQUEST_CODES.includes(code)) this.principal.quota?.chargeRejection();
     if (canReadCluster(this)) return error;
-    if (BUCKET_LISTING_CODES.includes(code))
+    if (BUCKET_LISTING_CODES.includes(code)) {
       return new RumeurError(code, message, {
         hint: 'the `buckets` operation lists the buckets that you may use, with their policies',
       });
+    }
     if (code === 'BUCKET_UNAVAILABLE') return new RumeurError(code, message, { hint: 'retry later' });
-    if (HOST_ERROR_CODES.includes(code))
+    if (HOST_ERROR_CODES.includes(code)) {
       return new RumeurError(code, 'this peer failed to process the request', {
         hint: 'try another peer; the log of this peer has the details',
       });
+    }
     return error;
   }
 

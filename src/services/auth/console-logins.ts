@@ -31,17 +31,22 @@ export class ConsoleLogins {
   registerTables(tables: TableRegistry): void {
     tables.register('logins', MAX_LOGINS, () => {
       const counts = new Map<string | undefined, number>();
-      for (const { principal } of this.#logins.values())
+      for (const { principal } of this.#logins.values()) {
         counts.set(principal.id, (counts.get(principal.id) ?? 0) + 1);
+      }
       return findLargest(counts.values(), (count) => count);
     });
   }
 
   begin(principal: Principal): { proof: string; cookie: string } {
-    for (const [key, login] of this.#logins) if (login.principal.getEndReason?.()) this.#logins.delete(key);
+    for (const [key, login] of this.#logins) {
+      if (login.principal.getEndReason?.()) this.#logins.delete(key);
+    }
     const own = [...this.#logins].filter(([, login]) => login.principal.id === principal.id);
     for (const [key] of own.slice(0, 1 - MAX_LOGINS)) this.#logins.delete(key);
-    const [proof, cookie, expiresAt] = [createSecret(), createSecret(), this.#clock() + LOGIN_MS];
+    const proof = createSecret();
+    const cookie = createSecret();
+    const expiresAt = this.#clock() + LOGIN_MS;
     const key = computeDigest(proof);
     const getEndReason = (): string | undefined =>
       this.#logins.has(key) && this.#clock() < expiresAt

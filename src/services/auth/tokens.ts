@@ -42,13 +42,17 @@ export class Tokens {
   }
 
   async create(name: string, { grants = [], ttlMs }: Partial<TokenOptions>): Promise<NewToken> {
-    if (!NAME.test(name))
+    if (!NAME.test(name)) {
       throw invalidArgument('invalid token name', 'use 1 to 40 letters, digits and _ . @ -');
-    if (grants.length === 0)
+    }
+    if (grants.length === 0) {
       throw invalidArgument('a token needs at least one grant', `give one or more, ${GRANT_EXAMPLES}`);
-    for (const grant of grants)
-      if (!parseGrant(grant))
+    }
+    for (const grant of grants) {
+      if (!parseGrant(grant)) {
         throw invalidArgument(`${quote(grant)} is not a valid grant`, `use a grant ${GRANT_EXAMPLES}`);
+      }
+    }
     const token = PREFIX + createSecret();
     const createdAt = Math.floor(this.#keyring.hooks.clock());
     const expiresAt = ttlMs === undefined ? null : createdAt + ttlMs;
@@ -73,10 +77,11 @@ export class Tokens {
       (token) => token.name === nameOrId || getTokenId(token) === nameOrId,
     );
     // The error omits the argument, because it may be the token's secret.
-    if (matches.length === 0)
+    if (matches.length === 0) {
       throw new RumeurError('NOT_FOUND', 'no token has this name or id', {
         hint: 'look it up in the list of tokens',
       });
+    }
     await Promise.all(matches.map(({ subject }) => this.#keyring.declare({ kind: 'revoke', subject })));
     return { count: matches.length };
   }

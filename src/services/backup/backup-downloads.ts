@@ -44,10 +44,11 @@ export class BackupDownloads {
    * @throws RumeurError `OVERLOADED`
    */
   start(bytes: Download['bytes'], disconnected: AbortSignal | undefined, isPart = false): string {
-    if (this.#open.size >= this.#limit)
+    if (this.#open.size >= this.#limit) {
       throw new RumeurError('OVERLOADED', `too many backups are running: the limit is ${this.#limit}`, {
         hint: 'wait until one of them has finished',
       });
+    }
     const id = nanoid();
     const end = (): void => {
       this.#open.delete(id);
@@ -65,10 +66,11 @@ export class BackupDownloads {
   /** @throws RumeurError `NOT_FOUND`, or the error that ended the backup */
   async read(id: string): Promise<BackupPage> {
     const download = this.#open.get(id);
-    if (!download)
+    if (!download) {
       throw new RumeurError('NOT_FOUND', 'this peer has no running backup with that id', {
         hint: 'a backup ends when its client disconnects or reads nothing for ten minutes; start a new one',
       });
+    }
     download.idleTimer.refresh();
     const next = (download.next ??= readPage(download.bytes));
     const outcomes: PromiseSettledResult<BackupPage>[] = [];

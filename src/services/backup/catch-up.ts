@@ -92,8 +92,9 @@ async function fetchWrites(
   const isConnected = (peer: { id: string }): boolean =>
     engine.inspector.peers().some(({ id, state }) => id === peer.id && state === 'connected');
   let round = await diagnostics.monitor.queryPeers();
-  for (let i = 1; i < MAX_ROUNDS && round.silent.some(isConnected); i++)
+  for (let i = 1; i < MAX_ROUNDS && round.silent.some(isConnected); i++) {
     round = await diagnostics.monitor.queryPeers();
+  }
   // A peer with a failed store still answers status queries, but sends no writes.
   const failed = round.responses.filter(({ status }) => status.failure);
   const ahead = await waitForWrites(
@@ -172,8 +173,9 @@ async function waitForWrites(
 ): Promise<PeerResponse[]> {
   const countMissing = (peer: PeerResponse): number =>
     listBuckets(engine, peer, isSelected).reduce((sum, name) => {
-      if (!isReplicated(engine, peer, name))
+      if (!isReplicated(engine, peer, name)) {
         return sum + Number(isUnknownToCatalog(engine, name) && !isPlain(engine, name));
+      }
       const { policy, vector } = engine.bucket(name);
       return sum + (policy.usesConsensus ? 0 : (peer.vectors.get(name)?.minus(vector).count() ?? 0));
     }, 0);
@@ -181,7 +183,10 @@ async function waitForWrites(
   for (let least = Infinity, stalledMs = 0; ; stalledMs += POLL_MS) {
     if (engine.state.error) throw engine.state.error;
     const missing = peers.reduce((sum, peer) => sum + countMissing(peer), 0);
-    if (missing < least) [least, stalledMs] = [missing, 0];
+    if (missing < least) {
+      least = missing;
+      stalledMs = 0;
+    }
     if (missing === 0 || stalledMs >= MAX_STALL_MS) return peers.filter((peer) => countMissing(peer) > 0);
     await sleep(POLL_MS);
   }

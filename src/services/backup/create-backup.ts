@@ -34,10 +34,11 @@ export async function* createBackup(
   const { engine } = dependencies;
   const trustStore = withKeys ? dependencies.getTrustStore() : undefined;
   const hasMemberRole = engine.placement.getRole(engine.peerId) === 'member';
-  if (withKeys && hasMemberRole)
+  if (withKeys && hasMemberRole) {
     throw new RumeurError('FORBIDDEN', 'the keys of a peer with the role "member" cannot rebuild a cluster', {
       hint: 'omit --with-keys, or take the backup at a peer with the role "admin"',
     });
+  }
   const caughtUp = await catchUp(dependencies, selected);
   // Holders supply parts only to admins.
   const scope = { caughtUp, isLocal: selected !== undefined || hasMemberRole };
@@ -115,9 +116,11 @@ async function* appendParts(
   parts: readonly OpenBackup[],
 ): AsyncIterable<EntryGroup> {
   yield* groups;
-  for (const { chunks } of parts)
-    for await (const { bucket, cells } of chunks)
+  for (const { chunks } of parts) {
+    for await (const { bucket, cells } of chunks) {
       if (buckets.includes(bucket)) yield { bucket: bucket.name, entries: cells.flat() };
+    }
+  }
 }
 
 async function* readGroups(
@@ -130,7 +133,8 @@ async function* readGroups(
     until = performance.now() + SLICE_MS;
   };
   for (const { name: bucket } of buckets.filter((one) => header.buckets.includes(one))) {
-    let [entries, bytes]: [Entry[], number] = [[], 0];
+    let entries: Entry[] = [];
+    let bytes: number = 0;
     for (const cells of snapshot.read(bucket)) {
       if (state.error) throw state.error;
       for (const cell of cells) {
@@ -142,13 +146,15 @@ async function* readGroups(
         if (cell.length > 1 && performance.now() > until) await pause();
         if (bytes <= 2 * TARGET_FRAME_BYTES) continue;
         yield { bucket, entries };
-        [entries, bytes] = [[], 0];
+        entries = [];
+        bytes = 0;
       }
       if (performance.now() > until) await pause();
       // Prefer to end a group with a stored frame, because the writer can then reuse that frame's bytes.
       if (bytes < TARGET_FRAME_BYTES / 2) continue;
       yield { bucket, entries };
-      [entries, bytes] = [[], 0];
+      entries = [];
+      bytes = 0;
     }
     yield { bucket, entries };
   }

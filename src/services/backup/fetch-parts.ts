@@ -90,8 +90,9 @@ export class PartFetcher implements BackupParts {
       const askedAt = performance.now();
       const page = (await channel.call(this.#caller, 'readBackup', [id], {})).value as BackupPage;
       silenceMs = page.data === '' ? silenceMs + performance.now() - askedAt : 0;
-      if (silenceMs > MAX_SILENCE_MS)
+      if (silenceMs > MAX_SILENCE_MS) {
         throw new RumeurError('TIMEOUT', 'a holder has stopped sending its buckets');
+      }
       yield Buffer.from(page.data, 'base64');
       done = page.done;
     }

@@ -34,8 +34,9 @@ export async function whilePaused<T>(
     const result = await work();
     const after = await pauseFor(0);
     const changed = buckets.find((_, i) => before[i] !== after[i]);
-    if (changed !== undefined)
+    if (changed !== undefined) {
       throw createCutError(changed, `its leader changed, or the snapshots took more than ${pauseMs} ms`);
+    }
     return result;
   } catch (error) {
     // If this fails too, the pauses expire.

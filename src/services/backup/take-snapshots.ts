@@ -81,8 +81,9 @@ export async function takeSnapshots(
 function checkConfirmed(sources: BackupSnapshots['sources'], bucket: BucketName): void {
   const source = sources.find(({ buckets }) => buckets.some(({ name }) => name === bucket));
   if (!source) throw createCutError(bucket, 'no holder supplied it');
-  if (source.unconfirmed.map(toUserName).includes(toUserName(bucket)))
+  if (source.unconfirmed.map(toUserName).includes(toUserName(bucket))) {
     throw createCutError(bucket, 'its leader did not confirm that its transactions have finished');
+  }
 }
 
 async function openLocalSnapshot(

@@ -175,8 +175,9 @@ export class ClusterService {
       bucket: engine.bucket(name).name,
     }));
     const comparisons: VerifyResult[] = [];
-    for (const selector of selectors ?? [{}])
+    for (const selector of selectors ?? [{}]) {
       comparisons.push(...(await engine.request({ kind: 'verify', ...target, ...selector })).comparisons);
+    }
     const peers = this.getPeers();
     return comparisons.map((one) => {
       const policy = engine.buckets().find((known) => known.name === one.bucket)?.policy;

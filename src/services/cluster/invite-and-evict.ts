@@ -12,7 +12,8 @@ import { quote } from '../../contract/did-you-mean.js';
 import { allowsUnauthenticated } from '../../config/security-mode.js';
 import type { PeerId } from '../../model/base/ids.js';
 
-const [DEFAULT_INVITATION_TTL_MS, MAX_INVITATION_TTL_MS] = [600_000, 86_400_000];
+const DEFAULT_INVITATION_TTL_MS = 600_000;
+const MAX_INVITATION_TTL_MS = 86_400_000;
 
 /** Manages the membership of a secure cluster: creates and redeems invitations, and evicts members. */
 export class Admissions {
@@ -31,10 +32,11 @@ export class Admissions {
     labels = {},
   }: InviteOptions): InviteResult {
     this.#keyring.checkAdmin();
-    if (!Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > MAX_INVITATION_TTL_MS)
+    if (!Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > MAX_INVITATION_TTL_MS) {
       throw new RumeurError('ARGUMENT_INVALID', 'the TTL of an invitation must be between 1 ms and one day', {
         hint: 'to let peers join unattended at any time, use cluster.secretFile',
       });
+    }
     const url = parsePeerUrl(
       given ?? this.#ownAddress.advertisedUrl ?? this.#ownAddress.buildUrl(listOwnAddresses()[0]),
     );

@@ -114,9 +114,11 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
       else if (shards) comparisons = await verifyBucket(caller, shards);
       else comparisons = await verifyAllBuckets(caller);
       const names = new Map<string, object>();
-      for (const { uniqueName, stored } of placement.list())
-        for (const [shard, name] of stored.entries())
+      for (const { uniqueName, stored } of placement.list()) {
+        for (const [shard, name] of stored.entries()) {
           names.set(name, { bucket: uniqueName, ...(stored.length > 1 && { shard, shards: stored.length }) });
+        }
+      }
       return { value: comparisons.map((one) => ({ ...one, ...names.get(one.bucket) })) };
     },
   }),

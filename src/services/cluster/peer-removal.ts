@@ -60,10 +60,11 @@ export class PeerRemoval {
     const id = isId(resolved) ? (resolved as PeerId) : this.#findMember(resolved);
     const key = row?.fingerprint ?? (id && admissions?.findKey(id));
     const name = row?.name ?? (id && inspector.identifyPeer(id).name);
-    if (!name || (id ?? key) === undefined)
+    if (!name || (id ?? key) === undefined) {
       throw new RumeurError('NOT_FOUND', `no peer has ever connected as '${resolved}'`, {
         hint: 'getPeers lists the known peers. To forget an address, remove it without evicting',
       });
+    }
     if (key === undefined) {
       // The key of a replaced member may have been lost with its disk, before any other peer learned it.
       const { replacedMembers = [] } = inspector.replacedMembers();
@@ -122,10 +123,11 @@ export class PeerRemoval {
     const found = this.identify(resolved);
     // The key of a listed peer may be stolen, so it is evicted even if other peers use it.
     const target = { ...found, key: found.row?.fingerprint ?? found.key };
-    if (target.key !== undefined && target.key === this.#dependencies.admissions?.ownKey)
+    if (target.key !== undefined && target.key === this.#dependencies.admissions?.ownKey) {
       throw new RumeurError('ARGUMENT_INVALID', `${quote(given)} has the same public key as this peer`, {
         hint: 'run the eviction on another peer',
       });
+    }
     const survey = await this.#dependencies.survey();
     // A fingerprint cannot select the wrong peer, and a thief must not block the eviction by staying a voter.
     if (given !== target.key) checkNoRunningVoter(target, survey);

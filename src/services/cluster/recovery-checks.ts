@@ -22,7 +22,7 @@ export function checkCopiesAreLost(
     const copies = placement.listCopies(stored);
     if (copies.some(({ state }) => state !== 'joining')) continue;
     const [stranded] = listStrandedHolders(placement, stored);
-    if (stranded)
+    if (stranded) {
       throw new RumeurError(
         'INVALID_STATE',
         `${stranded.name} has a stranded copy of '${toUserName(stored)}'`,
@@ -30,6 +30,7 @@ export function checkCopiesAreLost(
           hint: '`bucket show` explains how to hand that copy over. To give it up, evict the peer',
         },
       );
+    }
     const holders = [...placement.listAssigned(stored), ...copies.map(({ peer }) => peer)];
     const silent = survey.silent.filter(({ id }) => holders.includes(id));
     // Temporary and in-memory peers announce no copies, but they would continue the old history too.
@@ -81,13 +82,15 @@ export function checkQuorumIsLost(survey: Survey, self: PeerId, stored: BucketNa
   for (const { id, name } of survey.running) {
     const report = survey.getLeadership(id, stored);
     if (!report || survey.isLinked(self, id)) continue;
-    if (report.role === 'leader' && report.failureTolerance >= 0)
+    if (report.role === 'leader' && report.failureTolerance >= 0) {
       throw new RumeurError('INVALID_STATE', `${name} leads bucket '${bucket}', so no recovery is needed`, {
         hint: `this peer has no link to ${name}; add one with addPeer`,
       });
-    if (report.commitIndex > ownIndex)
+    }
+    if (report.commitIndex > ownIndex) {
       throw new RumeurError('INVALID_STATE', `${name} has more recent writes to '${bucket}' than this peer`, {
         hint: `run \`rumeur <config> voters ${bucket} --recover-quorum\` at that peer`,
       });
+    }
   }
 }

@@ -64,7 +64,8 @@ export class BucketLocks {
     const removeListener = disconnected && whenAborted(disconnected, cancel);
     const attempt = (): Promise<Grant> => {
       if (disconnected?.aborted === true) throw lockedError(request.name);
-      const [waitMs, waitedMs] = [Math.max(0, request.waitMs - elapsedMs()), request.waitedMs + elapsedMs()];
+      const waitMs = Math.max(0, request.waitMs - elapsedMs());
+      const waitedMs = request.waitedMs + elapsedMs();
       return this.lock({ ...request, requestId, waitMs, waitedMs });
     };
     this.#waits.add(cancel);

@@ -36,8 +36,9 @@ export class ConsensusService {
   /** The leader buckets of which this peer has a copy, by stored name. */
   get buckets(): ReadonlyMap<string, ConsensusBucket> {
     const { placement } = this.#engine;
-    if (this.#builtFrom?.placement === placement && this.#builtFrom.version === placement.version)
+    if (this.#builtFrom?.placement === placement && this.#builtFrom.version === placement.version) {
       return this.#buckets;
+    }
     const { name: peerName, leader } = this.#config;
     const timeoutMs = Math.max(DEFAULT_ACK_TIMEOUT_MS, 4 * leader.electionTimeoutMs);
     const open = (name: BucketName): ConsensusBucket =>

@@ -20,8 +20,9 @@ export async function setVoters(
   { bucket }: { readonly bucket?: string | undefined },
 ): Promise<Leadership> {
   const names = parseList(given, 'peers').map((peer) => String(PEER.parse(peer)));
-  if (names.length === 0 || names.length > MAX_VOTERS)
+  if (names.length === 0 || names.length > MAX_VOTERS) {
     throw invalidArgument(`a bucket must have 1 to ${MAX_VOTERS} voters, got ${names.length}`);
+  }
   const group = service.consensus.bucket(bucket);
   const peers = names.map((name) => {
     const target = service.cluster.resolvePeer(name);
@@ -50,11 +51,12 @@ export async function recoverQuorum(
   { cluster, consensus, placement }: Services,
   { bucket, acceptDataLoss = false, dryRun = false }: QuorumRecoveryOptions,
 ): Promise<QuorumRecoveryResult> {
-  if (bucket === undefined || !(acceptDataLoss || dryRun))
+  if (bucket === undefined || !(acceptDataLoss || dryRun)) {
     throw invalidArgument(
       'quorum recovery may lose acknowledged writes',
       'if a majority of the voters is permanently lost, confirm the recovery: set the "bucket" option, and set "acceptDataLoss" to true',
     );
+  }
   const group = consensus.bucket(placement.resolveOne(bucket));
   checkQuorumIsLost(await cluster.survey(), cluster.peerId, group.name);
   return group.recoverQuorum(dryRun);

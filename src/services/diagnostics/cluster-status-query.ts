@@ -18,12 +18,14 @@ import { buildNodeSummary, listExpectedPeers } from './node-summary.js';
  * A round ends after `QUIET_MS` without a response, or after `MAX_ROUND_MS` in total. A round
  * with checkups waits for `CHECKUP_TIMEOUT_MS` first.
  */
-const [QUIET_MS, MAX_ROUND_MS] = [1_000, 3_000];
+const QUIET_MS = 1_000;
+const MAX_ROUND_MS = 3_000;
 /**
  * These constants set the minimum time between the starts of two status queries. That time is
  * `INTERVAL_PER_PEER_MS` multiplied by the number of peers, and at least `MIN_INTERVAL_MS`.
  */
-const [MIN_INTERVAL_MS, INTERVAL_PER_PEER_MS] = [100, 20];
+const MIN_INTERVAL_MS = 100;
+const INTERVAL_PER_PEER_MS = 20;
 /**
  * The maximum number of writes that callers may trace in one status query, in addition to the writes that are
  * sampled automatically.
@@ -97,10 +99,11 @@ export class ClusterQuery {
   /** @throws RumeurError `OVERLOADED` */
   async trace(name: WriteId): Promise<Trace> {
     const id = toWriteKey(name);
-    if (!this.#traced.has(id) && this.#traced.size >= MAX_TRACES)
+    if (!this.#traced.has(id) && this.#traced.size >= MAX_TRACES) {
       throw new RumeurError('OVERLOADED', `too many concurrent traces: the limit is ${MAX_TRACES}`, {
         hint: 'try again in a moment',
       });
+    }
     const builder =
       this.#traced.get(id) ??
       this.#sampler.builders.find((sampled) => toWriteKey(sampled.name) === id) ??
@@ -118,7 +121,8 @@ export class ClusterQuery {
   async #run(): Promise<QueryResult> {
     await sleep(Math.max(0, this.#readyAt - performance.now()));
     const builders = [...new Set([...this.#traced.values(), ...this.#sampler.builders])];
-    [this.#next, this.#traced] = [undefined, new Map<string, TraceBuilder>()];
+    this.#next = undefined;
+    this.#traced = new Map<string, TraceBuilder>();
     const checkupFor = this.#wantsCheckup ? this.#context.readState().engine.peerId : undefined;
     this.#wantsCheckup = false;
     const startedAt = performance.now();
@@ -199,7 +203,8 @@ export class ClusterQuery {
     let timer: NodeJS.Timeout | undefined;
     await new Promise<void>((resolve) => {
       // Count timer ticks, not elapsed time, so that a pause of this process does not end the round.
-      let [waited, until] = [0, minWaitMs];
+      let waited = 0;
+      let until = minWaitMs;
       timer = setInterval(() => (waited += MIN_INTERVAL_MS) >= until && resolve(), MIN_INTERVAL_MS);
       this.#onResponse = (text) => {
         if (collector.add(text)) until = Math.max(minWaitMs, Math.min(waited + QUIET_MS, MAX_ROUND_MS));

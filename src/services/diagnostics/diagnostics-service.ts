@@ -80,8 +80,9 @@ export class DiagnosticsService implements EngineListener {
     const isCounted = !isConnectorsBucket(list.bucket);
     if (list instanceof FrameUpdate) {
       // Sample one delay for the whole frame. The write in the middle has the median delay.
-      if (isCounted)
+      if (isCounted) {
         this.#recordWrites(list.changeCount, list.frame.stamp((list.start + list.end) >> 1), list.from, at);
+      }
       return this.#provenance.addFrame(list, at);
     }
     for (const change of list.changes) {

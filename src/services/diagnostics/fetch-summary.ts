@@ -50,8 +50,9 @@ async function readBody(
     const [response] = (await once(request, 'response', { signal })) as [IncomingMessage];
     if (response.statusCode !== 200) return undefined;
     let text = '';
-    for await (const chunk of response.setEncoding('utf8'))
+    for await (const chunk of response.setEncoding('utf8')) {
       if ((text += chunk as string).length > MAX_SUMMARY_BYTES) return undefined;
+    }
     return text;
   } finally {
     request.destroy();

@@ -52,7 +52,8 @@ export class LagTable {
    */
   update(responses: readonly PeerResponse[], expected: readonly ExpectedPeer[], now: number): ClusterPeer[] {
     const previous = now - this.#updatedAt < MAX_ROW_AGE_MS ? this.#rows : new Map<string, Row>();
-    [this.#rows, this.#updatedAt] = [new Map<string, Row>(), now];
+    this.#rows = new Map<string, Row>();
+    this.#updatedAt = now;
     const watermark = { at: now, all: mergeVectors(responses) };
     const median = computeMedianOffset(responses.slice(1).map(({ clockOffsetMs }) => clockOffsetMs));
     const responsive = responses.map((last): ClusterPeer => {
@@ -65,10 +66,8 @@ export class LagTable {
         unresponsiveSince: undefined,
         watermarks: watermarks.toSpliced(1, watermarks.length - MAX_WATERMARKS),
       });
-      const [lag, behindMs] = [
-        Object.fromEntries(countLag(last, watermark)),
-        Math.round(now - (watermarks[0]?.at ?? now)),
-      ];
+      const lag = Object.fromEntries(countLag(last, watermark));
+      const behindMs = Math.round(now - (watermarks[0]?.at ?? now));
       return {
         id,
         name,
@@ -84,10 +83,8 @@ export class LagTable {
       ({ id, name, url, disconnectedMs, ...rest }): ClusterPeer => {
         const { last, unresponsiveSince = now - disconnectedMs, watermarks = [] } = previous.get(id) ?? {};
         this.#rows.set(id, { last, unresponsiveSince, watermarks });
-        const [lag, unresponsiveMs] = [
-          Object.fromEntries(last ? countLag(last, watermark) : []),
-          Math.round(now - unresponsiveSince),
-        ];
+        const lag = Object.fromEntries(last ? countLag(last, watermark) : []);
+        const unresponsiveMs = Math.round(now - unresponsiveSince);
         return {
           id,
           name: name ?? last?.name ?? url ?? id,
@@ -133,9 +130,11 @@ function identifyBucket({ status }: PeerResponse, bucket: string): string {
 
 function mergeVectors(responses: readonly PeerResponse[]): Watermark['all'] {
   const all = new Map<string, VersionVector>();
-  for (const one of responses)
-    for (const [bucket, vector] of one.vectors)
+  for (const one of responses) {
+    for (const [bucket, vector] of one.vectors) {
       getOrCreate(all, identifyBucket(one, bucket), () => new VersionVector()).merge(vector);
+    }
+  }
   return new Map([...all].map(([kind, dots]) => [kind, { dots, count: dots.count() }]));
 }
 

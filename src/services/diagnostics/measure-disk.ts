@@ -16,10 +16,12 @@ export async function measureDisk(directory: string): Promise<DiskCheckup> {
     // Some FUSE file systems report no size. They are neither full nor broken.
     if (!space || space.blocks === 0) return {};
     let usedBytes = 0;
-    for (const name of await readdir(directory))
+    for (const name of await readdir(directory)) {
       // Compaction may remove a segment after it was listed.
-      if (name.endsWith('.log'))
+      if (name.endsWith('.log')) {
         usedBytes += (await stat(join(directory, name)).catch(() => null))?.size ?? 0;
+      }
+    }
     return { disk: { freeBytes: space.bavail * space.bsize, usedBytes, flushMs } };
   } catch (error) {
     return { diskError: toRumeurError(error).message };

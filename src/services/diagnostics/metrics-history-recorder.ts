@@ -76,14 +76,13 @@ export class MetricsRecorder {
       behind: Object.fromEntries(Object.entries(behind).slice(0, MAX_LISTED_PEERS)),
       unreachable: unreachable.slice(0, MAX_LISTED_PEERS),
     };
-    if (this.#ring.push({ point, convergenceLatency: this.#convergenceLatency }) > MAX_SAMPLES)
+    if (this.#ring.push({ point, convergenceLatency: this.#convergenceLatency }) > MAX_SAMPLES) {
       this.#ring.shift();
-    [this.#writes, this.#replicationLatency, this.#convergenceLatency, this.#clusterLag] = [
-      0,
-      [],
-      [],
-      undefined,
-    ];
+    }
+    this.#writes = 0;
+    this.#replicationLatency = [];
+    this.#convergenceLatency = [];
+    this.#clusterLag = undefined;
     this.#before = { now, received, duplicates };
   }
 

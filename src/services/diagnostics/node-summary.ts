@@ -50,12 +50,12 @@ export function buildNodeSummary(
 ): NodeSummary {
   const { engine, name, url, cluster, clock, version, uptimeMs, failure, provenance } = local;
   const { inspector } = engine;
-  const [infos, all, { bucketWarnings }] = [local.buckets(), engine.buckets(), local.describePlacement()];
+  const infos = local.buckets();
+  const all = engine.buckets();
+  const { bucketWarnings } = local.describePlacement();
   const buckets = all.map((state) => {
-    const [bucket, hash] = [
-      state.name,
-      isRedacted || hasUncoveredDeletes(state) ? null : state.stateHash.toText(),
-    ];
+    const bucket = state.name;
+    const hash = isRedacted || hasUncoveredDeletes(state) ? null : state.stateHash.toText();
     return [bucket, { ...infos[bucket], ...measureShard(engine, bucket), hash } as BucketSummary] as const;
   });
   const { trustHash } = inspector;

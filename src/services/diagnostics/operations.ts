@@ -94,11 +94,12 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     handler: async ({ service }, [version], options) => {
       const { stored } = service.placement.resolve(getBucket(options));
       const bucket = stored[options.shard ?? (stored.length > 1 ? -1 : 0)];
-      if (bucket === undefined)
+      if (bucket === undefined) {
         throw invalidArgument(
           `option "shard" must be from 0 to ${stored.length - 1}`,
           '`explain` returns the shard of a key',
         );
+      }
       return { value: await service.diagnostics.monitor.trace({ bucket, version }) };
     },
   }),

@@ -142,7 +142,9 @@ export class ProvenanceLog {
 
   #erasePreviews(bucket: BucketName, key: string): void {
     const entries = this.#replaced.get(bucket)?.get(key);
-    for (const stored of entries ?? []) if (stored.value?.preview !== null) stored.value = ERASED;
+    for (const stored of entries ?? []) {
+      if (stored.value?.preview !== null) stored.value = ERASED;
+    }
   }
 
   #recordArrival(

@@ -43,8 +43,9 @@ export function parseResponse(json: unknown, requestedAt: number, now: number): 
 function adaptLaterVersion(json: unknown, issue: z.core.$ZodIssue): boolean {
   const find = (path: readonly PropertyKey[]): object =>
     path.reduce((parent, key) => Reflect.get(parent, key) as object, json as object);
-  if (issue.code === 'unrecognized_keys')
+  if (issue.code === 'unrecognized_keys') {
     return issue.keys.every((key) => Reflect.deleteProperty(find(issue.path), key));
+  }
   const isErrorCode = issue.code === 'invalid_value' && issue.path.at(-1) === 'code';
   return isErrorCode && Reflect.set(find(issue.path.slice(0, -1)), 'code', 'INTERNAL');
 }
@@ -101,8 +102,9 @@ export class ResponseCollector {
 
   /** @returns whether `text` is a valid summary from a peer of this cluster */
   add(text: string): boolean {
-    if ((this.#size += text.length) > MAX_TOTAL_CHARACTERS || this.#responses.size >= MAX_MEMBERS)
+    if ((this.#size += text.length) > MAX_TOTAL_CHARACTERS || this.#responses.size >= MAX_MEMBERS) {
       return false;
+    }
     const response = isJson(text)
       ? parseResponse(JSON.parse(text), this.#own.clock, this.#clock())
       : undefined;
@@ -114,6 +116,8 @@ export class ResponseCollector {
   #keep(response: PeerResponse): void {
     this.#responses.set(response.id, response);
     this.#awaited.delete(response.id);
-    for (const { peer } of response.status.links) if (!this.#responses.has(peer)) this.#awaited.add(peer);
+    for (const { peer } of response.status.links) {
+      if (!this.#responses.has(peer)) this.#awaited.add(peer);
+    }
   }
 }

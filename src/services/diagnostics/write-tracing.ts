@@ -47,8 +47,9 @@ export class TraceBuilder {
    */
   addArrival({ id, clockOffsetMs }: PeerResponse, observation: WriteArrival | null): void {
     this.#key ??= observation?.key;
-    if (!this.#observations.get(id))
+    if (!this.#observations.get(id)) {
       this.#observations.set(id, observation && { ...observation, at: observation.at - clockOffsetMs });
+    }
   }
 
   get trace(): Trace {

@@ -121,8 +121,13 @@ export class EphemeralService implements EngineListener {
   /** Counts the visible values that are ephemeral or have a TTL. The replica counts them as tombstones. */
   countExpiring(bucket: BucketName): number {
     let count = this.#ttl.count(bucket);
-    for (const [host, keys] of this.#index.byHost)
-      if (!this.#hosts.isLive(host)) for (const key of keys) if (key.bucket === bucket) count--;
+    for (const [host, keys] of this.#index.byHost) {
+      if (!this.#hosts.isLive(host)) {
+        for (const key of keys) {
+          if (key.bucket === bucket) count--;
+        }
+      }
+    }
     return Math.max(0, count);
   }
 
@@ -229,16 +234,18 @@ export class EphemeralService implements EngineListener {
     // An earlier write of the same list may add a key, so look up the bucket each time.
     const isKnown = (key: string): boolean => this.#index.inBucket(bucket)?.has(key) === true;
     if (!(list instanceof FrameUpdate)) {
-      for (const { entry, cell, before } of list.changes)
+      for (const { entry, cell, before } of list.changes) {
         if (isKnown(entry.key) || getOwner(cell[0])) this.#update(bucket, entry.key, cell[0], before);
+      }
       return;
     }
     const { frame, keys, start, end } = list;
     if (!this.#index.inBucket(bucket) && !frame.hasMeta) return;
     for (let i = start; i < end; i++) {
       const key = keys[i] as string;
-      if (isKnown(key) || (isExpiringChecksum(frame.check(i)) && frame.meta(i)?.owner))
+      if (isKnown(key) || (isExpiringChecksum(frame.check(i)) && frame.meta(i)?.owner)) {
         this.#update(bucket, key, list.entry(i), list.before[i - start]);
+      }
     }
   }
 
@@ -285,7 +292,9 @@ export class EphemeralService implements EngineListener {
     if (local) {
       local.add(added);
       this.#share.charge(local.callerId, 1);
-    } else if (isLocal) this.#releases.add([added]);
+    } else if (isLocal) {
+      this.#releases.add([added]);
+    }
   }
 
   #remove(removed: EphemeralKey, entry: Entry | undefined, replaced: Entry | undefined): void {
@@ -323,8 +332,9 @@ export class EphemeralService implements EngineListener {
     if (state === this.#state || state.error || !state.isComplete) return;
     this.#state = state;
     try {
-      for (const { bucket, key } of [...this.#index.byHost.values()].flatMap((keys) => [...keys]))
+      for (const { bucket, key } of [...this.#index.byHost.values()].flatMap((keys) => [...keys])) {
         this.#update(bucket, key, state.view.get(bucket, key)[0]);
+      }
       this.#ttl.load();
     } catch {
       // An unreadable store notifies the supervisor, which reopens the store. This method then runs again.

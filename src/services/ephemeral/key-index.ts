@@ -33,7 +33,8 @@ export class EphemeralKeyIndex {
 
   delete(removed: EphemeralKey): void {
     const [host] = removed.owner;
-    const [inBucket, ofHost] = [this.#byBucket.get(removed.bucket), this.#byHost.get(host)];
+    const inBucket = this.#byBucket.get(removed.bucket);
+    const ofHost = this.#byHost.get(host);
     if (inBucket?.delete(removed.key) && inBucket.size === 0) this.#byBucket.delete(removed.bucket);
     if (ofHost?.delete(removed) && ofHost.size === 0) this.#byHost.delete(host);
   }

@@ -42,14 +42,16 @@ export function writeEphemeral(
 ): Promise<Reply> {
   if (ephemeral !== true) throw invalidArgument('option "restores" requires option "ephemeral"');
   // A retry over a new connection would return the first result, although that key has been released.
-  if (idempotencyKey !== undefined)
+  if (idempotencyKey !== undefined) {
     throw new RumeurError('ARGUMENT_INVALID', 'an ephemeral write cannot have an idempotency key', {
       hint: 'omit "idempotencyKey", and repeat the write if its outcome is unknown',
     });
-  if (!caller.getOwner)
+  }
+  if (!caller.getOwner) {
     throw new RumeurError('ARGUMENT_INVALID', 'an ephemeral key needs a lasting connection', {
       hint: 'write it with the library or over Socket.IO. Over HTTP, set a TTL and renew it with touch',
     });
+  }
   const token = restores === undefined ? undefined : parseRestoreToken(restores);
   if (token) checkRestore(caller, bucket, op.key, token);
   const target = { bucket: bucket as BucketName, key: op.key, restores: token?.original };
@@ -68,8 +70,9 @@ function checkRestore({ service }: Caller, bucket: string, key: string, token: R
   const { sync } = service.status.readiness();
   if (sync !== undefined) throw createEarlyRestoreError(key, sync);
   // A restore with a lower timestamp than the original write would lose to that write and its release.
-  if (service.ephemeral.isClockBehind(token.original.stamp))
+  if (service.ephemeral.isClockBehind(token.original.stamp)) {
     throw createEarlyRestoreError(key, 'the clock of this peer is behind the timestamp of the key');
+  }
 }
 
 const createEarlyRestoreError = (key: string, reason: string): RumeurError =>

@@ -87,10 +87,11 @@ export class RemoteKeys {
 
   /** Starts a round for each bucket that has none. It never rejects. */
   sync(): Promise<unknown> {
-    for (const bucket of this.#byBucket.keys())
+    for (const bucket of this.#byBucket.keys()) {
       void getOrCreate(this.#rounds, bucket, () =>
         this.#runRound(bucket).finally(() => this.#rounds.delete(bucket)),
       );
+    }
     return Promise.all(this.#rounds.values());
   }
 
@@ -107,7 +108,9 @@ export class RemoteKeys {
       while (due.length > 0) await this.#sendClaims(bucket, due.splice(0, MAX_CLAIMS));
     } catch (thrown) {
       // After any other error, the next round tries again.
-      if (toRumeurError(thrown).code === 'BUCKET_UNKNOWN') for (const key of all) this.#remove(key);
+      if (toRumeurError(thrown).code === 'BUCKET_UNKNOWN') {
+        for (const key of all) this.#remove(key);
+      }
     }
   }
 
@@ -120,9 +123,10 @@ export class RemoteKeys {
     }));
     const areGone = await this.checkClaims(bucket, claims);
     const queue = this.#byBucket.get(bucket);
-    for (const [i, key] of keys.entries())
+    for (const [i, key] of keys.entries()) {
       if (areGone[i] === true && performance.now() >= key.keepUntil) this.#remove(key);
       else if (queue?.delete(key)) queue.add(key);
+    }
   }
 
   stop(): void {

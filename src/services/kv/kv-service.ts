@@ -203,8 +203,9 @@ export class KvService implements Reads, EngineListener {
   }
 
   #resolveTtls(bucket: string, ops: readonly WriteOp[]): readonly WriteOp[] {
-    if (ops.some((op) => 'owner' in op))
+    if (ops.some((op) => 'owner' in op)) {
       requireFeature(this.#engine, bucket, 'ephemeral', 'or write a key that is not ephemeral');
+    }
     requireFeature(this.#engine, bucket, 'metadata', 'or write without tags and a TTL');
     const now = this.#engine.now();
     return ops.map((op) => {
@@ -443,7 +444,8 @@ class GossipEngine implements BucketEngine {
 }
 
 function toIncrementResult([result]: readonly OpResult[]): IncrementResult {
-  if (!result?.entry || result.sum === undefined)
+  if (!result?.entry || result.sum === undefined) {
     throw new RumeurError('INTERNAL', 'the increment returned no result');
+  }
   return { value: result.sum, ...formatWriteId(result.entry) };
 }

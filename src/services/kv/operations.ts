@@ -62,7 +62,8 @@ const defineCounterOperation = (name: string, summary: string, sign: 1 | -1): Op
     policies: ['counter', 'leader'],
     http: { method: 'POST', path: `/key/{key}/${name}` },
     handler: async (caller, [key, by = 1], options) => {
-      const [{ service }, bucket] = [caller, getBucket(options)];
+      const { service } = caller;
+      const bucket = getBucket(options);
       const result = await caller.trackWrite(key.length, () =>
         service.kv.increment(bucket, key, sign * by, options),
       );
@@ -107,8 +108,9 @@ export const KV_OPERATIONS: readonly Operation[] = [
     handler: (caller, [key, value], options) => {
       const op = { key, value, ...parseWriteOptions(options) };
       if (options.lease !== undefined) return writeLeased(caller, op, options.lease, options);
-      if (options.ephemeral !== true && options.restores === undefined)
+      if (options.ephemeral !== true && options.restores === undefined) {
         return writeOne(caller, op, options, toWritten);
+      }
       return writeEphemeral(caller, getBucket(options), op, options, (owned) =>
         writeOne(caller, owned, options, toWritten),
       );
@@ -375,10 +377,11 @@ function checkAttachments(siblings: readonly unknown[]): void {
   const attachments = siblings.filter((sibling) => sibling instanceof Uint8Array).length;
   if (attachments === 0) return;
   const hint = 'read them with the library, or replace them all by writing without a context';
-  if (attachments > MAX_ATTACHMENTS)
+  if (attachments > MAX_ATTACHMENTS) {
     throw new RumeurError('VALUE_TOO_LARGE', `the key has more than ${MAX_ATTACHMENTS} binary siblings`, {
       hint,
     });
+  }
   if (
     siblings.some((one) => one instanceof JsonText && measureDepth(one.text) > MAX_DEPTH_WITH_ATTACHMENTS)
   ) {
@@ -491,10 +494,11 @@ const NOT_WITH_LEASE = ['ifVersion', 'context', 'idempotencyKey', 'ephemeral', '
 
 function writeLeased(caller: Caller, op: PutOp, lease: string, options: Options): Promise<Reply> {
   const conflict = NOT_WITH_LEASE.find((name) => Reflect.get(options, name) !== undefined);
-  if (conflict !== undefined)
+  if (conflict !== undefined) {
     throw new RumeurError('ARGUMENT_INVALID', `the options "lease" and "${conflict}" cannot be combined`, {
       hint: 'omit one of them',
     });
+  }
   return writeOne(
     caller,
     caller.service.kv.leases.attach(getBucket(options), op, lease),

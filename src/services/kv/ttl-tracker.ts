@@ -168,8 +168,9 @@ export class ExpiryQueue {
    */
   #rebuildQueue(): void {
     this.#queue = createHeap();
-    for (const [bucket, times] of this.#expiryTimes)
+    for (const [bucket, times] of this.#expiryTimes) {
       for (const [key, at] of times) this.#queue.push({ bucket, key, at, order: this.#order++ });
+    }
   }
 
   /**
@@ -184,12 +185,13 @@ export class ExpiryQueue {
     if (generation > 1) this.clear();
     for (const { name, policy, tombstones, vector } of [...buckets]) {
       if (!policy.canExpire || tombstones === 0) continue;
-      for (const [writerId] of vector.clone().entries())
+      for (const [writerId] of vector.clone().entries()) {
         for (let next = 1; next > 0;) {
           await nextTurn();
           if (generation !== this.#generation || isClosed()) return;
           next = this.#loadSlice(view, { name, policy }, writerId, next);
         }
+      }
     }
     this.#loading = undefined;
   }
@@ -206,8 +208,9 @@ export class ExpiryQueue {
     let left = MAX_KEYS_PER_TURN;
     for (const entry of view.tombstones(bucket, writerId, from, Number.MAX_SAFE_INTEGER)) {
       if (left-- === 0) return entry.seq;
-      if (!hasValue(entry) || policy.isReserved?.(entry.key) === true || isInternalRecordKey(entry.key))
+      if (!hasValue(entry) || policy.isReserved?.(entry.key) === true || isInternalRecordKey(entry.key)) {
         continue;
+      }
       const cell = view.get(bucket, entry.key);
       const at = findKeyExpiry(cell);
       this.onLoad?.(bucket, entry.key, cell, since);
@@ -334,8 +337,9 @@ export class TtlTracker implements EngineListener {
     if (list instanceof FrameUpdate) return this.#expiries.updateFrame(list);
     for (const { bucket, entry, before, cell } of list.changes) {
       this.#expiries.update(bucket, entry.key, cell);
-      if (cell.length > 1 || before.length > 1)
+      if (cell.length > 1 || before.length > 1) {
         this.#trackWindows(bucket, entry.key, cell, this.#engine.now());
+      }
     }
   }
 

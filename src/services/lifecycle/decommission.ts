@@ -126,7 +126,7 @@ async function planRemoval(
   const { removal } = cluster;
   const found = removal.identify(resolved);
   const { id, name, row } = found;
-  if (id === undefined)
+  if (id === undefined) {
     throw new RumeurError(
       'INVALID_STATE',
       `${name} was admitted, but has never announced itself as a member`,
@@ -134,18 +134,21 @@ async function planRemoval(
         hint: `evict its key with \`removePeer --evict -- ${resolved}\``,
       },
     );
+  }
   const target = { id, name };
   if (row?.temporary) throw createTemporaryError(target);
 
   const survey = await cluster.survey();
   // An evicted peer may still be a voter.
-  if (removal.isRemoved(found))
+  if (removal.isRemoved(found)) {
     return { ...target, steps: await planVoterChanges({ caller, survey, target }) };
-  if (survey.hasResponded(id) || row?.direction || row?.state === 'alive')
+  }
+  if (survey.hasResponded(id) || row?.direction || row?.state === 'alive') {
     throw new RumeurError('INVALID_STATE', `${name} is running, so it must hand over its own writes`, {
       hint: `run \`rumeur <config> decommission\` with the config of ${name}`,
       details: { url: row?.url ?? null },
     });
+  }
   checkMajority(survey, target);
   checkRecordsKnown(survey, target, removal.listUnsynced(found, survey));
   checkCopiesOfDeadPeer(engine, survey, target);
@@ -173,10 +176,11 @@ async function evictSelf({ engine, cluster, state, admissions }: DecommissionDep
     state.eviction = undefined;
     throw error;
   });
-  if (state.stage !== 'done')
+  if (state.stage !== 'done') {
     throw new RumeurError('TIMEOUT', 'no other peer has confirmed the eviction', {
       hint: 'the writes were handed over: stop this peer, and run `rumeur <config> decommission <name>` at another peer',
     });
+  }
 }
 
 function describeLoss(engine: Engine, { id, name }: NamedPeer): string {

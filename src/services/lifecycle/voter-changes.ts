@@ -89,8 +89,9 @@ async function planChange(context: VoterChangeContext, stored: BucketName): Prom
   const bucket = toUserName(stored);
   const leadership = await readVoters(context, stored);
   if (!isVoter(leadership, target.id)) return [];
-  if (leadership.nextVoters)
+  if (leadership.nextVoters) {
     throw new RumeurError('CONFIG_CHANGE_IN_PROGRESS', `the voters of '${bucket}' are changing`);
+  }
   const voters = chooseVoters(context, stored, leadership);
   const ids = voters.map(({ id }) => id);
   return [
@@ -136,10 +137,11 @@ function chooseVoters(
     .filter(({ id }) => !leader || survey.isLinked(id, leader.id))
     .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
   const voters = [...leadership.voters.filter(({ id }) => id !== target.id), ...spares.slice(0, 1)];
-  if (voters.length === 0)
+  if (voters.length === 0) {
     throw new RumeurError('INVALID_STATE', `${target.name} is the last voter of bucket '${bucket}'`, {
       hint: 'first connect another permanent peer that stores this bucket on disk',
     });
+  }
   const absent = survey.listAbsentVoters(stored, leadership).filter(({ id }) => id !== target.id);
   if (leavesMajority(voters.length, absent.length)) return voters;
   throw new RumeurError('INVALID_STATE', `bucket '${bucket}' would have no quorum without ${target.name}`, {

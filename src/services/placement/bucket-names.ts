@@ -83,7 +83,8 @@ export class BucketNames {
     const { placement } = this.#engine;
     if (placement !== this.#view || placement.version !== this.#version) {
       this.#resolved.clear();
-      [this.#view, this.#version] = [placement, placement.version];
+      this.#view = placement;
+      this.#version = placement.version;
     }
     const cached = this.#resolved.get(given);
     if (cached) return cached;

@@ -57,7 +57,10 @@ export class BucketRouter implements Router, EngineListener {
     this.#loading ??= import('./forwarding/forwarder.js').then(
       ({ Forwarder }) => (this.#forwarder = new Forwarder(this.#engine, this.#getBaseCaller())),
     );
-    return this.#loading.then((forwarder) => (this.#delayed--, action(forwarder)));
+    return this.#loading.then((forwarder) => {
+      this.#delayed--;
+      return action(forwarder);
+    });
   }
 
   onDelivery(delivery: Delivery): void {

@@ -34,19 +34,23 @@ export async function createBucket(
   const { placement } = caller.service;
   const { policy = 'lww', on = [], shards, replicas, voters, forward } = options;
   const { usesConsensus } = getPolicy(policy);
-  if (!isBucketName(name) || isSystemBucket(name))
+  if (!isBucketName(name) || isSystemBucket(name)) {
     throw invalidArgument(
       isBucketName(name) ? `the bucket name '${name}' is reserved` : 'the bucket name is not valid',
       'use 1 to 64 characters from a-z, 0-9, _ and -, and start with a letter or a digit',
     );
-  if (usesConsensus && shards !== undefined)
+  }
+  if (usesConsensus && shards !== undefined) {
     throw invalidArgument('a leader bucket cannot be sharded', 'create several leader buckets instead');
-  if (!usesConsensus && (voters ?? forward) !== undefined)
+  }
+  if (!usesConsensus && (voters ?? forward) !== undefined) {
     throw invalidArgument('the options "voters" and "forward" require the policy `leader`');
+  }
   if (shards === undefined && replicas !== undefined) throw createReplicasError();
   // The config of another member may declare the name. The new bucket would conflict with it there.
-  if (placement.find(name).length > 0 || placement.engine.placement.listCopies(name).length > 0)
+  if (placement.find(name).length > 0 || placement.engine.placement.listCopies(name).length > 0) {
     throw createExistsError(name);
+  }
   const change = {
     do: 'create' as const,
     name,
@@ -82,11 +86,12 @@ async function waitUntilUsable(caller: Caller, bucket: string, hasLeader: boolea
       // The bucket is served, but with discovery off this peer may never get a link to a holder.
       if (isServed && error.code === 'BUCKET_UNAVAILABLE') return;
       if (!error.retryable && error.code !== 'TIMEOUT') throw error;
-      if (performance.now() > deadline)
+      if (performance.now() > deadline) {
         throw new RumeurError('TIMEOUT', `bucket '${bucket}' was created, but is not usable yet`, {
           hint: `${error.message}; \`bucket show\` lists its holders`,
           cause: error,
         });
+      }
     }
     await sleep(POLL_MS);
   }
@@ -100,21 +105,24 @@ export async function updateBucket(
   const { name, id, policy, definition, stored } = placement.resolve(given);
   const { everywhere = false, on = everywhere ? [] : undefined, replicas, recover = false } = options;
   const changesPolicy = (options.policy ?? policy.name) !== policy.name;
-  if (changesPolicy || (options.shards ?? definition?.shards) !== definition?.shards)
+  if (changesPolicy || (options.shards ?? definition?.shards) !== definition?.shards) {
     throw new RumeurError(
       'INVALID_STATE',
       `the ${changesPolicy ? 'policy' : 'number of shards'} of bucket '${given}' cannot be changed`,
       { hint: 'create another bucket, and copy the data with `export` and `import`' },
     );
+  }
   if (everywhere && on?.length !== 0) throw invalidArgument('pass either "on" or "everywhere", not both');
   if (definition?.shards === undefined && replicas !== undefined) throw createReplicasError();
-  if (!on && replicas === undefined && !recover)
+  if (!on && replicas === undefined && !recover) {
     throw invalidArgument('the update changes nothing', 'pass "on", "everywhere", "replicas" or "recover"');
+  }
   if (recover) {
     const survey = await cluster.survey();
     checkCopiesAreLost(placement.engine.placement, survey, stored);
-    if (definition && policy.usesConsensus && !options.force)
+    if (definition && policy.usesConsensus && !options.force) {
       checkInMemoryVotersAreGone(placement.engine, survey, definition);
+    }
   }
   const change = { do: 'update' as const, name, id, on: on && [...on], replicas, recover };
   await placement.engine.request({ kind: 'changeBucket', change });
@@ -129,8 +137,9 @@ export async function deleteBucket(
   const { placement } = caller.service;
   const bucket = placement.resolve(given);
   const { name, id } = bucket;
-  if (name === DEFAULT_BUCKET && id === CONFIG_ID)
+  if (name === DEFAULT_BUCKET && id === CONFIG_ID) {
     throw new RumeurError('INVALID_STATE', 'the bucket `default` cannot be deleted');
+  }
   const change = { do: 'delete', name, id } as const;
   const needsSeal = bucket.policy.usesConsensus && !force;
   // A seal is permanent, so every check precedes it.

@@ -33,13 +33,14 @@ export function describeBucket(
   const warnings: BucketWarning[] = [];
   if (named.length > 1) warnings.push(toWarning('conflict', createConflictError(bucket.name, named)));
   const unavailable = placement.find(({ holders }) => !holders.some(isAvailable));
-  if (unavailable)
+  if (unavailable) {
     warnings.push(
       toWarning(
         'unavailable',
         createUnavailableError(bucket.uniqueName, unavailable.shard, unavailable.holders),
       ),
     );
+  }
   return {
     ...identifyBucket(bucket),
     revision: definition?.revision ?? 0,

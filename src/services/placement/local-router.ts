@@ -10,8 +10,9 @@ export const LOCAL_ROUTER: Router = {
   route: routeByKey,
   run(operation, caller, args, options) {
     const stored = options.bucket as BucketName;
-    if (caller.service.placement.engine.placement.getCopyState(stored) === 'serving')
+    if (caller.service.placement.engine.placement.getCopyState(stored) === 'serving') {
       return operation.execute(caller, args, options);
+    }
     const { name, shard = null } = parseStoredName(stored);
     throw new RumeurError('BUCKET_UNAVAILABLE', `this peer does not serve ${formatShard(name, shard)}`, {
       hint: 'a snapshot covers only the copies of its own peer; read without a snapshot',

@@ -19,38 +19,42 @@ export function* findPlacementWarnings(
   const { on = [], replicas = 0 } = definition ?? declared ?? {};
   const labels = on.length + replicas > 0 ? inspector.members().map(({ id }) => placement.getLabels(id)) : [];
   const unmatched = on.filter((selector) => !labels.some((one) => matchesSelectors([selector], one)));
-  if (unmatched.length > 0)
+  if (unmatched.length > 0) {
     yield {
       code: 'no-matching-peer',
       message: `no permanent peer matches ${unmatched.join(' or ')} of bucket '${uniqueName}'`,
       hint: `start a peer with these labels, or correct the selectors ${definition ? `with \`bucket update ${uniqueName}\`` : 'in the config'}`,
     };
+  }
   const matching = labels.filter((one) => matchesSelectors(on, one)).length;
-  if (matching < replicas)
+  if (matching < replicas) {
     yield {
       code: 'too-few-peers',
       message: `bucket '${uniqueName}' needs ${replicas} peers for its replicas, but has ${matching}`,
       hint: `add peers, or run \`bucket update ${uniqueName} --replicas <count>\``,
     };
+  }
   // With discovery, a peer dials the other holders by itself.
   const isIsolated = (shard: number): boolean =>
     stored[shard] !== undefined &&
     inspector.isCopyIsolated(stored[shard]) &&
     details.placement[shard]?.holders.some(({ id, reachable }) => id !== peerId && reachable) === true;
-  if (!config.gossip.discovery && stored.some((_, shard) => isIsolated(shard)))
+  if (!config.gossip.discovery && stored.some((_, shard) => isIsolated(shard))) {
     yield {
       code: 'isolated',
       message: `${config.name} has no link to another holder of bucket '${uniqueName}'`,
       hint: 'add a holder to "peers", or also place the bucket on the peers between the holders',
     };
+  }
   if (definition) yield* findFormerHolderWarnings(placement, definition, uniqueName);
   const difference = declared && describeConfigDifference(placement, name, declared);
-  if (difference !== undefined)
+  if (difference !== undefined) {
     yield {
       code: 'config-differs',
       message: `${difference} of ${config.name}`,
       hint: `a config only creates the definition: correct the config, or run \`bucket update ${uniqueName}\``,
     };
+  }
 }
 
 function* findFormerHolderWarnings(
@@ -60,12 +64,13 @@ function* findFormerHolderWarnings(
 ): Iterable<BucketWarning> {
   const former = placement.listFormerHolders(definition);
   const waiting = former.flatMap(({ name, hasAccess }) => (hasAccess ? name : [])).sort();
-  if (waiting.length > 0)
+  if (waiting.length > 0) {
     yield {
       code: 'former-holder',
       message: `the former holders of bucket '${uniqueName}' keep their access until these have handed over: ${waiting.join(', ')}`,
       hint: 'if this lasts, start these peers and link them to a holder, or evict them',
     };
+  }
   const [stranded, ...others] = former
     .filter(({ hasAccess }) => !hasAccess)
     .sort((a, b) => a.name.localeCompare(b.name, 'en'));

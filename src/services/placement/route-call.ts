@@ -44,8 +44,9 @@ export const routeByKey: Router['route'] = (operation, caller, args, options, na
     caller.router.run(operation, caller, args, { ...options, bucket });
   const [subject] = args;
   if (stored.length === 1 || typeof subject === 'string') return run(pickShard(stored, subject as string));
-  if (operation.resource === 'range' || operation.resource === 'rangeContent')
+  if (operation.resource === 'range' || operation.resource === 'rangeContent') {
     return run(placement.resolveOne(name));
+  }
   const [first = '', ...others] = parseKeys(operation, caller, subject, options);
   const shard = pickShard(stored, first);
   const stray = others.find((key) => pickShard(stored, key) !== shard);
@@ -70,11 +71,15 @@ export async function gather(
   const started = calls.map(async (call) => call());
   const replies: Reply[] = [];
   for (const [i, outcome] of (await Promise.allSettled(started)).entries()) {
-    if (outcome.status === 'fulfilled') replies.push(outcome.value);
+    if (outcome.status === 'fulfilled') {
+      replies.push(outcome.value);
+    }
     // The replies of many shards can congest a link together. Reads are then repeated one at a time.
-    else if (isRead && toRumeurError(outcome.reason).code === 'OVERLOADED')
+    else if (isRead && toRumeurError(outcome.reason).code === 'OVERLOADED') {
       replies.push(await (calls[i] as ShardCall)());
-    else throw outcome.reason;
+    } else {
+      throw outcome.reason;
+    }
   }
   const tokens = replies.flatMap(({ session }) => session ?? []);
   return [replies, caller.service.sessions.merge(caller, options, tokens)];
@@ -95,10 +100,11 @@ export const routeKeyList: Router['route'] = (operation, caller, args, options, 
   return gather(caller, options, true, calls).then(([replies, rest]) => {
     const rows = new Map(replies.flatMap(({ value }) => value as Keyed[]).map((row) => [getKey(row), row]));
     const value = keys.map((key) => rows.get(key));
-    if (value.length > 1 && value.reduce((sum, row) => sum + measureValue(row), 0) > MAX_PAGE_BYTES)
+    if (value.length > 1 && value.reduce((sum, row) => sum + measureValue(row), 0) > MAX_PAGE_BYTES) {
       throw new RumeurError('BATCH_TOO_LARGE', `the values total more than ${MAX_PAGE_BYTES} bytes`, {
         hint: 'read fewer keys in one call',
       });
+    }
     return { value, ...rest };
   });
 };
@@ -110,8 +116,9 @@ function fanOut(
   narrow: (shards: number) => [Caller, Options] = () => [caller, options],
 ): MaybePromise<Reply> {
   const shards = pickShards(caller.service.placement.resolve(name).stored, options.prefix);
-  if (shards.length === 1)
+  if (shards.length === 1) {
     return caller.router.run(operation, caller, args, { ...options, bucket: shards[0] as BucketName });
+  }
   const [partCaller, partOptions] = narrow(shards.length);
   const run = (bucket: BucketName): MaybePromise<Reply> =>
     caller.router.run(operation, partCaller, args, caller.service.sessions.narrow(partOptions, bucket));
@@ -173,5 +180,7 @@ export function mergePages(
 
 function measureValue(row: unknown): number {
   const { value } = (row ?? {}) as { readonly value?: unknown };
-  return value instanceof JsonText ? value.text.length : typeof value === 'string' ? value.length : 0;
+  if (value instanceof JsonText) return value.text.length;
+  if (typeof value === 'string') return value.length;
+  return 0;
 }

@@ -47,8 +47,10 @@ export class PubSubService implements EngineListener {
 
   onDelivery(delivery: Delivery): void {
     if (!('topic' in delivery)) return;
-    for (const { matches, listener } of this.#subscribers)
-      if (matches(delivery.topic))
+    for (const { matches, listener } of this.#subscribers) {
+      if (matches(delivery.topic)) {
         listener({ ...delivery, from: this.#engine.inspector.identifyPeer(delivery.from) });
+      }
+    }
   }
 }

@@ -30,10 +30,12 @@ export function planKey(
 ): KeyPlan | undefined {
   if (visible[0]?.meta?.owner) return wanted.length > 0 ? { outcome: 'ephemeral' } : undefined;
   const current = toRestoreEntries(policy, visible);
-  const [[present], [first]] = [current, wanted];
+  const [present] = current;
+  const [first] = wanted;
   if (!present) return first && { outcome: 'created', ops: toOps(policy, wanted, { ifVersion: null }) };
-  if (current.length === wanted.length && current.every((entry, i) => isEqual(entry, wanted[i])))
+  if (current.length === wanted.length && current.every((entry, i) => isEqual(entry, wanted[i]))) {
     return { outcome: 'unchanged' };
+  }
   if (!replace) return { outcome: 'exists' };
   if (policy.superseder === 'older') return { outcome: 'immutable' };
   const remove = { key: present.key, value: null };

@@ -19,13 +19,14 @@ export function toRestoreEntries({ aggregate, keepsSiblings }: Policy, visible: 
   const [first] = visible;
   // A member of a set has one write for each peer that has added it concurrently.
   const values = keepsSiblings ? withoutRestoredCopies(visible) : visible.slice(-1);
-  if (!aggregate || !first)
+  if (!aggregate || !first) {
     return values.map(({ key, value, meta }) => ({
       key,
       value: value as string,
       expiresAt: meta?.expiresAt,
       tags: meta?.tags,
     }));
+  }
   const expiry = findLastExpiry(visible);
   const expiresAt = expiry < Infinity ? expiry : undefined;
   const totals = listTotals(visible).slice(-MAX_RESET_TOTALS);
@@ -42,18 +43,21 @@ export function parseKeyEntries(
   entries: readonly RestoreEntry[],
 ): RestoreEntry[] {
   const max = policy.keepsSiblings ? limits.siblings : 1;
-  if (entries.length > max)
+  if (entries.length > max) {
     throw invalidArgument(
       `a key has ${entries.length} concurrent values; the limit is ${max}`,
       'only a siblings bucket accepts several values, up to limits.siblings',
     );
+  }
   return entries.map(({ key, value, expiresAt, tags, totals }) => {
     checkKey(key, limits);
-    if ((expiresAt !== undefined && !policy.canExpire) || (tags && !policy.features.has('metadata')))
+    if ((expiresAt !== undefined && !policy.canExpire) || (tags && !policy.features.has('metadata'))) {
       throw invalidArgument(`the policy "${policy.name}" does not support the TTL or the tags of an entry`);
+    }
     const text = STORED_CODEC.encode(value, limits, {});
-    if (policy.aggregate && !Number.isSafeInteger(Number(text)))
+    if (policy.aggregate && !Number.isSafeInteger(Number(text))) {
       throw invalidArgument('the value of a counter must be a safe integer');
+    }
     return { key, value: text, expiresAt, tags, totals };
   });
 }

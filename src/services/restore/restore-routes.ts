@@ -57,7 +57,8 @@ export const routePrune: Router['route'] = (operation, caller, args, options, na
   const { stored } = caller.service.placement.resolve(name);
   const { shard = stored.length === 1 ? 0 : -1 } = options as { readonly shard?: number };
   const bucket = stored[shard];
-  if (bucket === undefined)
+  if (bucket === undefined) {
     throw invalidArgument(`the option shard must be from 0 to ${stored.length - 1} for the bucket '${name}'`);
+  }
   return caller.router.run(operation, caller, args, { ...options, bucket });
 };

@@ -117,8 +117,9 @@ export class RestoreService {
       for (const entry of usable) getOrCreate(wanted, entry.key, () => []).push(entry);
       for (const [key, group] of wanted) {
         // The authorizer has checked only the prefix.
-        if (!key.startsWith(options.prefix ?? '') || key < bucket.policy.firstKey)
+        if (!key.startsWith(options.prefix ?? '') || key < bucket.policy.firstKey) {
           throw invalidArgument('each key must start with the prefix, and must not be reserved');
+        }
         wanted.set(key, parseKeyEntries(bucket.policy, this.#peer.config.limits, group));
       }
       return { wanted };
@@ -132,7 +133,8 @@ export class RestoreService {
     const range = excludeIdempotencyRecords<IndexRange>({ prefix, after, from: bucket.policy.firstKey });
     await this.#peer.reads.whenOrdered(bucket.name);
     return this.#apply(bucket, { ...options, replace: true }, (view) => {
-      const [kept, wanted] = [new Set(keep), new Map<string, RestoreEntry[]>()];
+      const kept = new Set(keep);
+      const wanted = new Map<string, RestoreEntry[]>();
       let scanned = 0;
       for (const cell of view.cells(bucket.name, range)) {
         const key = getCellKey(cell);

@@ -61,8 +61,9 @@ export function findDependencies(
     const cell = readCell(typeof item === 'string' ? item : item.key);
     hasAbsentKey ||= cell.length === 0;
     // A later call may already have replaced this call's own entry. The session does not depend on that write.
-    for (const entry of cell)
+    for (const entry of cell) {
       causes.addWrite(dots, bucket, entry.writerId === own?.writerId ? own : entry, entry.meta);
+    }
   }
   // An absent key may have had any of the collected tombstones.
   const collected = bucket.gcWatermark;

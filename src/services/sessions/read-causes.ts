@@ -66,8 +66,9 @@ export class ReadCauses {
     const early = this.#early.get(name);
     if (!early?.size && hasOnlyPrefixes(vector)) return vector;
     const dots = vector.clone();
-    for (const [writerId, seqs] of vector.entries())
+    for (const [writerId, seqs] of vector.entries()) {
       this.addWrite(dots, bucket, { writerId, seq: highest(seqs) });
+    }
     for (const [writerId, writes] of early ?? []) {
       writes.missing = this.#withoutLost(bucket, { writerId, seq: writes.seq }, writes.missing.minus(vector));
       if (writes.missing.size === 0) early?.delete(writerId);
@@ -79,13 +80,14 @@ export class ReadCauses {
   /** Must be called after each commit. A scan relies on it, so that it need not read each entry's metadata. */
   recordChanges(list: ChangeList): void {
     if (!list.from) return;
-    if (!(list instanceof FrameUpdate))
+    if (!(list instanceof FrameUpdate)) {
       for (const { entry } of list.changes) this.#recordArrival(list.bucket, entry, entry.meta);
-    else if (list.frame.hasMeta)
+    } else if (list.frame.hasMeta) {
       for (let i = list.start; i < list.end; i++) {
         const meta = list.frame.meta(i);
         if (meta?.after) this.#recordArrival(list.bucket, list.entry(i), meta);
       }
+    }
   }
 
   forget(bucket: BucketName): void {
@@ -105,11 +107,12 @@ export class ReadCauses {
       lacking.size === 0 ? others.reduce((all, other) => all.intersect(other), vector) : gcWatermark;
     let left = MAX_LOADED_ENTRIES;
     for (const [writerId, seqs] of vector.minus(settled).entries()) {
-      for (const [lo, hi] of pairs(seqs))
+      for (const [lo, hi] of pairs(seqs)) {
         for (const entry of state.view.dots(name, writerId, lo, hi, 'falling')) {
           if (left-- <= 0) break;
           this.#recordArrival(name, entry, entry.meta);
         }
+      }
       // Any write that this peer is known to lack may be a cause of the entries that were not read.
       if (left < 0) this.#getEarly(name, { writerId, seq: highest(seqs) }).missing.merge(lacking);
     }
@@ -179,6 +182,8 @@ const isMissing = (vector: VersionVector, [writerId, , hi]: Dependencies[number]
   hi > prefix(vector.get(writerId));
 
 function hasOnlyPrefixes(vector: VersionVector): boolean {
-  for (const [, seqs] of vector.entries()) if (prefix(seqs) !== highest(seqs)) return false;
+  for (const [, seqs] of vector.entries()) {
+    if (prefix(seqs) !== highest(seqs)) return false;
+  }
   return true;
 }

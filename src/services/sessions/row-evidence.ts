@@ -38,28 +38,32 @@ export class RowEvidence {
     this.#hasAllMembers = engine.inspector.members().every(({ id }) => this.#answered.has(id));
     this.#writers.set(ALL_WRITERS, () => silent.length === 0);
     // After a crash, only other peers may have the last writes of a former writer id.
-    for (const { peer, writerIds } of engine.inspector.listAnnouncements())
-      if (this.#answered.has(peer))
+    for (const { peer, writerIds } of engine.inspector.listAnnouncements()) {
+      if (this.#answered.has(peer)) {
         for (const id of writerIds) this.#writers.set(toShortId(id), () => this.#hasAllMembers);
+      }
+    }
     for (const response of responses) this.#addResponse(response);
   }
 
   #addResponse(response: PeerResponse): void {
-    if (response.writerId !== undefined)
+    if (response.writerId !== undefined) {
       this.#writers.set(
         toShortId(response.writerId),
         (bucket) => isServing(response, bucket) || this.#hasAllHolders(bucket),
       );
+    }
     for (const [name, vector] of response.vectors) {
       if (isSystemBucket(name)) continue;
       getOrCreate(this.vectors, name as BucketName, () => new VersionVector()).merge(vector);
       if (!response.status.buckets[name]?.leadership) continue;
       // This writer id belongs to the bucket, and writes nowhere else.
-      for (const [id] of vector.entries())
+      for (const [id] of vector.entries()) {
         this.#writers.set(
           toShortId(id),
           (bucket) => !this.vectors.get(bucket)?.get(id).length || this.#hasLeader(bucket),
         );
+      }
     }
   }
 
@@ -77,8 +81,9 @@ export class RowEvidence {
     const isRecent = ({ clockOffsetMs }: PeerResponse): boolean =>
       askedAt + clockOffsetMs >= highest(row.seqs);
     const witnesses = this.#responses.filter((one) => ids.has(toShortId(one.id)) && isRecent(one));
-    if (witnesses.length > 0)
+    if (witnesses.length > 0) {
       return (bucket) => witnesses.some((one) => isServing(one, bucket)) || this.#hasAllHolders(bucket);
+    }
     // A decommissioned witness has handed its writes to the other members.
     const records = this.#engine.inspector.listAnnouncements().filter(({ peer }) => ids.has(toShortId(peer)));
     const checks = records

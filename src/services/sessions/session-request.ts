@@ -30,13 +30,16 @@ export function parseRequest(text: string): SessionRequest {
   const [prefix = '', waitMs] = PLAIN_PREFIX.exec(text) ?? [];
   const session = parseSession(text.slice(prefix.length));
   const rows = [...session.rows.values()];
-  if (!rows.every((row) => isCoarse(row) || isId(row.writerId)))
+  if (!rows.every((row) => isCoarse(row) || isId(row.writerId))) {
     throw createInvalidSessionError('has an invalid writer id');
+  }
   const coarseRows = rows.filter(isCoarse);
-  if (coarseRows.flatMap(listWitnesses).length > MAX_WITNESSES)
+  if (coarseRows.flatMap(listWitnesses).length > MAX_WITNESSES) {
     throw createInvalidSessionError('names too many peers');
-  if (coarseRows.reduce((sum, { seqs }) => sum + seqs.length / 2, 0) > MAX_COARSE_INTERVALS)
+  }
+  if (coarseRows.reduce((sum, { seqs }) => sum + seqs.length / 2, 0) > MAX_COARSE_INTERVALS) {
     throw createInvalidSessionError('has too many coarse rows');
+  }
   const plainWaitMs = waitMs === undefined ? undefined : Math.min(Number(waitMs), MAX_SESSION_WAIT_MS);
   return { session, coarseRows, plainWaitMs };
 }

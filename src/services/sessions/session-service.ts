@@ -246,8 +246,9 @@ export class SessionService implements EngineListener {
     plainWaitMs: number,
   ): string {
     const exact = formatRequest(formatSession(header, rows), plainWaitMs);
-    if (exact.length > MAX_WIRE_TOKEN_LENGTH)
+    if (exact.length > MAX_WIRE_TOKEN_LENGTH) {
       return formatRequest(formatWithin(header, rows, MAX_WIRE_TOKEN_LENGTH), plainWaitMs);
+    }
     // Long tokens have their own cache, and only the parser limits the number of coarse rows.
     if (exact.length > MAX_TOKEN_LENGTH || rows.some(isCoarse)) return exact;
     const session = { ...header, rows: new Map(rows.map((row) => [toRowKey(row), row])) };
@@ -350,8 +351,9 @@ export class SessionService implements EngineListener {
   #findDependencies(call: CompletedCall, bucket: BucketState, isPlain: boolean): VersionVector {
     if (bucket.policy.usesConsensus) {
       const dots = new VersionVector();
-      for (const dot of [this.#engine.consensusState(bucket.name).position, ...call.written])
+      for (const dot of [this.#engine.consensusState(bucket.name).position, ...call.written]) {
         if (dot && dot.seq > 0) dots.add(dot.writerId, 1, dot.seq);
+      }
       return dots;
     }
     // The call has succeeded, so a store that has failed since then must not make it throw.
@@ -395,8 +397,9 @@ export class SessionService implements EngineListener {
   #format(session: Session, caller: SessionCaller, maxLength = MAX_WIRE_TOKEN_LENGTH): string {
     const rows = [...session.rows.values()];
     const token = formatSession(session, rows);
-    if (token.length > MAX_EXACT_LENGTH || rows.some(isCoarse))
+    if (token.length > MAX_EXACT_LENGTH || rows.some(isCoarse)) {
       return toToken(this.prune(session, caller), maxLength);
+    }
     // The token of an empty session names no cluster.
     if (rows.length > 0) this.#parsed.set(token, { session, coarseRows: [], plainWaitMs: undefined });
     return token;

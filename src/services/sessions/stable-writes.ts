@@ -94,8 +94,9 @@ export class StableWrites {
       const stable = this.#findStable(name, copies);
       vectors.set(name, stable);
       // An assigned peer may already serve a copy that it has not announced yet.
-      for (const peer of new Set([...copies.keys(), ...this.#engine.placement.listAssigned(name)]))
+      for (const peer of new Set([...copies.keys(), ...this.#engine.placement.listAssigned(name)])) {
         if (!stable.within(copies.get(peer) ?? new VersionVector())) behind.add(peer);
+      }
     }
     const upToDate = reports.filter(({ peer }) => !behind.has(peer));
     if (upToDate.length === 0) return;
@@ -117,8 +118,9 @@ export class StableWrites {
     const isLocal = this.#engine.placement.getCopyState(name) === 'serving';
     const collected = isLocal ? this.#engine.bucket(name).gcWatermark : undefined;
     // Tokens must stay short while a new member catches up. That member is no witness until then.
-    for (const earlier of [this.#view?.vectors.get(name), collected])
+    for (const earlier of [this.#view?.vectors.get(name), collected]) {
       if (earlier && reported.some((vector) => earlier.within(vector))) stable.merge(earlier);
+    }
     return stable;
   }
 }

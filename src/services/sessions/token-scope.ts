@@ -54,10 +54,11 @@ export class TokenScope {
     if (cluster === '') return true;
     const [nameHash, id] = cluster.split('_');
     if (nameHash === this.#nameHash) return !id || this.#view.knownIds.has(id);
-    if (this.#engine.inspector.isUnjoined && this.#status.readiness().sync !== undefined)
+    if (this.#engine.inspector.isUnjoined && this.#status.readiness().sync !== undefined) {
       throw new RumeurError('SESSION_BEHIND', 'this peer has not joined its cluster yet', {
         hint: 'retry, or use another peer',
       });
+    }
     throw createInvalidSessionError('belongs to a cluster with another name, or predates a rebuild');
   }
 
@@ -67,8 +68,9 @@ export class TokenScope {
    */
   rejectIfForeign(session: Session): void {
     if (this.recognizes(session) || !this.#view.isMember) return;
-    if (this.#engine.inspector.knownPeers().every(({ state }) => state === 'connected'))
+    if (this.#engine.inspector.knownPeers().every(({ state }) => state === 'connected')) {
       throw createInvalidSessionError('belongs to another cluster with the same name');
+    }
   }
 
   /** It includes the generation, because a rebuild has lost writes that older tokens name. */

@@ -94,9 +94,11 @@ const withSignedRole = (placement: PlacementView, peer: PeerId, summary: PeerSum
 /** Returns the number of keys in the largest copy of each stored bucket. */
 function countKeys({ peers }: ClusterStatus): Record<string, number> {
   const counts = new Map<string, number>();
-  for (const { status } of peers)
-    for (const [stored, { keys }] of Object.entries(status?.buckets ?? {}))
+  for (const { status } of peers) {
+    for (const [stored, { keys }] of Object.entries(status?.buckets ?? {})) {
       counts.set(stored, Math.max(keys, counts.get(stored) ?? 0));
+    }
+  }
   return Object.fromEntries(counts);
 }
 
@@ -109,13 +111,14 @@ interface ShardSize {
 /** Returns the size of the largest copy of each shard by its stored name, as a list that can be merged. */
 function measureShards({ peers }: ClusterStatus): Record<string, ShardSize[]> {
   const sizes = new Map<string, ShardSize[]>();
-  for (const { status } of peers)
+  for (const { status } of peers) {
     for (const [stored, { keys, bytes = 0 }] of Object.entries(status?.buckets ?? {})) {
       const { shard } = parseStoredName(stored as BucketName);
       if (shard === undefined) continue;
       const largest = sizes.get(stored)?.[0];
       if (!largest || keys > largest.keys) sizes.set(stored, [{ shard, keys, bytes }]);
     }
+  }
   return Object.fromEntries(sizes);
 }
 
@@ -138,7 +141,8 @@ const addCopyHashes = (buckets: Readonly<Record<string, BucketSummary>>): Record
   );
 
 function mergeCounts(a: BucketSummary, b: BucketSummary): Omit<BucketSummary, 'hash'> {
-  const [conflicts, writeError] = [(a.conflicts ?? 0) + (b.conflicts ?? 0), a.writeError ?? b.writeError];
+  const conflicts = (a.conflicts ?? 0) + (b.conflicts ?? 0);
+  const writeError = a.writeError ?? b.writeError;
   return {
     policy: a.policy,
     keys: a.keys + b.keys,

@@ -70,8 +70,9 @@ export class HealthChecker {
     else if (isIsolated && isEmpty) behind = `${CATCHING_UP}: it has no data, and reaches none of its peers`;
     if (behind !== undefined) this.#waitingSince = now;
     if (behind !== undefined || now - this.#waitingSince >= MAX_UNREACHABLE_WAIT_MS) return behind;
-    if (isWaiting || isIsolated || dns?.status.some(({ resolvedAt }) => resolvedAt === null))
+    if (isWaiting || isIsolated || dns?.status.some(({ resolvedAt }) => resolvedAt === null)) {
       return `${CATCHING_UP}: it is waiting for other peers`;
+    }
     return groups.every(({ state }) => state.leaderName !== undefined) ? undefined : 'no leader is known yet';
   }
 }

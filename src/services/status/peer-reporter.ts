@@ -40,8 +40,9 @@ export class PeerReporter {
 
   report(auth: Permissions, listsPeers: boolean): PeerReport {
     const clockMs = performance.now();
-    if (!this.#cached || listsPeers || clockMs > this.#cached.until)
+    if (!this.#cached || listsPeers || clockMs > this.#cached.until) {
       this.#cached = { summary: this.#summarize(), until: clockMs + SUMMARY_TTL_MS };
+    }
     const { peers, copies: placed, ...summary } = this.#cached.summary;
     const mayUse = (bucket: string): boolean =>
       auth.isAllowed('write', toUserName(bucket), SOME_KEY) ||

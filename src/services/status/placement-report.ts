@@ -19,7 +19,7 @@ export function reportPlacement(
     ([bucket, { policy, on, shards, replicas, placement, warnings }]) => {
       const holders = placement.flatMap((shard) => shard.holders);
       const access = findAccess(engine, config, holders);
-      if (on.length > 0 || shards !== null)
+      if (on.length > 0 || shards !== null) {
         placed.set(bucket, {
           policy,
           on,
@@ -28,6 +28,7 @@ export function reportPlacement(
           access,
           copies: countCopies(holders, engine.peerId),
         });
+      }
       return access === 'none' ? [] : warnings.map((warning) => ({ bucket, ...warning }));
     },
   );

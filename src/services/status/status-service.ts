@@ -105,9 +105,11 @@ export class StatusService {
       const counts = { keys: bucket.keys + expiring, tombstones: bucket.tombstones - expiring };
       Object.assign(bucket, counts, this.checkBucket(name));
     }
-    const [replication, report] = [nameReplication(engine.placement, stored), this.describePlacement()];
+    const replication = nameReplication(engine.placement, stored);
+    const report = this.describePlacement();
     for (const warning of report.bucketWarnings ?? []) {
-      const [bucket, writeError] = [replication.buckets[warning.bucket], toWriteError(warning)];
+      const bucket = replication.buckets[warning.bucket];
+      const writeError = toWriteError(warning);
       if (bucket && writeError && !bucket.writeError) Object.assign(bucket, { writeError });
     }
     return { ...replication, ...report };

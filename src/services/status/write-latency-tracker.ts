@@ -75,7 +75,8 @@ export class LatencyTracker {
   }
 
   read(): LatencyStats {
-    const [writes, replication] = [this.#writes.read(), this.#arrivals.read()];
+    const writes = this.#writes.read();
+    const replication = this.#arrivals.read();
     return {
       ...(writes ? { writes: { ...writes.times, successRate: 1 - writes.failed / writes.times.count } } : {}),
       ...(replication ? { replication: replication.times } : {}),
@@ -90,12 +91,15 @@ const MINUTE_MS = 60_000;
  * The first 1,024 events of each minute are all timed. After that, one event in 16 is timed, with a weight of
  * 16.
  */
-const [UNSAMPLED_EVENTS, SAMPLE_RATE] = [1024, 16];
+const UNSAMPLED_EVENTS = 1024;
+const SAMPLE_RATE = 16;
 /**
  * The histogram bins are logarithmic, and each is about 12% wide. There are 20 bins per power of ten,
  * covering durations from one microsecond to three years.
  */
-const [STEPS, POWERS, MIN_MS] = [20, 14, 0.001];
+const STEPS = 20;
+const POWERS = 14;
+const MIN_MS = 0.001;
 
 interface Minute {
   readonly number: number;

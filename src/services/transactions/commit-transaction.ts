@@ -65,8 +65,9 @@ function buildPlan(caller: Caller, items: readonly ParsedItem[], options: Option
   const ops: InBucket<TransactionOp>[] = [];
   for (const item of items) {
     const bucket = stored.get(item.bucket ?? getBucket(options)) as BucketName;
-    if ('version' in item) checks.push({ ...item, bucket });
-    else {
+    if ('version' in item) {
+      checks.push({ ...item, bucket });
+    } else {
       const expiresAt = resolveExpiry(item, now);
       ops.push({ ...item, bucket, ...(expiresAt !== undefined && { expiresAt }) });
     }
@@ -84,22 +85,24 @@ function resolveBuckets({ service }: Caller, names: ReadonlySet<string>): Map<st
   const stored = new Map<string, BucketName>();
   for (const name of names) {
     const { policy } = placement.resolve(name);
-    if (!policy.usesConsensus)
+    if (!policy.usesConsensus) {
       throw new RumeurError(
         'UNSUPPORTED_BY_POLICY',
         `a transaction requires leader buckets, but '${name}' has the policy "${policy.name}"`,
         { hint: 'create a bucket with `bucket create <name> --policy leader`, or write with `batch`' },
       );
+    }
     if (placement.isPlain(name)) placement.checkPlainAccess(name, 'write');
     stored.set(name, placement.resolveOne(name));
   }
   // Bounds the quadratic loop below. The coordinator rejects a transaction with more buckets anyway.
   const buckets = [...new Set(stored.values())].slice(0, MAX_TRANSACTION_BUCKETS);
-  for (const from of buckets)
+  for (const from of buckets) {
     for (const to of buckets) {
       const error = from !== to && findMemberError(placement.engine.placement, from, to);
       if (error) throw error;
     }
+  }
   return stored;
 }
 
@@ -108,11 +111,12 @@ function toResult(
   items: readonly ParsedItem[],
   options: Options,
 ): TransactionResult {
-  if ('rows' in outcome)
+  if ('rows' in outcome) {
     return {
       ok: true,
       results: outcome.rows.map(({ sum, ...row }) => (sum === undefined ? row : { ...row, value: sum })),
     };
+  }
   const indexes = new Set(outcome.failed);
   const failed = items.filter((item) => 'version' in item).filter((_, i) => indexes.has(i));
   return { ok: false, failed: failed.map(({ bucket = getBucket(options), key }) => ({ bucket, key })) };
@@ -149,8 +153,9 @@ class CoordinatorRun {
     const machine = coordinate(plan);
     for (let next = machine.next(); !next.done;) {
       const { steps, outcome } = next.value;
-      if (steps.some(({ command }) => command.do === 'finish' && command.commit))
+      if (steps.some(({ command }) => command.do === 'finish' && command.commit)) {
         faultInjector?.afterDecision?.();
+      }
       const replies = Promise.all(steps.map((step) => this.#send(step)));
       if (outcome && plan.repliesEarly && steps.length > 0) pendingFinishes.add(replies);
       if (outcome) reply(outcome);

@@ -65,22 +65,25 @@ function parseItem(given: unknown, context: ParseContext, options: RawOption): P
   const { key, ...fields } = (typeof given === 'object' ? (given ?? {}) : {}) as Record<string, unknown>;
   const names = Object.keys(fields).filter((name) => fields[name] !== undefined);
   const kind = names.find((name) => Object.hasOwn(KINDS, name));
-  if (kind === undefined || fields['deleted'] === false)
+  if (kind === undefined || fields['deleted'] === false) {
     throw invalidArgument(
       'expected one of the fields "version", "value", "deleted": true or "incr"',
       'to check that a key is absent, pass null as the version',
     );
+  }
   for (const name of names) {
-    if (name !== kind && !KINDS[kind]?.includes(name))
+    if (name !== kind && !KINDS[kind]?.includes(name)) {
       throw invalidArgument(`the field ${quote(name)} is not valid together with "${kind}"`);
+    }
     if (name !== 'value') checkOption(FIELDS, name, fields[name]);
   }
   const { bucket, version, incr, ttlMs, expiresAt, tags } = fields as InferOptions<typeof FIELDS>;
-  if (typeof version === 'string' && !isDot(version))
+  if (typeof version === 'string' && !isDot(version)) {
     throw invalidArgument(
       `"version" must be the version of a write or null, not ${quote(version)}`,
       'use the version that entry() returns',
     );
+  }
   if (version !== undefined) return { bucket, key: KEY.parse(key, context, options), version };
   if (kind === 'deleted') return { bucket, key: KEY.parse(key, context, options), value: null };
   return {

@@ -31,8 +31,9 @@ export const RELAYED_STEP = definePeerOperation({
   access: 'write',
   handler: async (caller, [command], { bucket }) => {
     // These steps reveal no data, and affect only a transaction whose random id the sender knows.
-    if ((command.do !== 'resolve' && command.do !== 'inquire') || !isStoredName(bucket))
+    if ((command.do !== 'resolve' && command.do !== 'inquire') || !isStoredName(bucket)) {
       throw new RumeurError('FORBIDDEN', 'a peer relays only the steps of recovery');
+    }
     return { value: await relay(caller, { bucket, command }) };
   },
 });
@@ -40,8 +41,9 @@ export const RELAYED_STEP = definePeerOperation({
 async function relay(caller: Caller, step: TransactionStep): Promise<StepReply> {
   const { callerId = '' } = caller.auth;
   const callers = getOrCreate(RELAYING, caller.service, (): string[] => []);
-  if (callers.filter((id) => id === callerId).length >= MAX_RELAYED_STEPS)
+  if (callers.filter((id) => id === callerId).length >= MAX_RELAYED_STEPS) {
     throw new RumeurError('OVERLOADED', 'the admin peer is relaying too many steps for this peer');
+  }
   callers.push(callerId);
   const { reply } = await sendStep(caller, step, {});
   setTimeout(() => callers.splice(callers.indexOf(callerId), 1), COOLDOWN_MS).unref();

@@ -26,8 +26,9 @@ export async function checkSealable(caller: Caller, bucket: BucketName): Promise
     const reply = await sendSeal(caller, bucket, { dryRun: true });
     if (!(reply instanceof RumeurError)) awaited = awaited?.filter((id) => reply.includes(id)) ?? reply;
     if (awaited?.length === 0) return;
-    if (performance.now() >= deadline)
+    if (performance.now() >= deadline) {
       throw reply instanceof RumeurError ? createNoLeaderError(bucket, reply) : createUnappliedError(bucket);
+    }
     await sleep(POLL_MS);
   }
 }

@@ -35,7 +35,8 @@ export async function sendStep(
   given: Options,
 ): Promise<SentStep> {
   const { placement, sessions } = caller.service;
-  const [args, options] = [[command], { ...given, bucket }];
+  const args = [command];
+  const options = { ...given, bucket };
   const call: RoutedCall = {
     isWrite: command.do === 'commit' || command.do === 'prepare' || command.do === 'decide',
     timeoutMs: options.timeoutMs,
@@ -68,8 +69,9 @@ export function findMemberError(
   to: BucketName,
 ): RumeurError | undefined {
   const holders = [...placement.listAssigned(from), ...placement.listCopies(from).map(({ peer }) => peer)];
-  if (holders.every((peer) => placement.mayPeerHold(peer, to) || !placement.mayPeerHold(peer, from)))
+  if (holders.every((peer) => placement.mayPeerHold(peer, to) || !placement.mayPeerHold(peer, from))) {
     return undefined;
+  }
   return new RumeurError(
     'FORBIDDEN',
     `a transaction cannot span '${toUserName(from)}' and '${toUserName(to)}', because a peer with the role "member" may hold only the first`,

@@ -35,8 +35,9 @@ export class TransactionRecovery {
     this.#running.add(name);
     try {
       const machine = recover(pending);
-      for (let next = machine.next(); !next.done;)
+      for (let next = machine.next(); !next.done;) {
         next = machine.next(await Promise.all(next.value.steps.map((step) => this.#send(pending, step))));
+      }
     } finally {
       this.#running.delete(name);
     }
@@ -51,26 +52,28 @@ export class TransactionRecovery {
   async #route(step: TransactionStep, own: string): Promise<StepReply> {
     const { placement, inspector } = this.#caller.service.placement.engine;
     if (placement.catalog.isDeleted(parseStoredName(step.bucket))) return 'deleted';
-    if (!inspector.relayLinks.maySelfUse(step.bucket) && step.bucket !== own)
+    if (!inspector.relayLinks.maySelfUse(step.bucket) && step.bucket !== own) {
       return sendThroughAdmin(this.#caller, step);
+    }
     const { reply } = await sendStep(this.#caller, step, { timeoutMs: this.#timeoutMs });
     return reply;
   }
 
   #warn({ id, bucket }: PendingTransaction, decider: string, reply: StepReply): void {
     const subject = `transaction ${id} in bucket '${toUserName(bucket)}'`;
-    if (reply === 'deleted')
+    if (reply === 'deleted') {
       this.#onLog({
         level: 'warn',
         event: 'transaction-decider-deleted',
         message: `aborting ${subject}, because its decider '${decider}' was deleted; if that deletion was forced, it may have committed in other buckets`,
       });
-    else if (reply instanceof RumeurError)
+    } else if (reply instanceof RumeurError) {
       this.#onLog({
         level: this.#throttle.level(bucket, reply.code, performance.now()),
         event: 'transaction-blocked',
         message: `${subject} keeps its keys locked until its decider '${decider}' answers: ${reply.message}`,
         fields: { hint: reply.hint },
       });
+    }
   }
 }

@@ -115,8 +115,9 @@ export class ConnectionWatches {
       rows.forEach((row, i) => this.#send(id, row, raw, i === rows.length - 1 ? toCursorField(cursor) : {}));
       if (isUpToDate) this.#listener.change({ id, upToDate: true, cursor });
       // Backpressure: stop reading from the store until the client has caught up.
-      while (this.#stops.has(id) && this.#listener.backlog > this.#client.limits.clientBufferBytes / 2)
+      while (this.#stops.has(id) && this.#listener.backlog > this.#client.limits.clientBufferBytes / 2) {
         await sleep(BACKLOG_POLL_MS);
+      }
     }
   }
 
@@ -198,7 +199,8 @@ export class ConnectionWatches {
 
   #overflow(): void {
     const message = `the watches of this client have ended, because it has more than ${this.#client.limits.clientBufferBytes} unread bytes`;
-    for (const id of [...this.#stops.keys()])
+    for (const id of [...this.#stops.keys()]) {
       this.#end(id, createOverflowError(message, this.#bookmarks.get(id)?.cursor).toBody());
+    }
   }
 }

@@ -252,8 +252,9 @@ const formatTable = ({ rows, removed }: VectorPatch, parent?: string): string =>
 function parseTable(json: string | null | undefined): StoredTable | undefined {
   const { parent, rows, removed } = (JSON.parse(json ?? 'null') ?? {}) as Record<string, unknown>;
   const isRow = (row: unknown): boolean => Array.isArray(row) && isId(row[0]) && isIntervals(row[1]);
-  if (!Array.isArray(rows) || !rows.every(isRow) || !Array.isArray(removed) || !removed.every(isId))
+  if (!Array.isArray(rows) || !rows.every(isRow) || !Array.isArray(removed) || !removed.every(isId)) {
     return undefined;
+  }
   if (parent !== undefined && typeof parent !== 'string') return undefined;
   return { parent, rows: rows as StoredTable['rows'], removed: removed as WriterId[] };
 }

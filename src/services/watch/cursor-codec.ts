@@ -138,8 +138,9 @@ export function cursorFromText(
   const [bucket = '', checksum, ...parts] = text.split('~');
   if (checksum === undefined) throw createInvalidCursorError('it is malformed');
   checkCursorBucket(bucket, scope.bucket);
-  if (checksum !== computeChecksum(scope, parts.join('~')))
+  if (checksum !== computeChecksum(scope, parts.join('~'))) {
     throw createInvalidCursorError('it is truncated or modified, or belongs to another prefix');
+  }
   const open = takeOpenBatches(parts);
   const lastPart = parseLastPart(parts.pop() ?? '');
   const decode = (i: number): VersionVector | undefined => {
@@ -156,8 +157,9 @@ export function cursorFromText(
   const scans: ScanProgress[] = [];
   for (let i = 3; i < parts.length; i += 3) {
     const [stamp, dot = ''] = [stampFromText(parts[i + 1] ?? ''), parts[i + 2]];
-    if (stamp === undefined || !isDotText(dot) || scans.length === MAX_SCANS)
+    if (stamp === undefined || !isDotText(dot) || scans.length === MAX_SCANS) {
       throw createInvalidCursorError('it is malformed');
+    }
     const vector = decode(i);
     if (!vector) return undefined;
     scans.push({ vector, last: { ...dotFromText(dot), stamp } });
@@ -203,10 +205,12 @@ export const toCursorBucket = (bucket: string): string => bucket.replace('@', '!
 /** Checks the bucket that a cursor names. @throws `ARGUMENT_INVALID`, `CURSOR_EXPIRED` */
 export function checkCursorBucket(given: string, expected: string): void {
   const name = toUserName(given.replace('!', '@'));
-  if (name !== toUserName(expected))
+  if (name !== toUserName(expected)) {
     throw createInvalidCursorError(`it belongs to the bucket ${JSON.stringify(name.slice(0, 64))}`);
-  if (given !== toCursorBucket(expected))
+  }
+  if (given !== toCursorBucket(expected)) {
     throw createCursorExpiredError('otherBucket', 'it belongs to another bucket with this name');
+  }
 }
 
 const computeChecksum = ({ prefix }: FeedScope, body: string): string =>

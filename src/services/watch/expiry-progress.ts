@@ -88,7 +88,8 @@ function* scanTombstones({ view, bucket }: ExpiryState, from: Dot): Iterable<Ent
   if (!bucket.policy.canExpire || bucket.tombstones === 0) return;
   for (const writerId of Array.from(bucket.vector.entries(), ([id]) => id).sort()) {
     const first = writerId === from.writerId ? from.seq : 1;
-    if (writerId >= from.writerId)
+    if (writerId >= from.writerId) {
       yield* view.tombstones(bucket.name, writerId, first, Number.MAX_SAFE_INTEGER);
+    }
   }
 }

@@ -176,7 +176,8 @@ function addDelivered(
 ): void {
   const isNewestFirst = bucket.policy.superseder === 'newer';
   for (const [writerId, set] of scan.vector.minus(covered).entries()) {
-    const [lo, hi] = [set[0] as number, highest(set)];
+    const lo = set[0] as number;
+    const hi = highest(set);
     const findEntry = (skipped: number): Entry | undefined => {
       const [entry] = isNewestFirst
         ? view.dots(bucket.name, writerId, lo + skipped, hi, 'rising')
@@ -189,8 +190,12 @@ function addDelivered(
     for (let [low, high] = [0, hi - lo + 1]; low < high;) {
       const middle = low + Math.floor((high - low) / 2);
       const entry = findEntry(middle);
-      if (entry && isFurther(bucket, entry, scan.last)) low = middle + 1;
-      else [high, edge] = [middle, entry ?? edge];
+      if (entry && isFurther(bucket, entry, scan.last)) {
+        low = middle + 1;
+      } else {
+        high = middle;
+        edge = entry ?? edge;
+      }
     }
     if (edge) covered.addAll(writerId, isNewestFirst ? atLeast(set, edge.seq) : atMost(set, edge.seq));
   }

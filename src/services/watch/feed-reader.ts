@@ -127,14 +127,16 @@ export class FeedReader {
     const progress = this.#progress;
     progress.resume(view, bucket);
     this.#vectorRollbacks ??= vectorRollbacks;
-    if (vectorRollbacks !== this.#vectorRollbacks)
+    if (vectorRollbacks !== this.#vectorRollbacks) {
       throw createCursorExpiredError('rollback', 'two peers have written with the same writer id');
+    }
     const page =
       buffered.rows && !this.#hasMore ? this.#passOn(state, buffered.rows) : this.#readStore(state, buffered);
     this.#hasMore = !page.isLast;
     this.#lastRead = { bucket, count: bucket.removals.count };
-    if (page.isLast && this.kind === 'consumer')
+    if (page.isLast && this.kind === 'consumer') {
       progress.reader = { kind: 'consumer', caughtUpAt: Math.floor(state.now()) };
+    }
     return page;
   }
 
@@ -237,17 +239,20 @@ export class FeedReader {
     if (hasGap) this.#hasSeenRepairs = covered.size === 0 || (!this.#isResumed && !this.#lastRead);
     const added = removals.after(lastCount ?? 0);
     // This reader has followed every removal from this copy. It needs none from other copies.
-    if (this.#hasSeenRepairs && lastCount !== undefined && removals.remembersAfter(lastCount))
+    if (this.#hasSeenRepairs && lastCount !== undefined && removals.remembersAfter(lastCount)) {
       return added.filter((removal) => !removals.isAdopted(removal));
+    }
     const { dots, expiredUpTo } = removals.forgotten;
-    if (!dots.minus(covered).minus(initial).within(gcWatermark))
+    if (!dots.minus(covered).minus(initial).within(gcWatermark)) {
       throw createCursorExpiredError(
         'collected',
         'deletions made after the cursor have been garbage-collected',
       );
+    }
     const { expiry } = this.#progress;
-    if ((hasGap || expiry.hasMore) && expiredUpTo > expiry.position.upTo)
+    if ((hasGap || expiry.hasMore) && expiredUpTo > expiry.position.upTo) {
       throw createCursorExpiredError('collected', 'values that expired after it have been garbage-collected');
+    }
     return added;
   }
 

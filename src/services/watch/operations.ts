@@ -50,15 +50,17 @@ export const defineStopOperation = (name: string, summary: string): Operation =>
 
 /** Nothing would stop a stream that starts after its connection has closed. */
 function checkConnected(caller: Caller): void {
-  if (caller.disconnectSignal?.().aborted === true)
+  if (caller.disconnectSignal?.().aborted === true) {
     throw new RumeurError('CLOSED', 'the client has disconnected');
+  }
 }
 
 /** Asks a holder where the stream starts. The holder first waits for the writes of the session. */
 async function watchAtHolder(caller: Caller, { raw = false, ...options }: Options): Promise<Reply> {
   const { prefix = '', since } = options;
   checkKeyPart(prefix, 'the prefix');
-  const [watches, bucket] = [getSubscriptions(caller), getBucket(options)];
+  const watches = getSubscriptions(caller);
+  const bucket = getBucket(options);
   const cursor = await findStart(caller, { bucket, prefix }, since, options.session);
   checkConnected(caller);
   if (since !== undefined) return { value: { id: watches.follow(bucket, prefix, cursor, raw) } };
@@ -92,12 +94,14 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
     handler: (caller, _args, options) => {
       const { prefix = '', raw = false, since } = options;
       checkKeyPart(prefix, 'the prefix');
-      const [watches, bucket] = [getSubscriptions(caller), getBucket(options)];
-      if (since !== undefined)
+      const watches = getSubscriptions(caller);
+      const bucket = getBucket(options);
+      if (since !== undefined) {
         return caller.service.watch.whenStartable(bucket, since, () => {
           checkConnected(caller);
           return { value: { id: watches.follow(bucket, prefix, since, raw) } };
         });
+      }
       const cursor = caller.service.watch.cursor(bucket, prefix, 'now', 'watch');
       return { value: { id: watches.start(bucket, prefix, raw), cursor } };
     },

@@ -61,7 +61,8 @@ export const PULL_FEED = definePeerOperation({
   access: 'read',
   handler: async (caller, _args, options): Promise<Reply> => {
     const { prefix = '', since = 'now' } = options;
-    const [bucket, connection] = [getBucket(options), caller.disconnectSignal?.() ?? AbortSignal.abort()];
+    const bucket = getBucket(options);
+    const connection = caller.disconnectSignal?.() ?? AbortSignal.abort();
     let feed = openFeeds.get(connection);
     if (feed?.position !== [bucket, prefix, since].join()) {
       feed?.close();
@@ -300,14 +301,16 @@ export class RoutedWatch {
       this.#follow(since, ending.signal, listener).catch((thrown: unknown) => onEnd(toRumeurError(thrown)));
     };
     const { bucket, prefix } = this.#scope;
-    if (this.#cursor !== undefined) follow(this.#cursor);
-    else
+    if (this.#cursor !== undefined) {
+      follow(this.#cursor);
+    } else {
       stop = this.#caller.service.watch.watch(bucket, prefix, listener, (error) => {
         // A leaving copy still has its version vector, which covers exactly the reported changes.
         const state = this.#caller.service.placement.engine.placement.getCopyState(bucket as BucketName);
         if (isUnavailable(error) && state === 'leaving') follow(this.getCursor());
         else onEnd(error);
       });
+    }
     return () => stop();
   }
 

@@ -58,8 +58,9 @@ export function toRowChange(
   if (!visible && getOwner(cell[0])) return { bucket, key, value: null, version, timestamp, ephemeral: true };
   if (!visible) return { bucket, key, value: null, version, timestamp };
   const { value, siblings, expiresAt } = visible;
-  if (expiresAt < EPHEMERAL_EXPIRY)
+  if (expiresAt < EPHEMERAL_EXPIRY) {
     return addMetadata({ bucket, key, value, version, timestamp, expiresAt }, visible.entry);
+  }
   if (siblings > 1) return { bucket, key, value, version, timestamp, siblings };
   return addMetadata({ bucket, key, value, version, timestamp }, visible.entry);
 }

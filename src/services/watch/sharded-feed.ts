@@ -18,7 +18,8 @@ const MAX_MERGED_BATCHES = 16;
 /** Every idle shard sends heartbeats. The merged feed passes on at most one in this many milliseconds. */
 const HEARTBEAT_MS = 10_000;
 /** The limit on the decompressed size of a cursor: a base, and a factor of its length. */
-const [MAX_BASE_BYTES, MAX_EXPANSION] = [2 ** 16, 32];
+const MAX_BASE_BYTES = 2 ** 16;
+const MAX_EXPANSION = 32;
 
 /** @param bucket the qualified name */
 export function joinCursors(bucket: string, cursors: readonly string[]): string {

@@ -37,9 +37,11 @@ export class VisibilityChanges {
 
   /** Returns the next rows. @param toRow returns the state of a key, or `undefined` to skip the key */
   take(bucket: BucketName, prefix: string, toRow: (key: string) => RowChange | undefined): RowChange[] {
-    if (this.#epoch !== this.#source.epoch)
-      for (const key of this.#source.listChanged(bucket, this.#epoch))
+    if (this.#epoch !== this.#source.epoch) {
+      for (const key of this.#source.listChanged(bucket, this.#epoch)) {
         if (key.startsWith(prefix)) this.#pending.add(key);
+      }
+    }
     this.#epoch = this.#source.epoch;
     const rows: RowChange[] = [];
     let left = MAX_CHARACTERS;

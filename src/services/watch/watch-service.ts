@@ -198,7 +198,8 @@ export class WatchService implements EngineListener {
   async retain(consumer: string, scope: FeedScope, since: string, ttlMs: number): Promise<RetainResult> {
     const { view, error } = this.#engine.state;
     if (error) throw error;
-    const [bucket, now] = [this.#getServing(scope.bucket), Math.floor(this.#now())];
+    const bucket = this.#getServing(scope.bucket);
+    const now = Math.floor(this.#now());
     const progress = new FeedProgress(scope, bucket, since, this.#describeStart(bucket.name));
     if (!progress.resolve()) throw createPeerBehindError();
     const caughtUpAt = progress.reader.kind === 'consumer' ? progress.reader.caughtUpAt : now;
@@ -207,10 +208,11 @@ export class WatchService implements EngineListener {
     const key = toHoldKey(bucket.name, consumer);
     const holds = parseHolds(view.cells(WRITERS_BUCKET, { prefix: toHoldPrefix(bucket.name) }), now);
     const others = holds.filter((hold) => hold.key !== key);
-    if (expiresAt > now && others.length >= MAX_HOLDS_PER_BUCKET)
+    if (expiresAt > now && others.length >= MAX_HOLDS_PER_BUCKET) {
       throw new RumeurError('OVERLOADED', `the bucket already has ${others.length} durable consumers`, {
         hint: 'release an unused one: call retainChanges with its name and "ttlMs" set to 0',
       });
+    }
     const covered = progress.position.covered.clone();
     covered.merge(progress.position.initial);
     const value = formatHold(covered, progress.expiry.position.upTo);
@@ -234,7 +236,7 @@ export class WatchService implements EngineListener {
    * @throws `OVERLOADED`
    */
   reservePulls(callerId: string | undefined, count: number): () => void {
-    if (!this.#pulls.hasRoom(callerId, count))
+    if (!this.#pulls.hasRoom(callerId, count)) {
       throw new RumeurError(
         'OVERLOADED',
         'this peer has too many watches of shards, or of buckets on other peers',
@@ -242,6 +244,7 @@ export class WatchService implements EngineListener {
           hint: 'each watch counts once for each shard: share one watch among several readers, or use another peer',
         },
       );
+    }
     this.#pulls.charge(callerId, count);
     return () => this.#pulls.charge(callerId, -count);
   }
@@ -270,8 +273,9 @@ export class WatchService implements EngineListener {
     // A delete can replace an expired value before the timer has reported the expiry.
     const reportedAt = (): number => this.#ttl.readTimes(bucket.name).emittedUpTo;
     reportedAt.liveHosts = this.#now.liveHosts;
-    for (const change of list.changes)
+    for (const change of list.changes) {
       this.#watchers.emitChange(bucket.policy, change, this.#now, reportedAt);
+    }
     this.#refreshCursors(bucket);
   }
 
@@ -300,8 +304,9 @@ export class WatchService implements EngineListener {
   onCopyChange({ bucket, after }: CopyChange): void {
     const error = findCopyError(this.#engine, bucket);
     if (error) this.#watchers.end(bucket, error);
-    if (after === undefined)
+    if (after === undefined) {
       this.#writerTables.forget(bucket, this.#engine.placement.catalog.isDeleted(parseStoredName(bucket)));
+    }
   }
 
   onFailure(error: RumeurError): void {

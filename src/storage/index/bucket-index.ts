@@ -58,8 +58,9 @@ export class BucketIndex {
 
   /** Removes a segment's frames from the index. The segment must have no current writes left. */
   forget(segment: number): void {
-    for (const [writerId, frames] of this.#writerIds)
+    for (const [writerId, frames] of this.#writerIds) {
       if (!frames.forget(segment)) this.#writerIds.delete(writerId);
+    }
   }
 
   /** Adds a key that is not in the index. */

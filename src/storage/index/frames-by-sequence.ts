@@ -71,7 +71,8 @@ export class WriterFrames {
     open: (location: FrameLocation) => Entry[],
   ): Iterable<Entry> {
     const isRising = order === 'rising';
-    const [from, to] = [this.#firstReaching(lo), this.#firstAbove(hi)];
+    const from = this.#firstReaching(lo);
+    const to = this.#firstAbove(hi);
     let found: Entry[] = [];
     for (let n = 0; n < to - from; n++) {
       const at = isRising ? from + n : to - 1 - n;

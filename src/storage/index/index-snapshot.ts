@@ -8,7 +8,9 @@ import type { FrameLocation } from './frames-by-sequence.js';
 const MAX_SAVED_CELLS = 2 ** 18;
 
 /** The states of a slot. `UNCHANGED` means that the live index still describes the slot. */
-const [UNCHANGED, SAVED, SKIPPED] = [0, 1, 2];
+const UNCHANGED = 0;
+const SAVED = 1;
+const SKIPPED = 2;
 
 /** The live index from which a snapshot is taken. */
 interface LiveIndex {
@@ -65,17 +67,19 @@ export class IndexSnapshot implements StoreSnapshot {
   }
 
   *read(bucket: BucketName): Iterable<readonly Cell[]> {
-    for (const frames of this.#frames.get(bucket) ?? [])
+    for (const frames of this.#frames.get(bucket) ?? []) {
       for (const location of frames) yield this.#readFrame(bucket, location);
+    }
   }
 
   #readFrame(bucket: BucketName, { frame, base, hasSiblings }: FrameLocation): Cell[] {
-    if (this.#hasOverflowed)
+    if (this.#hasOverflowed) {
       throw new RumeurError(
         'OVERLOADED',
         `more than ${MAX_SAVED_CELLS} keys with several versions have changed since the snapshot was taken`,
         { hint: 'take a new backup, to a faster destination or at a time with fewer writes' },
       );
+    }
     const cells: Cell[] = [];
     let whole: FrameLocation['frame'] | undefined;
     let keys: readonly string[] | undefined;

@@ -134,8 +134,11 @@ export class LogIndex implements StoreView {
   #replace(bucket: BucketIndex, key: string, slot: number): void {
     const former = bucket.slots.get(key);
     if (former === undefined) return bucket.insert(key, slot);
-    if (typeof former === 'number') this.#markSuperseded(bucket, key, former);
-    else for (const one of former) this.#markSuperseded(bucket, key, one);
+    if (typeof former === 'number') {
+      this.#markSuperseded(bucket, key, former);
+    } else {
+      for (const one of former) this.#markSuperseded(bucket, key, one);
+    }
     bucket.slots.set(key, slot);
   }
 
@@ -164,7 +167,9 @@ export class LogIndex implements StoreView {
   wipe(name: BucketName): void {
     const bucket = this.#buckets.get(name);
     if (!bucket) return;
-    if (this.#snapshots.size > 0) for (const [key] of bucket.slots) this.#saveKey(name, key);
+    if (this.#snapshots.size > 0) {
+      for (const [key] of bucket.slots) this.#saveKey(name, key);
+    }
     for (const location of bucket.copyFrames().flat()) {
       const { frame, base, segment, liveCount } = location;
       for (let i = 0; i < frame.count; i++) this.#slots.markSuperseded(base + i);
@@ -179,7 +184,9 @@ export class LogIndex implements StoreView {
   /** Removes all current writes of the key except those in `rest`. */
   #keepOnly(bucket: BucketIndex, key: string, rest: readonly number[]): void {
     const former = toSlotList(bucket.slots.get(key));
-    for (const slot of former) if (!rest.includes(slot)) this.#markSuperseded(bucket, key, slot);
+    for (const slot of former) {
+      if (!rest.includes(slot)) this.#markSuperseded(bucket, key, slot);
+    }
     if (rest.length > 0) bucket.slots.set(key, rest.length > 1 ? rest : (rest[0] as number));
     else if (former.length > 0) bucket.remove(key);
   }
@@ -228,7 +235,9 @@ export class LogIndex implements StoreView {
   }
 
   #saveKey(name: BucketName, key: string): void {
-    if (this.#snapshots.size > 0) for (const snapshot of this.#snapshots) snapshot.saveKey(name, key);
+    if (this.#snapshots.size > 0) {
+      for (const snapshot of this.#snapshots) snapshot.saveKey(name, key);
+    }
   }
 
   /** Yields the frames of a segment. Works only for the oldest segment. */
@@ -264,8 +273,9 @@ export class LogIndex implements StoreView {
 
   /** Yields the entries of each key that has several current writes. The keys are in no particular order. */
   *siblingCells(name: BucketName): Iterable<Cell> {
-    for (const [key, slots] of this.#buckets.get(name)?.slots ?? [])
+    for (const [key, slots] of this.#buckets.get(name)?.slots ?? []) {
       if (typeof slots !== 'number') yield this.#cell(key, slots);
+    }
   }
 
   *cells(name: BucketName, range: IndexRange): Iterable<Cell> {
@@ -297,13 +307,15 @@ export class LogIndex implements StoreView {
   #listLiveEntries(location: FrameLocation, lo: number, hi: number, tombstonesOnly: boolean): Entry[] {
     if ((tombstonesOnly ? location.tombstones : location.liveCount) === 0) return [];
     const { frame, base } = location;
-    const [from, to] = [frame.findIndex(lo), frame.findIndex(hi + 1)];
+    const from = frame.findIndex(lo);
+    const to = frame.findIndex(hi + 1);
     if (from === to) return [];
     const { whole, keys } = this.#openFrame(frame, tombstonesOnly);
     const entries: Entry[] = [];
     for (let i = from; i < to; i++) {
-      if (!this.isCurrent(base + i) || (tombstonesOnly && isValueChecksum(this.#slots.check(base + i))))
+      if (!this.isCurrent(base + i) || (tombstonesOnly && isValueChecksum(this.#slots.check(base + i)))) {
         continue;
+      }
       entries.push(this.#buildEntry(keys[i] as string, whole, i, base + i));
     }
     return entries;
@@ -355,5 +367,8 @@ export class LogIndex implements StoreView {
   }
 }
 
-const toSlotList = (slots: Slots | undefined): readonly number[] =>
-  slots === undefined ? [] : typeof slots === 'number' ? [slots] : slots;
+const toSlotList = (slots: Slots | undefined): readonly number[] => {
+  if (slots === undefined) return [];
+  if (typeof slots === 'number') return [slots];
+  return slots;
+};

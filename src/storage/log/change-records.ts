@@ -30,7 +30,8 @@ export function commitBatch(
 
 /** Converts changes of keys to the frames and metadata of one change record. */
 export function buildChange(puts: readonly CellChange[]): { frames: Frame[]; metadata: ChangeMetadata } {
-  const [replacing, siblings] = [new FrameBuilder(), new FrameBuilder()];
+  const replacing = new FrameBuilder();
+  const siblings = new FrameBuilder();
   const removed: ChangeMetadata['removed'] = [];
   for (const { bucket, key, before, after } of puts) {
     const added = without(after, before);
@@ -60,7 +61,9 @@ export function applyChange(
   { siblingFrames = 0, removed = [], copyStates = [] }: ChangeMetadata,
   isNew = false,
 ): FrameLocation[] {
-  for (const row of copyStates) if (wipesBucket(row)) index.wipe(row.bucket);
+  for (const row of copyStates) {
+    if (wipesBucket(row)) index.wipe(row.bucket);
+  }
   for (const [bucket, key, writerId, seq] of removed) index.remove(bucket, key, { writerId, seq });
   const firstSiblingFrame = frames.length - siblingFrames;
   return frames.map((frame, i) =>

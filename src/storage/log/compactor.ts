@@ -82,7 +82,8 @@ export class Compactor {
   #collect({ frame, base }: FrameLocation, copies: FrameBuilder): void {
     // A frame that awaits its first write is unloaded afterwards, so the copy needs its own object.
     const whole = frame.isLoaded ? Frame.fromHeader(frame.bytes) : frame.load();
-    for (const [i, key] of whole.keys().entries())
+    for (const [i, key] of whole.keys().entries()) {
       if (this.#index.isCurrent(base + i)) copies.add(frame.bucket, whole.entry(i, key));
+    }
   }
 }

@@ -93,24 +93,24 @@ export class RecordReader {
   read(at: number, checksValues: boolean): LogRecord | undefined {
     const header = this.#bytes(at, HEADER_BYTES);
     if (header.length < HEADER_BYTES || !header.subarray(0, 4).equals(MAGIC)) return undefined;
-    const [length, metadataLength, flushedLength] = [
-      header.readUInt32LE(8),
-      header.readUInt32LE(12),
-      header.readDoubleLE(16),
-    ];
+    const length = header.readUInt32LE(8);
+    const metadataLength = header.readUInt32LE(12);
+    const flushedLength = header.readDoubleLE(16);
     const size = HEADER_BYTES + metadataLength;
     // Check the type byte first. A stored value could imitate a record, but values are JSON text, which never
     // contains a valid type byte. Such a value is therefore rejected here, before it can cause a large read.
     const isKnown = header[24] === CHECKPOINT || header[24] === CHANGE;
     if (!isKnown || size > length) return undefined;
     const headerBytes = this.#bytes(at, size);
-    if (headerBytes.length < size || checksum(headerBytes, this.#name, at) !== headerBytes.readUInt32LE(4))
+    if (headerBytes.length < size || checksum(headerBytes, this.#name, at) !== headerBytes.readUInt32LE(4)) {
       return undefined;
+    }
     const metadata: unknown =
       metadataLength === 0 ? {} : JSON.parse(headerBytes.toString('utf8', HEADER_BYTES));
     const position = { at, length, flushedLength };
-    if (headerBytes[24] === CHECKPOINT)
+    if (headerBytes[24] === CHECKPOINT) {
       return { kind: 'checkpoint', metadata: metadata as Checkpoint, ...position };
+    }
     const frames = this.#frames(at + size, at + length, checksValues);
     return frames && { kind: 'change', metadata: metadata as ChangeMetadata, frames, ...position };
   }

@@ -160,8 +160,9 @@ export class Replay {
       const reader = new RecordReader(this.#fs, segmentFileName(segment));
       const record = reader.read(0, false);
       if (record?.kind === 'checkpoint') return { segment, checkpoint: record.metadata };
-      if (!startsOver && this.#isFlushedBeyond(reader, 0))
+      if (!startsOver && this.#isFlushedBeyond(reader, 0)) {
         throw missingCheckpointError(segmentFileName(segment));
+      }
     }
     return undefined;
   }
@@ -212,8 +213,9 @@ export class Replay {
     this.#applyMetadata(record);
     if (record.kind === 'checkpoint') return;
     applyChange(this.#index, segment, record.frames, record.metadata);
-    for (const change of record.metadata.removalChanges ?? [])
+    for (const change of record.metadata.removalChanges ?? []) {
       this.#state.removals.apply(decodeRemovals(change), segment);
+    }
     unloadFrames(record, source);
   }
 
@@ -226,7 +228,9 @@ export class Replay {
     const { metadata, frames } = record;
     if (metadata.restored === true) this.#quarantined = [];
     if (metadata.copyStates) this.#state.putCopies(metadata.copyStates);
-    if (metadata.copies !== true) for (const frame of frames) this.#state.cover(frame);
+    if (metadata.copies !== true) {
+      for (const frame of frames) this.#state.cover(frame);
+    }
     this.#state.replay(metadata);
   }
 
@@ -252,8 +256,9 @@ export class Replay {
     // Check the file size before the file identity. A truncated file must be reported as corrupt, even if its
     // identity shows that it was copied.
     const name = segmentFileName(segment);
-    if (end !== closed.size)
+    if (end !== closed.size) {
       throw new CorruptionError(`${name} was closed cleanly but is truncated`, name, end);
+    }
     const found = this.#fs.identify(name);
     return closed.inode === found.inode && closed.changed === found.changed;
   }

@@ -84,17 +84,23 @@ export class Salvage {
     if (quarantined) return;
     const index = this.#indexes.at(-1) as LogIndex;
     const held = new Set(buckets.flatMap(({ name, copy }) => (copy?.state === 'dropped' ? [] : name)));
-    for (const bucket of [...index.buckets]) if (!held.has(bucket)) index.wipe(bucket);
+    for (const bucket of [...index.buckets]) {
+      if (!held.has(bucket)) index.wipe(bucket);
+    }
   }
 
   #applyRecord(record: ChangeRecord, segment: number, source: SegmentFrameSource, isWhole: boolean): void {
     this.#selectIndex(false);
     unloadFrames(record, source);
     const index = this.#indexes.at(-1) as LogIndex;
-    for (const row of record.metadata.copyStates ?? [])
-      if (wipesBucket(row)) for (const one of this.#indexes) one.wipe(row.bucket);
-    if (isWhole) applyChange(index, segment, record.frames, record.metadata);
-    else {
+    for (const row of record.metadata.copyStates ?? []) {
+      if (wipesBucket(row)) {
+        for (const one of this.#indexes) one.wipe(row.bucket);
+      }
+    }
+    if (isWhole) {
+      applyChange(index, segment, record.frames, record.metadata);
+    } else {
       const frames = this.#findReadableFrames(record, segment);
       applyChange(index, segment, frames, { siblingFrames: frames.length });
     }
@@ -108,10 +114,12 @@ export class Salvage {
     const all = new LogIndex();
     applyChange(all, segment, frames, { siblingFrames: frames.length });
     const readable = new FrameBuilder();
-    for (const bucket of all.buckets)
-      for (const entry of [...all.all(bucket)].flat())
+    for (const bucket of all.buckets) {
+      for (const entry of [...all.all(bucket)].flat()) {
         if (isReadable(entry)) readable.add(bucket, entry);
         else this.unreadable++;
+      }
+    }
     return readable.frames();
   }
 
@@ -140,13 +148,17 @@ export class Salvage {
 }
 
 function* splitIntoParts(all: Iterable<Entry>): Generator<Entry[], void> {
-  let [entries, bytes, cutter] = [[] as Entry[], 0, new BatchCutter()];
+  let entries: Entry[] = [];
+  let bytes = 0;
+  let cutter = new BatchCutter();
   for (const entry of all) {
     if (
       cutter.endsBefore(entries.at(-1), entry, entries.length >= MAX_PART_ENTRIES || bytes >= MAX_PART_BYTES)
     ) {
       yield entries;
-      [entries, bytes, cutter] = [[], 0, new BatchCutter()];
+      entries = [];
+      bytes = 0;
+      cutter = new BatchCutter();
     }
     entries.push(entry);
     bytes += estimateSize(entry);

@@ -149,7 +149,9 @@ export class LogWriter {
   }
 
   #notify(done: readonly { done: () => void }[]): void {
-    if (!this.#ended) for (const one of done) one.done();
+    if (!this.#ended) {
+      for (const one of done) one.done();
+    }
   }
 
   #startNextOperation(): void {
@@ -209,7 +211,10 @@ export class LogWriter {
         isSynchronous ? this.#fs.appendAndFlush?.(name, parts, done) : this.#fs.append(name, parts, done),
       (error) => isSynchronous && !this.#isRejectedByFullDisk(name, error),
       () => {
-        if (isSynchronous) [this.#flushed, this.#flushedUpTo] = [at, upTo];
+        if (isSynchronous) {
+          this.#flushed = at;
+          this.#flushedUpTo = upTo;
+        }
         this.#written = at;
         this.#writtenUpTo = upTo;
         this.segments.set(this.current, at);
@@ -241,7 +246,8 @@ export class LogWriter {
   }
 
   #flush(): void {
-    const [length, upTo] = [this.#written, this.#writtenUpTo];
+    const length = this.#written;
+    const upTo = this.#writtenUpTo;
     this.#perform(
       (done) => this.#fs.flush(segmentFileName(this.current), done),
       () => true,

@@ -130,13 +130,15 @@ export class StoreMetadata {
       const more = subtract(intervals, this.bucket(bucket).gcWatermark.get(writer));
       if (more.length > 0) (metadata.gcWatermarks ??= []).push([bucket, writer, more]);
     }
-    if (batch.syncTargets)
+    if (batch.syncTargets) {
       metadata.syncTargets = batch.syncTargets.map(({ bucket, target }) => ({
         bucket,
         ...(target && { target: encodeSyncTarget(target) }),
       }));
-    if (dropped.length > 0)
+    }
+    if (dropped.length > 0) {
       metadata.droppedUpTo = dropped.map(({ bucket, upTo }) => [bucket, stampToText(upTo)]);
+    }
     if (clock !== undefined && clock !== this.clock) metadata.clock = stampToText(clock);
     if (writerId !== undefined) metadata.writerId = writerId;
     if (batch.generation) metadata.generation = batch.generation;
@@ -151,27 +153,32 @@ export class StoreMetadata {
   replay(metadata: ChangeMetadata): void {
     // Decode the member records before this change record modifies the version vectors of the buckets. Each
     // member's version vectors are stored as patches against the unmodified vectors.
-    for (const member of metadata.members ?? [])
+    for (const member of metadata.members ?? []) {
       this.members.set(member.peer, decodeMember(member, this.#getBase));
+    }
     for (const [bucket, writerId, seqs] of metadata.covers ?? []) this.#addDots(bucket, writerId, seqs);
     for (const [bucket, writerId, seqs] of metadata.vectors ?? []) {
       const { vector } = this.bucket(bucket);
       vector.removeAll(writerId, vector.get(writerId));
       vector.addAll(writerId, seqs);
     }
-    for (const [bucket, writerId, seqs] of metadata.gcWatermarks ?? [])
+    for (const [bucket, writerId, seqs] of metadata.gcWatermarks ?? []) {
       this.bucket(bucket).gcWatermark.addAll(writerId, seqs);
-    for (const { bucket, target } of metadata.syncTargets ?? [])
+    }
+    for (const { bucket, target } of metadata.syncTargets ?? []) {
       this.bucket(bucket).syncTarget = target && decodeSyncTarget(target);
-    for (const [bucket, stamp] of metadata.droppedUpTo ?? [])
+    }
+    for (const [bucket, stamp] of metadata.droppedUpTo ?? []) {
       this.bucket(bucket).droppedUpTo = parseStamp(stamp);
+    }
     if (metadata.clock !== undefined) this.clock = parseStamp(metadata.clock);
     if (metadata.writerId !== undefined) this.writerId = metadata.writerId;
     if (metadata.generation) this.generation = metadata.generation;
     if (metadata.addresses !== undefined) this.addresses = metadata.addresses;
     for (const peer of metadata.removedMembers ?? []) this.members.delete(peer);
-    for (const row of metadata.raftLogChanges ?? [])
+    for (const row of metadata.raftLogChanges ?? []) {
       this.bucket(row.bucket).raftLog = applyRaftLogChange(this.bucket(row.bucket).raftLog, row);
+    }
   }
 
   toCheckpoint(): Pick<Checkpoint, 'clock' | 'cluster' | 'generation' | 'buckets' | 'addresses' | 'members'> {
@@ -224,8 +231,9 @@ export class StoreMetadata {
         droppedUpTo: parseStamp(droppedUpTo),
       });
     }
-    for (const member of checkpoint.members)
+    for (const member of checkpoint.members) {
       this.members.set(member.peer, decodeMember(member, this.#getBase));
+    }
     this.clock = parseStamp(checkpoint.clock);
     this.cluster = checkpoint.cluster;
     this.generation = checkpoint.generation;

@@ -62,8 +62,9 @@ export class StoredRemovals {
 
   /** Returns a whole history that must be recorded again before `oldest`, a segment, is deleted. */
   findCopy(oldest: number): RemovalChange | undefined {
-    for (const [bucket, { removals, forgotten, segment }] of this.#histories)
+    for (const [bucket, { removals, forgotten, segment }] of this.#histories) {
       if (segment <= oldest) return { bucket, added: [...removals], size: removals.length, forgotten };
+    }
     return undefined;
   }
 }

@@ -93,7 +93,8 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
       await raceWithLogout(a, a, action, cookie);
       expect((await a('/', cookie)).body).toBe('anonymous');
       const id = /s%3A([^.]+)/.exec(cookie)?.[1] ?? '';
-      expect([id.length, await dbA.has(`session:data:${id}`)]).toEqual([32, false]);
+      expect(id.length).toBe(32);
+      expect(await dbA.has(`session:data:${id}`)).toBe(false);
     });
 
     test('at another peer', async () => {
@@ -117,7 +118,8 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
   test('a second login keeps the user logged in under a new id only', async () => {
     const old = await logIn();
     const { cookie } = await a('/login', old);
-    expect([(await a('/', old)).body, (await a('/', cookie)).body]).toEqual(['anonymous', 'ada']);
+    expect((await a('/', old)).body).toBe('anonymous');
+    expect((await a('/', cookie)).body).toBe('ada');
   });
 
   test('a request waits for a login that has not reached its peer', async () => {
@@ -173,7 +175,8 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
       ['own:other', 1],
     ]);
     await store.set('one', { ...SESSION });
-    expect([await store.all(), await store.length()]).toEqual([[{ ...SESSION, id: 'one' }], 1]);
+    expect(await store.all()).toEqual([{ ...SESSION, id: 'one' }]);
+    expect(await store.length()).toBe(1);
     await store.clear();
     expect(await dbA.keys({ prefix: 'own:' }).toArray()).toEqual(['own:other']);
   });
@@ -181,8 +184,9 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
   test('rejects bad arguments and a wrong policy by name', async () => {
     const invalid = expect.objectContaining({ code: 'ARGUMENT_INVALID' });
     expect(() => new RumeurStore(Promise.resolve(dbA) as never)).toThrow(invalid);
-    for (const options of [{ ttl: 1 }, { ttlMs: 0 }, { waitMs: NaN }])
+    for (const options of [{ ttl: 1 }, { ttlMs: 0 }, { waitMs: NaN }]) {
       expect(() => new RumeurStore(dbA, options as never)).toThrow(invalid);
+    }
     await expect(new RumeurStore(dbA.bucket('hits')).set('x', SESSION)).rejects.toMatchObject({
       code: 'UNSUPPORTED_BY_POLICY',
     });
@@ -193,11 +197,13 @@ test('with linearizable reads, a login and a logout take effect at every peer at
   const peers = await openVoters();
   try {
     const options = { consistency: 'linearizable', waitMs: 0 } as const;
-    const [a, b] = [await serve(peers[0], options), await serve(peers[1], options)];
+    const a = await serve(peers[0], options);
+    const b = await serve(peers[1], options);
     const { cookie } = await a('/login');
     expect((await b('/', cookie)).body).toBe('ada');
     await raceWithLogout(b, a, 'set', cookie);
-    expect([(await a('/', cookie)).body, (await b('/', cookie)).body]).toEqual(['anonymous', 'anonymous']);
+    expect((await a('/', cookie)).body).toBe('anonymous');
+    expect((await b('/', cookie)).body).toBe('anonymous');
   } finally {
     await Promise.all(peers.map((peer) => peer.close()));
   }

@@ -76,11 +76,10 @@ async function browse(path: string, cookie = '', server = 0): Promise<{ visits: 
 }
 
 test('each browser has its own session, shared by all servers', async () => {
-  const [ada, bob] = [await browse('/visit'), await browse('/visit')];
-  expect([await browse('/visit', ada.cookie), await browse('/', bob.cookie)]).toMatchObject([
-    { visits: '2' },
-    { visits: '1' },
-  ]);
+  const ada = await browse('/visit');
+  const bob = await browse('/visit');
+  expect(await browse('/visit', ada.cookie)).toMatchObject({ visits: '2' });
+  expect(await browse('/', bob.cookie)).toMatchObject({ visits: '1' });
   await eventually(
     'the other server has the session',
     async () => (await browse('/', ada.cookie, 1)).visits === '2',
@@ -92,10 +91,8 @@ test('regenerate creates a new session, and destroy deletes it', async () => {
   const old = await browse('/visit');
   const { cookie } = await browse('/login', old.cookie);
   expect(cookie).not.toBe(old.cookie);
-  expect([await browse('/', old.cookie), await browse('/', cookie)]).toMatchObject([
-    { visits: '0' },
-    { visits: '1' },
-  ]);
+  expect(await browse('/', old.cookie)).toMatchObject({ visits: '0' });
+  expect(await browse('/', cookie)).toMatchObject({ visits: '1' });
   await browse('/logout', cookie);
   expect(await browse('/', cookie)).toMatchObject({ visits: '0' });
 });

@@ -88,12 +88,14 @@ describe.each([
     const limiter = new RateLimiter(bucket, LIMIT);
     await limiter.consume(when);
     const incr = bucket.incr.bind(bucket);
-    if (when === 'before') aheadMs += 2 * HOUR_MS;
-    else
+    if (when === 'before') {
+      aheadMs += 2 * HOUR_MS;
+    } else {
       jest.spyOn(bucket, 'incr').mockImplementationOnce((...args) => {
         aheadMs += 2 * HOUR_MS;
         return incr(...args);
       });
+    }
     await limiter.refund(when);
     expect(await bucket.get(`rate-limit:${when}`)).toBeUndefined();
   });
@@ -102,14 +104,16 @@ describe.each([
     const limiter = new RateLimiter(db.bucket('limits'), { ...LIMIT, prefix: '' });
     const long = 'é'.repeat(100_000);
     const keys = ['', '\0', '\ud83d', '\ud83e', '#', '::/56', '\u{10ffff}\u{10ffff}', `${long}a`, `${long}b`];
-    for (const totalHits of [1, 2])
+    for (const totalHits of [1, 2]) {
       for (const key of keys) expect(await limiter.consume(key)).toMatchObject({ totalHits });
+    }
   });
 
   test('rejects bad arguments and a wrong policy by name', async () => {
     const invalid = { code: 'ARGUMENT_INVALID' };
-    for (const options of [undefined, { limit: 1 }, { ...LIMIT, limit: -1 }, { ...LIMIT, max: 1 }])
+    for (const options of [undefined, { limit: 1 }, { ...LIMIT, limit: -1 }, { ...LIMIT, max: 1 }]) {
       expect(() => new RateLimiter(db, options as never)).toThrow(expect.objectContaining(invalid));
+    }
     const limiter = new RateLimiter(db, LIMIT);
     await expect(limiter.consume('a', -1)).rejects.toMatchObject(invalid);
     await expect(limiter.consume(undefined as never)).rejects.toMatchObject(invalid);

@@ -39,11 +39,14 @@ describe.each([
   });
 
   test('a missing or removed value is null', async () => {
-    expect([await storage.getItem('a'), await storage.hasItem('a')]).toEqual([null, false]);
+    expect(await storage.getItem('a')).toBeNull();
+    expect(await storage.hasItem('a')).toBe(false);
     await storage.setItem('a', 1);
-    expect([await storage.getItem('a'), await storage.hasItem('a')]).toEqual([1, true]);
+    expect(await storage.getItem('a')).toBe(1);
+    expect(await storage.hasItem('a')).toBe(true);
     await storage.removeItem('a');
-    expect([await storage.getItem('a'), await storage.hasItem('a')]).toEqual([null, false]);
+    expect(await storage.getItem('a')).toBeNull();
+    expect(await storage.hasItem('a')).toBe(false);
   });
 
   test('keys are listed by base and depth, and cleared by base', async () => {

@@ -31,8 +31,9 @@ async function openStallingProxy(peer: TestPeer): Promise<string> {
     const upstream = connect(Number(new URL(peer.url).port), '127.0.0.1');
     upstream.on('data', (bytes) => upstream.bytesRead < 1e6 && client.write(bytes));
     client.pipe(upstream);
-    for (const socket of [client, upstream])
+    for (const socket of [client, upstream]) {
       socket.on('error', () => undefined).on('close', () => [client.destroy(), upstream.destroy()]);
+    }
   });
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -78,8 +79,9 @@ test('kill -9 of the command or of the peer leaves no file that looks whole', as
     if (victim === 'peer') await peer.kill();
     else command.kill(victim);
     expect((await exited)[0]).not.toBe(0);
-    if (victim !== 'peer')
+    if (victim !== 'peer') {
       await eventually('the peer ends the backup', async () => (await countDownloads()) === '0');
+    }
     expect(readFileSync(join(folder, whole)).equals(original)).toBe(true);
   }
   const partial = readdirSync(folder).filter((name) => name !== whole);

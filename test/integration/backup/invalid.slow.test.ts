@@ -35,18 +35,20 @@ test('a backup is accepted in chunks of any size', async () => {
 });
 
 test('every truncation is rejected', async () => {
-  for (let length = 0; length < GOLDEN.length; length++)
+  for (let length = 0; length < GOLDEN.length; length++) {
     expect(await findProblem(GOLDEN.subarray(0, length))).toMatch(/^truncated/);
+  }
 }, 120_000);
 
 test('a flipped bit in any byte is rejected', async () => {
-  for (let at = 0; at < GOLDEN.length; at++)
+  for (let at = 0; at < GOLDEN.length; at++) {
     for (const bit of at < 64 ? [0, 1, 2, 3, 4, 5, 6, 7] : [at % 8]) {
       const bytes = Buffer.from(GOLDEN);
       bytes.writeUInt8(bytes.readUInt8(at) ^ (1 << bit), at);
       // A larger block length cannot be distinguished from a truncation.
       expect(await findProblem(bytes)).toMatch(at < 8 ? /^foreign/ : /^(corrupt|truncated)/);
     }
+  }
 }, 120_000);
 
 test('other files, newer formats and trailing bytes are rejected', async () => {

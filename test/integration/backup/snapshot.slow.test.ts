@@ -11,7 +11,9 @@ import { readCells } from './sample-data.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
 const KEYS = Array.from({ length: 400 }, (_, i) => `key-${i}`);
-let [dataDir, context, peer] = ['', '', {} as Peer];
+let dataDir = '';
+let context = '';
+let peer = {} as Peer;
 
 beforeEach(async () => {
   dataDir = mkdtempSync(join(tmpdir(), 'rumeur-backup-'));

@@ -136,7 +136,8 @@ describe('a config that cannot be read', () => {
     mkdirSync(join(cluster.folder, 'folder.json'));
     for (const name of ['nowhere.json', 'folder.json']) {
       const { code, stderr } = await cli([join(cluster.folder, name), 'start']);
-      expect([code, stderr]).toEqual([2, expect.stringMatching(/CONFIG_INVALID/)]);
+      expect(code).toBe(2);
+      expect(stderr).toMatch(/CONFIG_INVALID/);
       expect(stderr).toContain(name);
     }
   });

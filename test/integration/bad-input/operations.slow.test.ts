@@ -77,8 +77,9 @@ function generateOptions(
     const isLeaderBucket = 'bucket' in where && where.bucket === 'locks';
     // Locks get a long TTL, because an expiring lock would cause a write that the test does not expect.
     // Writes to the leader bucket get a longer timeout, because the leader needs time to commit.
-    if ('mode' in options)
+    if ('mode' in options) {
       return { timeoutMs: 1, ...('ttl' in schemas ? { ttl: 3600 } : { ttlMs: 3_600_000 }) };
+    }
     if (isLeaderBucket && 'acks' in schemas) return { timeoutMs: 5000, acks: 'majority' };
     if (isLeaderBucket && 'timeoutMs' in schemas && 'idempotencyKey' in options) return { timeoutMs: 5000 };
     return 'acks' in record ? { timeoutMs: 1 } : {};
@@ -247,8 +248,9 @@ describe('an HTTP request', () => {
     const isNormalized = /^\.{0,2}$/.test(subject) && path.includes('{key}');
     const pathname = path.replace(/\{\w+\}/, isNormalized ? '' : encodeURIComponent(subject.toWellFormed()));
     const parameters = new URLSearchParams();
-    for (const [name, text] of [...query, ...(isNormalized ? [['key', subject] as const] : [])])
+    for (const [name, text] of [...query, ...(isNormalized ? [['key', subject] as const] : [])]) {
       parameters.append(name, text);
+    }
     const response = await fetch(`${peer.url}${pathname}?${parameters.toString()}`, {
       method,
       headers: { 'content-type': 'application/json' },
@@ -259,8 +261,9 @@ describe('an HTTP request', () => {
     expect(response.status).toBeLessThan(500);
     expect(response.ok || response.status === HTTP_STATUSES[parsed.code]).toBe(true);
     // Skip schema validation for a raw value, which can be any JSON.
-    if (isJson && !(response.ok && parameters.get('raw') === 'true'))
+    if (isJson && !(response.ok && parameters.get('raw') === 'true')) {
       expect(description.validateResponse(method, pathname, response.status, parsed)).toBeUndefined();
+    }
     return response.ok;
   }
 

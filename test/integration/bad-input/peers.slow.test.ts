@@ -73,8 +73,9 @@ describe('addPeer and removePeer', () => {
     expect((await peer.call('removePeer', 'localhost:3999')).error).toMatchObject({ code: 'NOT_FOUND' });
     expect((await peer.call('removePeer', nanoid())).error).toMatchObject({ code: 'NOT_FOUND' });
     expect((await peer.call('removePeer', peer.id)).error).toMatchObject({ code: 'ARGUMENT_INVALID' });
-    for (const url of [peer.url, peer.url.replace('127.0.0.1', 'localhost')])
+    for (const url of [peer.url, peer.url.replace('127.0.0.1', 'localhost')]) {
       expect((await peer.call('addPeer', url)).error).toMatchObject({ code: 'ARGUMENT_INVALID' });
+    }
     expect(await peer.getPeers()).toEqual([]);
   });
 

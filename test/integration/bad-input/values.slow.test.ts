@@ -76,8 +76,9 @@ describe('unusual keys and values round-trip exactly', () => {
   afterAll(() => cluster.stop());
 
   async function expectAll(peer: TestPeer): Promise<void> {
-    for (const [key, text] of ROWS)
+    for (const [key, text] of ROWS) {
       expect([key, await peer.value('get', key, { raw: true })]).toEqual([key, text]);
+    }
     const keys = (await peer.value('keys')) as string[];
     expect(keys).toEqual(ROWS.map(([key]) => key).sort(compareUtf8));
   }
@@ -156,8 +157,9 @@ describe('unusual keys and values round-trip exactly', () => {
     for (let line = 2; line <= 10; line++) expect(stderr).toMatch(new RegExp(`line ${line}\\b`));
     expect(await one.get('good 1')).toBe(1);
     expect(await one.value('get', 'good 2', { raw: true })).toBe('{"__proto__":2}');
-    for (const key of ['deep', 'large', 'no value'])
+    for (const key of ['deep', 'large', 'no value']) {
       expect(await one.call('get', key)).toMatchObject({ found: false });
+    }
   });
 
   test('the CLI rejects invalid keys and values with an error code and an exit code', async () => {

@@ -69,7 +69,8 @@ describe('a value with a TTL', () => {
     const [a, b] = await Promise.all(
       [one, two].map(async (peer) => (await peer.status()).buckets['default']),
     );
-    expect([a?.hash, a?.keys]).toEqual([b?.hash, 1]);
+    expect(a?.hash).toEqual(b?.hash);
+    expect(a?.keys).toBe(1);
     expect((await one.verify()).map(({ result }) => result)).toEqual(['equal']);
     expect(await one.delete('session')).toMatchObject({ found: false });
   });
@@ -83,8 +84,9 @@ describe('a value with a TTL', () => {
   test('stops expiring when overwritten or touched without a TTL, and can be renewed or deleted early', async () => {
     let now = Date.now();
     const peer = await start('one', { storage: 'memory' }, { clock: () => now });
-    for (const key of ['plain', 'renewed', 'kept', 'deleted', 'gone'])
+    for (const key of ['plain', 'renewed', 'kept', 'deleted', 'gone']) {
       await peer.set(key, key, { ttlMs: 250 });
+    }
     await peer.set('plain', 'for ever');
     expect(await peer.touch('renewed', { ttlMs: LONG_MS })).toMatchObject({ found: true });
     await peer.touch('kept');
@@ -156,10 +158,11 @@ describe('a value with a TTL', () => {
     await expect(peer.set('k', 1, { bucket: 'carts', ttlMs: 10 })).rejects.toMatchObject({
       code: 'UNSUPPORTED_BY_POLICY',
     });
-    for (const ttlMs of [0, -1, 1.5, '1s', 1e15])
+    for (const ttlMs of [0, -1, 1.5, '1s', 1e15]) {
       await expect(peer.set('k', 1, { ttlMs: ttlMs as number })).rejects.toMatchObject({
         code: 'ARGUMENT_INVALID',
       });
+    }
     await peer.set('k', 1, { bucket: 'carts' });
     await expect(peer.touch('k', { bucket: 'carts' })).rejects.toMatchObject({
       code: 'UNSUPPORTED_BY_POLICY',

@@ -146,9 +146,11 @@ describe('a counter with a TTL', () => {
     const expiresAt = await readExpiry(a);
     expect(expiresAt).toBeGreaterThan(Date.now());
     await sync();
-    expect([await hit(b), await hit(b)]).toEqual([2, 3]);
+    expect(await hit(b)).toBe(2);
+    expect(await hit(b)).toBe(3);
     await sync();
-    expect([await readExpiry(a), await readExpiry(b)]).toEqual([expiresAt, expiresAt]);
+    expect(await readExpiry(a)).toEqual(expiresAt);
+    expect(await readExpiry(b)).toEqual(expiresAt);
     expect((await a.buckets())['hits']?.keys).toBe(1);
 
     elapsedMs = HOUR_MS + 1000;

@@ -32,11 +32,12 @@ async function open(buckets?: ConfigInput['buckets']): Promise<Peer> {
     buckets: buckets ?? all,
   });
   peers.push(peer);
-  if (!buckets)
+  if (!buckets) {
     await eventually(
       'the peer is the leader',
       async () => (await peer.voters({ bucket: 'seats' })).role === 'leader',
     );
+  }
   return peer;
 }
 
@@ -82,8 +83,9 @@ test('export and import reproduce every bucket with its metadata, even if the im
   await target.incr('window', 1, { bucket: 'visits' });
   for (let i = 0; i < 2; i++) {
     expect(await run(target, ['import', '-'], backup)).toMatchObject({ code: 0 });
-    for (const bucket of ['default', 'orders', 'carts', 'visits', 'groups', 'seats'])
+    for (const bucket of ['default', 'orders', 'carts', 'visits', 'groups', 'seats']) {
       expect(await read(target, bucket)).toEqual(await read(source, bucket));
+    }
   }
   expect((await run(target, ['export', '-'])).stdout).toBe(backup);
   for (const bucket of ['default', 'seats']) {
@@ -102,10 +104,11 @@ test('entry, entries and the feed return tags', async () => {
 });
 
 test('a batch rejects an expiresAt that is combined with ttlMs or exceeds the maximum TTL', async () => {
-  for (const expiry of [{ expiresAt: Date.now(), ttlMs: 1 }, { expiresAt: 2 ** 52 }])
+  for (const expiry of [{ expiresAt: Date.now(), ttlMs: 1 }, { expiresAt: 2 ** 52 }]) {
     await expect(source.batch([{ key: 'k', value: 1, ...expiry }])).rejects.toMatchObject({
       code: 'ARGUMENT_INVALID',
     });
+  }
 });
 
 test('a truncated export is rejected before the first write', async () => {
@@ -122,11 +125,12 @@ test('a truncated export is rejected before the first write', async () => {
   ];
   for (const text of truncated) {
     await writeFile(path('cut.ndjson'), text);
-    for (const file of ['-', path('cut.ndjson')])
+    for (const file of ['-', path('cut.ndjson')]) {
       expect(await run(target, ['import', file], text)).toMatchObject({
         code: 2,
         stderr: expect.stringMatching(/is empty|export is incomplete/),
       });
+    }
   }
   expect(await countKeys(target)).toBe(0);
 });
@@ -156,11 +160,12 @@ test('importing into a bucket with a different policy warns, and reports each re
     ['default', 'carts', 'tags'],
     ['carts', 'plain', 'a second value'],
     ['groups', 'plain', 'further members'],
-  ] as const)
+  ] as const) {
     expect(await convert(from, to)).toMatchObject({
       code: 4,
       stderr: expect.stringContaining(`cannot store ${lost}`),
     });
+  }
 });
 
 test('a JSON export reports the data that it omits', async () => {

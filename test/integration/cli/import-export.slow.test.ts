@@ -32,8 +32,9 @@ describe('import and export', () => {
         {},
       ]),
     );
-    for (const policy of ['counter', 'set', 'siblings', 'fww'] as const)
+    for (const policy of ['counter', 'set', 'siblings', 'fww'] as const) {
       for (const name of [policy, `${policy}2`]) buckets[name] = { policy };
+    }
     peer = await cluster.start('one', { port, buckets, limits: { valueBytes: 2000 } });
   });
   afterAll(() => cluster.stop());
@@ -175,7 +176,8 @@ describe('import and export', () => {
     child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text));
     await once(child.stdout, 'data');
     child.stdout.destroy();
-    expect([await once(child, 'close'), stderr]).toEqual([[0, null], '']);
+    expect(await once(child, 'close')).toEqual([0, null]);
+    expect(stderr).toBe('');
   });
 
   test('raw text, counters, sets and siblings survive a round trip', async () => {
@@ -187,8 +189,9 @@ describe('import and export', () => {
     await callForValue(socket, 'decr', 'below', 3, { bucket: 'counter' });
     await callForValue(socket, 'sadd', 's', ['x', 'y\n'], { bucket: 'set' });
     // Build a set that is too large for a single response.
-    for (let i = 0; i < 10; i++)
+    for (let i = 0; i < 10; i++) {
       await callForValue(socket, 'sadd', 'large', manyMembers(i), { bucket: 'set' });
+    }
     await set('f', 'first', { bucket: 'fww' });
     await set('k', 'former', { bucket: 'siblings' });
     const { context } = await call(socket, 'get', 'k', { siblings: true, bucket: 'siblings' });
@@ -199,11 +202,12 @@ describe('import and export', () => {
       const there = `${bucket}2`;
       expect(await run('export', file, '--bucket', bucket)).toMatchObject({ code: 0 });
       // Import twice, as a user would after an interrupted import.
-      for (let i = bucket === 'set' ? 1 : 0; i < 2; i++)
+      for (let i = bucket === 'set' ? 1 : 0; i < 2; i++) {
         expect(await run('import', file, '--bucket', there)).toMatchObject({
           code: 0,
           stderr: expect.not.stringContaining('bad'),
         });
+      }
       const [before, after] = await Promise.all([bucket, there].map(exportRecords));
       expect(after).toBe(before);
       expect(after).not.toBe('');
@@ -235,7 +239,9 @@ describe('import and export', () => {
       readFile(path('fifo.ndjson'), 'utf8'),
       run('export', path('fifo.ndjson'), '--bucket', 'pipe'),
     ]);
-    expect([read, exported.code, (await stat(path('fifo.ndjson'))).isFIFO()]).toEqual([lines, 0, true]);
+    expect(read).toEqual(lines);
+    expect(exported.code).toBe(0);
+    expect((await stat(path('fifo.ndjson'))).isFIFO()).toBe(true);
   });
 
   test('an export to a missing folder fails with a clear error', async () => {

@@ -16,7 +16,8 @@ afterAll(async () => {
 // write before it rejects the cursor.
 test('after the peer is restored from a backup, watch --since start prints a reset and all values again', async () => {
   const [port = 0] = await findFreePorts(1);
-  const [dataDir, copy] = [join(cluster.folder, 'data'), join(cluster.folder, 'copy')];
+  const dataDir = join(cluster.folder, 'data');
+  const copy = join(cluster.folder, 'copy');
   const peer = await cluster.start('one', { port, dataDir });
   await peer.set('old', 1);
   await peer.kill('SIGTERM');

@@ -114,7 +114,8 @@ test('pauses while its output is not read, and then prints every change exactly 
 test('subscribe drops messages with a warning instead of buffering them for a stalled reader', async () => {
   const child = spawn(process.execPath, [CLI, peer.config, 'subscribe', 'flood']);
   watching = child;
-  let [bytes, err] = [0, ''];
+  let bytes = 0;
+  let err = '';
   child.stderr.on('data', (text) => (err += String(text)));
   await eventually('the subscription has started', () => err.includes('listening to'));
   for (let i = 0; i < 800; i++) await peer.value('publish', 'flood', 'x'.repeat(50_000));
@@ -128,7 +129,8 @@ test('supports publish, subscribe, invalidate --tag and set --acks', async () =>
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   watching = child;
-  let [out, err] = ['', ''];
+  let out = '';
+  let err = '';
   child.stdout.on('data', (text) => (out += String(text)));
   child.stderr.on('data', (text) => (err += String(text)));
   await eventually('the subscription has started', () => err.includes('listening to'));

@@ -75,7 +75,9 @@ const toPlain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
 async function take<T>(stream: AsyncStream<T>, isLast: (item: T, count: number) => boolean): Promise<T[]> {
   const items: T[] = [];
-  for await (const item of stream) if (isLast(item, items.push(item))) break;
+  for await (const item of stream) {
+    if (isLast(item, items.push(item))) break;
+  }
   return items;
 }
 
@@ -117,7 +119,8 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
       version: expect.any(String),
       timestamp: expect.any(String),
     });
-    expect([await db.get('gone'), await db.entry('gone')]).toEqual([undefined, undefined]);
+    expect(await db.get('gone')).toBeUndefined();
+    expect(await db.entry('gone')).toBeUndefined();
     expect(await db.has('gone')).toBe(false);
   });
 
@@ -164,7 +167,9 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
       { found: false, version: expect.any(String), timestamp: expect.any(String) },
     ]);
     expect(await db.getMany(['b:1', 'b:2'])).toEqual([BYTES, undefined]);
-    expect([await db.setMany([]), await db.batch([]), await db.getMany([])]).toEqual([[], [], []]);
+    expect(await db.setMany([])).toEqual([]);
+    expect(await db.batch([])).toEqual([]);
+    expect(await db.getMany([])).toEqual([]);
   });
 
   test('rejects a getMany whose values have more than 8 MiB', async () => {
@@ -181,8 +186,9 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
 
   test('lists across pages, and deletes ranges and tags', async () => {
     const keys = Array.from({ length: 1200 }, (_, i) => `p:${String(i).padStart(4, '0')}`);
-    for (const part of [keys.slice(0, 600), keys.slice(600)])
+    for (const part of [keys.slice(0, 600), keys.slice(600)]) {
       await db.setMany(part.map((key) => [key, BYTES]));
+    }
     expect(await db.keys({ prefix: 'p:' }).toArray()).toEqual(keys);
     const entries = await db.entries({ prefix: 'p:', reverse: true, after: 'p:1199', limit: 1001 }).toArray();
     expect(entries.map(({ key }) => key)).toEqual(keys.slice(198, 1199).reverse());
@@ -193,14 +199,15 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
   });
 
   test('supports counters, sets, siblings and linearizable reads', async () => {
-    const [hits, tags, carts] = [db.bucket('hits'), db.bucket('tags'), db.bucket('carts')];
+    const hits = db.bucket('hits');
+    const tags = db.bucket('tags');
+    const carts = db.bucket('carts');
     expect(await hits.incr('n')).toEqual({ value: 1, ...WRITTEN });
     expect((await db.incr('n', -3, { bucket: 'hits' })).value).toBe(-2);
-    expect([await tags.sadd('s', new Set(['b', 'a', 'c'])), await tags.srem('s', 'c')]).toEqual([3, 1]);
-    expect([await tags.smembers('s').toArray(), await tags.get('s')]).toEqual([
-      ['a', 'b'],
-      ['a', 'b'],
-    ]);
+    expect(await tags.sadd('s', new Set(['b', 'a', 'c']))).toBe(3);
+    expect(await tags.srem('s', 'c')).toBe(1);
+    expect(await tags.smembers('s').toArray()).toEqual(['a', 'b']);
+    expect(await tags.get('s')).toEqual(['a', 'b']);
     expect(await carts.siblings('c')).toEqual({ values: [], context: undefined });
     await carts.set('c', 1);
     const { context } = await carts.siblings('c');
@@ -294,11 +301,9 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
     const { version } = await db.set('traced', 1);
     expect(await db.buckets()).toEqual(toPlain(await peer.buckets()));
     expect(await db.status()).toMatchObject({ id: peer.id, name: 'one', inSync: true });
-    expect([await db.getPeers(), await db.verify(), await db.checkSync()]).toEqual([
-      [],
-      [],
-      { inSync: true },
-    ]);
+    expect(await db.getPeers()).toEqual([]);
+    expect(await db.verify()).toEqual([]);
+    expect(await db.checkSync()).toEqual({ inSync: true });
     expect(await db.voters()).toMatchObject({ role: 'leader' });
     expect(await db.setVoters(new Set(['one']))).toMatchObject({ role: 'leader' });
     expect(await db.clusterStatus()).toMatchObject({ self: peer.id });
@@ -323,12 +328,21 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
 
   test('when closed, completes in-flight writes, ends streams and rejects further calls', async () => {
     const { db: closing, peer: other } = await open(await createConfig());
-    const [changes, messages] = [closing.watch({ prefix: 'x' }).toArray(), closing.subscribe('*').toArray()];
+    const changes = closing.watch({ prefix: 'x' }).toArray();
+    const messages = closing.subscribe('*').toArray();
     const written = closing.set('last', 1);
     await Promise.all([closing.close(), closing.close()]);
-    expect([await written, await changes, await messages]).toEqual([WRITTEN, [], []]);
-    for (const call of [closing.get('last'), closing.status(), closing.keys().next(), closing.watch().next()])
+    expect(await written).toEqual(WRITTEN);
+    expect(await changes).toEqual([]);
+    expect(await messages).toEqual([]);
+    for (const call of [
+      closing.get('last'),
+      closing.status(),
+      closing.keys().next(),
+      closing.watch().next(),
+    ]) {
       await expect(call).rejects.toMatchObject({ code: 'CLOSED' });
+    }
     await other.close();
   });
 });

@@ -209,7 +209,8 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
       test('rejects values that are too large', async () => {
         const large = 'x'.repeat(2 ** 20);
         const { code, message } = await callForError(socket, 'set', 'large', large);
-        expect([code, message]).toEqual(['VALUE_TOO_LARGE', expect.stringMatching(/1048578.*1048576/)]);
+        expect(code).toBe('VALUE_TOO_LARGE');
+        expect(message).toMatch(/1048578.*1048576/);
         expect(await callForError(socket, 'set', 'large', `"${large}"`, { raw: true })).toMatchObject({
           code,
         });

@@ -230,8 +230,9 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
         '\ufffe',
         '\u{10ffff}',
       ]);
-      for (const name of fc.sample(fc.string({ unit: anyCharacter, minLength: 1, maxLength: 20 }), 200))
+      for (const name of fc.sample(fc.string({ unit: anyCharacter, minLength: 1, maxLength: 20 }), 200)) {
         names.add(name);
+      }
       const sorted = [...names].map((name) => prefix + name).sort(compareUtf8);
       await value(
         'setMany',

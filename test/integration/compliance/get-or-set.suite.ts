@@ -38,7 +38,8 @@ export function describeGetOrSet(open: () => [db: Database, connectOther: () => 
       ]);
       results.push(await db.getOrSet('shared', load));
       expect(results).toEqual(results.map(() => ({ at: '1970-01-01T00:00:00.000Z' })));
-      expect([load.mock.calls.length, new Set(results).size]).toEqual([1, 23]);
+      expect(load.mock.calls.length).toBe(1);
+      expect(new Set(results).size).toBe(23);
       expect(await db.entry('shared')).toMatchObject({ tags: ['a'], expiresAt: expect.any(Number) });
       expect(await db.getOrSet('shared', () => 2, { bucket: 'users' })).toBe(2);
     });
@@ -48,10 +49,8 @@ export function describeGetOrSet(open: () => [db: Database, connectOther: () => 
       const error = new RangeError('the source is down');
       await expect(db.getOrSet('empty', () => Promise.reject(error))).rejects.toBe(error);
       expect(await db.getOrSet<unknown>('empty', () => undefined)).toBeUndefined();
-      expect([await db.getOrSet('empty', () => null), await db.getOrSet('empty', () => 1)]).toEqual([
-        null,
-        null,
-      ]);
+      expect(await db.getOrSet('empty', () => null)).toBeNull();
+      expect(await db.getOrSet('empty', () => 1)).toBeNull();
     });
 
     test('applies the schema of the bucket', async () => {
@@ -64,7 +63,8 @@ export function describeGetOrSet(open: () => [db: Database, connectOther: () => 
 
     test('continues a load until its last waiter aborts', async () => {
       const [db] = open();
-      const [first, second] = [new AbortController(), new AbortController()];
+      const first = new AbortController();
+      const second = new AbortController();
       const { result, signal, finish } = await startLoad(db, 'waited', { signal: first.signal });
       const joined = db.getOrSet('waited', () => 'unused', { signal: second.signal });
       // These reads finish after the read of the second caller.
@@ -81,16 +81,19 @@ export function describeGetOrSet(open: () => [db: Database, connectOther: () => 
 
     test.each(DELETES)('does not store a result after a %s of its key', async (name, remove) => {
       const [db] = open();
-      const [key, otherKey] = [`loaded, ${name}`, `kept, ${name}`];
+      const key = `loaded, ${name}`;
+      const otherKey = `kept, ${name}`;
       const stale = await startLoad(db, key, { tags: [key] });
       const other = await startLoad(db, otherKey, { tags: [otherKey] });
       await remove(db, key, 'default');
       const fresh = await startLoad(db, key);
       for (const load of [stale, other]) load.finish('old');
-      expect([await stale.result, await other.result]).toEqual(['old', 'old']);
+      expect(await stale.result).toBe('old');
+      expect(await other.result).toBe('old');
       expect(await db.getMany([key, otherKey])).toEqual([undefined, 'old']);
       fresh.finish('new');
-      expect([await fresh.result, await db.get(key)]).toEqual(['new', 'new']);
+      expect(await fresh.result).toBe('new');
+      expect(await db.get(key)).toBe('new');
     });
 
     describe.each(['default', 'locks'])('in the bucket %s', (bucket) => {
@@ -145,7 +148,8 @@ export function describeGetOrSet(open: () => [db: Database, connectOther: () => 
       const other = await connectOther();
       await other.set('raced', 'new').finally(() => other.close());
       finish('old');
-      expect([await result, await db.get('raced')]).toEqual(['new', 'new']);
+      expect(await result).toBe('new');
+      expect(await db.get('raced')).toBe('new');
     });
 
     test('loads once across clients under a lock, also for a long key', async () => {

@@ -194,7 +194,9 @@ export class StoreModel {
    */
   #sums(bucket: BucketName): SumsText {
     const total = new SetHash();
-    for (const entry of this.#entries(bucket)) if (isLive(entry)) total.add(hashEntry(entry));
+    for (const entry of this.#entries(bucket)) {
+      if (isLive(entry)) total.add(hashEntry(entry));
+    }
     return {
       total: total.toText(),
       blocks: blocksText((...range) => this.#blocks(bucket, ...range)),

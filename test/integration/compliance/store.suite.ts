@@ -24,7 +24,9 @@ export interface StoreUnderTest {
   dispose(store: Store): Promise<void>;
 }
 
-const [BUCKET, WRITER_ID, OTHER] = [DEFAULT_BUCKET, WRITER_IDS[0] as WriterId, WRITER_IDS[1] as WriterId];
+const BUCKET = DEFAULT_BUCKET;
+const WRITER_ID = WRITER_IDS[0] as WriterId;
+const OTHER = WRITER_IDS[1] as WriterId;
 const op = (key: string, value: string | null, more: Partial<ModelOp> = {}): ModelOp => ({
   bucket: BUCKET,
   writerId: WRITER_ID,
@@ -111,8 +113,12 @@ export function storeCompliance(
       commit(...KEYS.map((key) => op(key, '1')));
       await store.flushed();
       for (let round = 0; round < 50; round++) {
-        for (const cell of store.view.cells(BUCKET, {})) if (cell[0]?.key === 'ab') break;
-        for (const row of store.view.dots(BUCKET, WRITER_ID, 1, 99, 'falling')) if (row.seq % 3 === 0) break;
+        for (const cell of store.view.cells(BUCKET, {})) {
+          if (cell[0]?.key === 'ab') break;
+        }
+        for (const row of store.view.dots(BUCKET, WRITER_ID, 1, 99, 'falling')) {
+          if (row.seq % 3 === 0) break;
+        }
         commit(op('ab', `${round}`));
         if (round % 7 === 0) await store.flushed();
       }
@@ -189,7 +195,8 @@ export function storeCompliance(
     });
 
     test('stores siblings with their contexts, and replaces or removes them', async () => {
-      const [a, b] = [op('a', '1', { writerId: OTHER }), op('a', '2', { kind: 'beside', hasContext: true })];
+      const a = op('a', '1', { writerId: OTHER });
+      const b = op('a', '2', { kind: 'beside', hasContext: true });
       commit(a, b, op('a', null, { kind: 'beside', hasContext: true }), op('b', '1', { hasContext: true }));
       expect(store.view.get(BUCKET, 'a')).toHaveLength(3);
       // The store must distinguish an empty context from a missing context.

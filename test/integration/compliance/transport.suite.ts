@@ -46,7 +46,8 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
     };
     /** Opens two peers, `a` and `b`, and connects them by having `a` dial `b`. */
     const linked = async (): Promise<{ a: TestPeer; b: TestPeer; ab: LinkId; ba: LinkId }> => {
-      const [a, b] = [await open(), await open()];
+      const a = await open();
+      const b = await open();
       a.transport.dial(b.url);
       return { a, b, ab: (await a.seen.link()).id, ba: (await b.seen.link()).id };
     };
@@ -209,7 +210,8 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
     });
 
     test('a link may be closed from its own `opened` callback', async () => {
-      const [a, b] = [await open(), await open()];
+      const a = await open();
+      const b = await open();
       a.seen.onOpened = (id) => {
         a.transport.send(id, numbered(1));
         a.transport.close(id, 'changed my mind');
@@ -220,7 +222,8 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
     });
 
     test('a message sent from the `opened` callback arrives first', async () => {
-      const [a, b] = [await open(), await open()];
+      const a = await open();
+      const b = await open();
       b.seen.onOpened = (id) => b.transport.send(id, numbered(1));
       a.transport.dial(b.url);
       await a.seen.until(() => a.seen.links[0]?.messages.length === 1);
@@ -247,7 +250,8 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
     });
 
     test('concurrent dials of a url share one attempt, and a later dial starts a new one', async () => {
-      const [a, b] = [await open(), await open()];
+      const a = await open();
+      const b = await open();
       a.transport.dial(b.url);
       a.transport.dial(b.url);
       const link = await a.seen.link();
@@ -258,7 +262,9 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       a.transport.close(link.id, 'enough');
       await a.seen.closedLink();
       await b.seen.until(() => b.seen.links.some(({ closed }) => closed !== undefined));
-      expect([a.seen.links.length, b.seen.links.length, a.seen.failures.length]).toEqual([2, 2, 0]);
+      expect(a.seen.links.length).toBe(2);
+      expect(b.seen.links.length).toBe(2);
+      expect(a.seen.failures.length).toBe(0);
       expect(a.seen.links[1]?.closed).toBeUndefined();
 
       const closedUrl = await network.closedPortUrl();
@@ -304,7 +310,8 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
     });
 
     test('a dial after stop fails', async () => {
-      const [a, b] = [await open(), await open()];
+      const a = await open();
+      const b = await open();
       await a.transport.stop();
       a.transport.dial(b.url);
       await a.seen.until(() => a.seen.failures.length === 1);

@@ -18,7 +18,8 @@ let stops: (() => Promise<void>)[];
 
 beforeEach(async () => {
   peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
-  [target, stops] = [new MemoryTarget(), []];
+  target = new MemoryTarget();
+  stops = [];
 });
 afterEach(async () => {
   await Promise.all(stops.map((stop) => stop()));
@@ -29,13 +30,19 @@ function start(given: Partial<ConnectorDefinition> = {}, onLog?: () => void): ()
   const ending = new AbortController();
   const definition = { from: { bucket: 'default' }, to: target.createSink(), ...given };
   const running = runConnector(peer, 'c', definition, { signal: ending.signal, onLog });
-  const stop = (): Promise<void> => (ending.abort(), running);
+  const stop = (): Promise<void> => {
+    ending.abort();
+    return running;
+  };
   stops.push(stop);
   return stop;
 }
 
 const until = (what: string, check: () => unknown): Promise<unknown> =>
-  eventually(what, async () => (await check(), true));
+  eventually(what, async () => {
+    await check();
+    return true;
+  });
 const untilTarget = (content: Record<string, unknown>): Promise<unknown> =>
   until('the target matches', () => expect(target.content).toEqual(content));
 const untilStatus = (status: Record<string, unknown>): Promise<unknown> =>
@@ -43,7 +50,12 @@ const untilStatus = (status: Record<string, unknown>): Promise<unknown> =>
 
 test('a copy finishes although every page of the feed has a new write', async () => {
   await peer.set('hot', 0);
-  start({ transform: async (record) => (await peer.set('hot', Number(record.value) + 1), record) });
+  start({
+    transform: async (record) => {
+      await peer.set('hot', Number(record.value) + 1);
+      return record;
+    },
+  });
   await untilStatus({ state: 'streaming' });
 });
 
@@ -114,8 +126,9 @@ test('a new runner delivers what it missed in leader, sharded and counter bucket
   await peer.createBucket('s-sharded', { shards: 2, replicas: 1 });
   await peer.createBucket('s-counter', { policy: 'counter' });
   const buckets = ['s-leader', 's-sharded'];
-  for (const bucket of buckets)
+  for (const bucket of buckets) {
     for (const key of ['deleted', 'shortened', 'kept']) await peer.set(key, 1, { bucket, ttlMs: 3_600_000 });
+  }
   await peer.incr('n', 1, { bucket: 's-counter' });
   const from = { bucket: 's-*' };
   const stop = start({ from });

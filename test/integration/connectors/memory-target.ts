@@ -26,8 +26,9 @@ export class MemoryTarget {
       storesCheckpoint: true,
       open: ({ fence, isTakeover }) => {
         const { scope, token } = this.fence;
-        if (fence && scope !== '' && (fence.scope === scope ? fence.token < token : !isTakeover))
+        if (fence && scope !== '' && (fence.scope === scope ? fence.token < token : !isTakeover)) {
           throw new RumeurError('CONNECTOR_FENCED', 'another runner uses the target');
+        }
         this.fence = fence ?? this.fence;
         return Promise.resolve(this.checkpoint);
       },
@@ -35,9 +36,10 @@ export class MemoryTarget {
         await this.beforeWrite(records);
         const rejected = records.filter(this.rejects);
         if (rejected.length > 0) return rejected.map((record) => ({ record, error: new Error('too large') }));
-        for (const record of records)
+        for (const record of records) {
           if (record.value === undefined) this.rows.delete(toId(record));
           else this.rows.set(toId(record), record.value);
+        }
         this.written.push(...records);
         this.checkpoint = checkpoint;
         return undefined;

@@ -28,7 +28,9 @@ let stops: (() => Promise<void>)[];
 
 beforeEach(async () => {
   peer = await Peer.open({ ...CONFIG, buckets: { tags: { policy: 'set' } } });
-  [target, logs, stops] = [new MemoryTarget(), [], []];
+  target = new MemoryTarget();
+  logs = [];
+  stops = [];
 });
 afterEach(async () => {
   await Promise.all(stops.map((stop) => stop()));
@@ -47,13 +49,19 @@ function start(
     onLog: (_: string, line: string) => void logs.push(line),
   };
   const running = runConnector(db, 'c', { from, to: target.createSink(), ...definition }, options);
-  const stop = (): Promise<void> => (ending.abort(), running);
+  const stop = (): Promise<void> => {
+    ending.abort();
+    return running;
+  };
   stops.push(stop);
   return stop;
 }
 
 const until = (what: string, check: () => unknown): Promise<unknown> =>
-  eventually(what, async () => (await check(), true));
+  eventually(what, async () => {
+    await check();
+    return true;
+  });
 const untilTarget = (content: Record<string, unknown>): Promise<unknown> =>
   until('the target matches', () => expect(target.content).toEqual(content));
 const untilStatus = (
@@ -114,8 +122,9 @@ test('follows the buckets of a pattern as they are created and deleted, and deli
 });
 
 test('reads only one batch ahead of a blocked target, and retries after the time limit', async () => {
-  for (let i = 0; i < 10; i++)
+  for (let i = 0; i < 10; i++) {
     await peer.setMany(Array.from({ length: 1000 }, (_, j) => [`${i}/${j}`, j] as const));
+  }
   let transformed = 0;
   let ahead: number | undefined;
   target.beforeWrite = (records) =>
@@ -125,7 +134,10 @@ test('reads only one batch ahead of a blocked target, and retries after the time
     to: sink,
     timeoutMs: 500,
     batch: { maxRecords: 100 },
-    transform: (record) => (transformed++, record),
+    transform: (record) => {
+      transformed++;
+      return record;
+    },
   });
   await eventually('all keys arrive', () => target.rows.size === 10_000);
   expect(ahead).toBeLessThanOrEqual(3000);
@@ -320,7 +332,12 @@ test('names an invalid definition and a missing module, and ends when the databa
 test('finishes a copy while writes continue', async () => {
   await peer.set('hot', 1);
   // Each page of the feed causes a write, so no read of the feed is empty.
-  start({ transform: async (record) => (await peer.set('hot', 1), record) });
+  start({
+    transform: async (record) => {
+      await peer.set('hot', 1);
+      return record;
+    },
+  });
   await untilStatus({ state: 'streaming' });
 });
 

@@ -68,7 +68,8 @@ describe('npm run demo', () => {
 
   test('runs the recovery scenario: four peers converge, and no files are left', async () => {
     demo = new Demo(tmp, ['--records', '20000']);
-    expect([await demo.code(), demo.stderr]).toEqual([0, expect.not.stringContaining('demo:')]);
+    expect(await demo.code()).toBe(0);
+    expect(demo.stderr).toEqual(expect.not.stringContaining('demo:'));
     expect(demo.stdout).toMatch(/kill -9 peer3 after [\d,]+ cities/);
     expect(demo.stdout).toMatch(/peer4 joins at/);
     const rows = [...demo.stdout.matchAll(/^(peer\d) +([\d,]+) +([0-9a-f]{32}) /gm)];

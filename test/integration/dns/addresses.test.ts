@@ -8,7 +8,8 @@ import { AddressBook } from '../../../src/protocol/address-book.js';
 import { applySearchList } from '../../../src/net/resolve-dns-peers.js';
 import { id, listNeighbours, peerId, TestReplica } from '../../unit/replica/builders.js';
 
-const [ONE, TWO] = ['http://10.0.0.1:1', 'http://10.0.0.2:1'];
+const ONE = 'http://10.0.0.1:1';
+const TWO = 'http://10.0.0.2:1';
 
 describe('DNS entries in the config', () => {
   test('are distinguished from a host called dns, also in PEERS', () => {
@@ -62,7 +63,8 @@ describe('the addresses from DNS', () => {
   test('are forgotten when they leave DNS, but not while a link uses them', () => {
     const { subject, link } = linkAtOne();
     subject.handle({ kind: 'resolved', urls: [TWO] });
-    expect([listUrls(subject), subject.closes]).toEqual([[ONE, TWO], []]);
+    expect(listUrls(subject)).toEqual([ONE, TWO]);
+    expect(subject.closes).toEqual([]);
     subject.handle({ kind: 'linkClosed', link, reason: 'reset' });
     for (let i = 0; i < 3; i++) subject.handle({ kind: 'dialFailed', url: ONE, reason: 'refused' });
     subject.handle({ kind: 'resolved', urls: [] });
@@ -98,10 +100,8 @@ describe('the addresses from DNS', () => {
     subject.handle({ kind: 'removePeer', request: 1, target: peerId('A') });
     subject.handle({ kind: 'resolved', urls: [] });
     const { addresses } = subject.replica.core;
-    expect([addresses.isRemoved(ONE, peerId('B')), addresses.isRemoved(TWO, peerId('A'))]).toEqual([
-      false,
-      true,
-    ]);
+    expect(addresses.isRemoved(ONE, peerId('B'))).toBe(false);
+    expect(addresses.isRemoved(TWO, peerId('A'))).toBe(true);
   });
 
   test('survive a restart only if the config still has a DNS entry', () => {
@@ -114,6 +114,7 @@ describe('the addresses from DNS', () => {
         { ownUrl: null, capacity: 8, backoffMs: [1, 1], usesDns },
         new Random([1, 2, 3, 4]),
       );
-    expect([reopen(true).size, reopen(false).size]).toEqual([1, 0]);
+    expect(reopen(true).size).toBe(1);
+    expect(reopen(false).size).toBe(0);
   });
 });

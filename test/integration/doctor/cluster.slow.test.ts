@@ -47,8 +47,9 @@ test('passes a healthy cluster with a temporary peer, then reports dead voters',
   expect(getFinding(report, 'PEER_UNREACHABLE')?.fix).toContain(
     `${first.config} decommission -- ${third.id}`,
   );
-  for (const check of ['disk', 'clocks', 'versions', 'certificates'])
+  for (const check of ['disk', 'clocks', 'versions', 'certificates']) {
     expect(report.passed).not.toContain(check);
+  }
 
   await second.kill();
   await waitForCodes(first, 'PEER_UNREACHABLE', 'NO_LEADER');
@@ -93,7 +94,10 @@ test('reports an advertised address that belongs to another peer', async () => {
 
 test('a checkup dials no address outside the address book, and is rate-limited', async () => {
   let connections = 0;
-  const bait = createServer((socket) => (connections++, socket.destroy())).listen(0, '127.0.0.1');
+  const bait = createServer((socket) => {
+    connections++;
+    return socket.destroy();
+  }).listen(0, '127.0.0.1');
   await once(bait, 'listening');
   try {
     const advertise = `http://127.0.0.1:${(bait.address() as AddressInfo).port}`;

@@ -97,10 +97,8 @@ test(
   withFixture(async (fixture) => {
     const first = await fixture.open();
     const { peer: second } = await fixture.openBehindProxy(first);
-    const [old, next] = [
-      fixture.track(await connectSocket(first.url)),
-      fixture.track(await connectSocket(second.url)),
-    ];
+    const old = fixture.track(await connectSocket(first.url));
+    const next = fixture.track(await connectSocket(second.url));
     const written = (await callForValue(old, 'set', 'k', 1, EPHEMERAL)) as Record<string, string>;
     const restore = { ...EPHEMERAL, restores: written['restoreToken'] };
     await eventually('the second peer accepts the restore', () => callForValue(next, 'set', 'k', 1, restore));
@@ -127,7 +125,8 @@ test(
       headers: { 'content-type': 'application/json' },
       body: '1',
     });
-    expect([response.status, await response.text()]).toEqual([400, expect.stringContaining('lasting')]);
+    expect(response.status).toBe(400);
+    expect(await response.text()).toContain('lasting');
     await expect(peer.setMany([['k', 1]], EPHEMERAL as object)).rejects.toMatchObject({
       code: 'ARGUMENT_INVALID',
     });

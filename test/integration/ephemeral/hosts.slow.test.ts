@@ -47,7 +47,9 @@ test(
     proxy.partition();
     for (const mirror of mirrors) await mirror.waitForKeys();
     await waitForState(other, 'k', 'unreachable');
-    expect([await other.get('k'), await snapshot.get('k'), await host.get('k')]).toEqual([undefined, 1, 1]);
+    expect(await other.get('k')).toBeUndefined();
+    expect(await snapshot.get('k')).toBe(1);
+    expect(await host.get('k')).toBe(1);
     expect((await other.keys().next()).done).toBe(true);
     expect((await other.buckets())['default']).toMatchObject({ keys: 0 });
     await expect(other.set('k', 2, { ifVersion: version })).rejects.toThrow('the key has no value');
@@ -108,7 +110,8 @@ test(
     await host.value('set', 'k', 1, EPHEMERAL);
     await waitForValue(other, 'k', 1);
     const { stdout } = await cli(['--url', host.url, 'export', '-']);
-    expect([stdout.includes('"permanent"'), stdout.includes('"k"')]).toEqual([true, false]);
+    expect(stdout.includes('"permanent"')).toBe(true);
+    expect(stdout.includes('"k"')).toBe(false);
     // Kill the process first, because `kill` closes the client's connection before it sends the signal.
     process.kill(host.pid as number, 'SIGKILL');
     await host.kill();

@@ -57,10 +57,11 @@ test(
     const peer = await fixture.open({ dataDir: join(fixture.folder, 'a'), gossip });
     for (let client = 0; client < 100; client++) {
       const db = await connect(peer.url);
-      for (let i = 0; i < 10_000; i += 1_000)
+      for (let i = 0; i < 10_000; i += 1_000) {
         await Promise.all(
           Array.from({ length: 1_000 }, (_, j) => db.set(`${client}/${i + j}`, 1, EPHEMERAL)),
         );
+      }
       await expect(db.set('one more', 1, EPHEMERAL)).rejects.toMatchObject({ code: 'OVERLOADED' });
       await db.close();
     }

@@ -17,7 +17,10 @@ import { collect, countRequests, waitForStates } from './helpers.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
 const opened: { close(): Promise<void> }[] = [];
-const track = <T extends (typeof opened)[number]>(resource: T): T => (opened.unshift(resource), resource);
+const track = <T extends (typeof opened)[number]>(resource: T): T => {
+  opened.unshift(resource);
+  return resource;
+};
 afterEach(async () => {
   for (const resource of opened.splice(0)) await resource.close();
 });
@@ -52,11 +55,9 @@ async function openProxied(options: ConnectOptions = {}) {
 }
 
 test('bad input gets a named error', async () => {
-  const [{ url }, stranger, renamed] = [
-    await openPeer(),
-    await openPeer(),
-    await openPeer({ cluster: 'other' }),
-  ];
+  const { url } = await openPeer();
+  const stranger = await openPeer();
+  const renamed = await openPeer({ cluster: 'other' });
   const invalid = [
     {},
     { endpoints: [] },
@@ -67,10 +68,12 @@ test('bad input gets a named error', async () => {
     { endpoints: [url], discovre: false },
     { endpoints: [url, 'http://db.invalid:1'], token: 't' },
   ];
-  for (const options of invalid)
+  for (const options of invalid) {
     expect(await getOutcomeCode(connect(options as never))).toBe('ARGUMENT_INVALID');
-  for (const other of [stranger, renamed])
+  }
+  for (const other of [stranger, renamed]) {
     expect(await getOutcomeCode(connect({ endpoints: [url, other.url] }))).toBe('CLUSTER_MISMATCH');
+  }
   await stranger.close();
   expect(await getOutcomeCode(connect({ endpoints: [stranger.url], waitForReady: false }))).toBe(
     'PEER_UNREACHABLE',
@@ -94,7 +97,8 @@ test('the client discovers the leader, and sends writes straight to it', async (
   const db = await open({ endpoints: [voters.find((peer) => peer !== leader)?.url ?? ''] });
   await waitForStates(db, 'healthy', 'healthy', 'healthy');
   await eventually('only the leader gets the writes', async () => {
-    const [before, current] = [await countRequests(db), await waitForLeader(voters)];
+    const before = await countRequests(db);
+    const current = await waitForLeader(voters);
     await Promise.all(['a', 'b', 'c'].map((key) => db.set(key, 1)));
     return (await db.endpoints()).every(
       ({ url, requests }, i) => requests - (before[i] ?? 0) === (url === current.url ? 3 : 0),
@@ -127,10 +131,8 @@ test('a narrow token discovers a secure cluster over TLS, and refusals have thei
   const a = await peers.open('a');
   const b = await peers.openInvited('b', a);
   const { token } = await a.createToken('web', { grants: ['read,write default:web/*'] });
-  const [endpoints, ca] = [
-    [`https://127.0.0.1:${a.port}`],
-    [a, b].map((peer) => peers.read(peer, 'certificate')),
-  ];
+  const endpoints = [`https://127.0.0.1:${a.port}`];
+  const ca = [a, b].map((peer) => peers.read(peer, 'certificate'));
   expect(await getOutcomeCode(connect({ endpoints, token, tls: { ca: ca.slice(1) } }))).toBe('PEER_REFUSED');
   expect(await getOutcomeCode(connect({ endpoints, tls: { ca } }))).toBe('UNAUTHENTICATED');
   await eventually('the token has replicated', async () =>

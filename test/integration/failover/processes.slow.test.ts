@@ -31,7 +31,8 @@ afterEach(() => db.close());
 test('a frozen peer fails its write, and never applies that write over a later one', async () => {
   await db.status();
   cluster.signal(first, 'SIGSTOP');
-  const [stale, long] = [getOutcomeCode(db.set('frozen', 'old')), db.verify()];
+  const stale = getOutcomeCode(db.set('frozen', 'old'));
+  const long = db.verify();
   expect(await countRequests(db)).toEqual([3, 0, 0]);
   expect(await stale).toBe('OUTCOME_UNKNOWN');
   await db.set('frozen', 'new');
@@ -52,9 +53,11 @@ test('streams, scans, locks and idempotent writes continue after kill -9 of the 
   }));
   db = await connect({ endpoints, balance: 'weighted', discover: false, timeoutMs: 20_000 });
   await waitForStates(db, 'healthy', 'healthy', 'healthy');
-  const [watch, messages] = [collect(db.watch({ prefix: 'w:' })), collect(db.subscribe('news'))];
-  for (const page of ['a', 'b'])
+  const watch = collect(db.watch({ prefix: 'w:' }));
+  const messages = collect(db.subscribe('news'));
+  for (const page of ['a', 'b']) {
     await db.setMany(Array.from({ length: 750 }, (_, i) => [`row:${page}${i}`, i]));
+  }
   await db.set('w:before', 1);
   await cluster.cluster.converged();
   const scan = db.keys({ prefix: 'row:' });

@@ -3,7 +3,9 @@ import { Cluster, type TestPeer } from '../../tools/peer-process.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { isLong } from '../../tools/long.js';
 
-const [WRITES, KEYS, BATCH_SIZE] = [isLong ? 100_000 : 10_000, 1000, 100];
+const WRITES = isLong ? 100_000 : 10_000;
+const KEYS = 1000;
+const BATCH_SIZE = 100;
 
 let cluster: Cluster;
 let peers: TestPeer[];

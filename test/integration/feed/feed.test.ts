@@ -200,8 +200,9 @@ describe('change feed', () => {
   });
 
   test('rejects an invalid cursor or an unknown bucket', async () => {
-    for (const since of ['', 'begin', 'AAAAAAAAAA', 'x'.repeat(2_000_000)])
+    for (const since of ['', 'begin', 'AAAAAAAAAA', 'x'.repeat(2_000_000)]) {
       await expect(one?.changes({ since }).next()).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+    }
     await expect(one?.changes({ bucket: 'none' }).next()).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
   });
 });

@@ -49,7 +49,8 @@ test('the feed reports an expiry once', async () => {
 
 test('a watch that overflows fails with a cursor, which resumes with no gaps and few duplicates', async () => {
   const socket = await connect(peer.url, { transports: ['websocket'] });
-  const [byEvent, inLoop]: [string[], string[]] = [[], []];
+  const byEvent: string[] = [];
+  const inLoop: string[] = [];
   socket.on('change', ({ key }: { key: string }) => byEvent.push(key));
   await call(socket, 'watch');
   setReading(socket, false);

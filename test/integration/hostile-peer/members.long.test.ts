@@ -53,10 +53,8 @@ describe('a hostile peer that sends member records', () => {
   }
 
   test('records or evictions from the far future are ignored and logged', async () => {
-    const [future, early] = [
-      record({ number: createStamp(Date.now() + HOUR) }),
-      record({ number: createStamp(1), evictedUpTo: createStamp(Date.now() + HOUR) }),
-    ];
+    const future = record({ number: createStamp(Date.now() + HOUR) });
+    const early = record({ number: createStamp(1), evictedUpTo: createStamp(Date.now() + HOUR) });
     fixture.raw.send({ type: 'members', records: [future, early] });
     await eventually('the rejection is logged', () => fixture.newLog.includes('is from the future'));
     const members = await fetchMembers();

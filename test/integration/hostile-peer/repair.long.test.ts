@@ -120,8 +120,9 @@ describe('a hostile peer during repair', () => {
     await friend.set('then too', 'written');
     await friend.value('delete', 'before 4');
     const late = await cluster.start('late', { port: 0, peers: [friend.url], gossip: FAST_GOSSIP });
-    for (const key of ['then', 'then too'])
+    for (const key of ['then', 'then too']) {
       await eventually(`the new peer has ${key}`, async () => (await late.get(key)) === 'written');
+    }
     expect(await late.get('before')).toBe('whole');
     await late.kill('SIGTERM');
     await victim.set('before 4', { i: 4 });

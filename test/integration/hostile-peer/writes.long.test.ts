@@ -67,11 +67,13 @@ describe('a hostile peer that writes', () => {
   test('deletes dated 1970 or far in the future remove nothing, even if their context includes every write', async () => {
     for (const ms of [0, Date.now() + HOUR]) {
       const context = buildVector([fixture.writerId, 1, MAX_SEQ]);
-      for (const bucket of [BUCKET, CARTS, SUMS, TAGS])
-        for (const key of ['before', 'cart'])
+      for (const bucket of [BUCKET, CARTS, SUMS, TAGS]) {
+        for (const key of ['before', 'cart']) {
           fixture.raw.send(
             buildPush([buildWrite(nanoid<WriterId>(), 1, key, { json: null, ms, context })], bucket),
           );
+        }
+      }
     }
     await fixture.drain();
     expect(await readSiblings('cart')).toEqual([['whole']]);
@@ -135,8 +137,9 @@ describe('a hostile peer that writes', () => {
       '[7,0,[["x",1,1]]]',
       '{"total":1}',
     ];
-    for (const json of totals)
+    for (const json of totals) {
       fixture.raw.send(buildPush([buildWrite(nanoid<WriterId>(), 1, 'sum', { json })], SUMS));
+    }
     await fixture.drain();
     expect(await fixture.victim.value('get', 'sum', { bucket: SUMS })).toBe(5);
     await fixture.converged();

@@ -139,8 +139,9 @@ describe('a key', () => {
     expect((await send('PUT', '/key/never', 3, { 'if-match': '*' })).status).toBe(412);
     const weak = { 'if-match': `W/${next.headers.get('etag') ?? ''}` };
     expect((await send('DELETE', '/key/stock', undefined, weak)).status).toBe(200);
-    for (const invalid of ['unquoted', ''])
+    for (const invalid of ['unquoted', '']) {
       expect((await send('PUT', '/key/fresh', 4, { 'if-match': invalid })).status).toBe(400);
+    }
     expect((await send('PUT', '/key/fresh', 4, { 'if-match': '', 'if-none-match': '*' })).status).toBe(400);
     expect((await send('PUT', '/key/fresh', 3, { 'if-match': '"of another server"' })).status).toBe(412);
   });
@@ -148,13 +149,16 @@ describe('a key', () => {
   test('has separate ETags for JSON and plain text, and accepts either ETag for a write', async () => {
     await send('PUT', '/key/form', '"text"');
     const asText = { accept: 'text/plain', origin: 'http://app.example' };
-    const [json, bare] = [await send('GET', '/key/form'), await send('GET', '/key/form', undefined, asText)];
+    const json = await send('GET', '/key/form');
+    const bare = await send('GET', '/key/form', undefined, asText);
     expect(bare.headers.get('vary')).toBe('Origin, accept');
     const [ofJson, ofBare] = [json, bare].map(({ headers }) => headers.get('etag') ?? '');
     const known = async (tag = '', headers = {}): Promise<number> =>
       (await send('GET', '/key/form', undefined, { 'if-none-match': tag, ...headers })).status;
-    expect([await known(ofJson), await known(ofBare)]).toEqual([304, 200]);
-    expect([await known(ofJson, asText), await known(ofBare, asText)]).toEqual([200, 304]);
+    expect(await known(ofJson)).toBe(304);
+    expect(await known(ofBare)).toBe(200);
+    expect(await known(ofJson, asText)).toBe(200);
+    expect(await known(ofBare, asText)).toBe(304);
     expect((await send('PUT', '/key/form', 1, { 'if-match': ofBare ?? '' })).status).toBe(200);
   });
 
@@ -180,8 +184,9 @@ describe('a key', () => {
     expect((await send('POST', '/key/session/touch')).body).toMatchObject({ success: true, key: 'session' });
     expect((await send('GET', '/key/session')).body).not.toHaveProperty('expiresAt');
     expect((await send('POST', '/key/nothing/touch?ttl=1')).status).toBe(404);
-    for (const ttl of ['0', '-1', 'soon', '1e3', ''])
+    for (const ttl of ['0', '-1', 'soon', '1e3', '']) {
       expect((await send('PUT', `/key/session?ttl=${ttl}`, 1)).status).toBe(400);
+    }
   });
 
   test('holds counters and sets', async () => {
@@ -371,9 +376,7 @@ describe('invalid requests', () => {
     expect(allowed.headers.get('access-control-allow-origin')).toBe('http://app.example');
     const preflightHeaders = { ...own, 'access-control-request-method': 'PUT' };
     const preflight = await send('OPTIONS', '/key/k', undefined, preflightHeaders);
-    expect([preflight.status, preflight.headers.get('access-control-allow-methods')]).toEqual([
-      204,
-      expect.stringContaining('PUT'),
-    ]);
+    expect(preflight.status).toBe(204);
+    expect(preflight.headers.get('access-control-allow-methods')).toContain('PUT');
   });
 });

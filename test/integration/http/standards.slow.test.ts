@@ -67,10 +67,11 @@ describe('the request target', () => {
       ['café', 'right'],
       ['cafÃ©', 'wrong'],
     ]);
-    for (const path of ['/key/café', '/key/?key=café'])
+    for (const path of ['/key/café', '/key/?key=café']) {
       expect(await sendRaw(peer, `GET ${path} HTTP/1.1`, 'host: localhost')).toMatch(
         /"right"|^HTTP\/1.1 400/,
       );
+    }
   });
 
   test.each([
@@ -132,7 +133,8 @@ describe('a body', () => {
 
   test('is rejected if it is compressed', async () => {
     const { status, headers } = await send('PUT', '/key/k', gzipSync('1'), { 'content-encoding': 'gzip' });
-    expect([status, headers.get('accept-encoding')]).toEqual([415, 'identity']);
+    expect(status).toBe(415);
+    expect(headers.get('accept-encoding')).toBe('identity');
     const head =
       'PUT /key/k HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ntransfer-encoding: gzip, chunked';
     expect(await exchange(peer.port, `${head}\r\n\r\n1\r\n1\r\n0\r\n\r\n`)).toMatch(/^HTTP\/1.1 501/);
@@ -186,7 +188,8 @@ describe('conditions and caches', () => {
     (await send('PUT', '/key/tagged', value)).headers.get('etag') ?? '';
 
   test('a write accepts a list in If-Match', async () => {
-    const [old, current] = [await write('1'), await write('2')];
+    const old = await write('1');
+    const current = await write('2');
     const list = { 'if-match': `"foreign", ${old}, W/${current}` };
     expect((await send('PUT', '/key/tagged', '3', list)).status).toBe(200);
     expect((await send('PUT', '/key/tagged', '4', list)).status).toBe(412);
@@ -194,7 +197,8 @@ describe('conditions and caches', () => {
   });
 
   test('a read checks If-Match', async () => {
-    const [old, current] = [await write('1'), await write('2')];
+    const old = await write('1');
+    const current = await write('2');
     expect((await send('GET', '/key/tagged', undefined, { 'if-match': old })).status).toBe(412);
     expect((await send('GET', '/key/tagged', undefined, { 'if-match': `${old}, ${current}` })).status).toBe(
       200,

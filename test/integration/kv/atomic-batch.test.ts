@@ -63,8 +63,9 @@ test('the feed of a leader bucket returns cursors only between transactions', as
   peers.push(...voters);
   const leader = await waitForLeader(voters);
   // Each transaction overwrites the last write of the previous one.
-  for (const prefix of ['a', 'b', 'c'])
+  for (const prefix of ['a', 'b', 'c']) {
     await leader.setMany([...listKeys(prefix, 900), 'total'].map((key) => [key, 1]));
+  }
   const counts: number[] = [];
   let count = 0;
   for await (const { key, cursor, upToDate } of leader.changes({ since: 'start' })) {

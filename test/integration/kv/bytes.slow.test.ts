@@ -78,7 +78,8 @@ test('binary values survive an export and an import', async () => {
   await neighbour.set('cart', BYTES, { bucket: 'carts' });
   await eventually('the peer has the cart', () => peer.value('get', 'cart', { bucket: 'carts' }));
   const file = join(cluster.folder, 'data.ndjson');
-  const [before, after] = [join(cluster.folder, 'before'), join(cluster.folder, 'after')];
+  const before = join(cluster.folder, 'before');
+  const after = join(cluster.folder, 'after');
   await writeFile(before, Buffer.from([0xff, 0x0a]));
   expect(await peer.cli('set', 'short', '--file', before)).toMatchObject({ code: 0 });
   expect(await peer.cli('export', file)).toMatchObject({ code: 0 });

@@ -65,8 +65,9 @@ test('keys with siblings are counted and listed as conflicts until resolved, eve
   });
   expect(await streamed.json()).toMatchObject({ key: 'c', siblings: 2, omitted: 5 });
   for (const bucket of ['visits', 'tags']) expect(await conflicts({ bucket })).toEqual([]);
-  for (const command of ['buckets', 'status'])
+  for (const command of ['buckets', 'status']) {
     expect((await cli([command, '--url', one.url])).stdout).toContain('6 (3 in conflict)');
+  }
 
   await one.value('delete', 'b', CARTS);
   await one.kill();

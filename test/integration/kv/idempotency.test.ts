@@ -102,8 +102,9 @@ describe('in buckets without a leader', () => {
     await waitForSync();
     const vectors = await readVectors(b);
     const expectReplays = async (peer: Peer): Promise<void> => {
-      for (const [name, request] of CASES)
+      for (const [name, request] of CASES) {
         expect([name, await settle(request(peer, name))]).toEqual([name, outcomes[name]]);
+      }
       expect(await readVectors(peer)).toEqual(vectors);
     };
     await expectReplays(b);
@@ -160,7 +161,8 @@ describe('in buckets without a leader', () => {
     await b.close();
     const options = { bucket: 'counter', idempotencyKey: 'quorum', acks: 2 };
     const attempt = (): Promise<string> => getOutcomeCode(a.incr('q', 1, { ...options, timeoutMs: 50 }));
-    expect([await attempt(), await attempt()]).toEqual(['QUORUM_NOT_REACHED', 'QUORUM_NOT_REACHED']);
+    expect(await attempt()).toBe('QUORUM_NOT_REACHED');
+    expect(await attempt()).toBe('QUORUM_NOT_REACHED');
     b = await open(1);
     await waitForSync();
     expect(await b.incr('q', 1, options)).toMatchObject({ value: 1, ackedBy: [{}, {}] });
@@ -237,7 +239,8 @@ describe.each(['counter', 'leader'] as const)('the idempotency memory limit in a
         return { status: response.status, ...((await response.json()) as object) };
       };
     };
-    const [bank, guest] = [await createCaller('bank'), await createCaller('guest')];
+    const bank = await createCaller('bank');
+    const guest = await createCaller('guest');
     const paid = await bank('0');
     const responses: object[] = [];
     for (let i = 0; i < 40; i++) responses.push(await guest(`${i}`));

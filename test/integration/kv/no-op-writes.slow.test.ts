@@ -56,8 +56,9 @@ describe('explain', () => {
   test.each(['default', 'seats'])(
     'hides a value in %s that was removed by touch or invalidate',
     async (bucket) => {
-      for (const key of ['touched', 'tagged'])
+      for (const key of ['touched', 'tagged']) {
         for (const value of ['SECRET-1', 'SECRET-2']) await peers[0].set(key, value, { bucket, tags: [key] });
+      }
       await peers[0].touch('touched', { bucket, ttlMs: 30 });
       await peers[0].invalidate({ bucket, tag: 'tagged' });
       for (const key of ['touched', 'tagged']) {
@@ -110,10 +111,12 @@ describe('a write that changes nothing', () => {
 
   test('rejects the acks option, instead of ignoring it, in operations that cannot wait for a quorum', async () => {
     const paths = ['POST /key/k/touch?', 'POST /invalidate?tag=t&', 'DELETE /keys?prefix=x&'];
-    for (const [method = '', path] of paths.map((line) => line.split(' ')))
+    for (const [method = '', path] of paths.map((line) => line.split(' '))) {
       expect((await http(method, `${peers[0].url}${path}acks=all`))[0]).toBe(400);
-    for (const path of ['members', 'members/remove'])
+    }
+    for (const path of ['members', 'members/remove']) {
       expect((await http('POST', `${peers[0].url}/key/k/${path}?bucket=tags&acks=all`, ['a']))[0]).toBe(400);
+    }
   });
 
   test('waits for the quorum like any other write', async () => {
@@ -138,6 +141,7 @@ describe('a write that changes nothing', () => {
     });
     expect(new Set((await Promise.all(codes)).flat())).toEqual(new Set(['QUORUM_NOT_REACHED']));
     const [status, body] = await http('POST', `${peer.url}/batch?acks=all&timeoutMs=100`, []);
-    expect([status, body['hint']]).toEqual([202, expect.stringMatching(/p2 \(.*removePeer <id> --evict/)]);
+    expect(status).toBe(202);
+    expect(body['hint']).toMatch(/p2 \(.*removePeer <id> --evict/);
   });
 });

@@ -81,8 +81,9 @@ describe('a renewal that arrives before its batch', () => {
     const writer = new TestReplica();
     writer.connect('B');
     writer.write(['x', 'new'], ['y', 'new']);
-    for (let i = 0; i < 2; i++)
+    for (let i = 0; i < 2; i++) {
       writer.handle({ kind: 'writes', writes: [{ bucket: BUCKET, ops: [{ key: 'x', touch: true }] }] });
+    }
     const writes = collectEntries(writer.sent('push').map(({ frame }) => frame));
     neighbour.send(push(...writes.slice(-1)));
     await eventually('the renewal arrives', () => peer.has('x'));

@@ -60,7 +60,8 @@ describe('peers that write concurrently', () => {
   }
 
   test('converge according to each policy', async () => {
-    const [a, b] = [await start('a'), await start('b')];
+    const a = await start('a');
+    const b = await start('b');
     const [carts, visits, tags, orders] = ['carts', 'visits', 'tags', 'orders'].map((bucket) => ({ bucket }));
     await a.set('order', 'from a', orders);
     await b.set('order', 'from b', orders);
@@ -94,7 +95,8 @@ describe('peers that write concurrently', () => {
   });
 
   test('a write waits for the versions in its context, and is rejected if they do not arrive', async () => {
-    const [a, b] = [await start('a'), await start('b')];
+    const a = await start('a');
+    const b = await start('b');
     await a.set('cart', 'milk', { bucket: 'carts' });
     const options = { bucket: 'carts', context: (await a.siblings('cart', { bucket: 'carts' })).context };
     await expect(b.delete('cart', options)).rejects.toMatchObject({ code: 'CATCHING_UP', retryable: true });
@@ -103,10 +105,12 @@ describe('peers that write concurrently', () => {
   });
 
   test('a watch reports each change once, in the format of the policy', async () => {
-    const [a, b] = [await start('a'), await start('b')];
+    const a = await start('a');
+    const b = await start('b');
     await b.addPeer(a.url);
     await synced(a, b);
-    const [sums, members] = [b.watch({ bucket: 'visits' }), b.watch({ bucket: 'tags' })];
+    const sums = b.watch({ bucket: 'visits' });
+    const members = b.watch({ bucket: 'tags' });
     // Wait for each change before making the next write. Otherwise peer b could receive several writes
     // together and report them as one change.
     const next = async (changes: AsyncIterator<PeerChange>): Promise<PeerChange | undefined> => {
@@ -183,7 +187,8 @@ describe('peers that write concurrently', () => {
     await b.incr('page', 1, { bucket: 'visits' });
     const since = expect.any(Number);
     const lags = await eventually('both peers know that a is behind', async () => {
-      const [here, there] = [(await a.status()).peers[0], (await b.status()).peers[0]];
+      const here = (await a.status()).peers[0];
+      const there = (await b.status()).peers[0];
       return here?.behind === 1 && there?.ahead === 1 && [here.buckets, there.buckets];
     });
     expect(lags).toEqual([
@@ -195,11 +200,13 @@ describe('peers that write concurrently', () => {
     }
     aheadMs.a = aheadMs.b;
     await synced(a, b);
-    expect([(await a.status()).peers[0]?.buckets, (await b.status()).peers[0]?.buckets]).toEqual([{}, {}]);
+    expect((await a.status()).peers[0]?.buckets).toEqual({});
+    expect((await b.status()).peers[0]?.buckets).toEqual({});
   });
 
   test('status reports the lag of an offline member, based on its last announcement', async () => {
-    const [a, b] = [await start('a'), await start('b')];
+    const a = await start('a');
+    const b = await start('b');
     await b.addPeer(a.url);
     // Let the peers sync first. A peer that has not heard of any other member would garbage-collect
     // tombstones immediately.
@@ -221,10 +228,8 @@ describe('peers that write concurrently', () => {
     ]);
     await eventually('b lacks two writes', async () => (await a.status()).peers[0]?.ahead === 2);
     const { state, buckets } = (await a.status()).peers[0] ?? {};
-    expect([state === 'connected', buckets]).toEqual([
-      false,
-      { default: { behind: 0, ahead: 2, since: expect.any(Number) } },
-    ]);
+    expect(state === 'connected').toBe(false);
+    expect(buckets).toEqual({ default: { behind: 0, ahead: 2, since: expect.any(Number) } });
     await a.removePeer(b.id, { evict: true });
     expect((await a.status()).peers).toEqual([]);
   });
@@ -263,13 +268,15 @@ describe('peers that write concurrently', () => {
       const { peers, buckets, inSync } = await peer.status();
       expect(peers).toMatchObject([{ refused: { visits }, behind: 0, ahead: 0 }]);
       expect(buckets['default']).toMatchObject({ inSync: true });
-      expect([buckets['visits']?.inSync, inSync]).toEqual([false, false]);
+      expect(buckets['visits']?.inSync).toBe(false);
+      expect(inSync).toBe(false);
     }
     expect(await b.get('page', { bucket: 'visits' })).toBeUndefined();
   });
 
   test('status names the peer that blocks tombstone garbage collection, until that peer is evicted', async () => {
-    const [a, b] = [await start('a'), await start('b')];
+    const a = await start('a');
+    const b = await start('b');
     await b.addPeer(a.url);
     // The second ack requires the member record of peer b.
     await a.set('k', 1, { acks: 2 });

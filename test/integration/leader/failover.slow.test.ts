@@ -13,7 +13,9 @@ import { http } from '../../tools/voters.js';
  */
 
 const cluster = new Cluster();
-let node1: TestPeer, node2: TestPeer, node3: TestPeer;
+let node1: TestPeer;
+let node2: TestPeer;
+let node3: TestPeer;
 let description: ApiValidator;
 
 beforeAll(async () => {
@@ -147,10 +149,8 @@ test('a lock command that was paused beyond its TTL terminates its program', asy
   const [status] = await send(node2, 'POST', '/locks/stopped?timeoutMs=15000').finally(() =>
     process.kill(pid, 'SIGCONT'),
   );
-  expect([status, await ended]).toMatchObject([
-    200,
-    { code: 4, stderr: expect.stringContaining('LOCK_LOST') },
-  ]);
+  expect(status).toBe(200);
+  expect(await ended).toMatchObject({ code: 4, stderr: expect.stringContaining('LOCK_LOST') });
 });
 
 test('when node1 dies a new leader takes over; node1 returns as a follower with all data and its lock', async () => {

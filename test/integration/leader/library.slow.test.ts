@@ -6,7 +6,9 @@ import { getOutcomeCode, waitForLeader, openVoters } from '../../tools/voters.js
 const LINEARIZABLE = { consistency: 'linearizable' } as const;
 let peers: Peer[];
 /** The peer `outsider` is not a voter. */
-let first: Peer, follower: Peer, outsider: Peer;
+let first: Peer;
+let follower: Peer;
+let outsider: Peer;
 
 beforeAll(async () => {
   peers = await openVoters(4);
@@ -70,7 +72,8 @@ test('a linearizable read on any peer sees the last transaction', async () => {
 test('counters, sets, bytes, tags and TTLs are forwarded to the leader', async () => {
   const sums = await Promise.all(peers.map(async (peer) => (await peer.incr('n')).value));
   expect(sums.toSorted()).toEqual([1, 2, 3, 4]);
-  expect([await follower.sadd('s', ['c', 'b', 'a']), await outsider.srem('s', ['b', 'z'])]).toEqual([3, 1]);
+  expect(await follower.sadd('s', ['c', 'b', 'a'])).toBe(3);
+  expect(await outsider.srem('s', ['b', 'z'])).toBe(1);
   expect(await all(follower.smembers('s', LINEARIZABLE))).toEqual(['a', 'c']);
   await follower.set('bytes', Uint8Array.of(0, 255));
   expect([...((await follower.get<Uint8Array>('bytes')) ?? [])]).toEqual([0, 255]);
@@ -81,7 +84,9 @@ test('counters, sets, bytes, tags and TTLs are forwarded to the leader', async (
   await follower.set('brief', 1, { ttlMs: 60_000 });
   const changes = first.watch({ prefix: 'brief' });
   await follower.touch('brief', { ttlMs: 100 });
-  for await (const { deleted } of changes) if (deleted) break;
+  for await (const { deleted } of changes) {
+    if (deleted) break;
+  }
   expect(await first.has('brief')).toBe(false);
 });
 
@@ -132,7 +137,8 @@ describe('bad input', () => {
         async () => (await one.status()).peers[0]?.refused?.['default'],
       ),
     ).toMatch(/bootstrapped twice/);
-    expect([await one.get('k', LINEARIZABLE), await other.get('k', LINEARIZABLE)]).toEqual(['one', 'other']);
+    expect(await one.get('k', LINEARIZABLE)).toBe('one');
+    expect(await other.get('k', LINEARIZABLE)).toBe('other');
   });
 });
 

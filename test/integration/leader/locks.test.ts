@@ -6,7 +6,9 @@ import { call, connect } from '../../tools/socket-client.js';
 import { getOutcomeCode, http, waitForLeader, openVoters } from '../../tools/voters.js';
 
 let peers: Peer[];
-let one: Peer, two: Peer, three: Peer;
+let one: Peer;
+let two: Peer;
+let three: Peer;
 
 beforeAll(async () => {
   peers = [one, two, three] = await openVoters();

@@ -17,7 +17,8 @@ afterAll(() => Promise.all(peers.map((peer) => peer.close())));
 
 test('an invalidation sent to a follower does not delete an untagged value that reaches the leader first', async () => {
   for (let round = 0; round < 40; round++) {
-    const [key, tag] = [`page:${round}`, `user:${round}`];
+    const key = `page:${round}`;
+    const tag = `user:${round}`;
     await leader.set(key, 'tagged', { tags: [tag] });
     const invalidated = follower.invalidate({ tag });
     // Delay the competing write by one more event loop turn in each round, to try many interleavings.

@@ -32,7 +32,8 @@ describe('a bucket with a schema', () => {
     });
     const ada = await users.get('ada');
     const born: Date | undefined = ada?.born;
-    expect([ada?.name, born?.getFullYear()]).toEqual(['Ada', 1815]);
+    expect(ada?.name).toBe('Ada');
+    expect(born?.getFullYear()).toBe(1815);
     expect(await users.get('missing')).toBeUndefined();
     // @ts-expect-error a name is a string
     await expect(users.set('bob', { name: 5 })).rejects.toMatchObject({

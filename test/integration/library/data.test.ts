@@ -85,7 +85,8 @@ test('batch applies sets and deletes atomically', async () => {
   ]);
   expect(results.map(({ found }) => found)).toEqual([false, true, false]);
   expect(await peer.getMany(['new', 'old', 'none'])).toEqual([{ n: 1 }, undefined, undefined]);
-  expect([await peer.has('new'), await peer.has('old')]).toEqual([true, false]);
+  expect(await peer.has('new')).toBe(true);
+  expect(await peer.has('old')).toBe(false);
   const refused = peer.batch([
     { key: 'new', deleted: true },
     { key: 'other', value: 1, ifVersion: '*' },
@@ -93,11 +94,12 @@ test('batch applies sets and deletes atomically', async () => {
   await expect(refused).rejects.toMatchObject({ code: 'PRECONDITION_FAILED' });
   expect(await peer.has('new')).toBe(true);
   const wrong = [{ key: 'a' }, { key: 'a', value: 1, deleted: true }, { key: 'a', valeu: 1 }, 'a', null];
-  for (const change of wrong)
+  for (const change of wrong) {
     await expect(peer.batch([change as never])).rejects.toMatchObject({
       code: 'ARGUMENT_INVALID',
       message: expect.stringMatching(/^change 0 .*nothing was written$/),
     });
+  }
 });
 
 describe('ranges', () => {
@@ -116,8 +118,9 @@ describe('ranges', () => {
       if (bucket === 'tags') await peer.sadd(`r/${n}`, ['x', 'y'], { bucket });
       else await peer.set(`r/${n}`, n);
     }
-    for (const [range, keys] of ranges)
+    for (const [range, keys] of ranges) {
       expect([range, (await all(peer.keys({ ...range, bucket }))).join(' ')]).toEqual([range, keys]);
+    }
   });
 
   test('can be cleared, which returns the number of deleted keys', async () => {
@@ -137,9 +140,11 @@ describe('ranges', () => {
   });
 
   test('are rejected when invalid', async () => {
-    for (const span of [{}, { prefix: undefined }])
+    for (const span of [{}, { prefix: undefined }]) {
       await expect(peer.clear(span as never)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
-    for (const range of [{ limit: 0 }, { limit: 1.5 }, { reverse: 'yes' }, { form: 'a' }, { from: 7 }])
+    }
+    for (const range of [{ limit: 0 }, { limit: 1.5 }, { reverse: 'yes' }, { form: 'a' }, { from: 7 }]) {
       await expect(all(peer.keys(range as never))).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+    }
   });
 });

@@ -288,7 +288,8 @@ describe('Peer', () => {
       leadership: { role: 'follower', leader: null, failureTolerance: -1 },
       writeError: { code: 'INTERNAL' },
     };
-    const [{ buckets: status }, clusterStatus] = [await peer.status(), peer.clusterStatus()];
+    const { buckets: status } = await peer.status();
+    const clusterStatus = peer.clusterStatus();
     expect(status['default']).toMatchObject(failed);
     expect((await clusterStatus).peers[0]?.status?.buckets['default']).toMatchObject(failed);
     restore();

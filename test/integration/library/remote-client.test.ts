@@ -22,7 +22,10 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const { build } = createRequire(import.meta.url)('esbuild') as typeof Esbuild;
 
 const opened: { close(): Promise<void> }[] = [];
-const track = <T extends (typeof opened)[number]>(resource: T): T => (opened.unshift(resource), resource);
+const track = <T extends (typeof opened)[number]>(resource: T): T => {
+  opened.unshift(resource);
+  return resource;
+};
 afterEach(async () => {
   for (const resource of opened.splice(0)) await resource.close();
 });
@@ -94,11 +97,14 @@ describe('when the connection drops', () => {
 test('a slow reader loses no feed items, and can resume a watch that overflowed', async () => {
   const peer = await openPeer();
   const db = track(await connect(peer.url));
-  const [feed, watch] = [db.changes(), db.watch()];
+  const feed = db.changes();
+  const watch = db.watch();
   const keys = Array.from({ length: 70 }, (_, i) => `k${i}`);
   for (const key of keys) await db.set(key, 'x'.repeat(1_000_000));
   const seen = new Set<string>();
-  for await (const { key } of feed) if (key !== undefined && seen.add(key).size === keys.length) break;
+  for await (const { key } of feed) {
+    if (key !== undefined && seen.add(key).size === keys.length) break;
+  }
   const error = (await watch.toArray().catch((thrown: unknown) => thrown)) as { details: { cursor: string } };
   expect(error).toMatchObject({ code: 'WATCH_OVERFLOW' });
   expect((await db.changes({ since: error.details.cursor }).next()).value).toHaveProperty('key');
@@ -129,7 +135,8 @@ test('connecting to a secure peer requires a trusted certificate and a token, wh
   const peers = track(new SecurePeers());
   const peer = await peers.open('a');
   const { token } = await peer.createToken('web', { grants: ['read,write default:web/*'] });
-  const [url, tls] = [`127.0.0.1:${peer.port}`, { ca: peers.read(peer, 'certificate') }];
+  const url = `127.0.0.1:${peer.port}`;
+  const tls = { ca: peers.read(peer, 'certificate') };
   expect(await getCode(connect(`https://${url}`, { token }))).toBe('PEER_REFUSED');
   expect(await getCode(connect(url, { tls }))).toBe('UNAUTHENTICATED');
   const db = track(await connect(url, { token, tls }));

@@ -50,7 +50,8 @@ describe("a peer that shares an application's HTTP server", () => {
     const other = await Peer.open({ port: 0, log: { level: 'silent' } });
     open.push(other);
     const peer = await share({ name: 'shared', peers: [other.url] });
-    expect([peer.port, peer.url]).toEqual([0, '']);
+    expect(peer.port).toBe(0);
+    expect(peer.url).toBe('');
     const host = await listen();
     expect(peer.url).toBe(`http://${host}`);
     await eventually('the other peer learns its address', async () =>
@@ -88,17 +89,19 @@ describe("a peer that shares an application's HTTP server", () => {
       await peer.set('session', 'secret');
       for (const transport of ['polling', 'websocket']) {
         const options = { transports: [transport], forceNew: true };
-        const [chat, database] = [io(url, options), io(url, { ...options, path: '/rumeur/socket.io/' })];
+        const chat = io(url, options);
+        const database = io(url, { ...options, path: '/rumeur/socket.io/' });
         expect(await chat.emitWithAck('get', 'session')).toBe('app: get');
         expect(await database.emitWithAck('get', 'session')).toMatchObject({ value: 'secret' });
         chat.disconnect();
         database.disconnect();
       }
-      for (const address of [url, `${url}/rumeur/`])
+      for (const address of [url, `${url}/rumeur/`]) {
         expect(await cli(['--url', address, 'get', 'session'])).toMatchObject({
           code: 0,
           stdout: 'secret\n',
         });
+      }
       await app.close();
     },
   );
@@ -118,8 +121,9 @@ describe("a peer that shares an application's HTTP server", () => {
     const found = server.eventNames().map((name) => [name, server.listeners(name)]);
     const host = await listen();
     const peer = await share();
-    for (const path of ['/', '/key/city', '/status', '/rumeur', '/socket.io/'])
+    for (const path of ['/', '/key/city', '/status', '/rumeur', '/socket.io/']) {
       expect(await fetchText(host + path)).toEqual([200, `the app at ${path}`]);
+    }
     const socket = new WebSocket(`ws://${host}/own`);
     expect(String((await once(socket, 'message'))[0])).toBe('the app');
 

@@ -25,8 +25,9 @@ test('whenSynced resolves immediately on a standalone peer', async () => {
 
 test("a joining peer has the cluster's data when whenSynced resolves", async () => {
   const first = await start();
-  for (let at = 0; at < 5000; at += 1000)
+  for (let at = 0; at < 5000; at += 1000) {
     await first.setMany(Array.from({ length: 1000 }, (_, i) => [`k${at + i}`, 'x'.repeat(100)] as const));
+  }
   const second = await start({ peers: [first.url] });
   await Promise.all([second.whenSynced(), second.whenSynced()]);
   expect((await second.buckets())['default']?.keys).toBe(5000);

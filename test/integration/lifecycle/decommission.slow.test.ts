@@ -62,7 +62,8 @@ const waitUntilForgotten = (gone: Peer, others: readonly Peer[]): Promise<unknow
 test('the leader retires under load, stays out after a restart, and joins again when emptied', async () => {
   const all = await openAll(4, 3);
   const leader = await waitForLeader(all);
-  const [index, others] = [all.indexOf(leader), all.filter((peer) => peer !== leader)];
+  const index = all.indexOf(leader);
+  const others = all.filter((peer) => peer !== leader);
   const names = others.map(({ name }) => name).join();
   expect((await decommission(leader, '--dry-run')).stdout).toMatch(
     /would decommission[^]*voters of 'locks'.*p3/,
@@ -74,7 +75,8 @@ test('the leader retires under load, stays out after a restart, and joins again 
   })().catch((error: unknown) => error);
   // The command goes to another peer, so the CLI must find the leader by itself.
   const { code, stdout } = await decommission(all[3], leader.name, '--json');
-  expect([code, JSON.parse(stdout)]).toMatchObject([0, { id: leader.id, remaining: [] }]);
+  expect(code).toBe(0);
+  expect(JSON.parse(stdout)).toMatchObject({ id: leader.id, remaining: [] });
   expect(await writing).toMatchObject({ code: 'READ_ONLY' });
   await waitUntilForgotten(leader, others);
   expect(await all[3].get('count')).toBe(acknowledged);
@@ -85,8 +87,9 @@ test('the leader retires under load, stays out after a restart, and joins again 
   const restarted = await open(index, 3);
   expect(await (await fetch(`${restarted.url}/readyz`)).text()).toContain('this peer was decommissioned');
   expect((await fetch(`${restarted.url}/livez`)).status).toBe(200);
-  for (const again of [await decommission(restarted), await decommission(all[3], leader.name)])
+  for (const again of [await decommission(restarted), await decommission(all[3], leader.name)]) {
     expect(again).toMatchObject({ code: 0, stdout: `${leader.name} is decommissioned\n` });
+  }
 
   await restarted.close();
   rmSync(join(peers.folder, leader.name), { recursive: true });
@@ -103,7 +106,8 @@ test('an interrupted decommission survives a restart, and the command completes 
   await waitUntilLinked(restarted, second);
   expect(await decommission(restarted)).toMatchObject({ code: 0 });
   await waitUntilForgotten(first, [second]);
-  expect([await listVoters(second), await second.get('key')]).toEqual(['p1', 1]);
+  expect(await listVoters(second)).toBe('p1');
+  expect(await second.get('key')).toBe(1);
   expect(await second.get('seat', { bucket: 'locks', consistency: 'linearizable' })).toBe('Ada');
 }, 90_000);
 
@@ -130,7 +134,8 @@ test('a dead voter is replaced and evicted, with a warning', async () => {
 
 test('a secure peer revokes its key, and the members and tokens that it admitted stay valid', async () => {
   const inviter = await peers.open('inviter', { port: ports[0] as number });
-  const [one, two] = [await peers.openInvited('one', inviter), await peers.openInvited('two', inviter)];
+  const one = await peers.openInvited('one', inviter);
+  const two = await peers.openInvited('two', inviter);
   await waitUntilAllAreMembers([inviter, one, two]);
   const { token } = await inviter.createToken('app', { grants: ['read *:*', 'write *:*'] });
   const { fingerprint = '' } = await inviter.status();

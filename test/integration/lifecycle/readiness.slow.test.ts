@@ -11,7 +11,8 @@ let peers: SecurePeers;
 let skippedMs: number;
 
 beforeEach(() => {
-  [peers, skippedMs] = [new SecurePeers(), 0];
+  peers = new SecurePeers();
+  skippedMs = 0;
 });
 afterEach(() => peers.close());
 

@@ -69,8 +69,9 @@ test('a leader bucket is not started again while its in-memory holder is partiti
     await proxy.close();
     const newcomer = await peers.open('newcomer', [other], NO_DISCOVERY);
     await eventually('the newcomer knows the bucket', () => newcomer.showBucket('locks'));
-    for (const peer of [other, newcomer])
+    for (const peer of [other, newcomer]) {
       await expect(peer.updateBucket('locks', { recover: true })).rejects.toThrow('may still lead');
+    }
 
     await holder.close();
     await newcomer.updateBucket('locks', { recover: true, force: true });

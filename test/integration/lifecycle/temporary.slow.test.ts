@@ -13,7 +13,9 @@ let processes: Cluster;
 let proxy: Proxy | undefined;
 
 beforeEach(() => {
-  [peers, processes, proxy] = [new SecurePeers(), new Cluster(), undefined];
+  peers = new SecurePeers();
+  processes = new Cluster();
+  proxy = undefined;
 });
 afterEach(async () => {
   await Promise.allSettled([processes.stop(), proxy?.close()]);

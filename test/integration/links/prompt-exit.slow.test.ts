@@ -38,9 +38,11 @@ async function startRelay(allowsWebSocket = true) {
   const server = createServer({ allowHalfOpen: true }, (near) => {
     track(near);
     near.once('data', (head: Buffer) => {
-      if (state.isFrozen) state.stalledDials++;
-      else if (!allowsWebSocket && head.includes('transport=websocket')) near.destroy();
-      else {
+      if (state.isFrozen) {
+        state.stalledDials++;
+      } else if (!allowsWebSocket && head.includes('transport=websocket')) {
+        near.destroy();
+      } else {
         const far = connect(peer.port, '127.0.0.1');
         track(far);
         far.write(head);

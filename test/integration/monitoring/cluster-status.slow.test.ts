@@ -124,8 +124,9 @@ test('1,000 concurrent callers share one status request, and an invalid response
   await eventually('the peer is linked', async () => (await a.getPeers()).length === 1);
   const statuses = Promise.all(Array.from({ length: 1_000 }, () => a.clusterStatus()));
   const { sender: to, round } = await raw.waitFor('statusRequest');
-  for (const text of ['', 'null', '{"id":1}', '['.repeat(100_000)])
+  for (const text of ['', 'null', '{"id":1}', '['.repeat(100_000)]) {
     raw.send({ type: 'statusResponse', to, round, text });
+  }
   const [clusterStatus, ...others] = new Set(await statuses);
   expect(others).toEqual([]);
   expect(clusterStatus?.peers.filter(({ status }) => !status)).toMatchObject([{ id: raw.id }]);

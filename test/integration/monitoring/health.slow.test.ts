@@ -46,8 +46,9 @@ async function open(index: number, more: Partial<ConfigInput> = {}): Promise<Pee
 
 async function openAll(more: Partial<ConfigInput> = {}): Promise<[Peer, Peer, Peer]> {
   const peers = await Promise.all([open(0, more), open(1, more), open(2, more)]);
-  for (const peer of peers)
+  for (const peer of peers) {
     await eventually('all peers have the write', () => peer.set('seat', 'Ada', { acks: 3 }));
+  }
   return peers;
 }
 
@@ -88,8 +89,9 @@ test('a voter that lost its disk is reported, and the recommended commands repai
   expect(metrics).toContain('rumeur_replaced_members 1');
   const { stdout } = await cli(['--url', one.url, 'status', '--cluster']);
   expect(stdout).toContain('The bucket default is missing the voter node3: no more may fail');
-  for (const line of stdout.split('\n').filter((text) => text.includes('`rumeur')))
+  for (const line of stdout.split('\n').filter((text) => text.includes('`rumeur'))) {
     await runAdvice(one, line);
+  }
   await waitUntilHealthy(one);
   await wiped.whenSynced();
   expect((await one.voters()).failureTolerance).toBe(1);
@@ -100,13 +102,16 @@ test('a voter that lost its disk is reported, and the recommended commands repai
 async function restoreFiles(peers: readonly Peer[]): Promise<void> {
   await Promise.all(peers.map((peer) => peer.close()));
   cpSync(join(folder, 'node1'), join(folder, 'backup'), { recursive: true });
-  for (const name of NAMES)
-    for (const file of readdirSync(join(folder, name)))
+  for (const name of NAMES) {
+    for (const file of readdirSync(join(folder, name))) {
       if (file !== 'keys') rmSync(join(folder, name, file), { recursive: true });
+    }
+  }
   // Move the files instead of copying them again. New copies could reuse the inode numbers that were just
   // freed. Then node1 would not notice the restore and would keep its peer id.
-  for (const file of readdirSync(join(folder, 'backup')))
+  for (const file of readdirSync(join(folder, 'backup'))) {
     if (file !== 'keys') renameSync(join(folder, 'backup', file), join(folder, 'node1', file));
+  }
 }
 
 test('after a restore, every status report shows that writes fail and names the recovery command', async () => {

@@ -126,8 +126,9 @@ test(
     await fill((batch) => writeBatch(a, batch));
     await cluster.converged(SLOW.withinMs);
     for (const prefix of ['user:1', 'user:2']) expect(await call(b, 'clear', { prefix })).toBe('ok');
-    for (const peer of [a, b])
+    for (const peer of [a, b]) {
       await eventually('a new key is accepted', async () => (await writeBatch(peer, 5000)) === 'ok', SLOW);
+    }
     await cluster.converged(SLOW.withinMs);
   },
   TEST_MS,
@@ -147,7 +148,8 @@ test(
     );
     const { memory, inSync, buckets } = await small.status();
     console.log(`the small peer holds ${buckets['default']?.keys} keys`);
-    expect([memory?.state, inSync]).toEqual(['critical', false]);
+    expect(memory?.state).toBe('critical');
+    expect(inSync).toBe(false);
     expect(await small.get('user:0:0')).toBe(1);
     expect(await call(large, 'set', 'k', 1, { acks: 'all', timeoutMs: 2000 })).toBe('QUORUM_NOT_REACHED');
     expect((await cli(['--url', large.url, 'status', '--cluster'])).stdout).toContain(

@@ -83,8 +83,9 @@ describe('overload', () => {
     const flood = await connect(peer.url, WEBSOCKET);
     const responses: Promise<Ack>[] = [];
     let slowest = 0;
-    for (let i = 0; i < 20_000; i++)
+    for (let i = 0; i < 20_000; i++) {
       responses.push(call(flood, 'set', `k${i}`, { i, text: 'x'.repeat(100) }));
+    }
     let done = false;
     void Promise.all(responses).then(() => (done = true));
     while (!done) {
@@ -130,7 +131,8 @@ describe('overload', () => {
       const withReason = refusals.filter((data) => data !== undefined);
       for (const data of withReason) expect(data).toMatchObject({ code: 'OVERLOADED' });
       expect(withReason.length).toBeGreaterThan(0);
-      const [first, last] = [served[0], served.at(-1)];
+      const first = served[0];
+      const last = served.at(-1);
       if (!first || !last) throw new Error('no client was served');
       expect(await call(last, 'set', 'k', 1)).toMatchObject({ ok: true });
       await two.connected(1);

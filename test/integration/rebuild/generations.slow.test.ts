@@ -29,8 +29,10 @@ test('a survivor and the rebuilt peers refuse each other until the survivor is e
   restore(rebuilt);
   empty.wipe();
   wait(10_000);
-  expect([has(rebuilt, 'kept'), has(rebuilt, 'lost')]).toEqual([true, false]);
-  expect([listRefused(survivor), listRefused(rebuilt)]).toEqual([[rebuilt.url], [survivor.url]]);
+  expect(has(rebuilt, 'kept')).toBe(true);
+  expect(has(rebuilt, 'lost')).toBe(false);
+  expect(listRefused(survivor)).toEqual([rebuilt.url]);
+  expect(listRefused(rebuilt)).toEqual([survivor.url]);
   restartEmpty(survivor);
   wait(10_000);
   empty.start();
@@ -89,11 +91,9 @@ test('a new peer that writes before its first handshake joins, and keeps the gen
   added.crash();
   added.start();
   expect(added.replica.core.generation).toEqual(rebuilt.replica.core.generation);
-  expect([world.isConverged, has(rebuilt, 'early'), rebuilt.hasLogged('link-refused')]).toEqual([
-    true,
-    true,
-    false,
-  ]);
+  expect(world.isConverged).toBe(true);
+  expect(has(rebuilt, 'early')).toBe(true);
+  expect(rebuilt.hasLogged('link-refused')).toBe(false);
 });
 
 test('the only peer of the old cluster is a survivor, although it has only its own writes', () => {
@@ -101,7 +101,8 @@ test('the only peer of the old cluster is a survivor, although it has only its o
   const rebuilt = world.addPeer({ peers: [peers[0].url] });
   restore(rebuilt);
   wait(5000);
-  expect([has(rebuilt, 'lost'), listRefused(rebuilt).length]).toEqual([false, 1]);
+  expect(has(rebuilt, 'lost')).toBe(false);
+  expect(listRefused(rebuilt).length).toBe(1);
 });
 
 test('a peer that loads the backup again much later brings no deleted key back', () => {

@@ -47,7 +47,12 @@ function startLoad(db: Database, name: string) {
     }
   };
   const done = run();
-  return Object.assign(load, { stop: () => ((load.isStopped = true), done) });
+  return Object.assign(load, {
+    stop: () => {
+      load.isStopped = true;
+      return done;
+    },
+  });
 }
 
 test('a cluster that is backed up under load and destroyed has every acknowledged write after a rebuild', async () => {
@@ -79,7 +84,7 @@ test('a cluster that is backed up under load and destroyed has every acknowledge
     expect(token).toBeGreaterThan(lastToken);
     lastToken = token;
     await cluster.converged();
-    for (const db of await Promise.all(peers.map(open)))
+    for (const db of await Promise.all(peers.map(open))) {
       for (const [i, { name, rounds }] of loads.entries()) {
         const read = (bucket: string, consistency?: 'linearizable') =>
           db.entries<number>({ bucket, prefix: `${name}/`, consistency }).toArray();
@@ -96,14 +101,16 @@ test('a cluster that is backed up under load and destroyed has every acknowledge
         expect(count).toBeGreaterThanOrEqual(acknowledged[i] as number);
         expect(count).toBeLessThanOrEqual(rounds);
       }
+    }
   }
 }, 180_000);
 
 test('after kill -9 during the load, the peer starts only with the flag, and then has all keys', async () => {
   const source = await Peer.open({ cluster: TEST_CLUSTER, port: 0, log: { level: 'silent' } });
   clients.push(source);
-  for (let at = 0; at < 100_000; at += 1000)
+  for (let at = 0; at < 100_000; at += 1000) {
     await source.setMany(Array.from({ length: 1000 }, (_, i) => [`key ${at + i}`, i] as const));
+  }
   const file = join(cluster.folder, 'one.backup');
   writeFileSync(file, await takeBackup(source));
   const peer = cluster.configure('p', { port: 0, storage: 'disk' });

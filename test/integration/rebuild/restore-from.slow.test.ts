@@ -43,7 +43,9 @@ async function openOld(config: Partial<ConfigInput> = {}): Promise<Peer> {
 }
 
 async function readCursor(peer: Peer, bucket: string, since = 'start'): Promise<string> {
-  for await (const item of peer.changes({ bucket, since })) if (item.upToDate) return item.cursor;
+  for await (const item of peer.changes({ bucket, since })) {
+    if (item.upToDate) return item.cursor;
+  }
   throw new Error('the feed has ended');
 }
 
@@ -65,8 +67,9 @@ test('restores exact entries, and neither ephemeral keys nor expired values', as
   await a.addPeer(b.url);
   await waitUntilLinked(a, b);
   expect(await b.keys().toArray()).toEqual(['city', 'long']);
-  for await (const { cells } of (await readBackup(b.backup())).chunks)
+  for await (const { cells } of (await readBackup(b.backup())).chunks) {
     expect(cells.map(getCellKey)).not.toContain('online');
+  }
   expect(await b.entry('long')).toEqual(await old.entry('long'));
   expect(await b.get('home', { bucket: 'visits' })).toBe(4);
   const { values } = await b.siblings('todo', { bucket: 'notes' });
@@ -75,7 +78,8 @@ test('restores exact entries, and neither ephemeral keys nor expired values', as
 
 test('old cursors and session tokens fail by name, and new ones work at a peer that joins', async () => {
   const old = await openOld();
-  const [cursor, token] = [await readCursor(old, 'default'), old.sessionToken()];
+  const cursor = await readCursor(old, 'default');
+  const token = old.sessionToken();
   const rebuilt = await open('a', {}, await backUp(old));
   const added = await open('b', { peers: [rebuilt.url] });
   await added.set('early', 1);
@@ -107,7 +111,8 @@ test('a cursor of a leader bucket expires, even if it is newer than the backup',
   } as const;
   const old = await open('old', config);
   await eventually('the write commits', () => old.set('seat', 1));
-  const [before, file] = [await readCursor(old, 'default'), await backUp(old)];
+  const before = await readCursor(old, 'default');
+  const file = await backUp(old);
   await old.setMany([
     ['a', 1],
     ['b', 2],
@@ -116,8 +121,9 @@ test('a cursor of a leader bucket expires, even if it is newer than the backup',
   await old.close();
   const rebuilt = await open('a', config, file);
   await eventually('the write commits', () => rebuilt.set('new', 1));
-  for (const cursor of [before, after])
+  for (const cursor of [before, after]) {
     await expect(readCursor(rebuilt, 'default', cursor)).rejects.toMatchObject({ code: 'CURSOR_EXPIRED' });
+  }
   expect(await rebuilt.keys().toArray()).toEqual(['new', 'seat']);
 });
 
@@ -215,8 +221,9 @@ test('refuses a backup that does not fit, and writes no log', async () => {
   await (await open('a', {}, file)).close();
   const newer = await backUp(old);
   await old.close();
-  for (const name of ['old', 'a'])
+  for (const name of ['old', 'a']) {
     await expect(open(name, {}, newer)).rejects.toMatchObject({ code: 'INVALID_STATE' });
+  }
 });
 
 test('restores into memory', async () => {

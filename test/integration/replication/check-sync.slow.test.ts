@@ -9,11 +9,13 @@ const open = (): Promise<Peer> => Peer.open({ port: 0, storage: 'memory', log: {
 test.each([1, 2, 3, 4, 5, 6])(
   'newly linked peers report being in sync only after the data has arrived (%i)',
   async (run) => {
-    const [source, target] = [await open(), await open()];
+    const source = await open();
+    const target = await open();
     /** Waits until the link is up and `isInSync` returns true, then returns the target's key count. */
     const countWhen = async (peer: Peer, isInSync: () => boolean | Promise<boolean>): Promise<unknown> => {
-      while (!(await isInSync()) || !(await isLinked(peer, peer === source ? target : source)))
+      while (!(await isInSync()) || !(await isLinked(peer, peer === source ? target : source))) {
         await nextTurn();
+      }
       return (await target.buckets())['default']?.keys;
     };
     try {

@@ -60,9 +60,10 @@ test('every kind of delete removes the older writes and running loads of an unre
   }
   await b.addPeer(a.url);
   const expected = [...Object.keys(DELETES).map((name) => `${name}/new`), 'unrelated'];
-  for (const peer of [a, b])
+  for (const peer of [a, b]) {
     await eventually('only the other keys remain', async () => {
       expect(await peer.keys().toArray()).toEqual(expected);
       return true;
     });
+  }
 });

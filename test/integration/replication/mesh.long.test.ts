@@ -28,8 +28,9 @@ describe('peer processes that join one by one, each with a single seed', () => {
     sumCounts((await mesh.statuses()).map(({ counters }) => counters));
 
   const writeAll = async (prefix: string, peers: readonly TestPeer[]): Promise<void> => {
-    for (let round = 0; round < ROUNDS; round++)
+    for (let round = 0; round < ROUNDS; round++) {
       for (const peer of peers) await peer.set(`${prefix} ${peer.name}`, round);
+    }
   };
 
   test(
@@ -58,7 +59,8 @@ describe('peer processes that join one by one, each with a single seed', () => {
       await eventually(
         'the traffic is low',
         async () => {
-          const [idle, from] = [await counts(), performance.now()];
+          const idle = await counts();
+          const from = performance.now();
           await new Promise((resolve) => setTimeout(resolve, IDLE_MS));
           const { bytesSent = 0 } = minus(await counts(), idle);
           return bytesSent / ((performance.now() - from) / 1000) / countLinks(PEERS) < MAX_IDLE_BYTES;

@@ -45,7 +45,8 @@ describe('peers with thousands of past writers', () => {
     );
 
   test('issue a short cursor that works on another peer, even after that peer restarts', async () => {
-    const [a, b] = [await start('a'), await start('b')];
+    const a = await start('a');
+    const b = await start('b');
     const { cursor } = await readFeed(a, 'start');
     expect(cursor.length).toBeLessThan(100);
     await a.set('later', 1);
@@ -57,12 +58,14 @@ describe('peers with thousands of past writers', () => {
   });
 
   test('reconnect and report their status without sending the full list of writers', async () => {
-    const [a, first] = [await start('a'), await start('b')];
+    const a = await start('a');
+    const first = await start('b');
     await first.addPeer(a.url);
     await waitForKey(first, 'job0');
     await first.removePeer(a.url);
     await first.close();
-    const [b, proxy] = [await start('b'), await Proxy.to(a.port)];
+    const b = await start('b');
+    const proxy = await Proxy.to(a.port);
     open.push(proxy);
     await Promise.all([a.set('from a', 1), b.set('from b', 1)]);
     await b.addPeer(`127.0.0.1:${proxy.port}`);

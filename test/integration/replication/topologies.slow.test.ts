@@ -24,8 +24,9 @@ describe('one write reaches all peers and crosses no link twice', () => {
   const peers: TestPeer[] = [];
   beforeAll(async () => {
     const gossip = { discovery: false, antiEntropyMs: [50, 50] as [number, number] };
-    for (const name of ['one', 'two', 'three', 'four', 'five'])
+    for (const name of ['one', 'two', 'three', 'four', 'five']) {
       peers.push(await cluster.start(name, { port: 0, gossip }));
+    }
   });
   afterAll(() => cluster.stop());
 
@@ -38,8 +39,9 @@ describe('one write reaches all peers and crosses no link twice', () => {
     await cluster.converged();
 
     await peers[2]?.set('MonChamp', name);
-    for (const peer of peers)
+    for (const peer of peers) {
       await eventually('the value has arrived', async () => (await peer.get('MonChamp')) === name);
+    }
     await cluster.converged();
 
     const ends = await linkEnds(peers);
@@ -62,8 +64,9 @@ async function onEveryLink(
   peers: readonly TestPeer[],
   dials: readonly (readonly number[])[],
 ): Promise<void> {
-  for (const [i, targets] of dials.entries())
+  for (const [i, targets] of dials.entries()) {
     for (const target of targets) await peers[i]?.value(event, peers[target]?.url);
+  }
 }
 
 function countDegrees(dials: readonly (readonly number[])[]): number[] {

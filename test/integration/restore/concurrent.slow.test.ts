@@ -20,8 +20,9 @@ test('peers that restore a backup before they meet each other and the original h
   await origin.sadd('k', ['m'], { bucket: 'sets' });
   await origin.set('several', 'first', carts);
   const first = await origin.siblings('several', carts);
-  for (const value of ['x', 'y', 'x'])
+  for (const value of ['x', 'y', 'x']) {
     await origin.set('several', value, { ...carts, context: first.context as string });
+  }
   const file = await cluster.backUp(origin);
   const others = await Promise.all(['a', 'b'].map((name) => cluster.open(name, { buckets })));
   for (const peer of others) {

@@ -108,7 +108,8 @@ test('a recent invalidation at another peer does not delete the restored values'
   await b.invalidate({ tag: 'stale' });
   expect(await restore(a, file, '--prefix', 'i:')).toMatchObject({ created: 1 });
   await sync();
-  expect([await a.get('i:1'), await b.get('i:1')]).toEqual([1, 1]);
+  expect(await a.get('i:1')).toBe(1);
+  expect(await b.get('i:1')).toBe(1);
 });
 
 test('replace reports the keys of an fww bucket that it cannot change', async () => {
@@ -138,7 +139,9 @@ test('all siblings return, in their order', async () => {
 
 test('a counter gets its value and its expiry, however often it is restored', async () => {
   const hits = { bucket: 'hits' };
-  for (const peer of [a, b]) for (const key of ['gone', 'grown']) await peer.incr(key, 5, hits);
+  for (const peer of [a, b]) {
+    for (const key of ['gone', 'grown']) await peer.incr(key, 5, hits);
+  }
   await a.incr('window', 7, { ...hits, expiresAt: LATER });
   const file = await backUp();
   for (const key of ['gone', 'window']) await a.delete(key, hits);
@@ -162,7 +165,8 @@ test('simultaneous calls do not add the difference to a counter twice', async ()
 });
 
 test('missing never overwrites a write that races with it at the leader', async () => {
-  const [exact, keys] = [{ bucket: 'exact' }, createKeys('race:', 50)];
+  const exact = { bucket: 'exact' };
+  const keys = createKeys('race:', 50);
   const socket = await connect(b.url, { transports: ['websocket'] });
   for (const key of keys) {
     const restored = callForValue(socket, 'restore', [{ key, value: '"old"' }], exact).catch(() => undefined);
@@ -199,7 +203,8 @@ test('a follower without forward restores a leader bucket, and leaves the locks 
     const summary = await restore(b, file, '--bucket', 'exact', ...REPLACE);
     expect(summary).toMatchObject({ created: 1, replaced: 1, deleted: 1, unchanged: 0 });
     const isFree = (name: string) => a.locks.request(name, { ifAvailable: true }, (lock) => lock !== null);
-    expect([await isFree('held'), await isFree('old')]).toEqual([false, true]);
+    expect(await isFree('held')).toBe(false);
+    expect(await isFree('old')).toBe(true);
   });
   expect(await a.getMany(['changed', 'extra'], exact)).toEqual([1, undefined]);
   expect(await a.entry('gone', exact)).toMatchObject({ value: 1, tags: ['x'], expiresAt });

@@ -14,7 +14,8 @@ import { createKeys, readVectors, restore, runRestore, saveBackup } from './fixt
 jest.setTimeout(60_000);
 const peers = new SecurePeers();
 const buckets = { once: { policy: 'fww' } } as const;
-let [file, opened] = ['', 0];
+let file = '';
+let opened = 0;
 const open = (config: Partial<ConfigInput> = {}): Promise<Peer> =>
   peers.open(`p${opened++}`, { buckets, security: { mode: 'off' }, ...config });
 

@@ -52,13 +52,15 @@ describe('without a token', () => {
 
   test('anonymous connections are dropped to make room for others, even mid-request', async () => {
     const peer = await peers.open('a', { limits: { clients: 2, links: 1, connectsPerSecond: 1000 } });
-    const [token, socket] = [await createToken(peer), await connectWithToken(peer)];
+    const token = await createToken(peer);
+    const socket = await connectWithToken(peer);
     const feed = await fetch(`${peer.url}/changes?prefix=k`, {
       headers: { authorization: `Bearer ${token}` },
     });
     const connections = await Promise.all(Array.from({ length: 210 }, () => open(peer.port)));
-    for (const connection of connections)
+    for (const connection of connections) {
       connection.write('POST /logout HTTP/1.1\r\nhost: localhost\r\ncontent-length: 9\r\n\r\n');
+    }
     const since = performance.now();
     await eventually(
       'a connection slot is free',
@@ -66,7 +68,9 @@ describe('without a token', () => {
     );
     expect(performance.now() - since).toBeLessThan(4000);
     await callForValue(socket, 'set', 'k', 'canary');
-    for await (const piece of feed.body ?? []) if (Buffer.from(piece as Uint8Array).includes('canary')) break;
+    for await (const piece of feed.body ?? []) {
+      if (Buffer.from(piece as Uint8Array).includes('canary')) break;
+    }
     for (const connection of connections) connection.destroy();
   });
 
@@ -88,18 +92,20 @@ describe('a token with limited grants', () => {
 
   test('cannot submit a huge pattern or an oversized batch', async () => {
     const socket = await connectWithToken(await peers.open('a'));
-    for (const option of ['pattern', 'prefix'])
+    for (const option of ['pattern', 'prefix']) {
       expect((await callForError(socket, 'invalidate', { [option]: 'k*'.repeat(50_000) })).code).toBe(
         'KEY_TOO_LONG',
       );
+    }
     expect((await callForError(socket, 'batch', Array(1001).fill(0))).code).toBe('ARGUMENT_INVALID');
   });
 
   test('uses up more of its watch quota when it passes a long cursor', async () => {
     const socket = await connectWithToken(await peers.open('a', { limits: { token: { watches: 2 } } }));
     const codes = [];
-    for (const length of [3000, 3000, 5000])
+    for (const length of [3000, 3000, 5000]) {
       codes.push((await callForError(socket, 'watch', { prefix: 'k', since: 'x'.repeat(length) })).code);
+    }
     expect(codes).toEqual(['ARGUMENT_INVALID', 'ARGUMENT_INVALID', 'RATE_LIMITED']);
   });
 
@@ -135,7 +141,8 @@ describe('a token with limited grants', () => {
 
 test('evicting a peer invalidates the tokens that it created during a partition, but not its earlier tokens', async () => {
   const a = await peers.open('a');
-  const [b, c] = [await peers.openInvited('b', a), await peers.openInvited('c', a)];
+  const b = await peers.openInvited('b', a);
+  const c = await peers.openInvited('c', a);
   const early = await createToken(b);
   await eventually('a knows the token', async () => (await a.tokens()).length === 1);
   await a.close();
@@ -143,7 +150,8 @@ test('evicting a peer invalidates the tokens that it created during a partition,
   await eventually('c knows both tokens', async () => (await c.tokens()).length === 2);
   await Promise.all([b.close(), c.close()]);
   // Reopen on new ports, so that the peers do not find each other.
-  const [evicting, unaware] = [await peers.open('a'), await peers.open('c')];
+  const evicting = await peers.open('a');
+  const unaware = await peers.open('c');
   await evicting.removePeer('b', { evict: true });
   const ended = disconnected(await connect(unaware.url, { auth: { token } }));
   await evicting.addPeer(unaware.url);

@@ -55,7 +55,8 @@ async function authenticate(at: Peer, as: TrustStore): Promise<Socket> {
 test('a connection that authenticated before its key was evicted can no longer open a link or read the node summary', async () => {
   const [a, stolen] = await openWithStolenKey();
   expect(await requestStatus(await authenticate(a, stolen), buildRequest('/node-summary'))).toBe(200);
-  const [forLink, forReport] = [await authenticate(a, stolen), await authenticate(a, stolen)];
+  const forLink = await authenticate(a, stolen);
+  const forReport = await authenticate(a, stolen);
   await a.removePeer(stolen.self, { evict: true });
   const raw = await RawPeer.dial(a.url, undefined, forLink);
   await raw.waitForClose();
@@ -96,7 +97,8 @@ test('an evicted voter loses its links, and the other two voters keep working', 
 });
 
 test('an evicted key cannot admit another key', async () => {
-  const [[a, stolen], second] = [await openWithStolenKey(), createUnknownIdentity()];
+  const [a, stolen] = await openWithStolenKey();
+  const second = createUnknownIdentity();
   stolen.declare({ kind: 'admit', subject: second.self, name: 'second' });
   await a.removePeer(stolen.self, { evict: true });
   expect(await (await intruder.dial(a)).claim(second, { path: serializeRecords(stolen) })).toEqual({
@@ -105,11 +107,9 @@ test('an evicted key cannot admit another key', async () => {
 });
 
 test('a member cannot evade eviction by admitting a second key, evicting that key and naming a successor', async () => {
-  const [[a, stolen], hidden, successor] = [
-    await openWithStolenKey(),
-    createUnknownIdentity(),
-    createUnknownIdentity(),
-  ];
+  const [a, stolen] = await openWithStolenKey();
+  const hidden = createUnknownIdentity();
+  const successor = createUnknownIdentity();
   stolen.declare({ kind: 'admit', subject: hidden.self, name: 'hidden' });
   stolen.declare({ kind: 'evict', subject: hidden.self, kept: [successor.self] });
   await publish(a, stolen);

@@ -25,8 +25,9 @@ afterEach(() => {
  */
 async function countWrites(peer: Peer): Promise<number> {
   let count = 0;
-  for (const until = performance.now() + 2000; performance.now() < until;)
+  for (const until = performance.now() + 2000; performance.now() < until;) {
     await peer.set('count', ++count, { acks: 2 });
+  }
   return count;
 }
 

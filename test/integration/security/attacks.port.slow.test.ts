@@ -54,10 +54,11 @@ test('no URL path opens an unauthenticated link, either in plain text or over cl
   const a = await peers.open('a');
   expect(await findAcceptedRequests(() => intruder.connect(a))).toEqual([]);
   expect(await findAcceptedRequests(() => intruder.encrypt(intruder.connect(a)))).toEqual([]);
-  for (const transport of ['polling', 'websocket'])
+  for (const transport of ['polling', 'websocket']) {
     expect(
       await requestStatus(intruder.connect(a), buildRequest(`/rumeur/?EIO=4&transport=${transport}`)),
     ).toBe(426);
+  }
 });
 
 test('no URL path opens an unauthenticated link on a shared server, and a stalled handshake does not block close', async () => {
@@ -78,12 +79,15 @@ test('no URL path opens an unauthenticated link on a shared server, and a stalle
 
 test('TLS 1.2 is rejected for both peers and clients', async () => {
   const a = await peers.open('a');
-  for (const socket of [intruder.connect(a), await intruder.upgrade(a)])
+  for (const socket of [intruder.connect(a), await intruder.upgrade(a)]) {
     await expect(intruder.encrypt(socket, { maxVersion: 'TLSv1.2' })).rejects.toThrow();
+  }
 });
 
 test('X-Forwarded-For cannot evade the failure limit or shift failures to another address', async () => {
-  const [proxy, hostile, victim] = ['127.0.0.9', '127.0.0.66', '192.0.2.200'];
+  const proxy = '127.0.0.9';
+  const hostile = '127.0.0.66';
+  const victim = '192.0.2.200';
   const a = await peers.open('a', { trustedProxies: [proxy], limits: { failuresPerSecond: 1 } });
   const attempts = async (
     count: number,
@@ -112,7 +116,8 @@ test('a client cannot appear local or encrypted by prepending values to the X-Fo
       buildRequest('/socket.io/?EIO=4&transport=websocket', { ...WEBSOCKET, ...forwarded }),
     );
   };
-  expect([await requestWithProto('https, http'), await requestWithProto('https')]).toEqual([403, 101]);
+  expect(await requestWithProto('https, http')).toBe(403);
+  expect(await requestWithProto('https')).toBe(101);
 });
 
 /**

@@ -70,8 +70,9 @@ describe('sessions', () => {
     const response = await send(peer, await createToken(peer), '/login', { method: 'POST' });
     const auth = (await response.json()) as { proof: string };
     const extraHeaders = { cookie: response.headers.get('set-cookie')?.split(';')[0] ?? '' };
-    for (const half of [{ auth }, { extraHeaders }])
+    for (const half of [{ auth }, { extraHeaders }]) {
       await expect(connect(peer.url, half)).rejects.toMatchObject(refusal('UNAUTHENTICATED'));
+    }
     const ended = disconnected(await connect(peer.url, { auth, extraHeaders }));
     await send(peer, undefined, '/logout', { method: 'POST', body: auth.proof });
     await ended;
@@ -124,8 +125,9 @@ describe('a client without a token', () => {
     });
     const polling = '/socket.io/?EIO=4&transport=polling';
     let sid: string | undefined;
-    for (let i = 0; i < 105; i++)
+    for (let i = 0; i < 105; i++) {
       sid = /"sid":"(.+?)"/.exec(await (await send(peer, undefined, polling)).text())?.[1];
+    }
     await expect(
       send(peer, undefined, `${polling}&sid=${sid}`, { method: 'POST', body: '6'.repeat(5000) }),
     ).rejects.toThrow();
@@ -174,11 +176,13 @@ describe('quotas', () => {
   test('for bytes include the size of responses', async () => {
     const peer = await peers.open('a', { limits: { token: { bytesPerSecond: 1024 } } });
     await peer.set('k', 'x'.repeat(8000));
-    const [one, other] = [await createToken(peer), await createToken(peer)];
+    const one = await createToken(peer);
+    const other = await createToken(peer);
     await callForValue(await connectWithToken(peer, one), 'get', 'k');
     await (await send(peer, other, '/key/k')).text();
-    for (const token of [one, other])
+    for (const token of [one, other]) {
       await expect(connectWithToken(peer, token)).rejects.toMatchObject(refusal('RATE_LIMITED'));
+    }
   });
 
   test('abort a polling request that contains too many packets', async () => {

@@ -17,8 +17,9 @@ afterEach(() => cluster.stop());
 
 async function readsPerMs(socket: Socket, forMs: number): Promise<number> {
   let count = 0;
-  for (const until = performance.now() + forMs; performance.now() < until; count++)
+  for (const until = performance.now() + forMs; performance.now() < until; count++) {
     await callForValue(socket, 'get', 'k');
+  }
   return count / forMs;
 }
 

@@ -36,16 +36,21 @@ const clipboard = new Clipboard();
 const transcript: string[] = [];
 let folder: string;
 let network: NamespaceNetwork;
-let host1: Machine, host2: Machine, host3: Machine, host4: Machine;
+let host1: Machine;
+let host2: Machine;
+let host3: Machine;
+let host4: Machine;
 
 async function follow(machine: Machine, steps: readonly DocStep[]): Promise<void> {
   for (const { text, prints = '…' } of steps) {
     const terminal = machine.type(clipboard.pasteInto(text).replace('localhost', host1.address));
-    if (text.endsWith(' start')) await terminal.waitForOutput('ready ');
-    else {
+    if (text.endsWith(' start')) {
+      await terminal.waitForOutput('ready ');
+    } else {
       const { code, stdout } = await terminal.ended;
-      if (code !== 0 || !matchesDocumentedOutput(stdout, prints))
+      if (code !== 0 || !matchesDocumentedOutput(stdout, prints)) {
         throw new Error(`${text}: ${terminal.text}`);
+      }
       clipboard.copy(text, stdout);
     }
     transcript.push(`${machine.name}$ ${text}\n${terminal.text}`);
@@ -93,8 +98,9 @@ jest.setTimeout(180_000);
     await follow(host2, FURTHER);
     await follow(host1, FIRST.slice(-1));
     await follow(host3, FURTHER);
-    for (const machine of [host2, host3])
+    for (const machine of [host2, host3]) {
       await until(machine, 'node cli.js status', /^in sync, 2 of 2 other peers connected/m);
+    }
     const seconds = (performance.now() - begun) / 1000;
     transcript.push(`-- a full mesh after ${seconds.toFixed(1)} s\n`);
     expect(seconds).toBeLessThan(120);
@@ -124,7 +130,8 @@ jest.setTimeout(180_000);
     await host1
       .type('PORT=3001 RUMEUR_HOST=0.0.0.0 RUMEUR_SECURITY_MODE=off node cli.js start')
       .waitForOutput('ready ');
-    const [line, expired] = [await invite(), await invite('--expires 1ms')];
+    const line = await invite();
+    const expired = await invite('--expires 1ms');
     const joinAt = (port: number): string => `node cli.js join '${line.replace(':3031', `:${port}`)}'`;
     const mistakes = [
       [`faketime -f +2h ${joinAt(3031)}`, /local clock is 7\d{3} s ahead.*still valid/],

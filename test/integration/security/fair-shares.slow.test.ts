@@ -30,7 +30,8 @@ async function readTableSize(peer: Peer, name: string): Promise<number> {
 
 test("pending requests still count against their token's limit after the client has disconnected", async () => {
   const peer = await peers.open('a', { limits: { token: { pendingRequests: 3 } } });
-  const [greedy, other] = [await createToken(peer, 'greedy'), await createToken(peer, 'other')];
+  const greedy = await createToken(peer, 'greedy');
+  const other = await createToken(peer, 'other');
   const first = await connectWith(peer, greedy);
   for (let i = 0; i < 10; i++) expect(await attempt(first, 'set', 'k', i)).toBe('ok');
   for (let i = 0; i < 3; i++) first.emit('set', 'k', i, { acks: 2, timeoutMs: 60_000 }, () => undefined);
@@ -52,10 +53,11 @@ longTest(
     const lock = (socket: Socket, name: string): Promise<string> =>
       attempt(socket, 'lock', name, { ttlMs: 600_000 });
     await eventually('the peer is the leader', async () => (await lock(greedy, 'first')) === 'ok');
-    for (let round = 0; round < 5; round++)
+    for (let round = 0; round < 5; round++) {
       await Promise.all(
         Array.from({ length: round === 0 ? 999 : 1000 }, (_, i) => lock(greedy, `${round}:${i}`)),
       );
+    }
     expect(await readTableSize(peer, 'locks')).toBe(5000);
     expect(await lock(greedy, 'more')).toBe('OVERLOADED');
     expect(await lock(await connectWith(peer, await createToken(peer, 'other')), 'more')).toBe('ok');
@@ -65,7 +67,8 @@ longTest(
 
 test('slow uploads with one token do not use up the request body memory of other tokens', async () => {
   const peer = await peers.open('a');
-  const [greedy, other] = [await createToken(peer, 'greedy'), await createToken(peer, 'other')];
+  const greedy = await createToken(peer, 'greedy');
+  const other = await createToken(peer, 'other');
   const head = `PUT /key/k HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer ${greedy}\r\ncontent-length: ${2 ** 22}`;
   const sockets = await Promise.all(Array.from({ length: 32 }, () => open(peer.port)));
   const rejected = new Set<unknown>();

@@ -27,8 +27,11 @@ function overEvents() {
   socket.on('error', () => socket.terminate()).on('close', () => setTimeout(overEvents, REDIAL_MS));
   socket.on('message', (data) => {
     const text = String(data);
-    if (text.startsWith('0')) socket.send(`40${JSON.stringify({ token })}`);
-    else for (let i = text.startsWith('40') ? 1000 : 1; i > 0; i--) socket.send('421["status"]');
+    if (text.startsWith('0')) {
+      socket.send(`40${JSON.stringify({ token })}`);
+    } else {
+      for (let i = text.startsWith('40') ? 1000 : 1; i > 0; i--) socket.send('421["status"]');
+    }
   });
 }
 

@@ -18,7 +18,8 @@ import {
  * The number of concurrent attempts, and the pause after each attempt in milliseconds. The pause simulates a
  * network round trip. Together they allow up to 1,280 attempts per second.
  */
-const [CONCURRENCY, PAUSE_MS] = [64, 50];
+const CONCURRENCY = 64;
+const PAUSE_MS = 50;
 const peer = { port: Number(process.argv[3]) };
 const key = createUnknownIdentity();
 const path = Array<number>(125_000).fill(1);

@@ -26,16 +26,16 @@ const CALLERS = {
   n: [...on('read,write', 'me/1x*'), 'read,write cart:*', 'read,write *:me', 'admin default:*'],
 };
 
-const [carts, hits, sets] = [{ bucket: 'carts' }, { bucket: 'hits' }, { bucket: 'sets' }];
+const carts = { bucket: 'carts' };
+const hits = { bucket: 'hits' };
+const sets = { bucket: 'sets' };
 const locks = { bucket: 'locks' };
 const CHECK = { ...locks, key: 'me/1', version: null };
 const mine = { ...carts, prefix: 'me/' };
 const ALL = Object.keys(CALLERS).join('');
 const DOT = 'V1StGXR8_Z5jdHi6B-myT.1';
-const [PUT, FOREIGN] = [
-  { key: 'me/1', value: 1 },
-  { key: 'you/1', value: 1 },
-];
+const PUT = { key: 'me/1', value: 1 };
+const FOREIGN = { key: 'you/1', value: 1 };
 
 type Row = readonly [
   allowedTokens: string,
@@ -216,7 +216,8 @@ describe.each(Object.entries(CALLERS))('the token %s', (letter, grants) => {
       auth: { token },
       transports: [letter === 'b' ? 'polling' : 'websocket'],
     });
-    const [received, violations]: [unknown[], unknown[]] = [[], []];
+    const received: unknown[] = [];
+    const violations: unknown[] = [];
     socket.onAny((...args: unknown[]) => received.push(args));
     for (const [allowedTokens, event, request, body] of MATRIX) {
       const isAllowed = `A${allowedTokens}`.includes(letter);
@@ -246,15 +247,18 @@ test('a permitted key in the query does not give access to the key in the path',
 });
 
 test('without a token, only the public pages are available, and they reveal no data', async () => {
-  for (const [, , request, body] of MATRIX)
+  for (const [, , request, body] of MATRIX) {
     if (request) expect([request, (await sendHttp(undefined, request, body))[0]]).toEqual([request, 401]);
-  for (const path of OPEN)
+  }
+  for (const path of OPEN) {
     expect(await sendHttp(undefined, `GET ${path}`)).toEqual([
       200,
       expect.not.stringMatching(/alpha|[="']hidden/),
     ]);
-  for (const auth of [{}, { token: 'rumeur_guess' }, { token: {} }, { proof: 'x' }])
+  }
+  for (const auth of [{}, { token: 'rumeur_guess' }, { token: {} }, { proof: 'x' }]) {
     await expect(connect(peer.url, { auth })).rejects.toMatchObject({ data: { code: 'UNAUTHENTICATED' } });
+  }
 });
 
 test('a 403 response names the required grant without revealing whether the key or bucket exists', async () => {
@@ -273,12 +277,13 @@ test('idempotency keys are scoped to a token', async () => {
   const sums: unknown[] = [];
   for (const name of ['one', 'other']) {
     const { token } = await peer.createToken(name, { grants: CALLERS.b });
-    for (let i = 0; i < 2; i++)
+    for (let i = 0; i < 2; i++) {
       sums.push(
         JSON.parse(
           (await sendHttp(token, 'POST /key/me/once/incr?bucket=hits', 1, { 'idempotency-key': 'x' }))[1],
         ),
       );
+    }
   }
   expect(sums).toMatchObject([1, 1, 2, 2].map((value) => ({ value })));
 });

@@ -95,8 +95,9 @@ describe.each(ENDPOINTS)('%s', (_what, method, path, upgrade, okStatus) => {
   });
 
   test('accepts its own origin and the allowed origins', async () => {
-    for (const origin of [`http://${host}`, 'http://shop.example:8000', 'https://app.example'])
+    for (const origin of [`http://${host}`, 'http://shop.example:8000', 'https://app.example']) {
       expect([origin, (await probe({ host, origin })).status]).toEqual([origin, okStatus]);
+    }
   });
 
   test.each([

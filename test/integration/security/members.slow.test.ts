@@ -114,7 +114,9 @@ test('a member that lost its store rejoins with its keys', async () => {
   await a.set('city', 'Lyon');
   await (await peers.openInvited('b', a)).close();
   const home = join(peers.folder, 'b');
-  for (const file of readdirSync(home)) if (file !== 'keys') rmSync(join(home, file), { recursive: true });
+  for (const file of readdirSync(home)) {
+    if (file !== 'keys') rmSync(join(home, file), { recursive: true });
+  }
   const b = await peers.open('b');
   await eventually('the peer has recovered its data', () => b.get('city'));
 });

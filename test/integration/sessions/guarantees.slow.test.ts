@@ -44,9 +44,11 @@ describe.each(['embedded', 'remote'])('a session that moves between %s peers', (
     await pair.sync();
     pair.network.partition();
     const checks: (readonly [read: () => Promise<unknown>, result: unknown])[] = [];
-    for (const [write, read, result] of listCases(kind))
-      for (const token of [await record(a, write), await record(a, read)])
+    for (const [write, read, result] of listCases(kind)) {
+      for (const token of [await record(a, write), await record(a, read)]) {
         checks.push([() => read(b.session(token)), result]);
+      }
+    }
     const codes = await Promise.all(checks.map(([read]) => getOutcomeCode(read())));
     expect(codes).toEqual(checks.map(() => 'SESSION_BEHIND'));
     pair.network.heal();
@@ -103,12 +105,15 @@ describe.each(['embedded', 'remote'])('a session that moves between %s peers', (
 
   test('closes without its parent, but not the other way round', async () => {
     const parent = a.session();
-    const [closed, open] = [parent.session(), parent.session()];
+    const closed = parent.session();
+    const open = parent.session();
     const watch = open.watch({ prefix: 'never' });
     await closed.close();
-    expect([await getOutcomeCode(closed.get('k')), await parent.get('k')]).toEqual(['CLOSED', undefined]);
+    expect(await getOutcomeCode(closed.get('k'))).toBe('CLOSED');
+    expect(await parent.get('k')).toBeUndefined();
     await parent.close();
-    expect([await getOutcomeCode(open.get('k')), (await watch.next()).done]).toEqual(['CLOSED', true]);
+    expect(await getOutcomeCode(open.get('k'))).toBe('CLOSED');
+    expect((await watch.next()).done).toBe(true);
     expect(await a.get('k')).toBeUndefined();
   });
 });
@@ -138,7 +143,8 @@ test('a cluster client keeps its session across peers, even for calls that it do
   let attempt = 0;
   // A call fails if a stall makes the client avoid the only peer that has the first write.
   const seen = await eventually('the calls succeed', async () => {
-    const [db, key] = [client.session(), `hop-${attempt++}`];
+    const db = client.session();
+    const key = `hop-${attempt++}`;
     const [, , read] = await Promise.all([db.set(key, 1), db.set(key, 2), db.get(key)]);
     return [read, (await Promise.all([pair.a.get(key), pair.b.get(key)])).sort()];
   });
@@ -190,11 +196,12 @@ test('a token is coarse while a member lacks its writes, and shrinks afterwards'
   await pair.sync();
   expect(await retryWhileBehind(() => read(pair.b))).toBe(1);
   const moved = pair.b.session(coarse);
-  for (const db of [session, moved])
+  for (const db of [session, moved]) {
     await eventually('the token is pruned', async () => {
       await db.set('tick', 1);
       return !hasCoarseWriters(db.sessionToken());
     });
+  }
   const values = await Promise.all(MANY.map((name) => retryWhileBehind(() => moved.bucket(name).get('k'))));
   expect(values).toEqual(MANY.map(() => 1));
 }, 60_000);

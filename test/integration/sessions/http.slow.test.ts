@@ -43,7 +43,8 @@ describe('the header Rumeur-Session', () => {
     expect(await getCode(await send(b, '/key/city?consistency=stale', written))).toEqual([404, 'NOT_FOUND']);
     await pair.sync();
     const response = await send(b, '/key/city?raw', written);
-    expect([await response.text(), getToken(response)]).toEqual(['Lyon', written]);
+    expect(await response.text()).toBe('Lyon');
+    expect(getToken(response)).toEqual(written);
     expect(getToken(await send(b, '/key/city'))).toBe('none');
   }, 60_000);
 
@@ -123,7 +124,8 @@ test.each(Object.entries(APPLICATIONS))(
     expect(cookies.map((text) => text.split('=')[0])).toEqual(['theme', 'rumeur-session']);
     const cookie = cookies.map((text) => text.split(';')[0]).join('; ');
     const read = async (): Promise<string> => (await fetch(second, { headers: { cookie } })).text();
-    expect([await (await fetch(second)).text(), await read()]).toEqual(['', 'SESSION_BEHIND']);
+    expect(await (await fetch(second)).text()).toBe('');
+    expect(await read()).toBe('SESSION_BEHIND');
     pair.network.heal();
     await eventually('the second server has the write', async () => (await read()) === 'Ada');
 

@@ -48,6 +48,7 @@ test('increments with idempotency keys count exactly once while workers end at r
   await waitForIncrements(1);
   await Promise.all(listRunning().map((worker) => stopWorker(worker, 'SIGKILL')));
   const hits = (await host.open()).bucket<number>('hits');
-  for (const [{ pid }, acknowledged] of counts)
+  for (const [{ pid }, acknowledged] of counts) {
     expect(await hits.get(String(pid))).toBeGreaterThanOrEqual(acknowledged);
+  }
 }, 180_000);

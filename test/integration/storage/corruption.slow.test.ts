@@ -113,12 +113,13 @@ describe('corrupt files on one of two peers', () => {
     await two.start();
     expect(await waitForSalvage(two)).toEqual({ restored: 1, unreadable: 1 });
     await cluster.converged();
-    for (const peer of [one, two])
+    for (const peer of [one, two]) {
       expect(await peer.value('entries')).toMatchObject([
         { key: 'Bridge', value: 'Avignon' },
         { key: 'Resort', value: 'Nice', version: alone.version },
         { key: 'Town', value: 'Lyon', version: before.version },
       ]);
+    }
     expect(getWriterId(await two.set('next', 1))).not.toBe(getWriterId(before));
   });
 });

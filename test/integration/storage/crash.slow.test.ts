@@ -103,8 +103,9 @@ describe('crashes and lost, restored and copied stores', () => {
     await one.start();
     await cluster.converged();
     const names = ['since 1', 'since 2', 'alone 1', 'alone 2', 'alone 3'];
-    for (const peer of [one, two])
+    for (const peer of [one, two]) {
       expect(await Promise.all(names.map((name) => peer.get(name)))).toEqual([1, 2, 1, 2, 3]);
+    }
     const { version: next } = await two.set('next', 1);
     expect(getWriterId(next)).not.toBe(getWriterId(lost));
   });
@@ -171,8 +172,9 @@ describe('crashes and lost, restored and copied stores', () => {
     });
     await cluster.converged();
     expect(new Set((await hub.getPeers()).map(({ id }) => id)).size).toBe(2);
-    for (const peer of [hub, one, clone])
+    for (const peer of [hub, one, clone]) {
       for (const key of acknowledged) expect(await peer.get(key)).toBe(Number(key.split(' ')[1]));
+    }
   });
 });
 
@@ -184,8 +186,12 @@ describe('crashes and lost, restored and copied stores', () => {
 function rollBack(dataDir: string, snapshot: string): void {
   const former = new Set(readdirSync(snapshot));
   const present = new Set(readdirSync(dataDir));
-  for (const name of present) if (!former.has(name)) rmSync(join(dataDir, name), { recursive: true });
-  for (const name of former) if (!present.has(name)) cpSync(join(snapshot, name), join(dataDir, name));
+  for (const name of present) {
+    if (!former.has(name)) rmSync(join(dataDir, name), { recursive: true });
+  }
+  for (const name of former) {
+    if (!present.has(name)) cpSync(join(snapshot, name), join(dataDir, name));
+  }
 }
 
 const getWriterId = (version: string): string => version.slice(0, 21);

@@ -37,8 +37,9 @@ async function start(layout: 'plain' | 'placed'): Promise<Record<'office' | 'eu'
     await holder.createBucket(holder.name, { policy: 'leader', voters: 1, on: [`region=${holder.name}`] });
     for (const peer of [office, eu, us]) await waitForHolders(peer, holder.name, [holder.name]);
   }
-  for (const peer of [office, eu, us])
+  for (const peer of [office, eu, us]) {
     await eventually('it commits', () => transfer(peer, `key:${peer.name}`));
+  }
   return { office, eu, us };
 }
 
@@ -46,8 +47,11 @@ async function start(layout: 'plain' | 'placed'): Promise<Record<'office' | 'eu'
 async function sumBackup(peer: Peer): Promise<number> {
   const { chunks } = await readBackup(streamBytes(await takeBackup(peer)));
   let sum = 0;
-  for await (const { cells } of chunks)
-    for (const { key, value } of cells.flat()) if (key.startsWith('key:')) sum += Number(value);
+  for await (const { cells } of chunks) {
+    for (const { key, value } of cells.flat()) {
+      if (key.startsWith('key:')) sum += Number(value);
+    }
+  }
   return sum;
 }
 

@@ -4,7 +4,8 @@ import { LocalEngine } from '../../../src/runtime/local-engine.js';
 import { BackupCluster } from '../placement/store/cluster.js';
 import { holdCommands, LINEARIZABLE } from './steps.js';
 
-const [eu, us] = [{ bucket: 'eu' }, { bucket: 'us' }];
+const eu = { bucket: 'eu' };
+const us = { bucket: 'us' };
 /** With a long election timeout, recovery does not take over from the coordinator. */
 const leader = { electionTimeoutMs: 5000 };
 
@@ -29,7 +30,8 @@ test('a peer that closes right after a commit has the whole transaction when it 
   setTimeout(release, 200);
   await closed;
   const reopened = await cluster.open('solo', { leader });
-  expect([await reopened.get('ada', eu), await reopened.get('bob', us)]).toEqual([1, 1]);
+  expect(await reopened.get('ada', eu)).toBe(1);
+  expect(await reopened.get('bob', us)).toBe(1);
 }, 60_000);
 
 test('a local read does not wait for a transaction that has not replied yet', async () => {
@@ -39,7 +41,10 @@ test('a local read does not wait for a transaction that has not replied yet', as
   let read: Promise<unknown> | undefined;
   jest.spyOn(prototype, 'propose').mockImplementation(function (this: LocalEngine, ...args) {
     if (args[1].do !== 'finish') return propose.apply(this, args);
-    read = Promise.resolve().then(async () => (await peer.get('other', us), order.push('read')));
+    read = Promise.resolve().then(async () => {
+      await peer.get('other', us);
+      return order.push('read');
+    });
     return propose.apply(this, args).finally(() => order.push('finish'));
   });
   await peer.session().atomic().set('ada', 1, eu).set('bob', 1, us).commit();
@@ -49,7 +54,10 @@ test('a local read does not wait for a transaction that has not replied yet', as
 
 test('a delete keeps a load from storing its result, even if the load started after it was added', async () => {
   const operation = peer.atomic().delete('page', eu);
-  const loader = async (): Promise<string> => (await operation.commit(), 'stale');
+  const loader = async (): Promise<string> => {
+    await operation.commit();
+    return 'stale';
+  };
   expect(await peer.getOrSet('page', loader, eu)).toBe('stale');
   expect(await peer.get('page', { ...eu, ...LINEARIZABLE })).toBeUndefined();
 });

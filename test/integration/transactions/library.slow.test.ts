@@ -73,8 +73,9 @@ describe.each<[string, () => Promise<Database>]>([
 
   test('applies a repeated commit once', async () => {
     const idempotencyKey = crypto.randomUUID();
-    for (let i = 0; i < 2; i++)
+    for (let i = 0; i < 2; i++) {
       await db.atomic().incr('ada', -1, eu).incr('bob', undefined, us).commit({ idempotencyKey });
+    }
     expect(await readAccounts()).toEqual([99, 101]);
   });
 
@@ -109,7 +110,8 @@ describe.each<[string, () => Promise<Database>]>([
       if (ending === 'throws' && sum !== 200) throw new Error('the total is wrong');
       return sum;
     });
-    expect([totals[0], total]).toEqual([201, 200]);
+    expect(totals[0]).toBe(201);
+    expect(total).toBe(200);
   });
 
   test('gives up on conflicts at the deadline', async () => {

@@ -41,11 +41,13 @@ test('an admin and a member each commit across the buckets of that member', asyn
 });
 
 test('no peer commits across a bucket of a member and a bucket that the member may not hold', async () => {
-  for (const peer of [hq, shop])
+  for (const peer of [hq, shop]) {
     expect((await write(peer, 'mixed', 'stock', 'ledger')).error?.code).toBe('FORBIDDEN');
+  }
   expect((await write(shop, 'mixed', 'ledger')).error?.code).toBe('FORBIDDEN');
-  for (const name of ['stock', 'ledger'])
+  for (const name of ['stock', 'ledger']) {
     expect(await hq.bucket(name).get('mixed', LINEARIZABLE)).toBeUndefined();
+  }
 });
 
 test('a member finishes a transaction in a bucket that has moved to it without the decider', async () => {

@@ -30,8 +30,9 @@ beforeAll(async () => {
   await createBucket('us', us);
   [atOffice, atUs] = [await connect(office.url), await connect(us.url)];
   // A forwarded write may fail while duplicate links close.
-  for (const socket of [atOffice, atUs])
+  for (const socket of [atOffice, atUs]) {
     await eventually('the links are stable', async () => (await commit(socket, transfer('first'))).ok);
+  }
 }, 90_000);
 afterEach(() => void jest.restoreAllMocks());
 afterAll(async () => {
@@ -48,11 +49,12 @@ const readBoth = (key: string, peer = office): Promise<unknown[]> =>
   Promise.all(['eu', 'us'].map((bucket) => peer.bucket(bucket).get(key, LINEARIZABLE)));
 
 test('a peer that holds neither bucket commits consecutive transactions on the same keys', async () => {
-  for (const sum of [5, 10, 15])
+  for (const sum of [5, 10, 15]) {
     expect((await commit(atOffice, transfer('a'))).value).toMatchObject({
       ok: true,
       results: [{ value: -sum }, { value: sum }],
     });
+  }
   expect(await readBoth('a')).toEqual([-15, 15]);
 });
 
@@ -114,8 +116,9 @@ test('the leaders abort a transaction whose coordinator has stopped before the d
   const { reached, release } = holdCommands('decide');
   const late = call(atOffice, 'txn', transfer('stopped'));
   await reached;
-  for (const bucket of ['eu', 'us'])
+  for (const bucket of ['eu', 'us']) {
     await eventually('the key is unlocked', () => office.bucket(bucket).set('stopped', 0));
+  }
   release();
   expect((await late).error?.code).toMatch(/TRANSACTION_ABORTED|OUTCOME_UNKNOWN/);
   expect(await readBoth('stopped')).toEqual([0, 0]);
@@ -181,7 +184,9 @@ test('a stream of transactions starves neither a scan nor a deletion, and none i
   const keys = ['busy1', 'busy2', 'busy3', 'busy4'];
   const writers = keys.map(async (key) => {
     const items = [...transfer(key), { bucket: 'busy', key, incr: 1 }];
-    for (;;) if ((await commit(atUs, items)).error?.code === 'BUCKET_UNKNOWN') return;
+    for (;;) {
+      if ((await commit(atUs, items)).error?.code === 'BUCKET_UNKNOWN') return;
+    }
   });
   await eventually('all writers commit', async () => {
     const written = await office.bucket('busy').keys(LINEARIZABLE).toArray();
@@ -269,8 +274,9 @@ test('a quorum recovery of the decider unlocks the keys of all buckets', async (
     release();
     await late.finally(() => socket.close());
     expect(await readBoth('k', peer)).toEqual([-5, 5]);
-    for (const name of ['eu', 'us'])
+    for (const name of ['eu', 'us']) {
       await eventually('the key is unlocked', () => peer.bucket(name).incr('k'));
+    }
   } finally {
     await own.close();
   }

@@ -22,7 +22,8 @@ export function holdCommands(...kinds: LeaderCommand['do'][]): {
   reached: Promise<void>;
   release: () => void;
 } {
-  let [reach, release] = [(): void => undefined, (): void => undefined];
+  let reach = (): void => undefined;
+  let release = (): void => undefined;
   const reached = new Promise<void>((resolve) => (reach = resolve));
   const released = new Promise<void>((resolve) => (release = resolve));
   interceptCommands((command) => {

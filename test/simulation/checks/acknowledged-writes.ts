@@ -110,7 +110,9 @@ export function findAffectedKeys(peer: SimPeer, { name, from, to }: DiskCorrupti
     // marks where the new store begins. If that checkpoint is corrupted, any key may be affected.
     if (record.kind === 'checkpoint' && record.metadata.segments.length === 0) return undefined;
     if (record.kind === 'checkpoint') continue;
-    for (const frame of record.frames) for (const key of frame.keys()) touched.add(`${frame.bucket} ${key}`);
+    for (const frame of record.frames) {
+      for (const key of frame.keys()) touched.add(`${frame.bucket} ${key}`);
+    }
     for (const [bucket, key] of record.metadata.removed ?? []) touched.add(`${bucket} ${key}`);
   }
   return touched;

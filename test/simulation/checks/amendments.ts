@@ -53,8 +53,9 @@ export class AmendmentChecker {
       if (!intent) return isSameDot(op, target) ? getExpiry(op) < YEAR_2100 : compareWrites(op, target) > 0;
       return isSameDot(intent.target, target) && (intent.kind !== 'renewal' || getExpiry(op) < YEAR_2100);
     };
-    if (!log.listByKey(entry.key).some((op) => !isSameDot(op, entry) && endsTarget(op)))
+    if (!log.listByKey(entry.key).some((op) => !isSameDot(op, entry) && endsTarget(op))) {
       throw new Violation('cleanup', `${peer.url} invalidates ${dotToText(target)}, which is still current`);
+    }
     this.#intents.set(`${name} ${dotToText(entry)}`, { kind: 'cleanup', target });
   }
 
@@ -69,7 +70,8 @@ export class AmendmentChecker {
     { before, after }: { before: Cell; after: Cell },
     covered: (dot: Dot) => boolean,
   ): void {
-    const [was, is] = [findValue(before), findValue(after)];
+    const was = findValue(before);
+    const is = findValue(after);
     const intent = is && this.#getIntent(name, is);
     if (!is || !intent || was?.value === is.value || !covered(intent.target)) return;
     throw new Violation(
@@ -96,8 +98,9 @@ export class AmendmentChecker {
     const isGone = !last || getExpiry(last) < YEAR_2100 || amendments.some(({ value }) => value === null);
     const expected = isGone ? null : last.value;
     const shown = filterVisible(peer.view.get(name, key), () => YEAR_2100).at(-1)?.value ?? null;
-    if (shown !== expected)
+    if (shown !== expected) {
       throw new Violation('amended', `'${key}' of '${name}' holds ${shown}, and should hold ${expected}`);
+    }
   }
 
   #getIntent(name: BucketName, entry: Entry): Intent | undefined {

@@ -83,8 +83,9 @@ export class RoundChecker {
           DELTA_END_TYPES.has(getMessageType(bytes)) &&
           isEnd(bytes) &&
           awaited.delete(buildRequestKey(peer, link, bytes))
-        )
+        ) {
           this.#fetchedAt.set(peer, now);
+        }
       }
     }
     for (const { link, bytes } of sends) {
@@ -98,7 +99,9 @@ export class RoundChecker {
       this.#fetchedAt.set(peer, now);
     }
     if (input.kind !== 'linkClosed') return;
-    for (const key of awaited) if (key.startsWith(`${peer.incarnation} ${input.link} `)) awaited.delete(key);
+    for (const key of awaited) {
+      if (key.startsWith(`${peer.incarnation} ${input.link} `)) awaited.delete(key);
+    }
   }
 }
 

@@ -58,8 +58,10 @@ function checkHeld(
   fail: (kind: string, text: string) => never,
 ): void {
   const written = log.find(entry);
-  if (!written) fail('invented', `holds ${dotToText(entry)}, which was never written`);
-  else if (!isSameWrite(written, entry))
+  if (!written) {
+    fail('invented', `holds ${dotToText(entry)}, which was never written`);
+  } else if (!isSameWrite(written, entry)) {
     fail('altered', `holds ${dotToText(entry)} with different content than was written`);
+  }
   if (!bucket.vector.covers(entry)) fail('uncovered', `holds ${dotToText(entry)} and does not cover it`);
 }

@@ -34,8 +34,9 @@ export function checkAtRest(world: World, observer: InvariantObserver): void {
  */
 export function checkNoRepairs({ checkCounts, corruptedPeers, mustMatchModel }: InvariantObserver): void {
   const sessions = checkCounts.get('repairs') ?? 0;
-  if (mustMatchModel && corruptedPeers.size === 0 && sessions > 0)
+  if (mustMatchModel && corruptedPeers.size === 0 && sessions > 0) {
     throw new Violation('repair', `${sessions} repairs ran although no member missed a collected tombstone`);
+  }
 }
 
 /**
@@ -52,8 +53,9 @@ function checkGroup(
   if (!first) return;
   const state = dumpState(first, name);
   for (const peer of group) {
-    if (dumpState(peer, name) !== state)
+    if (dumpState(peer, name) !== state) {
       throw new Violation('state', `${peer.url} and ${first.url} hold different data`);
+    }
     const { vector, gcWatermark } = peer.getBucket(name);
     // The GC watermark may include writes that are no longer in any version vector, because the peers that
     // had those writes were wiped.
@@ -88,11 +90,12 @@ function checkAgainstModel(peer: SimPeer, name: BucketName, observer: InvariantO
     );
     const expected = cell.filter(isLive).map(dotToText).join(' ');
     const held = peer.view.get(name, key).filter(isLive).map(dotToText).join(' ');
-    if (expected !== held)
+    if (expected !== held) {
       throw new Violation(
         'model',
         `'${key}' of '${name}' holds ${held || 'nothing'}, but should hold ${expected || 'nothing'}`,
       );
+    }
     if (policy.name === 'lww') observer.amendments.checkAtRest(peer, name, key, covered, log);
   }
 }

@@ -22,14 +22,16 @@ export function checkIncrement(op: IncrementOp, before: Cell, entry: Entry, now:
   const open = totals.filter((total) => getExpiry(total) > now);
   const own = open.findLast(({ writerId }) => writerId === entry.writerId);
   const expiries = open.length === 0 ? [op.expiresAt ?? Infinity] : open.map(getExpiry);
-  if (!expiries.includes(getExpiry(entry)))
+  if (!expiries.includes(getExpiry(entry))) {
     throw new Violation(
       'window',
       `${dotToText(entry)} expires at ${getExpiry(entry)}, not at ${expiries.join(' or ')}`,
     );
+  }
   const expected = parseTotalValue(own?.value ?? '') + op.increment;
-  if (parseTotalValue(entry.value ?? '') !== expected)
+  if (parseTotalValue(entry.value ?? '') !== expected) {
     throw new Violation('window', `${dotToText(entry)} has the total ${entry.value}, not ${expected}`);
+  }
 }
 
 /**
@@ -38,9 +40,10 @@ export function checkIncrement(op: IncrementOp, before: Cell, entry: Entry, now:
  */
 export function checkCollected(entry: Entry, before: Cell, now: number): void {
   const isShadowed = isAmendment(entry) && before[0] !== entry;
-  if (getExpiry(entry) < Infinity && getExpiry(entry) > now && !isShadowed)
+  if (getExpiry(entry) < Infinity && getExpiry(entry) > now && !isShadowed) {
     throw new Violation(
       'early',
       `${dotToText(entry)} is collected ${getExpiry(entry) - now} ms before it expires`,
     );
+  }
 }

@@ -107,8 +107,9 @@ export class IdempotencyChecker {
       if (idempotencyKey.startsWith(QUIET_CALLER)) fail('share', 'a caller without records is refused');
       this.#count('refusedKeys');
     }
-    if (isReplay && !this.#mayLoseRecords && same.every(({ at }) => now - at > DELETED_AFTER_MS))
+    if (isReplay && !this.#mayLoseRecords && same.every(({ at }) => now - at > DELETED_AFTER_MS)) {
       fail('share', 'an expired record is still stored');
+    }
     if (isReplay || TRANSIENT_CODES.includes(outcome)) return;
     if (record && exceedsShare(peer, record)) fail('share', 'a caller exceeds half of the limit');
     this.#executions.push({
@@ -153,7 +154,8 @@ function listAttempts(input: ReplicaInput, { persist, writeOutcomes = [] }: Effe
   if (input.kind !== 'writes') return [];
   const added = new Set(persist?.puts.flatMap(({ key, after }) => (isInternalRecordKey(key) ? after : [])));
   return input.writes.flatMap(({ bucket, ops }, i) => {
-    const [idempotencyKey, result] = [ops[0]?.idempotencyKey, writeOutcomes[i]];
+    const idempotencyKey = ops[0]?.idempotencyKey;
+    const result = writeOutcomes[i];
     if (idempotencyKey === undefined || result === undefined) return [];
     const id = toRecordId(idempotencyKey);
     const record = [...added].find(({ key }) => key.startsWith(id));

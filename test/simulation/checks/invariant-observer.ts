@@ -168,8 +168,9 @@ export class InvariantObserver implements SimObserver {
   }
 
   handled(peer: SimPeer, input: ReplicaInput, step: Effects): void {
-    if (this.#world.steps > MAX_TURNS)
+    if (this.#world.steps > MAX_TURNS) {
       throw new Violation('storm', `more than ${MAX_TURNS} turns: a peer is probably in a busy loop`);
+    }
     this.rounds.handled(peer, input, step, this.#world.now);
     this.count('repairs', step.logEvents.filter(({ event }) => event === 'reconciled').length);
     const skew = Math.abs(peer.options.skewMs);
@@ -180,7 +181,9 @@ export class InvariantObserver implements SimObserver {
     this.#recordWrites(peer, input, step);
     for (const put of batch?.puts ?? []) this.#record(peer, put);
     if (!this.#world.tainted) this.#checkRevived(peer, input, step);
-    if (!this.#world.tainted) for (const put of batch?.puts ?? []) this.#checkAmendments(peer, put);
+    if (!this.#world.tainted) {
+      for (const put of batch?.puts ?? []) this.#checkAmendments(peer, put);
+    }
     const changed = this.#changed(peer, batch?.vectors ?? []);
     if (this.#world.tainted) return;
     for (const put of batch?.puts ?? []) {
@@ -217,8 +220,9 @@ export class InvariantObserver implements SimObserver {
     const { bucket: name } = put;
     const log = this.log.get(peer, name);
     if (log.policy.name !== 'lww') return;
-    for (const entry of put.after)
+    for (const entry of put.after) {
       if (entry.writerId === peer.replica.core.writerId) this.amendments.checkCleanup(peer, name, entry, log);
+    }
     // Skip the check if any peer's clock was wrong. A peer with a wrong clock refuses all writes, including
     // the invalidation that it would normally write to cancel a stale TTL renewal.
     if (this.#skews.size > 0) return;
@@ -253,8 +257,9 @@ export class InvariantObserver implements SimObserver {
         if (!entry || !op || cell.length === 0) continue;
         const cellId = toCellId(bucket, entry.key);
         this.amendments.recordOp(bucket, op, entry, this.log.get(peer, bucket));
-        if ('increment' in op && this.#skews.size === 0 && !this.#world.tainted)
+        if ('increment' in op && this.#skews.size === 0 && !this.#world.tainted) {
           checkIncrement(op, cells.get(cellId) ?? [], entry, this.#world.time);
+        }
         this.#record(peer, { bucket, key: entry.key, before: cells.get(cellId) ?? [], after: cell });
         cells.set(cellId, cell);
       }
@@ -268,8 +273,12 @@ export class InvariantObserver implements SimObserver {
   #record(peer: SimPeer, { bucket: name, before, after }: CellChange): void {
     const log = this.log.get(peer, name);
     for (const entry of after) {
-      if (entry.writerId !== peer.replica.core.writerId || before.some((former) => isSameDot(former, entry)))
+      if (
+        entry.writerId !== peer.replica.core.writerId ||
+        before.some((former) => isSameDot(former, entry))
+      ) {
         continue;
+      }
       const known = log.find(entry);
       if (known && !this.#world.tainted) {
         checkSameWrite(known, entry);
@@ -323,12 +332,14 @@ export class InvariantObserver implements SimObserver {
     for (let i = 0; i < fresh.length; i += 2) {
       for (let seq = fresh[i] as number; seq <= (fresh[i + 1] as number); seq++) {
         const op = log.find({ writerId, seq });
-        if (op) cellIds.add(toCellId(name, op.key));
-        else
+        if (op) {
+          cellIds.add(toCellId(name, op.key));
+        } else {
           throw new Violation(
             'invented',
             `${peer.url} covers ${writerId}.${seq} in '${name}', which was never written`,
           );
+        }
       }
     }
   }
@@ -378,8 +389,9 @@ export class InvariantObserver implements SimObserver {
    * tolerated if the same version may have been assigned to different writes.
    */
   pushedTwice(_: SimPeer, to: SimPeer, dot: string): void {
-    if (!this.#world.tainted)
+    if (!this.#world.tainted) {
       throw new Violation('duplicate-push', `${dot} was pushed to ${to.url} twice over one link`);
+    }
   }
 
   corrupted(peer: SimPeer, corruption: DiskCorruption): void {

@@ -23,26 +23,33 @@ export function checkStore(peer: SimPeer): void {
     const fail = (text: string): never => {
       throw new Violation('store', `${peer.url}, bucket '${name}': ${text}`);
     };
-    for (const [writerId, set] of [...bucket.vector.entries(), ...bucket.gcWatermark.entries()])
+    for (const [writerId, set] of [...bucket.vector.entries(), ...bucket.gcWatermark.entries()]) {
       if (!isIntervals(set)) fail(`has malformed intervals for ${writerId}`);
+    }
     const cells = [...peer.view.cells(name, {})];
     const entries = cells.flat();
     const keys = cells.map(withoutShadowed).filter(hasLive).length;
     const tombstones = entries.filter((entry) => !isLive(entry) && !isInternalRecordKey(entry.key)).length;
     if (keys !== bucket.keys) fail(`counts ${bucket.keys} keys but stores ${keys}`);
-    if (tombstones !== bucket.tombstones)
+    if (tombstones !== bucket.tombstones) {
       fail(`counts ${bucket.tombstones} tombstones but stores ${tombstones}`);
+    }
     const sum = new SetHash();
-    for (const entry of entries) if (isLive(entry)) sum.add(hashEntry(entry));
+    for (const entry of entries) {
+      if (isLive(entry)) sum.add(hashEntry(entry));
+    }
     if (sum.toText() !== bucket.stateHash.toText()) fail('the state hash does not match the entries');
     const ttlSum = new SetHash();
-    for (const entry of entries)
+    for (const entry of entries) {
       if (getExpiry(entry) < Infinity && !isInternalRecordKey(entry.key)) ttlSum.add(hashEntry(entry));
-    if (!equalBytes(ttlSum.toBytes(), bucket.hashTree.ttl.read(-1)))
+    }
+    if (!equalBytes(ttlSum.toBytes(), bucket.hashTree.ttl.read(-1))) {
       fail('the TTL hash does not match the entries');
+    }
     const byWriterId = new Map<WriterId, Entry[]>();
-    for (const entry of entries)
+    for (const entry of entries) {
       byWriterId.set(entry.writerId, [...(byWriterId.get(entry.writerId) ?? []), entry]);
+    }
     for (const [writerId] of bucket.vector.entries()) {
       const own = byWriterId.get(writerId) ?? [];
       checkIndexes(peer, name, writerId, own, fail);
@@ -97,8 +104,9 @@ function checkSums(
   }
   for (const { index, sum } of hashTree.blocks(writerId, level, 0, Number.MAX_SAFE_INTEGER)) {
     const own = expected.get(index);
-    if (!own || !equalBytes(own.toBytes(), sum))
+    if (!own || !equalBytes(own.toBytes(), sum)) {
       fail(`the hash of block ${level}/${index} of ${writerId} does not match its entries`);
+    }
     expected.delete(index);
   }
   if (expected.size > 0) fail(`no sum for block ${level}/${[...expected.keys()].join(' ')} of ${writerId}`);

@@ -78,8 +78,9 @@ export class WatermarkChecker {
 
   started(peer: SimPeer): void {
     for (const { name, gcWatermark } of peer.replica.core.buckets.values()) {
-      for (const [writerId, set] of gcWatermark.entries())
+      for (const [writerId, set] of gcWatermark.entries()) {
         this.#watermarks.set(`${peer.url} ${name} ${writerId}`, set);
+      }
     }
   }
 

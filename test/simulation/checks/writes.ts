@@ -39,8 +39,9 @@ export function checkRevived(
   { bucket, before, after }: CellChange,
   covered: (name: BucketName, entry: Entry) => Intervals,
 ): void {
-  if (input.kind !== 'received' || input.messages.some(({ bytes }) => !CARRIERS.has(getMessageType(bytes))))
+  if (input.kind !== 'received' || input.messages.some(({ bytes }) => !CARRIERS.has(getMessageType(bytes)))) {
     return;
+  }
   for (const entry of after) {
     if (!isLive(entry) || before.some((former) => isSameDot(former, entry))) continue;
     if (entry.writerId === peer.replica.core.writerId || !has(covered(bucket, entry), entry.seq)) continue;

@@ -166,8 +166,9 @@ describe('of two holders with disjoint voters, only one bootstraps', () => {
 
   test('in a partial view', () => {
     const settings = { fullMeshMaxPeers: 6, activeViewSize: 4 };
-    for (let i = 0; i < 12; i++)
+    for (let i = 0; i < 12; i++) {
       cluster.add(undefined, { ...withSeeds(0), settings: { ...settings, ...WITHOUT_BUCKET } });
+    }
     cluster.within(2_000);
     const one = cluster.add([12], { ...withSeeds(3), settings });
     const two = cluster.add([13], { ...withSeeds(9), settings });

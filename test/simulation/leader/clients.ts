@@ -91,21 +91,25 @@ export class SimClients {
   #write(peer: SimPeer, ops: readonly LeaderOp[], before = this.#history.writes.length, tries = 3): void {
     const op = ops[0] as LeaderOp;
     // A request with an idempotency key is always retried, even if it got a response.
-    if (op.idempotencyKey !== undefined && tries > 1)
+    if (op.idempotencyKey !== undefined && tries > 1) {
       this.#cluster.world.after(this.#random.integer(1, 500), () =>
         this.#write(this.pickPeer(), ops, before, tries - 1),
       );
+    }
     this.#cluster.send(peer, { do: 'write', ops, leaderOnlyAck: false }, (outcome) => {
-      if (!(outcome instanceof Error))
+      if (!(outcome instanceof Error)) {
         return outcome.rows?.forEach((row, i) => this.#checkWriteResult(ops[i] as LeaderOp, row, before));
-      if (outcome.code !== 'OUTCOME_UNKNOWN' && op.idempotencyKey === undefined && 'value' in op)
+      }
+      if (outcome.code !== 'OUTCOME_UNKNOWN' && op.idempotencyKey === undefined && 'value' in op) {
         this.#rejected.add(op.value);
+      }
       if (
         outcome.code === 'PRECONDITION_FAILED' &&
         'ifVersion' in op &&
         op.ifVersion?.startsWith('undefined') !== true
-      )
+      ) {
         this.#checkWasTrue(op.key, before, (seq) => seq !== parseSeq(op.ifVersion));
+      }
     });
   }
 
@@ -113,25 +117,29 @@ export class SimClients {
     this.acknowledged++;
     const seq = parseSeq(version);
     if (seq === undefined) return this.#checkWasTrue(op.key, before, (present) => present === undefined);
-    const [write, former] = [this.#history.writes[seq - 1], this.#history.valueAt(op.key, seq - 1)];
+    const write = this.#history.writes[seq - 1];
+    const former = this.#history.valueAt(op.key, seq - 1);
     const value = 'value' in op ? op.value : String(sum);
-    if (write?.key !== op.key || write.value !== value)
+    if (write?.key !== op.key || write.value !== value) {
       throw new Violation(
         'lost ack',
         `${value} was acknowledged as write ${seq}, but that write is ${write?.value}`,
       );
-    if (seq <= before)
+    }
+    if (seq <= before) {
       throw new Violation(
         'linearizable',
         `write ${seq} was requested after ${before} writes had been committed`,
       );
+    }
     const isMet = !('ifVersion' in op) || parseSeq(op.ifVersion) === former?.seq;
     const isCounted = sum === undefined || sum === Number(former?.value ?? 0) + 1;
-    if (!isMet || !isCounted || found !== (former !== undefined))
+    if (!isMet || !isCounted || found !== (former !== undefined)) {
       throw new Violation(
         'conditions',
         `write ${seq}, ${JSON.stringify(op)}, followed write ${former?.seq} of its key`,
       );
+    }
   }
 
   /**
@@ -139,28 +147,32 @@ export class SimClients {
    * sent.
    */
   #checkWasTrue(key: string, before: number, holds: (seq: number | undefined) => boolean): void {
-    for (let n = before; n <= this.#history.writes.length; n++)
+    for (let n = before; n <= this.#history.writes.length; n++) {
       if (holds(this.#history.valueAt(key, n)?.seq)) return;
+    }
     throw new Violation('conditions', `the result for '${key}' matches no state since write ${before}`);
   }
 
   /** Performs a linearizable read in the same way as the library. */
   read(peer: SimPeer): void {
-    const [before, { incarnation }] = [this.#history.writes.length, peer];
+    const before = this.#history.writes.length;
+    const { incarnation } = peer;
     const checkRead = (outcome: unknown): void => {
       if (
         outcome instanceof Error ||
         peer.incarnation !== incarnation ||
         !getRaftGroup(peer).context.log.isConsistent
-      )
+      ) {
         return;
+      }
       const n = this.#history.read(peer);
       this.reads++;
-      if (n < before)
+      if (n < before) {
         throw new Violation(
           'linearizable',
           `a read at ${peer.url} shows ${n} writes, but ${before} were committed`,
         );
+      }
     };
     this.#cluster.send(peer, { do: 'read' }, (outcome) => {
       if (outcome instanceof Error || peer.incarnation !== incarnation) return;
@@ -192,17 +204,19 @@ export class SimClients {
     mode: LockMode,
   ): void {
     const { world } = this.#cluster;
-    const [{ name, id }, until] = [command, world.now + TTL_MS];
+    const { name, id } = command;
+    const until = world.now + TTL_MS;
     this.#cluster.send(peer, command, (outcome) => {
       if (outcome instanceof Error || !outcome.held || world.now >= until) return;
       const lease = { mode, token: outcome.held.fencingToken, until };
       for (const [other, held] of this.#leases) {
         if (other === id || (mode === 'shared' && held.mode === 'shared')) continue;
-        if (held.until > world.now || held.token >= lease.token)
+        if (held.until > world.now || held.token >= lease.token) {
           throw new Violation(
             'lock exclusion',
             `token ${lease.token} was granted while token ${held.token} is held until ${held.until}`,
           );
+        }
       }
       this.#leases.set(id, lease);
       world.after(this.#random.integer(1, TTL_MS / 2), () => {

@@ -115,8 +115,9 @@ export class LeaderCluster {
    * `holds` returned true.
    */
   within(ms: number, holds: () => boolean = () => false): boolean {
-    for (const end = this.world.now + ms; this.world.now < end; this.world.run(this.world.now + 20))
+    for (const end = this.world.now + ms; this.world.now < end; this.world.run(this.world.now + 20)) {
       if (holds()) return true;
+    }
     return holds();
   }
 }

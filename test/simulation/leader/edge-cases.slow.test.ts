@@ -63,20 +63,25 @@ describe('bootstrap', () => {
       [0, 1, 2],
       [2, 1, 3],
       [2, 1, 3],
-    ])
+    ]) {
       cluster.add(voters);
+    }
     cluster.within(2_000);
-    for (const peer of cluster.world.peers)
+    for (const peer of cluster.world.peers) {
       expect(getRaftGroup(peer).leadership.warning).toMatch(/is configured with different voters/);
+    }
   });
 
   test('keeps two separately bootstrapped groups apart', () => {
-    const [one, two] = [cluster.add([0]), cluster.add([1])];
-    expect([set(one, 'a'), set(two, 'b')]).toEqual([DONE, DONE]);
+    const one = cluster.add([0]);
+    const two = cluster.add([1]);
+    expect(set(one, 'a')).toEqual(DONE);
+    expect(set(two, 'b')).toEqual(DONE);
     one.request({ kind: 'addPeer', url: two.url });
     cluster.within(20_000);
     expect([one, two].map((peer) => peer.hasLogged('group-id-mismatch'))).toEqual([true, true]);
-    expect([valueAt(one, 'b'), valueAt(two, 'a')]).toEqual([undefined, undefined]);
+    expect(valueAt(one, 'b')).toBeUndefined();
+    expect(valueAt(two, 'a')).toBeUndefined();
   });
 
   test('does not happen if the store has salvaged writes but lost its bootstrap config', () => {
@@ -129,14 +134,16 @@ describe('a voter', () => {
     for (const { options } of others) Object.assign(options, { flushMs: [700, 700] });
     cluster.send(one, write({ key: 'k', value: '1' }));
     cluster.within(2_000);
-    expect([valueAt(one, 'k'), one.hasLogged('stepped-down')]).toEqual(['1', false]);
+    expect(valueAt(one, 'k')).toBe('1');
+    expect(one.hasLogged('stepped-down')).toBe(false);
   });
 
   test('catches up after a restart while writes continue', () => {
     const [one, two, three] = startCluster(3);
     three.crash();
-    for (let i = 0; i < 1_500; i++)
+    for (let i = 0; i < 1_500; i++) {
       cluster.world.after(i, () => cluster.send(one, write({ key: `k${i % 100}`, value: String(i) })));
+    }
     cluster.within(300);
     three.start();
     cluster.within(900);
@@ -157,8 +164,9 @@ describe('a voter', () => {
       .slice(0, 3);
     expect(cluster.execute(one, { do: 'voters', peers: listIds(...near) })).toEqual({});
     cluster.within(20_000);
-    for (const voter of near)
+    for (const voter of near) {
       expect(getRaftGroup(voter).leadership.voters.map(({ linked }) => linked)).toEqual([true, true, true]);
+    }
     for (const peer of cluster.world.peers) expect(set(peer, peer.url)).toEqual(DONE);
     expect(cluster.within(20_000, () => cluster.world.isConverged)).toBe(true);
   });
@@ -188,7 +196,8 @@ describe('quorum recovery', () => {
     cluster.recoverQuorum(three);
     one.start();
     cluster.within(20_000);
-    expect([valueAt(one, 'lost'), valueAt(three, 'lost')]).toEqual(['1', undefined]);
+    expect(valueAt(one, 'lost')).toBe('1');
+    expect(valueAt(three, 'lost')).toBeUndefined();
     expect(one.logEvents.find(({ event }) => event === 'group-id-mismatch')?.message).toMatch(
       /discarded the last 1 writes/,
     );
@@ -246,25 +255,29 @@ describe('limits and invalid input', () => {
   test('a full lock queue does not block the holder, and the client that has waited longest gets the lock next', () => {
     const [one] = startCluster(1);
     cluster.execute(one, lock('holder'));
-    const [granted, refused]: [number[], string[]] = [[], []];
-    for (let i = 0; i < 1_100; i++)
+    const granted: number[] = [];
+    const refused: string[] = [];
+    for (let i = 0; i < 1_100; i++) {
       cluster.send(one, lock(`w${i}`, { waitMs: 900, waitedMs: i === 7 ? 5_000 : 0 }), (result) => {
         if (result instanceof Error) refused.push(result.code);
         else if (result.held) granted.push(i);
       });
+    }
     expect(cluster.execute(one, lock('holder', { mode: 'shared' }))).toMatchObject({
       code: 'ARGUMENT_INVALID',
     });
     cluster.execute(one, { do: 'unlock', name: 'jobs', id: 'holder' });
     cluster.within(100);
-    expect([granted, refused]).toEqual([[7], new Array(100).fill('OVERLOADED')]);
+    expect(granted).toEqual([7]);
+    expect(refused).toEqual(new Array(100).fill('OVERLOADED'));
   });
 
   test('cancelWait removes only the specified waiting request, and never releases a held lock', () => {
     const [one] = startCluster(1);
     cluster.execute(one, lock('holder', { requestId: 'held' }));
-    for (const requestId of ['lost', 'retry'])
+    for (const requestId of ['lost', 'retry']) {
       cluster.send(one, lock('waiter', { waitMs: 900, requestId }), () => undefined);
+    }
     const cancel = (requestId: string): unknown => {
       cluster.execute(one, { do: 'cancelWait', name: 'jobs', requestId });
       return cluster.execute(one, { do: 'locks' });

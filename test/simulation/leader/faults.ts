@@ -65,12 +65,14 @@ export class LeaderFaults {
     ) as SimPeer;
     // Send requests so that some are in flight during the fault. Then read from the victim, which may have
     // lost its leadership by that time.
-    for (let i = this.#random.pick([0, 0, 1, 4]) ?? 0; i > 0; i--)
+    for (let i = this.#random.pick([0, 0, 1, 4]) ?? 0; i > 0; i--) {
       world.after(this.#random.integer(0, 20), () => this.#clients.act(victim));
+    }
     world.after(this.#random.integer(280, 400), () => this.#clients.read(victim));
     world.after(this.#random.integer(0, 15), () => this.#random.pick(this.#kinds)?.(victim));
-    if (this.#forger?.running === true)
+    if (this.#forger?.running === true) {
       world.after(20, () => this.#forgeVotes(this.#forger as SimPeer, victim));
+    }
   }
 
   /**
@@ -79,7 +81,8 @@ export class LeaderFaults {
    */
   #targetCriticalMoments(): void {
     const { world } = this.#cluster;
-    const [{ observer }, random] = [world, this.#random];
+    const { observer } = world;
+    const random = this.#random;
     const handled: SimObserver['handled'] = (peer, input, step) => {
       observer.handled?.(peer, input, step);
       const hasSavedHardState =
@@ -120,13 +123,14 @@ export class LeaderFaults {
     ];
     const side = peers.filter((peer) => peer === victim || random.float() < share);
     network.heal();
-    for (const one of side)
+    for (const one of side) {
       for (const other of peers.filter(
         (peer) => !side.includes(peer) && peer !== this.#forger && random.float() < 0.9,
       )) {
         if (direction !== 'in') network.partitionOneWay(one, other, how);
         if (direction !== 'out') network.partitionOneWay(other, one, how);
       }
+    }
   }
 
   /** Changes the set of voters, sometimes repeatedly and sometimes during a partition. */
@@ -152,8 +156,9 @@ export class LeaderFaults {
     this.hasLostStore = true;
     if (this.#random.float() < 0.7) this.#partition(this.#random.pick(this.#cluster.world.peers) as SimPeer);
     if (peer.running) peer.crash();
-    if (this.#random.float() < 0.3) peer.wipe();
-    else {
+    if (this.#random.float() < 0.3) {
+      peer.wipe();
+    } else {
       peer.corrupt(this.#random.float(), this.#random.integer(1, 2_000));
       peer.disk.isUnreliable = true;
     }
@@ -180,8 +185,10 @@ export class LeaderFaults {
       { type: 'appendAck', bucket: BUCKET, term, round: 1e9, last: 1e9 },
     ]);
     const link = [...forger.replica.core.links.values()].find(({ hello }) => hello?.url === to.url);
-    if (link && forger.running)
-      for (const forgery of [...forgeries, buildHello(own)])
+    if (link && forger.running) {
+      for (const forgery of [...forgeries, buildHello(own)]) {
         world.network.send(forger, link.id, encodeMessage(forgery));
+      }
+    }
   }
 }

@@ -20,12 +20,14 @@ function start(delayMs: number): { cluster: LeaderCluster; leader: SimPeer } {
 /** Sends each command in its own turn. Returns the milliseconds until each response, in order of arrival. */
 function measureLatencies(cluster: LeaderCluster, leader: SimPeer, commands: LeaderCommand[]): number[] {
   const { world } = cluster;
-  const [sentAt, latencies] = [world.now, [] as number[]];
-  for (const command of commands)
+  const sentAt = world.now;
+  const latencies: number[] = [];
+  for (const command of commands) {
     cluster.send(leader, command, (outcome) => {
       expect(outcome).toHaveProperty('rows');
       latencies.push(Math.round(world.now - sentAt));
     });
+  }
   cluster.within(500, () => latencies.length === commands.length);
   return latencies;
 }

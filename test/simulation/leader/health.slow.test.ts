@@ -12,8 +12,9 @@ beforeEach(() => {
   const add = (): SimPeer => cluster.add([0, 1, 2]);
   [leader, second, third, observer] = [add(), add(), add(), add()];
   cluster.within(2_000);
-  for (const peer of cluster.world.peers)
+  for (const peer of cluster.world.peers) {
     expect(view(peer)).toMatchObject({ leader: { id: leader.replica.peerId } });
+  }
 });
 
 const view = (peer: SimPeer): Leadership => getRaftGroup(peer).leadership;
@@ -24,8 +25,9 @@ test('every peer reports how many more voters may fail', () => {
   expect([leader, second, observer].map((peer) => view(peer).failureTolerance)).toEqual([1, 1, 1]);
   third.crash();
   cluster.within(2_000);
-  for (const peer of [leader, second, observer])
+  for (const peer of [leader, second, observer]) {
     expect(view(peer)).toMatchObject({ failureTolerance: 0, warning: expect.stringContaining(third.url) });
+  }
   second.crash();
   cluster.within(2_000);
   expect(view(leader)).toMatchObject({
@@ -37,7 +39,11 @@ test('every peer reports how many more voters may fail', () => {
 test('a non-voter reports no leader when the voters cannot reach each other', () => {
   const { network } = cluster.world;
   const voters = [leader, second, third];
-  for (const from of voters) for (const to of voters) if (from !== to) network.partition(from, to);
+  for (const from of voters) {
+    for (const to of voters) {
+      if (from !== to) network.partition(from, to);
+    }
+  }
   cluster.within(3_000);
   expect(cluster.leaders).toEqual([]);
   expect(view(observer).leader).toBeNull();

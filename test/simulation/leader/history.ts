@@ -53,29 +53,34 @@ export class CommitHistory {
     const { log } = getRaftGroup(peer).context;
     const commit = log.commit.bind(log);
     log.commit = (turn, frame, ...rest) => {
-      for (const entry of frame.entries) if (!log.bucket.vector.covers(entry)) this.#add(peer, entry);
+      for (const entry of frame.entries) {
+        if (!log.bucket.vector.covers(entry)) this.#add(peer, entry);
+      }
       commit(turn, frame, ...rest);
     };
   }
 
   #add({ url }: SimPeer, { writerId, seq, key, value }: Entry): void {
-    if (writerId !== (this.#writerId ??= writerId))
+    if (writerId !== (this.#writerId ??= writerId)) {
       throw new Violation('two bootstrap configs', `${url} commits under a different bootstrap config`);
+    }
     if (seq === this.writes.length + 1) this.writes.push({ seq, key, value });
     const known = this.writes[seq - 1];
-    if (known?.key !== key || known.value !== value)
+    if (known?.key !== key || known.value !== value) {
       throw new Violation(
         'conflicting commits',
         `${url} commits ${value} as write ${seq}, which was already committed as ${known?.value}`,
       );
+    }
   }
 
   #check(peer: SimPeer, { logEvents, persist }: Effects): void {
     for (const { level, event, message, fields } of logEvents) {
       if (event === 'elected') this.#elected(peer, Number(fields?.['term']));
       const isRefusal = event === 'group-id-mismatch' || fields?.['code'] === 'PROTOCOL_MISMATCH';
-      if (level === 'error' || (isRefusal && !message.includes('voter id belongs to another peer')))
+      if (level === 'error' || (isRefusal && !message.includes('voter id belongs to another peer'))) {
         throw new Violation(`logged ${event}`, `${peer.url}: ${message} ${JSON.stringify(fields)}`);
+      }
     }
 
     if (persist && persist.vectors.length > 0 && getRaftGroup(peer).context.log.isConsistent) this.read(peer);
@@ -93,8 +98,9 @@ export class CommitHistory {
    */
   read(peer: SimPeer): number {
     const n = highest(getRaftGroup(peer).context.log.covered);
-    if (this.writes[n - 1]?.value?.includes(MORE) === true)
+    if (this.writes[n - 1]?.value?.includes(MORE) === true) {
       throw new Violation('partial transaction', `${peer.url} shows a transaction up to write ${n}`);
+    }
     for (const key of [...KEYS, COUNTER]) {
       const [entry] = peer.view.get(BUCKET, key);
       const shown = entry && isLive(entry) ? entry.seq : undefined;

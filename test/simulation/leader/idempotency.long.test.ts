@@ -23,10 +23,9 @@ test('an idempotency record in a leader bucket lasts ten minutes across an elect
   expect(second.replica.core.idempotency.bytes).toBe(0);
   first.start();
   world.run(670_000);
-  for (const peer of peers)
-    expect([peer.replica.core.idempotency.bytes, getRaftGroup(peer).context.log.isConsistent]).toEqual([
-      0,
-      true,
-    ]);
+  for (const peer of peers) {
+    expect(peer.replica.core.idempotency.bytes).toBe(0);
+    expect(getRaftGroup(peer).context.log.isConsistent).toBe(true);
+  }
   expect(increment(first)).toMatchObject({ rows: [{ sum: 2 }] });
 });

@@ -45,10 +45,11 @@ export class IdempotentClients {
     // With `acks: 1`, a successful write may still be lost. For such a request, only a rejection counts as a
     // definitive outcome.
     this.#send(peer, op, random.float() < 0.5);
-    for (let i = 1; i < ATTEMPTS; i++)
+    for (let i = 1; i < ATTEMPTS; i++) {
       this.#cluster.world.after(random.integer(1, MAX_RETRY_DELAY_MS), () =>
         this.#send(this.#pickPeer(), op, false),
       );
+    }
     return true;
   }
 
@@ -58,15 +59,18 @@ export class IdempotentClients {
       const outcome = result instanceof Error ? result.code : JSON.stringify(result.rows?.map(Object.values));
       const first = this.#outcomes.get(op.idempotencyKey) ?? outcome;
       this.#outcomes.set(op.idempotencyKey, first);
-      if (first !== outcome)
+      if (first !== outcome) {
         throw new Violation('inconsistent retry', `${JSON.stringify(op)} got ${first}, then ${outcome}`);
+      }
     });
   }
 
   /** Checks at the end of a run that no retry of a rejected request was applied. */
   checkAll(): void {
-    for (const { value, seq } of this.#history.writes)
-      if (value !== null && this.#outcomes.get(value) === 'PRECONDITION_FAILED')
+    for (const { value, seq } of this.#history.writes) {
+      if (value !== null && this.#outcomes.get(value) === 'PRECONDITION_FAILED') {
         throw new Violation('inconsistent retry', `${value} was rejected, but was applied as write ${seq}`);
+      }
+    }
   }
 }

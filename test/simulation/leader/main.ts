@@ -58,7 +58,10 @@ async function runMutant(mutant: LeaderMutant): Promise<void> {
   process.exitCode = 1;
 }
 
-if (mutants === undefined) playAll();
-else
-  for (const mutant of MUTANTS)
+if (mutants === undefined) {
+  playAll();
+} else {
+  for (const mutant of MUTANTS) {
     if (mutants === true || mutant.name.startsWith(mutants)) await runMutant(mutant);
+  }
+}

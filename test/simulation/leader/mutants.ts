@@ -133,7 +133,7 @@ export const MUTANTS: readonly LeaderMutant[] = [
   mutant(
     'joint consensus: a second change starts before the first is committed',
     SPLIT_BRAIN,
-    ['proposals/proposal-handler', 'if (next)\n      throw', 'if (false) throw'],
+    ['proposals/proposal-handler', 'if (next) {', 'if (false) {'],
     ['leader', '[...this.voterSets, voters]', '[this.voterSets.at(-1), voters]'],
   ),
   mutant('pre-vote: skips the pre-vote', /healthy leader lost/, [

@@ -63,10 +63,11 @@ function runCluster(cluster: LeaderCluster): LeaderRunStats {
   requireWithin(cluster, 'no progress after healing', 10_000, () => acceptsWrite(cluster));
   requireWithin(cluster, 'not converged', 60_000, () => world.isConverged);
   for (const peer of world.peers) history.read(peer);
-  if (!hasLost)
+  if (!hasLost) {
     random.pick([checkHealthyLeaderStays, checkIsolatedLeaderReplaced, ...new Array<undefined>(10)])?.(
       cluster,
     );
+  }
   clients.checkAll();
   const { acknowledged, reads, locks } = clients;
   const watermarks = world.peers.filter(({ bucket }) => bucket.gcWatermark.size > 0).length;
@@ -86,8 +87,9 @@ function runRandomFaults(cluster: LeaderCluster, history: CommitHistory, clients
   const { random } = world;
   const voters = populate(cluster);
   const faults = new LeaderFaults(cluster, history, clients, voters);
-  for (let at = random.integer(0, 400); at < FAULTS_MS; at += random.integer(20, 400))
+  for (let at = random.integer(0, 400); at < FAULTS_MS; at += random.integer(20, 400)) {
     world.at(at, () => faults.injectFault());
+  }
   for (let at = 100; at < FAULTS_MS; at += random.integer(0, 120)) world.at(at, () => clients.act());
   world.run(FAULTS_MS + 20);
   return faults.hasLostStore;
@@ -107,12 +109,13 @@ function populate(cluster: LeaderCluster): number {
       : {};
   const settings = { ...watermarks, maxClockDriftMs: 10_000, antiEntropyMs: [500, 2_000] as const };
   const all = count + (count > 4 ? 0 : (random.pick([0, 0, 1, 1, 2]) ?? 0));
-  for (let i = 0; i < all; i++)
+  for (let i = 0; i < all; i++) {
     cluster.add(
       areConfigured ? voters : undefined,
       { peers: voters.map(buildPeerUrl), flushMs, settings },
       random.float() < 0.7,
     );
+  }
   return count;
 }
 

@@ -15,7 +15,9 @@ function startThreeVoters(cluster: LeaderCluster): [SimPeer, SimPeer, SimPeer] {
 
 /** Drops all messages to and from the peer, without closing its links. */
 function isolate({ world }: LeaderCluster, peer: SimPeer): void {
-  for (const other of world.peers) if (other !== peer) world.network.partition(peer, other, 'lose');
+  for (const other of world.peers) {
+    if (other !== peer) world.network.partition(peer, other, 'lose');
+  }
 }
 
 /** Crashes the leader just after it acknowledges a write, before any follower learns of the commit. */
@@ -52,7 +54,8 @@ const followerLosesStore: LeaderScenario = (cluster) => {
 };
 
 const crashDuringBootstrap: LeaderScenario = (cluster) => {
-  const [bootstrapper, other] = [cluster.add([0], { flushMs: [1, 60] }), cluster.add([0])];
+  const bootstrapper = cluster.add([0], { flushMs: [1, 60] });
+  const other = cluster.add([0]);
   cluster.world.run(1_000, () => getRaftGroup(other).context.log.hardState.bootstrapConfig !== null);
   bootstrapper.crash();
 };

@@ -31,9 +31,11 @@ test('every kind of write fails on a locked key, even one that would change noth
   const { run } = start();
   run(prepare('t', { ...set('written'), checks: [{ key: 'checked', version: null }] }));
   const changes = [{ value: null }, { increment: 1 }, { touch: true }, { members: [], areIn: true }] as const;
-  for (const key of ['written', 'checked'])
-    for (const change of changes)
+  for (const key of ['written', 'checked']) {
+    for (const change of changes) {
       expect(run({ do: 'write', ops: [{ key, ...change }], leaderOnlyAck: false })).toMatchObject(LOCKED);
+    }
+  }
   expect(run(prepare('u', { checks: [{ key: 'checked', version: null }] }))).toMatchObject(PREPARED);
   run({ do: 'finish', id: 't', commit: false });
   expect(run(prepare('v', set('checked')))).toMatchObject(LOCKED);

@@ -87,7 +87,8 @@ const fivePodsStart: LeaderScenario = (cluster) => {
 
 /** A voter crashes just as its selection is bootstrapped, and then meets only two other peers. */
 const voterMeetsOtherPeers: LeaderScenario = (cluster) => {
-  const [first, second] = [addPod(cluster, [0, 1, 2]), addPod(cluster, [0, 1, 2])];
+  const first = addPod(cluster, [0, 1, 2]);
+  const second = addPod(cluster, [0, 1, 2]);
   // Without seeds, only its stored selection makes this voter wait for the others.
   const third = addPod(cluster, [], { flushMs: [100, 150] });
   cluster.world.run(SETTLE_MS, () => hasConfig(first));
@@ -108,12 +109,18 @@ const newPodsMeetFirst: LeaderScenario = (cluster) => {
   const seedLists = [[0, 3, 4, 5], otherSeeds, otherSeeds];
   const added = seedLists.map((seeds) => addPod(cluster, seeds, { discovery: false }));
   const holdAnswers = (): void => {
-    for (const from of old) for (const to of added) network.partitionOneWay(from, to, 'hold');
+    for (const from of old) {
+      for (const to of added) network.partitionOneWay(from, to, 'hold');
+    }
   };
   const fault = random.pick(['pause', 'stop', 'hold', 'hold']);
-  if (fault === 'pause') for (const pod of old) pod.stop(300);
-  else if (fault === 'stop') for (const pod of old) pod.leave();
-  else cluster.world.after(random.integer(10, 30), holdAnswers);
+  if (fault === 'pause') {
+    for (const pod of old) pod.stop(300);
+  } else if (fault === 'stop') {
+    for (const pod of old) pod.leave();
+  } else {
+    cluster.world.after(random.integer(10, 30), holdAnswers);
+  }
   cluster.within(500);
   // The final checks need a link from every peer to the voters.
   for (const pod of added) pod.request({ kind: 'addPeer', url: buildPeerUrl(0) });
@@ -138,7 +145,9 @@ const disjointVoters: LeaderScenario = (cluster) => {
   if (world.random.float() < 0.5) {
     // The config reaches the disk, but no other peer.
     world.run(SETTLE_MS, () => hasConfig(first));
-    for (const other of world.peers) if (other !== first) world.network.partition(first, other, 'hold');
+    for (const other of world.peers) {
+      if (other !== first) world.network.partition(first, other, 'hold');
+    }
     cluster.within(100);
     first.crash();
   }
@@ -147,8 +156,9 @@ const disjointVoters: LeaderScenario = (cluster) => {
   cluster.within(3_000);
   // The final checks need a link from every peer to the voter.
   world.heal();
-  for (const voter of [first, second])
+  for (const voter of [first, second]) {
     for (const { url } of world.peers.slice(0, voter.index)) voter.request({ kind: 'addPeer', url });
+  }
 };
 
 /** A voter returns empty. At first it receives no deltas, so it cannot catch up. */

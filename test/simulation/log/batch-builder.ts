@@ -57,15 +57,18 @@ export class BatchBuilder {
   /** @param change returns the key's new entries, or `undefined` for no change */
   #change(bucket: BucketName, key: string, change: (cell: Cell) => Cell | undefined): void {
     const before = this.#get(bucket, key);
-    const [model, real] = [change(this.model.get(bucket, key)), change(before)];
-    if (model?.length !== real?.length)
+    const model = change(this.model.get(bucket, key));
+    const real = change(before);
+    if (model?.length !== real?.length) {
       throw new Violation(
         'memory',
         `the policy gives different results for ${bucket}/${key} in the model and the store`,
       );
+    }
     if (model === undefined || real === undefined) return;
-    for (const entry of without(model, this.model.get(bucket, key)))
+    for (const entry of without(model, this.model.get(bucket, key))) {
       this.model.applied.push({ bucket, entry });
+    }
     this.model.set(bucket, key, model);
     const added = without(real, before);
     if (added.length === 1 && real.length === 1) this.#whole.push({ bucket, entry: added[0] as Entry });

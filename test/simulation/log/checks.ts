@@ -37,7 +37,8 @@ export function checkDots(index: LogIndex, model: ModelStore, bucket: BucketName
 /** Checks that a range scan returns the keys in UTF-8 byte order. */
 export function checkOrder(index: LogIndex, model: ModelStore, bucket: BucketName, random: Random): void {
   const all = [...model.bucket(bucket).cells.keys()].sort(compareUtf8);
-  const [after, start] = [random.pick(all), random.pick(all)];
+  const after = random.pick(all);
+  const start = random.pick(all);
   const prefix = random.float() < 0.5 ? undefined : start?.slice(0, 1);
   const range = { ...(after === undefined ? {} : { after }), ...(prefix === undefined ? {} : { prefix }) };
   const expected = all.filter(

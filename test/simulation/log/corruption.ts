@@ -97,7 +97,8 @@ function readRecords(fs: FaultyFileSystem, name: string): LogRecord[] {
  * close marker, and must itself be durable.
  */
 function isProven(disk: Disk, fs: FaultyFileSystem, segment: number, { at }: LogRecord): boolean {
-  const [name, closed] = [segmentFileName(segment), closeMarkerFileName(segment)];
+  const name = segmentFileName(segment);
+  const closed = closeMarkerFileName(segment);
   const mark = disk.isDurable(closed, 1) ? fs.read(closed, 0, 1024).toString() : '';
   // A close marker counts only if it is complete.
   if (mark.endsWith('}')) return true;

@@ -109,18 +109,23 @@ export class Disk {
 
   /** Simulates a power loss. Each unflushed directory change and page may or may not survive. */
   losePower(): void {
-    for (const change of this.#pending) if (this.#random.float() < 0.5) this.#persist(change);
+    for (const change of this.#pending) {
+      if (this.#random.float() < 0.5) this.#persist(change);
+    }
     this.#pending = [];
     this.names = new Map(this.#durable);
     for (const file of this.names.values()) this.#tear(file);
   }
 
   #tear(file: DiskFile): void {
-    const [random, page] = [this.#random, this.#page];
+    const random = this.#random;
+    const page = this.#page;
     if (random.float() < 0.7) file.truncate(random.integer(file.flushed, file.size));
-    if (random.float() < 0.5)
-      for (let at = file.flushed; at < file.size; at = (Math.floor(at / page) + 1) * page)
+    if (random.float() < 0.5) {
+      for (let at = file.flushed; at < file.size; at = (Math.floor(at / page) + 1) * page) {
         if (random.float() < 0.3) this.#corruptPage(file, at);
+      }
+    }
     for (const [from, to] of file.lost.splice(0)) file.bytes.subarray(from, to).fill(0);
     file.flushed = file.size;
   }

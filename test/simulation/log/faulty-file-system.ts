@@ -92,7 +92,8 @@ export class FaultyFileSystem implements FileSystem {
   }
 
   append(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
-    const [file, bytes] = [this.file(name), Buffer.concat(parts)];
+    const file = this.file(name);
+    const bytes = Buffer.concat(parts);
     const writePart = (maxBytes: number): void =>
       this.disk.append(file, bytes.subarray(0, this.random.integer(0, maxBytes)));
     this.#pending.push({
@@ -113,7 +114,8 @@ export class FaultyFileSystem implements FileSystem {
    * Either step can report a full disk.
    */
   appendAndFlush(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
-    const [file, bytes] = [this.file(name), Buffer.concat(parts)];
+    const file = this.file(name);
+    const bytes = Buffer.concat(parts);
     const start = file.size;
     const write = (length: number): void => this.disk.append(file, bytes.subarray(0, length));
     const flush = (): void => {
@@ -122,10 +124,13 @@ export class FaultyFileSystem implements FileSystem {
       if (isLost) file.lost.push([start, file.size]);
       // Earlier bytes are not flushed.
       if (file.flushed >= start) file.flushed = file.size;
-      if (isLost) done(new SystemError(this.random.float() < 0.5 ? 'EIO' : 'ENOSPC', 'write'));
-      else if (written === bytes.length) done();
-      else
+      if (isLost) {
+        done(new SystemError(this.random.float() < 0.5 ? 'EIO' : 'ENOSPC', 'write'));
+      } else if (written === bytes.length) {
+        done();
+      } else {
         done(written > 0 ? new ShortWriteError(written, bytes.length) : new SystemError('ENOSPC', 'write'));
+      }
     };
     this.#pending.push({
       finish: () => {

@@ -51,14 +51,14 @@ export class StateHistory {
 
   #explain(text: string, minState: number): string {
     const earlier = this.states.findIndex((state, i) => i < minState && state.text === text);
-    if (earlier >= 0)
+    if (earlier >= 0) {
       return `the store went back to state ${earlier}, although state ${minState} was confirmed`;
+    }
     const difference = (state: ModelStore): string[] => {
-      const [was, is] = [state.text.split('\n'), text.split('\n')];
-      const [lost, added] = [
-        was.filter((line) => !is.includes(line)),
-        is.filter((line) => !was.includes(line)),
-      ];
+      const was = state.text.split('\n');
+      const is = text.split('\n');
+      const lost = was.filter((line) => !is.includes(line));
+      const added = is.filter((line) => !was.includes(line));
       return [...lost.map((line) => `- ${line}`), ...added.map((line) => `+ ${line}`)];
     };
     const all = this.states.slice(minState).map(difference);

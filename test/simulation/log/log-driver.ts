@@ -44,7 +44,8 @@ export class LogDriver {
   act(): void {
     const random = this.#world.random;
     const writers = this.#world.writers;
-    const [writerId, first] = [this.#writerId, this.#firstSeq];
+    const writerId = this.#writerId;
+    const first = this.#firstSeq;
     const acts: readonly (readonly [number, () => unknown])[] = [
       [30, () => this.#turn((turn) => writers.write(turn, writerId, first))],
       [15, () => this.#turn((turn) => writers.writeRemote(turn))],
@@ -66,7 +67,9 @@ export class LogDriver {
     if (this.#compaction?.next().done === true) this.#compaction = undefined;
     if (this.#reading && this.#world.drawBoolean(0.7)) return this.#salvage();
     let chosen = random.float() * acts.reduce((sum, [weight]) => sum + weight, 0);
-    for (const [weight, act] of acts) if ((chosen -= weight) < 0) return void act();
+    for (const [weight, act] of acts) {
+      if ((chosen -= weight) < 0) return void act();
+    }
   }
 
   #turn(change: (turn: BatchBuilder) => unknown): void {
@@ -134,8 +137,9 @@ export class LogDriver {
   check(): void {
     // The entries returned by the previous read must still be valid, even if their segment has since been
     // removed.
-    if (this.#held && formatCell(this.#held.real) !== formatCell(this.#held.model))
+    if (this.#held && formatCell(this.#held.real) !== formatCell(this.#held.model)) {
       throw new Violation('memory', 'a cell changed after it was read');
+    }
     const model = this.#world.history.present;
     const bucket = this.#world.random.pick(this.#world.writers.buckets) as BucketName;
     const key = this.#world.writers.drawKey(bucket);
@@ -143,7 +147,8 @@ export class LogDriver {
     this.#held = { real: this.#log.index.get(bucket, key), model: model.get(bucket, key) };
     if (this.#world.drawBoolean(0.1)) checkDots(this.#log.index, model, bucket, this.#world.random);
     if (this.#world.drawBoolean(0.1)) checkOrder(this.#log.index, model, bucket, this.#world.random);
-    if (this.#world.drawBoolean(0.02) && formatStore(this.#log.index, this.#log.state) !== model.text)
+    if (this.#world.drawBoolean(0.02) && formatStore(this.#log.index, this.#log.state) !== model.text) {
       throw new Violation('memory', 'the store differs from the committed state');
+    }
   }
 }

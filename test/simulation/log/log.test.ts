@@ -63,8 +63,9 @@ describe('the disk usage of a log', () => {
     };
     const log = new Log(fs, found, ids, { failed }, () => undefined, LIMITS);
     const model = new ModelStore();
-    let [seq, peak] = [0, -Infinity];
-    for (const [writes, keys] of rounds)
+    let seq = 0;
+    let peak = -Infinity;
+    for (const [writes, keys] of rounds) {
       for (let i = 0; i < writes; i++) {
         const turn = new BatchBuilder(model, log.index);
         const value = JSON.stringify('x'.repeat(random.integer(0, 200)));
@@ -83,11 +84,12 @@ describe('the disk usage of a log', () => {
         const segment = Math.max(LIMITS.segmentBytes, log.index.liveBytes / 8);
         peak = Math.max(peak, used - 2.5 * log.index.liveBytes - LIMITS.slackBytes - 2 * segment);
       }
+    }
     return peak;
   }
 
   test('is at most 2.5 times the live data, plus slack', () => {
-    for (let seed = 1; seed <= (isLong ? 10 : 3); seed++)
+    for (let seed = 1; seed <= (isLong ? 10 : 3); seed++) {
       expect(
         fill(seed, [
           [300, 100],
@@ -95,5 +97,6 @@ describe('the disk usage of a log', () => {
           [300, 300],
         ]),
       ).toBeLessThan(0);
+    }
   });
 });

@@ -36,7 +36,8 @@ export class ModelStore {
   bucket(name: BucketName): ModelBucket {
     let bucket = this.buckets.get(name);
     if (bucket === undefined) {
-      const [vector, gcWatermark] = [new VersionVector(), new VersionVector()];
+      const vector = new VersionVector();
+      const gcWatermark = new VersionVector();
       this.buckets.set(name, (bucket = { cells: new Map(), vector, gcWatermark, droppedUpTo: STAMP_ZERO }));
     }
     return bucket;
@@ -65,13 +66,14 @@ export class ModelStore {
 
   clone(): ModelStore {
     const copy = new ModelStore();
-    for (const [name, { cells, vector, gcWatermark, ...rest }] of this.buckets)
+    for (const [name, { cells, vector, gcWatermark, ...rest }] of this.buckets) {
       copy.buckets.set(name, {
         ...rest,
         cells: new Map(cells),
         vector: vector.clone(),
         gcWatermark: gcWatermark.clone(),
       });
+    }
     for (const [peer, record] of this.members) copy.members.set(peer, record);
     copy.clock = this.clock;
     copy.addresses = this.addresses;
@@ -116,8 +118,9 @@ function formatState(
   listCells: (name: BucketName) => Iterable<Cell>,
 ): string {
   const lines = [`clock ${clock}`, `addresses ${JSON.stringify(addresses)}`];
-  for (const peer of [...members.keys()].sort())
+  for (const peer of [...members.keys()].sort()) {
     lines.push(`member ${peer} ${String((members.get(peer) as MemberRecord).number)}`);
+  }
   for (const name of [...buckets.keys()].sort()) {
     const { vector, gcWatermark, droppedUpTo, copy } = buckets.get(name) as ModelBucket;
     if (copy) lines.push(`${name} is ${copy.state} in epoch ${copy.epoch}`);

@@ -41,13 +41,14 @@ export class SalvageModel {
     const salvage = new Salvage(fs);
     yield* salvage.read(quarantined);
     const found = new Map<string, { bucket: BucketName; cell: Cell }>();
-    for (const { bucket, entries } of salvage.listParts())
+    for (const { bucket, entries } of salvage.listParts()) {
       for (const entry of entries) {
         const known = found.get(`${bucket}/${entry.key}`)?.cell ?? [];
         // Several quarantined stores may hold the same write.
         const cell = findByDot(known, entry) ? known : (getBucketPolicy(bucket).admit(known, entry) ?? known);
         found.set(`${bucket}/${entry.key}`, { bucket, cell });
       }
+    }
     this.#check(found);
     return [...found.values()];
   }

@@ -70,7 +70,8 @@ export class LogSimulation {
   }
 
   #step(): void {
-    const [world, driver] = [this.#world, this.#driver];
+    const world = this.#world;
+    const driver = this.#driver;
     const isCritical = !this.#isReady || driver?.isClosing === true;
     if (this.#fs && world.drawBoolean((isCritical ? 0.06 : 0.015) * world.faultRate)) return this.#crash();
     if (!this.#fs) return this.#start();
@@ -97,8 +98,9 @@ export class LogSimulation {
     const { disk, random } = world;
     const what = random.pick([undefined, undefined, 'copy', 'restore', 'corrupt', 'power'] as const);
     if (what === 'power') world.losePower();
-    if (what === 'copy')
+    if (what === 'copy') {
       world.saveBackup(new Map([...disk.names].map(([name, { copy }]) => [name, copy])), world.corruption);
+    }
     if (this.#mustRestartEmpty) return;
     if (what === 'restore') this.#restore();
     if (what !== 'corrupt' || world.corruption) return;
@@ -140,7 +142,8 @@ export class LogSimulation {
 
   #begin(replayed: ReplayResult): void {
     this.#replay = undefined;
-    const [world, fs] = [this.#world, this.#fs as FaultyFileSystem];
+    const world = this.#world;
+    const fs = this.#fs as FaultyFileSystem;
     const found = this.#bug.change?.(replayed) ?? replayed;
     if (!this.#mustRestartEmpty) this.#compare(found);
     const keeps = found.isUntouched || (this.#bug.keepsWriterId === true && found.ids !== undefined);
@@ -159,8 +162,11 @@ export class LogSimulation {
     this.#ended ??= { isUnreliable: isUnreliable && !isTransientError(error) };
     if (error instanceof SystemError || error instanceof ShortWriteError) {
       if (error.code === 'EEXIST') throw new Violation('name', error.message);
-    } else if (!(error instanceof CorruptionError)) throw error;
-    else if (!this.#world.corruption) throw new Violation('alarm', error.message);
+    } else if (!(error instanceof CorruptionError)) {
+      throw error;
+    } else if (!this.#world.corruption) {
+      throw new Violation('alarm', error.message);
+    }
     return new LogFailedError();
   }
 
@@ -168,19 +174,22 @@ export class LogSimulation {
   #compare({ index, state, isUntouched, isCopy, quarantined, ids }: ReplayResult): void {
     const { history, corruption, salvage } = this.#world;
     history.resume(formatStore(index, state), history.written);
-    if (this.#wasClosed && !isUntouched)
+    if (this.#wasClosed && !isUntouched) {
       throw new Violation('writer-id', 'the writer id changed after a clean close');
-    if (ids && !corruption && this.#isCopy !== undefined && this.#isCopy !== isCopy)
+    }
+    if (ids && !corruption && this.#isCopy !== undefined && this.#isCopy !== isCopy) {
       throw new Violation(
         'copy',
         isCopy ? 'the original is reported as a copy' : 'a copy is reported as the original',
       );
+    }
     if (!salvage) return;
     const isRestored = salvage.restoredAt !== undefined && salvage.restoredAt <= history.last;
     if (!isRestored) salvage.restoredAt = undefined;
     if (quarantined.length > 0) return;
-    if (!isRestored)
+    if (!isRestored) {
       throw new Violation('quarantine', 'quarantined segments were dropped before their data was restored');
+    }
     this.#world.salvage = undefined;
   }
 

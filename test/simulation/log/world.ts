@@ -54,10 +54,14 @@ export class LogWorld {
     const { history } = this;
     history.flushed = Math.max(history.flushed, state);
     history.written = Math.max(history.written, state);
-    let [segment, size] = [0, 0];
-    for (const [name, file] of this.disk.names)
-      if (name.endsWith('.log') && file.flushed > 0 && parseInt(name) > segment)
-        [segment, size] = [parseInt(name), file.flushed];
+    let segment = 0;
+    let size = 0;
+    for (const [name, file] of this.disk.names) {
+      if (name.endsWith('.log') && file.flushed > 0 && parseInt(name) > segment) {
+        segment = parseInt(name);
+        size = file.flushed;
+      }
+    }
     history.flushPoints.push({ state, segment, size });
   }
 

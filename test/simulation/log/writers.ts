@@ -123,7 +123,8 @@ export class Writers {
    * writes are applied now, and the rest are delayed.
    */
   writeRemote(turn: BatchBuilder): void {
-    const [bucket, writerId] = [this.#pick(this.buckets), this.#pick(this.#others)];
+    const bucket = this.#pick(this.buckets);
+    const writerId = this.#pick(this.#others);
     for (let i = this.#random.integer(1, 3); i > 0; i--) {
       const key = this.drawKey(bucket);
       const seen = turn.model.clone();
@@ -165,9 +166,11 @@ export class Writers {
   /** Garbage-collects tombstones, or occasionally purges arbitrary writes. */
   drop(turn: BatchBuilder): void {
     const isPurge = this.#drawBoolean(0.2);
-    for (const { bucket, entry } of this.#listCurrent(turn.model))
-      if (isPurge ? this.#drawBoolean(0.3) : !isLive(entry) && this.#drawBoolean(0.8))
+    for (const { bucket, entry } of this.#listCurrent(turn.model)) {
+      if (isPurge ? this.#drawBoolean(0.3) : !isLive(entry) && this.#drawBoolean(0.8)) {
         turn.drop(bucket, entry);
+      }
+    }
   }
 
   #listCurrent(model: ModelStore): Written[] {
@@ -242,8 +245,9 @@ export class Writers {
   changeMetadata(turn: BatchBuilder): void {
     const peer = this.#pick(this.#others) as string as PeerId;
     if (this.#drawBoolean(0.3)) return turn.forgetMember(peer);
-    if (this.#drawBoolean(0.3))
+    if (this.#drawBoolean(0.3)) {
       return turn.setAddresses([{ url: `http://${++this.#values}`, source: 'config' }]);
+    }
     turn.putMember({
       peer,
       name: 'other',
@@ -255,8 +259,9 @@ export class Writers {
     });
     const bucket = this.#pick(this.buckets);
     const covered = turn.model.bucket(bucket).vector.get(this.#pick(this.#others));
-    if (covered.length > 0)
+    if (covered.length > 0) {
       turn.raiseWatermark(bucket, this.#others[0] as WriterId, fromAscending([highest(covered)]));
+    }
   }
 
   /** Restores the salvaged writes that are not yet in the current store's vector. */

@@ -35,8 +35,9 @@ export class SimulationLog {
     this.#path = path;
     if (!existsSync(path)) return;
     // The last line is incomplete if the machine crashed while writing it.
-    for (const line of readFileSync(path, 'utf8').split('\n'))
+    for (const line of readFileSync(path, 'utf8').split('\n')) {
       if (line.endsWith('}')) this.rows.push(parseRow(line));
+    }
   }
 
   add(row: LogRow): void {
@@ -51,7 +52,9 @@ export class SimulationLog {
       .filter((row) => row.kind === 'range')
       .filter((row) => row.version === version)
       .sort((a, b) => a.from - b.from);
-    for (const range of ranges) if (range.from <= next) next = Math.max(next, range.to + 1);
+    for (const range of ranges) {
+      if (range.from <= next) next = Math.max(next, range.to + 1);
+    }
     return next > to;
   }
 }

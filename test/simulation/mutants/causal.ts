@@ -60,8 +60,9 @@ function withoutTransitivePart(policy: Policy): Policy {
     prepare: (cell, op, writer) => {
       const content = policy.prepare(cell, op, writer);
       const context = VersionVector.fromDots([]);
-      for (const { writerId, seq } of cell)
+      for (const { writerId, seq } of cell) {
         if (content?.context?.covers({ writerId, seq })) context.add(writerId, seq, seq);
+      }
       return content?.context && context.size > 0 ? { ...content, context } : content;
     },
   };

@@ -59,8 +59,9 @@ function staleChunks(): (world: World) => void {
     if (chunk.n > 0 || chunk.exact) return chunk;
     const key = `${from.url} ${to.url}`;
     const former = first.get(key);
-    if (former && former.incarnation < to.incarnation)
+    if (former && former.incarnation < to.incarnation) {
       return { ...former.chunk, request: chunk.request, last: chunk.last };
+    }
     first.set(key, { chunk, incarnation: to.incarnation });
     return chunk;
   });
@@ -162,8 +163,9 @@ export const DELTA_MUTANTS: readonly Mutant[] = [
     inject: rewriteClaims((chunk, from) => {
       const result = new VersionVector();
       const { vector } = getOnlyBucket(from);
-      for (const [writerId, lowest] of findLowestSeqs(chunk))
+      for (const [writerId, lowest] of findLowestSeqs(chunk)) {
         result.addAll(writerId, atLeast(vector.get(writerId), lowest));
+      }
       return result;
     }),
     expected: LOST_WRITE,
@@ -177,13 +179,13 @@ export const DELTA_MUTANTS: readonly Mutant[] = [
   {
     name: 'deferred writes: `exact` is ignored',
     faults: ['skew', 'resetClocks', 'cut', 'heal', 'breakLink'],
-    inject: rewriteChunks((chunk, from) =>
-      chunk.exact && chunk.last
-        ? { ...chunk, exact: false, claims: getOnlyBucket(from).vector.clone() }
-        : chunk.exact
-          ? { ...chunk, exact: false }
-          : chunk,
-    ),
+    inject: rewriteChunks((chunk, from) => {
+      if (chunk.exact && chunk.last) {
+        return { ...chunk, exact: false, claims: getOnlyBucket(from).vector.clone() };
+      }
+      if (chunk.exact) return { ...chunk, exact: false };
+      return chunk;
+    }),
     expected: LOST_WRITE,
   },
 ];

@@ -142,8 +142,9 @@ export function intercept(
 /** Returns, for each writer, the lowest sequence number in a chunk. */
 export function findLowestSeqs({ frames }: Chunk): Map<WriterId, number> {
   const lowest = new Map<WriterId, number>();
-  for (const { writerId, first } of frames)
+  for (const { writerId, first } of frames) {
     lowest.set(writerId, Math.min(first, lowest.get(writerId) ?? first));
+  }
   return lowest;
 }
 

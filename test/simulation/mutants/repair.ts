@@ -60,7 +60,8 @@ function skipSecondPass(world: World): void {
     }
   };
   rewriteMessages((message, from, to) => {
-    const [asks, answers] = [`${from.url} ${to.url}`, `${to.url} ${from.url}`];
+    const asks = `${from.url} ${to.url}`;
+    const answers = `${to.url} ${from.url}`;
     if (message.type === 'push' && to === world.peers[2]) {
       inFlight.push({ from, bytes: encodeMessage(message) });
       return undefined;

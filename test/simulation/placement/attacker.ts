@@ -65,7 +65,8 @@ export class Attacker {
   }
 
   #buildReads({ name: bucket, vector, gcWatermark }: BucketState): PeerMessage[] {
-    const [request, horizon] = [this.#requests++, Math.round(this.#cluster.world.time) + 10_000];
+    const request = this.#requests++;
+    const horizon = Math.round(this.#cluster.world.time) + 10_000;
     return [
       { type: 'deltaRequest', request, bucket, vector: gcWatermark, gcWatermark, horizon, credit: 4 },
       { type: 'graft', buckets: [[bucket, vector]], eager: true },
@@ -73,7 +74,8 @@ export class Attacker {
   }
 
   #buildWrites({ name, marker }: BucketHistory): PeerMessage[] {
-    const [writerId, stamp] = [this.#random.id() as WriterId, createStamp(this.#cluster.world.time)];
+    const writerId = this.#random.id() as WriterId;
+    const stamp = createStamp(this.#cluster.world.time);
     const entry = sealEntry({ key: `${marker}k1`, writerId, seq: 1, stamp, value: '"forged"' });
     return [{ type: 'push', hops: 1, frame: Frame.of(name, [entry]) }];
   }

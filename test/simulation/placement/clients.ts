@@ -56,9 +56,11 @@ export class Clients {
         if (version === undefined) return;
         // The leader may commit the write and a later write of the same key in one turn.
         const write = history.get(version);
-        if (write) write.isAcknowledged = true;
-        else if (op.key.startsWith(`${history.marker}u`))
+        if (write) {
+          write.isAcknowledged = true;
+        } else if (op.key.startsWith(`${history.marker}u`)) {
           throw new Violation('lost', `${op.key} was acknowledged as ${version}, but no peer has stored it`);
+        }
         this.#cluster.count('acknowledged leader writes');
       },
     );

@@ -84,9 +84,11 @@ export class Faults {
     const side = world.peers.filter((peer) => peer === victim || random.float() < share);
     world.network.heal();
     this.#cluster.note('partitions', victim, `${mode} ${side.map(formatPeer).join(' ')}`);
-    for (const one of side)
-      for (const other of world.peers)
+    for (const one of side) {
+      for (const other of world.peers) {
         if (!side.includes(other) && random.float() < 0.9) world.network.partition(one, other, mode);
+      }
+    }
     world.after(random.integer(200, 2_000), () => {
       this.#cluster.trace(undefined, 'network heals');
       world.network.heal();

@@ -22,8 +22,9 @@ export function listExpectedHolders(
   if (!definition) return [];
   const { shard } = parseStoredName(history.name);
   const matching = peers.filter((peer) => model.isMatch(peer, definition));
-  if (matching.some((peer) => model.getPeer(peer).stage === 'member'))
+  if (matching.some((peer) => model.getPeer(peer).stage === 'member')) {
     return shard === undefined ? matching : (readLayout(cluster, definition)[shard] ?? []);
+  }
   // If no member matches, the copies stay where they are. The bucket must have at least one.
   const holders = peers.filter(
     (peer) =>
@@ -72,9 +73,11 @@ export function findDivergence(cluster: PlacementCluster, model: ClusterModel): 
     const { name } = history;
     const holders = listExpectedHolders(cluster, model, history);
     for (const peer of peers) {
-      const [state, expected] = [getCopyState(peer, name), holders.includes(peer) ? 'serving' : undefined];
-      if (state !== expected)
+      const state = getCopyState(peer, name);
+      const expected = holders.includes(peer) ? 'serving' : undefined;
+      if (state !== expected) {
         return `${name} is ${state ?? 'absent'} at ${formatPeer(peer)}, but should be ${expected ?? 'absent'}`;
+      }
     }
     const stale = holders.find(({ replica }) =>
       [...replica.core.links.values()].some(
@@ -92,26 +95,31 @@ export function findDivergence(cluster: PlacementCluster, model: ClusterModel): 
 
 /** Checks that a converged cluster reflects every acknowledged write and change of a bucket. */
 export function checkOutcome(cluster: PlacementCluster, model: ClusterModel): void {
-  for (const peer of cluster.running)
+  for (const peer of cluster.running) {
     for (const [label, bucket] of model.buckets) {
       const { catalog } = peer.replica.core.placement;
       const revision = catalog.get(bucket)?.revision ?? 0;
-      if (bucket.deletion === 'acknowledged' && revision > 0)
+      if (bucket.deletion === 'acknowledged' && revision > 0) {
         throw new Violation('deleted bucket', `${formatPeer(peer)} still defines ${label}`);
+      }
       const isDeleted = bucket.deletion !== undefined && revision === 0;
-      if (!isDeleted && revision < bucket.acknowledgedRevision)
+      if (!isDeleted && revision < bucket.acknowledgedRevision) {
         throw new Violation('lost', `${formatPeer(peer)} has only revision ${revision} of ${label}`);
+      }
       if (catalog.find(bucket.name).length > 1) cluster.count('conflicts checked');
       for (const history of bucket.histories) {
         const copy = peer.replica.core.buckets.get(history.name);
-        if (!copy) checkWiped(peer, history);
-        else
+        if (!copy) {
+          checkWiped(peer, history);
+        } else {
           cluster.count(
             'final reads',
             history.checkReads(peer, (one) => one.isAcknowledged, 'lost'),
           );
+        }
       }
     }
+  }
   checkCoverage(cluster, model);
 }
 
@@ -134,11 +142,12 @@ export function checkQuorums(cluster: PlacementCluster, model: ClusterModel): vo
       world.run(world.now + 60_000, isInformed);
       result = countQuorum(cluster, peer, bucket);
     }
-    if (result !== expected)
+    if (result !== expected) {
       throw new Violation(
         'quorum',
         `${formatPeer(peer)} counts ${result} for ${bucket}, which has ${holders.length} holders`,
       );
+    }
     cluster.count('quorums checked');
   }
 }
@@ -168,8 +177,10 @@ function checkCoverage({ running }: PlacementCluster, model: ClusterModel): void
   for (const history of model.histories.values()) {
     const copies = running.flatMap(({ replica }) => replica.core.buckets.get(history.name) ?? []);
     if (copies.length === 0 && model.getOwner(history).deletion) continue;
-    for (const write of history.writes)
-      if (write.isAcknowledged && !copies.some(({ vector }) => vector.covers(write)))
+    for (const write of history.writes) {
+      if (write.isAcknowledged && !copies.some(({ vector }) => vector.covers(write))) {
         throw new Violation('lost', `no copy of ${history.name} has ${write.writerId}.${write.seq}`);
+      }
+    }
   }
 }

@@ -93,9 +93,14 @@ export class BucketHistory {
         const found = values.map(formatWrite).join(', ') || 'nothing';
         throw new Violation(violation, `${formatPeer(peer)} returns ${found} for ${key}, ${text}`);
       };
-      for (const write of deletes)
-        if ((isRequired(write) || vector.covers(write)) && write.removes.some((one) => values.includes(one)))
+      for (const write of deletes) {
+        if (
+          (isRequired(write) || vector.covers(write)) &&
+          write.removes.some((one) => values.includes(one))
+        ) {
           fail(vector.covers(write) ? 'resurrected' : kind, `despite ${formatWrite(write)}`);
+        }
+      }
       for (const write of writes) {
         if (!isRequired(write)) continue;
         required++;

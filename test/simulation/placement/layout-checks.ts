@@ -31,16 +31,19 @@ export function findLayoutFault(
   const countShards = (peer: SimPeer): number => layout.filter((peers) => peers.includes(peer)).length;
   for (const [shard, peers] of layout.entries()) {
     const text = `shard ${shard} of ${definition.name}@${definition.id} is on [${peers.map(formatPeer).join()}]`;
-    if (peers.length !== size || peers.some((peer) => !eligible.includes(peer)))
+    if (peers.length !== size || peers.some((peer) => !eligible.includes(peer))) {
       return `${text}, but should be on ${size} of [${eligible.map(formatPeer).join()}]`;
+    }
     // No single move may improve the spread over the zones, or the load at an equal spread.
-    for (const from of peers)
+    for (const from of peers) {
       for (const to of eligible.filter((peer) => !peers.includes(peer))) {
         const gain = countZonePairs(peers) - countZonePairs(peers.map((peer) => (peer === from ? to : peer)));
         if (gain > 0) return `${text}, although ${formatPeer(to)} is in another zone`;
-        if (gain === 0 && countShards(from) > countShards(to) + 1)
+        if (gain === 0 && countShards(from) > countShards(to) + 1) {
           return `${text}, although ${formatPeer(to)} has fewer shards`;
+        }
       }
+    }
   }
   return undefined;
 }

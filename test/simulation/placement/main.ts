@@ -32,14 +32,15 @@ const { seeds, from, mutants, json, trace } = new Command('npm run simulate -- p
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 function runSeeds(): void {
-  const [progress, summary] = [new SeedProgress(seeds), new SeedSummary()];
+  const progress = new SeedProgress(seeds);
+  const summary = new SeedSummary();
   for (let seed = from; seed < from + seeds && summary.failures.length < MAX_FAILURES; seed++) {
     const begin = performance.now();
     const result = runPlacementSeed(seed, trace ? print : undefined);
     summary.add(result);
-    if ('tally' in result)
+    if ('tally' in result) {
       progress.add(1, 0, (performance.now() - begin) / 1000, (result.tally.get('virtual ms') ?? 0) / 1000);
-    else {
+    } else {
       if (!json) print(`seed ${seed}: ${result.kind}, ${result.message}`);
       progress.add(1, 1, 0, 0);
     }
@@ -48,8 +49,9 @@ function runSeeds(): void {
   const { failures, counts } = summary;
   const idle = summary.listIdle();
   const cpuSeconds = Math.round((process.cpuUsage().user + process.cpuUsage().system) / 1e5) / 10;
-  if (json) print(JSON.stringify({ from, seeds: summary.seeds, cpuSeconds, failures, idle, counts }));
-  else {
+  if (json) {
+    print(JSON.stringify({ from, seeds: summary.seeds, cpuSeconds, failures, idle, counts }));
+  } else {
     const totals = Object.entries(counts).map(([name, sum]) => `${name} ${sum.toLocaleString('en-US')}`);
     print(`${summary.seeds} seeds, ${failures.length} failed, ${cpuSeconds} s of CPU: ${totals.join(', ')}`);
     if (idle.length > 0) print(`too little activity: ${idle.join(', ')}`);
@@ -75,8 +77,12 @@ async function runMutant({ name, patches, expected, seed: recorded }: PlacementM
   process.exitCode = 1;
 }
 
-if (mutants === undefined) runSeeds();
-else
-  for (const mutant of MUTANTS)
-    if (mutants === true || mutants.split(',').some((prefix) => mutant.name.startsWith(prefix)))
+if (mutants === undefined) {
+  runSeeds();
+} else {
+  for (const mutant of MUTANTS) {
+    if (mutants === true || mutants.split(',').some((prefix) => mutant.name.startsWith(prefix))) {
       await runMutant(mutant);
+    }
+  }
+}

@@ -127,8 +127,9 @@ export class Members {
     const shards = placement.catalog.list().flatMap(listStoredNames).filter(isShard);
     const isBusy = shards.some((name) => buckets.has(name) || placement.wantsCopy(name));
     if (isBusy) peer.take({ kind: 'vacate' });
-    if (isBusy || !peer.isAwake || !this.#hasOtherHolders(peer))
+    if (isBusy || !peer.isAwake || !this.#hasOtherHolders(peer)) {
       return this.#cluster.world.after(150, () => this.#vacate(peer));
+    }
     record.stage = 'retiring';
     peer.take({ kind: 'retire' });
     this.#handOver(peer);
@@ -195,17 +196,20 @@ export class Members {
   /** Evicts the removed peers that still count as members, and readmits the peers that run. */
   repair(): void {
     const { peers } = this.#cluster.world;
-    for (const peer of this.#cluster.running)
+    for (const peer of this.#cluster.running) {
       for (const other of peers) {
-        const [{ members }, { peerId }] = [peer.replica, other.replica];
+        const { members } = peer.replica;
+        const { peerId } = other.replica;
         if (other === peer || !members.get(peerId) || members.isBanned(peerId) !== other.running) continue;
         if (other === this.#cluster.attacker) continue;
-        if (other.running && !this.#model.getPeer(other).wasEvicted)
+        if (other.running && !this.#model.getPeer(other).wasEvicted) {
           throw new Violation('forgery', `${formatPeer(peer)} bans ${formatPeer(other)}`);
+        }
         // Without discovery, a new link between two leaves would change the topology.
         if (this.#shape.hubs > 0 && peer.index >= this.#shape.hubs && other.running) continue;
         this.#cluster.trace(peer, `${other.running ? 'readmits' : 'evicts'} ${formatPeer(other)}`);
         peer.request(other.running ? { kind: 'addPeer', url: other.url } : { kind: 'evict', target: peerId });
       }
+    }
   }
 }

@@ -22,15 +22,14 @@ const mutant = (
   patches,
 });
 
-const [LIFECYCLE, QUERIES, COPIES, HANDOVER, STATE] = [
-  'replica/placement/copy-lifecycle',
-  'replica/placement/copy-queries',
-  'replica/placement/local-copies',
-  'replica/placement/handover',
-  'replica/placement/placement-state',
-];
+const LIFECYCLE = 'replica/placement/copy-lifecycle';
+const QUERIES = 'replica/placement/copy-queries';
+const COPIES = 'replica/placement/local-copies';
+const HANDOVER = 'replica/placement/handover';
+const STATE = 'replica/placement/placement-state';
 
-const [ZONES, LAYOUT] = ['replica/broadcast/zone-routes', 'model/placement/layout'];
+const ZONES = 'replica/broadcast/zone-routes';
+const LAYOUT = 'model/placement/layout';
 
 const NO_FRESH_PURGE: SourcePatch = [
   'replica/anti-entropy/delta-pull',

@@ -39,7 +39,7 @@ export class Operator {
 
   updateBucket(peer: SimPeer): void {
     const definition = this.#random.pick(peer.replica.core.placement.catalog.list());
-    if (definition)
+    if (definition) {
       this.change(peer, {
         do: 'update',
         name: definition.name,
@@ -47,6 +47,7 @@ export class Operator {
         on: this.#shape.drawSelectors(),
         replicas: this.#shape.drawSharding().replicas,
       });
+    }
   }
 
   /** Returns to earlier selectors, so that the old and the new holders may rely on each other. */
@@ -68,8 +69,9 @@ export class Operator {
         !writes.some(({ isAcknowledged }) => isAcknowledged) &&
         running.every((other) => (getCopyState(other, stored) ?? 'joining') === 'joining');
       if (running.some(({ replica }) => replica.peerId === initialHolder)) continue;
-      if (this.#model.addDefinition(definition).histories.some(isUnstarted))
+      if (this.#model.addDefinition(definition).histories.some(isUnstarted)) {
         this.change(peer, { do: 'update', name, id, recover: true });
+      }
     }
   }
 
@@ -97,8 +99,9 @@ export class Operator {
   deleteBucket(peer: SimPeer): void {
     const definition = this.#random.pick(peer.replica.core.placement.catalog.list());
     if (!definition) return;
-    if (!this.#model.getPeer(peer).isRestricted)
+    if (!this.#model.getPeer(peer).isRestricted) {
       this.#model.addDefinition(definition).deletion ??= 'requested';
+    }
     this.change(peer, { do: 'delete', name: definition.name, id: definition.id });
   }
 
@@ -114,8 +117,9 @@ export class Operator {
       (request) => ({ kind: 'changeBucket', request, change }),
       (outcome) => {
         if (outcome.kind !== 'bucketChanged') return;
-        if (this.#model.getPeer(peer).isRestricted)
+        if (this.#model.getPeer(peer).isRestricted) {
           throw new Violation('forgery', `a peer with the role member has run ${JSON.stringify(change)}`);
+        }
         const { definition } = outcome;
         const bucket = this.#model.addDefinition(definition);
         if (change.do === 'create') this.#checkUniqueId(`${definition.name}@${definition.id}`);

@@ -16,7 +16,8 @@ import { TrafficCheck } from './traffic-check.js';
 import { checkZoneTraffic } from './zone-checks.js';
 
 /** The duration of the fault phase, and the time limit for converging after it, in milliseconds. */
-const [FAULTS_MS, CONVERGENCE_MS] = [1_400, 90_000];
+const FAULTS_MS = 1_400;
+const CONVERGENCE_MS = 90_000;
 
 /** One in this many seeds runs a scenario instead of random faults. */
 const SCENARIO_EVERY = 12;
@@ -84,10 +85,15 @@ class PlacementRun {
   }
 
   run(): void {
-    const [cluster, model, members, operator] = [this.#cluster, this.#model, this.#members, this.#operator];
-    if (this.#scenario)
+    const cluster = this.#cluster;
+    const model = this.#model;
+    const members = this.#members;
+    const operator = this.#operator;
+    if (this.#scenario) {
       this.#scenario({ cluster, model, members, operator, clients: this.#clients, faults: this.#faults });
-    else this.#runRandomFaults();
+    } else {
+      this.#runRandomFaults();
+    }
     this.#faults.end();
     this.#members.cancelDecommissions();
     this.#converge();
@@ -116,11 +122,12 @@ class PlacementRun {
   /** Runs an action at a random running peer, at random intervals of up to `maxGapMs`. */
   #repeat(firstAt: number, maxGapMs: number, act: (peer: SimPeer) => void): void {
     const { world } = this.#cluster;
-    for (let at = firstAt; at < FAULTS_MS; at += (0.01 + world.random.float()) * maxGapMs)
+    for (let at = firstAt; at < FAULTS_MS; at += (0.01 + world.random.float()) * maxGapMs) {
       world.at(at, () => {
         const peer = world.random.pick(this.#cluster.running);
         if (peer) act(peer);
       });
+    }
   }
 
   #operate(peer: SimPeer): void {
@@ -145,14 +152,16 @@ class PlacementRun {
     const { world } = this.#cluster;
     if (this.#scenario || world.now > FAULTS_MS - 50) return;
     const maybe = (probability: number, withinMs: number, act: () => void): void => {
-      if (world.random.float() < probability)
+      if (world.random.float() < probability) {
         world.after(world.random.integer(0, withinMs), () => peer.running && act());
+      }
     };
     maybe(0.3, 0, () => this.#clients.act(peer));
     maybe(0.1, 30, () => this.#faults.inject(peer));
     maybe(0.08, 30, () => this.#operate(peer));
-    if (before === 'joining')
+    if (before === 'joining') {
       maybe(0.3, 50, () => this.#operator.revertBucket(this.#findAdmin(peer), bucket));
+    }
   }
 
   #converge(): void {

@@ -51,9 +51,11 @@ export class SafetyChecks implements SimObserver {
     for (const history of this.#model.listHeld(peer)) {
       const { vector, copy } = peer.getBucket(history.name);
       const since = copies.get(history)?.since ?? 0;
-      for (const write of history.writes)
-        if (copy !== 'joining' && since <= (write.settledAt ?? -1) && !vector.covers(write))
+      for (const write of history.writes) {
+        if (copy !== 'joining' && since <= (write.settledAt ?? -1) && !vector.covers(write)) {
           write.settledAt = undefined;
+        }
+      }
     }
     for (const history of this.#model.histories.values()) this.#settle(history);
   }
@@ -69,11 +71,13 @@ export class SafetyChecks implements SimObserver {
       this.#cluster.trace(peer, `  log: ${message}`);
       // A write that arrives after the tombstone that supersedes it was collected is kept, and then repaired.
       const isExplained = event === 'divergence' && this.#hasLateWrites;
-      if (level === 'error' && !isExplained)
+      if (level === 'error' && !isExplained) {
         throw new Violation(`logged ${event}`, `${formatPeer(peer)}: ${message}`);
+      }
       // No disk is rolled back here, so a peer has no reason to find its own versions at another peer.
-      if (event === 'writer-id-changed' && level === 'warn')
+      if (event === 'writer-id-changed' && level === 'warn') {
         throw new Violation('reused version', `${formatPeer(peer)}: ${message}`);
+      }
       if (event === 'tombstones-dropped') this.#cluster.count('tombstone collections');
     }
     const { puts = [], vectors = [] } = effects.persist ?? {};
@@ -101,11 +105,14 @@ export class SafetyChecks implements SimObserver {
     if (record.catalogVersion === catalog.version) return;
     record.catalogVersion = catalog.version;
     for (const definition of catalog.list()) {
-      if (definition.revision >= FORGED_REVISION)
+      if (definition.revision >= FORGED_REVISION) {
         throw new Violation('forgery', `${formatPeer(peer)} accepts the attacker's definition`);
-      for (const { name, layoutPeers } of this.#model.addDefinition(definition).histories)
-        if (isShard(name))
+      }
+      for (const { name, layoutPeers } of this.#model.addDefinition(definition).histories) {
+        if (isShard(name)) {
           for (const id of peer.replica.core.placement.listAssigned(name)) layoutPeers.add(id);
+        }
+      }
     }
     for (const bucket of this.#model.buckets.values()) {
       if (!catalog.isDeleted(bucket)) continue;
@@ -141,24 +148,28 @@ export class SafetyChecks implements SimObserver {
     for (const { bucket, key, after } of persist?.puts ?? []) {
       const history = this.#model.histories.get(bucket);
       if (!history || !key.startsWith(history.marker)) continue;
-      for (const entry of after)
-        if (!isLeaderBucket(peer, bucket) || history.get(dotToText(entry))) history.find(peer, entry);
-        else {
+      for (const entry of after) {
+        if (!isLeaderBucket(peer, bucket) || history.get(dotToText(entry))) {
+          history.find(peer, entry);
+        } else {
           history.add(entry, peer.getBucket(bucket).vector);
           this.#cluster.note('leader commits', peer, `${key} ${entry.value} ${dotToText(entry)}`);
         }
+      }
     }
   }
 
   /** Returns whether the state of the peer's copy has changed. */
   #watchCopy(peer: SimPeer, { copies }: PeerRecord, history: BucketHistory): boolean {
-    const [before, state] = [copies.get(history), getCopyState(peer, history.name)];
+    const before = copies.get(history);
+    const state = getCopyState(peer, history.name);
     if (before?.state === state) return false;
     this.#cluster.note(`${before?.state ?? 'none'} to ${state ?? 'none'}`, peer, history.name);
     if (state) copies.set(history, { since: this.#cluster.world.now, served: [], ...before, state });
     else copies.delete(history);
-    if (!state && !this.#model.getOwner(history).deletion)
+    if (!state && !this.#model.getOwner(history).deletion) {
       this.#checkDrop(peer, history, before?.served ?? []);
+    }
     return true;
   }
 
@@ -168,8 +179,9 @@ export class SafetyChecks implements SimObserver {
     const write = served.find(
       ({ isAcknowledged, heldBy }) => isAcknowledged && !assigned.every((id) => heldBy.has(id)),
     );
-    if (write)
+    if (write) {
       throw new Violation('early drop', `${formatPeer(peer)} drops ${name}, but a holder lacks ${write.key}`);
+    }
     if (isShard(name) && served.length > 0) this.#cluster.count('shards handed over');
     this.#cluster.count('writes handed over', served.length);
   }
@@ -178,10 +190,12 @@ export class SafetyChecks implements SimObserver {
     const state = getCopyState(peer, history.name);
     if (!state) return checkWiped(peer, history);
     const owner = this.#model.getOwner(history);
-    if (deleted.has(owner))
+    if (deleted.has(owner)) {
       throw new Violation('deleted bucket', `${formatPeer(peer)} uses ${history.name} after its deletion`);
-    if (!this.#model.wasEverPlaced(peer, history))
+    }
+    if (!this.#model.wasEverPlaced(peer, history)) {
       throw new Violation('leak', `${formatPeer(peer)} opens ${history.name}, which was never placed on it`);
+    }
     if (!owner.deletion) this.#settle(history);
     const { vector } = peer.getBucket(history.name);
     const held = history.writes.filter((write) => vector.covers(write));
@@ -210,6 +224,7 @@ export class SafetyChecks implements SimObserver {
 
 /** @throws Violation if a peer without a copy still stores data of the bucket */
 export function checkWiped(peer: SimPeer, { name }: BucketHistory): void {
-  for (const [entry] of peer.view.cells(name, {}))
+  for (const [entry] of peer.view.cells(name, {})) {
     throw new Violation('not wiped', `${formatPeer(peer)} has no copy of ${name}, but stores ${entry?.key}`);
+  }
 }

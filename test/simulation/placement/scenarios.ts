@@ -90,8 +90,9 @@ function findEachOther({ cluster, model, members, operator }: Actors): void {
   // An undelivered definition or announcement waits for anti-entropy, over several hops.
   const isKnown = (): boolean => y.replica.core.placement.listCopies(name).length === 2;
   world.run(world.now + 60_000, isKnown);
-  if (!world.run(world.now + 5_000, () => getCopyState(y, name) === 'serving'))
+  if (!world.run(world.now + 5_000, () => getCopyState(y, name) === 'serving')) {
     throw new Violation('holders not linked', `${formatPeer(y)} does not reach ${formatPeer(x)}`);
+  }
   cluster.count('unlinked holders joined');
 }
 
@@ -99,20 +100,23 @@ function findEachOther({ cluster, model, members, operator }: Actors): void {
 function rebalance({ cluster, model, members, operator, clients }: Actors): void {
   const { world } = cluster;
   const waitUntil = (what: string, holds: () => boolean): void => {
-    for (const end = world.now + 40_000; !holds(); world.run(world.now + 100))
+    for (const end = world.now + 40_000; !holds(); world.run(world.now + 100)) {
       if (world.now > end) throw new Violation('not converged', `${what}: ${findDivergence(cluster, model)}`);
+    }
   };
   const isConverged = (): boolean => findDivergence(cluster, model) === undefined;
   const addPeer = (): SimPeer => {
     members.add({}, {});
     return world.peers.at(-1) as SimPeer;
   };
-  const [first, second] = [addPeer(), addPeer()];
+  const first = addPeer();
+  const second = addPeer();
   waitUntil('two peers', isConverged);
   operator.change(first, { do: 'create', name: 'a', policy: 'lww', shards: 15, replicas: 1 });
   waitUntil('first layout', isConverged);
-  for (const history of model.histories.values())
+  for (const history of model.histories.values()) {
     clients.set(getCopyState(first, history.name) ? first : second, history);
+  }
   world.run(world.now + 200);
   const [definition] = first.replica.core.placement.catalog.list() as [BucketDefinition];
   const before = readLayout(cluster, definition);
@@ -125,8 +129,9 @@ function rebalance({ cluster, model, members, operator, clients }: Actors): void
     return model.listHeld(third).length >= 5;
   });
   waitUntil('third peer', isConverged);
-  if (countMoved() !== 5)
+  if (countMoved() !== 5) {
     throw new Violation('needless move', `a third peer moves ${countMoved()} of 15 shards`);
+  }
   // A second peer must confirm the failure. Either of them may then publish a layout, the second after 3.5 s.
   const formatLayout = (): string => readLayout(cluster, definition).flat().map(formatPeer).join();
   const balanced = formatLayout();
@@ -201,8 +206,9 @@ function stallVoterChange(actors: Actors): void {
   world.run(world.now + 5_000, () => isProposed(pair));
   const hasLeft = (): boolean =>
     x.getBucket(history.name).isVoter && getCopyState(x, history.name) !== 'serving';
-  if (world.run(world.now + 350, hasLeft))
+  if (world.run(world.now + 350, hasLeft)) {
     throw new Violation('unavailable', `the voter ${formatPeer(x)} no longer serves ${history.name}`);
+  }
   move(y, 'x');
   world.run(world.now + 1_000);
   world.network.tamper = (_from, _to, bytes) => bytes;

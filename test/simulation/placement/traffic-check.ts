@@ -31,6 +31,8 @@ export class TrafficCheck {
       this.#cluster.count('data messages checked');
       if (!this.#model.wasEverPlaced(to, history)) fail(`data of ${history.name}`);
     }
-    for (const [key, peers] of this.#restricted) if (!peers.includes(to) && buffer.includes(key)) fail(key);
+    for (const [key, peers] of this.#restricted) {
+      if (!peers.includes(to) && buffer.includes(key)) fail(key);
+    }
   }
 }

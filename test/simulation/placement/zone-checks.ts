@@ -30,7 +30,8 @@ export function checkZoneTraffic(run: PlacementCluster): void {
   // The new peer starts with a slow delta from its seed, and must switch to its own zone.
   const share = cluster.measureCatchUp([slow]);
   run.trace(undefined, `a new peer has fetched ${share} of the data from another zone`);
-  if (share > 0.9)
+  if (share > 0.9) {
     throw new Violation('zone catch-up', `a new peer fetches ${share} of the data from another zone`);
+  }
   run.count('zone traffic checks');
 }

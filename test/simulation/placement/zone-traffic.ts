@@ -6,7 +6,8 @@ import { listFrames } from '../../../src/protocol/push-message-codec.js';
 import { Violation } from '../violation.js';
 
 /** The one-way delay between two zones, and what a slow link adds to it, in milliseconds. */
-export const [ZONE_DISTANCE_MS, SLOW_LINK_MS] = [40, 400];
+export const ZONE_DISTANCE_MS = 40;
+export const SLOW_LINK_MS = 400;
 const PING_MS = 1_000;
 
 export interface ZoneSetup {
@@ -90,14 +91,16 @@ export class ZonedCluster {
         if (write && --write.missing === 0) delays.push(world.now - write.at);
       }
     };
-    for (let i = 0; i < count; i++)
+    for (let i = 0; i < count; i++) {
       world.after(20 * i, () => {
         const key = `k${this.#writes++}`;
         pending.set(key, { at: world.now, missing: peers.length });
         world.random.pick(writers)?.set(key, 'v'.repeat(100));
       });
-    if (!world.run(world.now + 20 * count + 60_000, () => delays.length === count))
+    }
+    if (!world.run(world.now + 20 * count + 60_000, () => delays.length === count)) {
       throw new Violation('not converged', `only ${delays.length} of ${count} writes reached every peer`);
+    }
     // Count the duplicates that are still in flight.
     world.run(world.now + 3 * ZONE_DISTANCE_MS + this.#slow.size * SLOW_LINK_MS);
     const delayMs = delays.sort((a, b) => a - b)[count >> 1] ?? 0;
@@ -121,8 +124,9 @@ export class ZonedCluster {
     const [{ bucket }] = world.running as [SimPeer];
     this.#resetCounters();
     const peer = this.#addPeer(seeds);
-    if (!world.run(world.now + 60_000, () => peer.bucket.keys === bucket.keys))
+    if (!world.run(world.now + 60_000, () => peer.bucket.keys === bucket.keys)) {
       throw new Violation('not converged', 'a new peer does not catch up');
+    }
     return this.#crossings / bucket.keys;
   }
 }

@@ -146,7 +146,8 @@ function start(random: Random, { down }: PlanState): PlannedFault | undefined {
 }
 
 function drawPair(random: Random, { peers }: PlanState): readonly [number, number] | undefined {
-  const [a, b] = [random.integer(0, peers - 1), random.integer(0, peers - 1)];
+  const a = random.integer(0, peers - 1);
+  const b = random.integer(0, peers - 1);
   return a === b ? undefined : [a, b];
 }
 

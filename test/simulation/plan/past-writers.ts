@@ -4,7 +4,8 @@ import type { PlanAction, Plan, Write } from './plan.js';
  * `RUN_MS` is how long each past writer id is in use. `SETTLE_MS` is the pause after the last one. Both are
  * in milliseconds.
  */
-const [RUN_MS, SETTLE_MS] = [100, 1000];
+const RUN_MS = 100;
+const SETTLE_MS = 1000;
 
 /**
  * Prepends actions that leave `count` past writer ids in the vectors. Peer 1 repeatedly writes once, crashes

@@ -39,8 +39,9 @@ function mutate(random: Random, valid: Uint8Array, other: Uint8Array): Buffer {
   const how = random.integer(0, 4);
   if (how < 2) return splice(Uint8Array.of((valid[at] ?? 0) ^ (1 << random.integer(0, 7))), 1);
   if (how === 2) return splice(new Uint8Array(), random.integer(1, 40));
-  if (how === 3)
+  if (how === 3) {
     return splice(Buffer.from(random.pick(UNUSUAL_TOKENS) ?? '', 'latin1'), random.integer(0, 8));
+  }
   return splice(other.subarray(random.integer(0, other.length)), valid.length);
 }
 
@@ -69,7 +70,8 @@ class CachingKeyPair extends KeyPair {
  */
 export function fuzzHandshakes(seed: number, lines: number): OutcomeCounts {
   const random = Random.fromNumber(seed);
-  const [member, stranger] = [new TrustStore(new CachingKeyPair()), new TrustStore(new KeyPair())];
+  const member = new TrustStore(new CachingKeyPair());
+  const stranger = new TrustStore(new KeyPair());
   stranger.declare({ kind: 'admit', subject: stranger.self, name: 'stranger' });
   const own = stranger.records[0]?.json ?? '';
   const forged = own.replace(stranger.signer.publicKey, member.signer.publicKey);
@@ -118,8 +120,9 @@ const MESSAGES_PER_WORLD = 500;
 /** Fuzzes an authenticated link: a member sends mutated copies of real messages. */
 export function fuzzLinks(seed: number, messages: number): OutcomeCounts {
   let ended = 0;
-  for (let sent = 0; sent < messages; sent += MESSAGES_PER_WORLD)
+  for (let sent = 0; sent < messages; sent += MESSAGES_PER_WORLD) {
     ended += fuzzWorld(new SecureWorld(seed * 2 ** 32 + sent));
+  }
   return { 'links ended': ended, tolerated: messages - ended };
 }
 
@@ -163,10 +166,11 @@ function fuzzWorld(world: SecureWorld): number {
   }
   assert(!victim.hasLogged('component-error'), 'no message may cause a component error');
   assert(getTrustStore(victim).state === state, 'no message may add a trust record');
-  for (const { key, value } of [...victim.view.cells(BUCKET, {})].flat())
+  for (const { key, value } of [...victim.view.cells(BUCKET, {})].flat()) {
     assert(
       /^(early|late) "sound"$/.test(`${key} ${value}`),
       `no message may add a value, but found ${key}: ${value}`,
     );
+  }
   return ended;
 }

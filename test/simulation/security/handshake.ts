@@ -49,11 +49,12 @@ export function runHandshake(
     { steps: dialer, step: dialer.next(), sent: transcript[0], inbox: transcript[1], read: 0 },
     { steps: listener, step: listener.next(), sent: transcript[1], inbox: transcript[0], read: 0 },
   ];
-  while (sides.some(({ step }) => !step.done))
+  while (sides.some(({ step }) => !step.done)) {
     for (const side of sides) {
       const { done, value } = side.step;
       if (done || (value === undefined && side.read === side.inbox.length)) continue;
       if (value !== undefined) side.sent.push(value);
       side.step = side.steps.next(value ?? side.inbox[side.read++] ?? '');
     }
+  }
 }

@@ -111,9 +111,11 @@ class PartitionModel {
       this.#isValidMember(by) ? getKey(target) : [],
     );
     expect(trusted.filter((subject) => evicted.includes(subject) || this.#isVoid(subject))).toEqual([]);
-    for (const [subject, by] of this.#granted)
-      if (this.#isValidMember(by) && !this.#evictions.some(([, target]) => getKey(target) === subject))
+    for (const [subject, by] of this.#granted) {
+      if (this.#isValidMember(by) && !this.#evictions.some(([, target]) => getKey(target) === subject)) {
         expect(trusted).toContain(subject);
+      }
+    }
     const key = `after ${world.now}`;
     first.set(key, '1');
     world.advance(16_000);

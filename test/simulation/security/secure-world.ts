@@ -47,11 +47,12 @@ export class SecureWorld extends World {
     super(seed, { network: { duplicates: 0.05, lost: { push: 0.05 } } });
     this.network.authenticate = authenticate;
     this.observer.handled = (peer) => {
-      for (const { identity, closing } of peer.replica.core.links.values())
+      for (const { identity, closing } of peer.replica.core.links.values()) {
         assert(
           closing || getTrustStore(peer).state.isMember(identity?.key ?? ''),
           'every link must go to a member',
         );
+      }
     };
   }
 

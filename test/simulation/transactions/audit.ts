@@ -43,8 +43,9 @@ export function audit(cluster: TransactionCluster, history: TransactionHistory):
       if (indexes.size === buckets.length) break;
       buckets.forEach(writeAll);
     }
-    if (world.now >= deadline)
+    if (world.now >= deadline) {
       throw new Violation('locked', `pending: ${JSON.stringify(buckets.flatMap(listPending))}`);
+    }
   }
   const total = Object.values(values).reduce((sum: number, value) => sum + (value ?? 0), 0);
   if (total !== 0) throw new Violation('total', `the balances add up to ${total}: ${JSON.stringify(values)}`);

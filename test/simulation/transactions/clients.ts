@@ -29,7 +29,8 @@ export class TransactionClients {
 
   /** Commits a transaction. Some callers use an idempotency key and retry, even during the first attempt. */
   commit(request: ClientRequest, onCommit?: () => void): void {
-    const [cluster, random] = [this.#cluster, this.#random];
+    const cluster = this.#cluster;
+    const random = this.#random;
     const record = this.#history.begin(request);
     let first: string | undefined;
     const onOutcome = (outcome: TransactionOutcome | RumeurError): void => {
@@ -54,11 +55,12 @@ export class TransactionClients {
     const idempotencyKey = this.#random.id();
     const seen = { hasRetried: false, hasCommitted: false, wasRefused: false };
     const checkRetry = (): void => {
-      if (seen.hasCommitted && seen.wasRefused)
+      if (seen.hasCommitted && seen.wasRefused) {
         throw new Violation(
           'retry refused',
           'a retry did not wait for the prepared attempt, which committed',
         );
+      }
     };
     const retry = (isPrepared: boolean): void => {
       if (seen.hasRetried) return;
@@ -115,16 +117,19 @@ export class TransactionClients {
 
   /** Performs a linearizable read in the same way as the library. */
   read({ bucket, key }: TransactionKey): void {
-    const [cluster, peer] = [this.#cluster, this.#pickVoter(bucket)];
-    const [begin, { incarnation }] = [cluster.world.now, peer];
+    const cluster = this.#cluster;
+    const peer = this.#pickVoter(bucket);
+    const begin = cluster.world.now;
+    const { incarnation } = peer;
     const onReply = (reply: unknown): void => {
       if (reply instanceof Error || peer.incarnation !== incarnation) return;
-      if (!getGroup(peer, bucket).readBarrier.isReady)
+      if (!getGroup(peer, bucket).readBarrier.isReady) {
         return cluster.request(
           peer,
           (request) => ({ kind: 'catchUp', request, bucket, withinMs: WITHIN_MS }),
           onReply,
         );
+      }
       cluster.count('reads');
       this.#history.addRead(begin, this.#readStore(peer, { bucket, key }));
     };
@@ -163,6 +168,7 @@ export class TransactionClients {
 
 /** Calls `onDecide` when the coordinator sends its decision. */
 function* watchDecision(machine: StepMachine, onDecide: () => void): StepMachine {
-  for (let next = machine.next(); next.done !== true; next = machine.next(yield next.value))
+  for (let next = machine.next(); next.done !== true; next = machine.next(yield next.value)) {
     if (next.value.steps[0]?.command.do === 'decide') onDecide();
+  }
 }

@@ -71,16 +71,19 @@ export class TransactionCluster {
     for (const { level, event, message, fields } of logEvents) {
       this.trace?.(`${peer.url}: ${message}`);
       if (event === 'elected') this.count('elections');
-      if (level === 'error' || fields?.['code'] === 'PROTOCOL_MISMATCH')
+      if (level === 'error' || fields?.['code'] === 'PROTOCOL_MISMATCH') {
         throw new Violation(`logged ${event}`, `${peer.url}: ${message} ${JSON.stringify(fields)}`);
+      }
     }
-    for (const { request, outcome } of replies)
+    for (const { request, outcome } of replies) {
       this.#reply(
         request,
         outcome instanceof Error ? outcome : outcome.kind === 'commandResult' ? outcome.result : {},
       );
-    for (const delivery of deliveries)
+    }
+    for (const delivery of deliveries) {
       if ('overdue' in delivery) this.after(0, () => this.onOverdue?.(peer, delivery.overdue));
+    }
   }
 
   #reply(request: number, reply: CommandResult | RumeurError): void {
@@ -140,7 +143,8 @@ export class TransactionCluster {
   /** @param kept the fraction of the unflushed data that survives */
   crash(victim: SimPeer, kept: number): void {
     victim.crash({ kept });
-    for (const [request, { peer }] of this.#requests)
+    for (const [request, { peer }] of this.#requests) {
       if (peer === victim) this.#reply(request, createUnknownError());
+    }
   }
 }

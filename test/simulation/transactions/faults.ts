@@ -92,7 +92,9 @@ export class TransactionFaults {
     if (isDispensable && !this.#dead && this.#random.float() < 0.5) {
       this.#dead = peer;
       cluster.count('crashes without a restart');
-    } else cluster.after(this.#random.integer(1, ELECTION_MS), () => peer.start());
+    } else {
+      cluster.after(this.#random.integer(1, ELECTION_MS), () => peer.start());
+    }
   }
 
   #isolate(peer: SimPeer): void {
@@ -101,7 +103,9 @@ export class TransactionFaults {
     this.#isolated = peer;
     // A dial into a silent partition takes 30 election timeouts to fail, so most partitions close the links.
     const mode = this.#random.float() < 0.3 ? this.#random.pick(PARTITION_MODES) : 'drop';
-    for (const other of peers) if (other !== peer) network.partition(peer, other, mode);
+    for (const other of peers) {
+      if (other !== peer) network.partition(peer, other, mode);
+    }
     this.#cluster.after(this.#random.integer(ELECTION_MS / 2, 3 * ELECTION_MS), () => {
       this.#isolated = undefined;
       network.heal();

@@ -78,8 +78,11 @@ export class TransactionHistory {
       if (!(outcome instanceof Error)) {
         recorded.outcome ??= outcome;
         recorded.end = Math.min(recorded.end, this.#world.now);
-      } else if (outcome.code === 'OUTCOME_UNKNOWN') recorded.mayHaveCommitted = true;
-      else if (!NO_EFFECT.includes(outcome.code)) throw new Violation('unexpected error', outcome.message);
+      } else if (outcome.code === 'OUTCOME_UNKNOWN') {
+        recorded.mayHaveCommitted = true;
+      } else if (!NO_EFFECT.includes(outcome.code)) {
+        throw new Violation('unexpected error', outcome.message);
+      }
     };
   }
 

@@ -31,13 +31,14 @@ const { seeds, from, mutants, trace } = new Command('npm run simulate -- transac
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 function runSeeds(): void {
-  const [progress, summary] = [new SeedProgress(seeds), new TransactionSummary()];
+  const progress = new SeedProgress(seeds);
+  const summary = new TransactionSummary();
   let begin = performance.now();
   for (const result of runTransactionSeeds(from, seeds, trace ? print : undefined)) {
     summary.add(result);
-    if ('tally' in result)
+    if ('tally' in result) {
       progress.add(1, 0, (performance.now() - begin) / 1000, (result.tally.get('virtual ms') ?? 0) / 1000);
-    else {
+    } else {
       print(`seed ${result.seed}: ${result.kind}, ${result.message}`);
       progress.add(1, 1, 0, 0);
     }
@@ -45,7 +46,8 @@ function runSeeds(): void {
     begin = performance.now();
   }
   progress.end();
-  const [idle, { user, system }] = [summary.listIdle(), process.cpuUsage()];
+  const idle = summary.listIdle();
+  const { user, system } = process.cpuUsage();
   print(`${summary.format()}\n${((user + system) / 1e6).toFixed(1)} s of CPU`);
   if (idle.length > 0) print(`too little activity: ${idle.join(', ')}`);
   if (summary.failures.length + idle.length > 0) process.exitCode = 1;
@@ -59,17 +61,22 @@ async function runMutant({ name, patches, expected }: TransactionMutant): Promis
     'test/simulation/transactions/run-seeds.ts',
     patches,
   );
-  for (const result of patched.runTransactionSeeds(from, seeds))
+  for (const result of patched.runTransactionSeeds(from, seeds)) {
     if ('kind' in result && expected.test(result.kind) && passes(result.seed)) {
       print(`| ${name} | ${result.kind} | ${result.seed} |`);
       return;
     }
+  }
   print(`| ${name} | NOT FOUND | |`);
   process.exitCode = 1;
 }
 
-if (mutants === undefined) runSeeds();
-else
-  for (const mutant of MUTANTS)
-    if (mutants === true || mutants.split(',').some((prefix) => mutant.name.startsWith(prefix)))
+if (mutants === undefined) {
+  runSeeds();
+} else {
+  for (const mutant of MUTANTS) {
+    if (mutants === true || mutants.split(',').some((prefix) => mutant.name.startsWith(prefix))) {
       await runMutant(mutant);
+    }
+  }
+}

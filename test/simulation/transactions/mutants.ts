@@ -18,13 +18,11 @@ const mutant = (name: string, expected: RegExp, ...patches: SourcePatch[]): Tran
 
 const COORDINATOR = 'model/transactions/coordinator';
 const RECOVERY = 'model/transactions/recovery';
-const [EVALUATE, LOCKS, PARTICIPANT, RECORDS, TABLE] = [
-  'replica/consensus/transactions/evaluate-part',
-  'replica/consensus/transactions/key-locks',
-  'replica/consensus/transactions/participant',
-  'replica/consensus/transactions/records',
-  'replica/consensus/transactions/record-table',
-] as const;
+const EVALUATE = 'replica/consensus/transactions/evaluate-part';
+const LOCKS = 'replica/consensus/transactions/key-locks';
+const PARTICIPANT = 'replica/consensus/transactions/participant';
+const RECORDS = 'replica/consensus/transactions/records';
+const TABLE = 'replica/consensus/transactions/record-table';
 
 const ANOMALY = /not serializable|total/;
 const APPLIED_TWICE = /not serializable|two outcomes/;
@@ -55,8 +53,8 @@ export const MUTANTS: readonly TransactionMutant[] = [
   ]),
   mutant('first decision: commits after an abort', ANOMALY, [
     PARTICIPANT,
-    'if (!record) return {};',
-    'if (!record) return { verdict };',
+    'if (!record) {\n      return {};',
+    'if (!record) {\n      return { verdict };',
   ]),
   mutant('first decision: aborts after a commit', ANOMALY, [
     PARTICIPANT,

@@ -60,7 +60,7 @@ export class StepRouter {
       const { steps, outcome } = next.value;
       const received: StepReply[] = [];
       let missing = steps.length;
-      for (const [i, step] of steps.entries())
+      for (const [i, step] of steps.entries()) {
         this.#send(
           peer,
           step,
@@ -70,6 +70,7 @@ export class StepRouter {
             if (--missing === 0) advance(received);
           },
         );
+      }
       if (outcome && peer.incarnation === incarnation) {
         callback?.(outcome);
         callback = undefined;
@@ -80,14 +81,17 @@ export class StepRouter {
   }
 
   #send(sender: SimPeer, step: TransactionStep, extraMs: number, then: (reply: StepReply) => void): void {
-    const [cluster, random, fault] = [this.#cluster, this.#random, this.#faults.take(step)];
+    const cluster = this.#cluster;
+    const random = this.#random;
+    const fault = this.#faults.take(step);
     const injectAt = (moment: StepFault['moment']): void => {
       if (fault?.moment === moment) this.#faults.inject(fault, sender, step.bucket);
     };
     injectAt('before');
     const isLost = fault?.kind === 'loss';
-    if (!sender.running || (isLost && fault.moment === 'before'))
+    if (!sender.running || (isLost && fault.moment === 'before')) {
       return cluster.after(1, () => then(createUnknownError()));
+    }
     const lateMs = fault?.kind === 'delay' ? random.integer(ELECTION_MS / 2, 3.5 * ELECTION_MS) : 0;
     const [requestMs, replyMs] =
       fault?.moment === 'after' ? [extraMs, lateMs] : [Math.max(extraMs, lateMs), 0];

@@ -53,7 +53,8 @@ export class TransactionWorkload {
 
   /** Pays from one account to the others, with increments or with checked writes. */
   #transfer(): void {
-    const [random, buckets] = [this.#random, this.#shuffleBuckets()];
+    const random = this.#random;
+    const buckets = this.#shuffleBuckets();
     const accounts =
       random.float() < 0.15
         ? ACCOUNTS.map((key) => ({ bucket: buckets[0], key }))
@@ -79,11 +80,10 @@ export class TransactionWorkload {
 
   /** Two callers each set a flag if the other flag is absent. Sometimes a plain write interferes. */
   #skewWrites(): void {
-    const [random, [first, second]] = [this.#random, this.#shuffleBuckets()];
-    const [one, other] = [
-      { bucket: first, key: 'flag' },
-      { bucket: second, key: 'flag' },
-    ];
+    const random = this.#random;
+    const [first, second] = this.#shuffleBuckets();
+    const one = { bucket: first, key: 'flag' };
+    const other = { bucket: second, key: 'flag' };
     const claim = (own: TransactionKey, checked: TransactionKey): void =>
       this.#clients.commit({
         checks: [absent(checked)],
@@ -92,8 +92,9 @@ export class TransactionWorkload {
       });
     claim(one, other);
     this.#cluster.after(random.integer(0, 25), () => claim(other, one));
-    if (random.float() < 0.5)
+    if (random.float() < 0.5) {
       this.#cluster.after(random.integer(0, 30), () => this.#clients.write(one, String(this.#nextAmount())));
+    }
   }
 
   /** Validates local reads of all accounts with a read-only transaction. */
@@ -111,7 +112,9 @@ export class TransactionWorkload {
 
   /** One caller writes while a value with a TTL exists, and another writes once it has expired. */
   #useLease(): void {
-    const [cluster, clients, [first, second]] = [this.#cluster, this.#clients, this.#shuffleBuckets()];
+    const cluster = this.#cluster;
+    const clients = this.#clients;
+    const [first, second] = this.#shuffleBuckets();
     const lease = { bucket: first, key: 'lease' };
     const expiresAt = Math.round(cluster.world.time) + LEASE_MS;
     const writeIf = (checks: KeyReading[] | undefined, ms: number): void => {

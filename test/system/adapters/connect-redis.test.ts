@@ -113,8 +113,9 @@ test.each(['default', 'leader', 'sharded'])(
       await ours.clear();
       await theirs.clear();
       for (const step of steps) {
-        for (const call of [CALLS[step.call], listAll])
+        for (const call of [CALLS[step.call], listAll]) {
           expect(await describeOutcome(call(ours, step))).toBe(await describeOutcome(call(theirs, step)));
+        }
         expect(await listOurTtls()).toEqual(await listTheirTtls());
       }
     });
@@ -175,7 +176,8 @@ testDifferences('Migrate from connect-redis', {
     expect(await ours.get('\ud83e')).toBeNull();
   },
   '`ttl`, `serializer`, `scanCount`, `disableTTL`, `disableTouch`'() {
-    for (const name of ['ttl', 'serializer', 'scanCount', 'disableTTL', 'disableTouch'])
+    for (const name of ['ttl', 'serializer', 'scanCount', 'disableTTL', 'disableTouch']) {
       expect(() => new RumeurStore(peer, { [name]: 1 })).toThrow(`unknown option "${name}"`);
+    }
   },
 });

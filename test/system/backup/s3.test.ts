@@ -47,7 +47,8 @@ test('uploads while the source still produces, and aborts the upload if the sour
     throw new Error('the peer stopped');
   }
   await expect(target.write('a', fail())).rejects.toThrow('the peer stopped');
-  expect([await target.list(), await target.listPartial()]).toEqual([[], []]);
+  expect(await target.list()).toEqual([]);
+  expect(await target.listPartial()).toEqual([]);
 });
 
 test('removes an upload that a killed process left', async () => {
@@ -71,19 +72,21 @@ test('fails if the object is replaced during a read', async () => {
 
 test('lists more objects than one page holds', async () => {
   const client = await createS3Client();
-  for (let i = 0; i < 143; i++)
+  for (let i = 0; i < 143; i++) {
     await Promise.all(
       Array.from({ length: 7 }, (_, j) =>
         client.putObject({ Bucket: 'backups', Key: `many/${i}-${j}`, Body: 'x' }),
       ),
     );
+  }
   const files = await (await S3Target.open('s3://backups/many')).list();
   expect(new Set(files.map(({ name }) => name)).size).toBe(1001);
 });
 
 test('a peer stores and prunes scheduled backups, which the commands list and verify', async () => {
   const cluster = new Cluster();
-  const [to, env] = ['s3://backups/scheduled', server.variables()];
+  const to = 's3://backups/scheduled';
+  const env = server.variables();
   try {
     const peer = cluster.configure('a', { port: 0 });
     peer.env = { ...env, RUMEUR_BACKUP_TO: to, RUMEUR_BACKUP_EVERY_MS: '1000', RUMEUR_BACKUP_KEEP: '1' };
@@ -114,7 +117,8 @@ test('the S3 commands of the guide work', async () => {
     for (const [, command = ''] of commands) {
       const args = command.replace('my-bucket', 'backups').replace('config1', peer.config).split(' ');
       const { code, stdout, stderr } = await cli(args, { env: server.variables() });
-      expect([code, stdout + stderr]).toEqual([0, expect.stringContaining('s3://backups/shop/')]);
+      expect(code).toBe(0);
+      expect(stdout + stderr).toContain('s3://backups/shop/');
     }
   } finally {
     await cluster.stop();
@@ -139,7 +143,8 @@ test.each([
 });
 
 test('a peer rebuilds its cluster from the newest backup under a prefix', async () => {
-  const [cluster, prefix] = [new Cluster(), 's3://backups/rebuild'];
+  const cluster = new Cluster();
+  const prefix = 's3://backups/rebuild';
   try {
     const old = await cluster.start('old', { port: 0 });
     await old.set('city', 'Lyon');

@@ -37,13 +37,15 @@ test('a full disk fails the backup, keeps the earlier one and leaves no partial 
   await waitForFailure(a, 'DISK_FULL');
   await a.kill('SIGTERM');
   const before = await listBackups(to);
-  expect([await verifyAll(to), listPartial(to)]).toEqual([[1], []]);
+  expect(await verifyAll(to)).toEqual([1]);
+  expect(listPartial(to)).toEqual([]);
 
   cluster.configure('a', { port: 0 });
   await a.start();
   const manual = await cli(['--url', a.url, 'backup', 'create', before[0]?.location ?? '']);
   expect(manual.stderr).toContain('the disk is full');
-  expect([await verifyAll(to), listPartial(to)]).toEqual([[1], []]);
+  expect(await verifyAll(to)).toEqual([1]);
+  expect(listPartial(to)).toEqual([]);
 });
 
 test.each([
@@ -70,5 +72,6 @@ test.each([
   const rules = join(ROOT, 'docs/monitoring/alerts.yml');
   writeFileSync(file, JSON.stringify({ rule_files: [rules], tests: [rulesTest] }));
   const result = spawnSync(requireProgram('promtool'), ['test', 'rules', file], { encoding: 'utf8' });
-  expect([result.status, result.stderr]).toEqual([0, '']);
+  expect(result.status).toBe(0);
+  expect(result.stderr).toBe('');
 });

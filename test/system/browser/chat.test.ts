@@ -38,8 +38,9 @@ async function startChat(): Promise<void> {
     env,
     detached: true,
   });
-  for (const stream of [launcher.stdout, launcher.stderr])
+  for (const stream of [launcher.stdout, launcher.stderr]) {
     stream?.setEncoding('utf8').on('data', (text: string) => (output += text));
+  }
   await eventually('the chat starts', () => /Ctrl-C|did not start/.test(output.slice(from)), {
     withinMs: 60_000,
   });

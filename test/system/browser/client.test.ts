@@ -161,19 +161,21 @@ describe('a client in a browser', () => {
       ['BUCKET_UNKNOWN', 'get', 'k', { bucket: 'nowhere' }],
       ['EVENT_UNKNOWN', 'gett', 'k'],
     ];
-    for (const [code, event, ...args] of codes)
+    for (const [code, event, ...args] of codes) {
       expect([event, await call(event, ...args)]).toMatchObject([event, { ok: false, error: { code } }]);
+    }
     // Binary types that a browser page can send.
     for (const binary of [
       'new Uint8Array(3)',
       'new Blob(["x"])',
       'new File(["x"], "f")',
       'new ArrayBuffer(1)',
-    ])
+    ]) {
       expect(await run(`call('set', 'k', [${binary}])`)).toMatchObject({
         ok: false,
         error: { code: 'VALUE_INVALID' },
       });
+    }
     await page.evaluate("socket.emit('set', '')");
     expect(await received(1)).toEqual([
       { event: 'set', error: expect.objectContaining({ code: 'ARGUMENT_INVALID' }) },
@@ -198,7 +200,8 @@ test('the cluster client loads on demand in a page, discovers a peer and fails o
   });
   await once(site.listen(0, '127.0.0.1'), 'listening');
   const allowedOrigins = [`http://127.0.0.1:${(site.address() as AddressInfo).port}`];
-  const [cluster, browser] = [new Cluster(), await launchChromium()];
+  const cluster = new Cluster();
+  const browser = await launchChromium();
   try {
     const one = await cluster.start('one', { port: 0, allowedOrigins });
     const two = await cluster.start('two', { port: 0, allowedOrigins, peers: [one.url] });

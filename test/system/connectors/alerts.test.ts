@@ -44,7 +44,8 @@ test.each([
     );
     const result = spawnSync(requireProgram('promtool'), ['test', 'rules', file], { encoding: 'utf8' });
     rmSync(folder, { recursive: true });
-    expect([result.status, result.stderr]).toEqual([0, '']);
+    expect(result.status).toBe(0);
+    expect(result.stderr).toBe('');
   },
   30_000,
 );

@@ -42,17 +42,21 @@ const workload = new SourceWorkload();
 beforeAll(async () => {
   await Promise.all(targets.map((target) => target.server.start().then(() => target.prepare())));
   const ports = await findFreePorts(3);
-  for (const from of ports)
-    for (const to of ports) if (from !== to) links.push({ from, to, proxy: await Proxy.to(to) });
+  for (const from of ports) {
+    for (const to of ports) {
+      if (from !== to) links.push({ from, to, proxy: await Proxy.to(to) });
+    }
+  }
   const startHost = async (port: number, i: number): Promise<void> => {
     const proxies = new Map(targets.map((target) => [target, new DelayingProxy(target.server.url)]));
     const connectors: Record<string, object> = {};
-    for (const [{ name, to }, proxy] of proxies)
+    for (const [{ name, to }, proxy] of proxies) {
       connectors[name] = {
         from: { bucket: 'default' },
         to: { ...to, url: await proxy.listen() },
         lockTtlMs: 4000,
       };
+    }
     const name = `peer${i}`;
     const peers = links.filter(({ from }) => from === port).map(({ proxy }) => proxy.port);
     // Peers also dial advertised addresses. Advertise a dead port, so that no link bypasses the proxies.
@@ -86,8 +90,9 @@ async function waitForProgress({ name }: RecordedTarget, former?: Host): Promise
   const probe = async (): Promise<ConnectorStatus> => {
     const status = await getConnector(db, name);
     const { state, runner, delivered, updatedAt } = status;
-    if (state === 'streaming' && runner !== former?.peer.name && delivered > 0 && updatedAt > since)
+    if (state === 'streaming' && runner !== former?.peer.name && delivered > 0 && updatedAt > since) {
       return status;
+    }
     throw new Error(JSON.stringify(status));
   };
   return eventually(`the connector ${name} delivers changes`, probe, PATIENCE);
@@ -130,9 +135,11 @@ async function expectEqualToSource(target: RecordedTarget): Promise<void> {
 
 async function expectNoRegressions(): Promise<void> {
   const found: string[] = [];
-  for (const target of targets)
-    for (const problem of findRegressions(workload.writes, await target.readHistory()))
+  for (const target of targets) {
+    for (const problem of findRegressions(workload.writes, await target.readHistory())) {
       found.push(`${target.name}: ${problem}`);
+    }
+  }
   expect(found).toEqual([]);
 }
 
@@ -184,12 +191,13 @@ step('the targets are down for a minute, while keys are deleted and every peer r
   // An ordinary cursor expires after 5,000 deletes.
   const keys = Array.from({ length: 5500 }, (_, i) => `bulk-${i}`);
   await workload.writeAll(db, keys, 'set');
-  for (const target of targets)
+  for (const target of targets) {
     await eventually(
       `${target.name} has the keys`,
       async () => (await target.read()).has('bulk-5499'),
       PATIENCE,
     );
+  }
   await Promise.all(targets.map(({ server }) => server.kill()));
   const outage = sleep(OUTAGE_MS);
   await workload.writeAll(db, keys, 'delete');

@@ -37,8 +37,14 @@ async function readState(): Promise<Map<string, unknown>> {
     if (event === 'delete') state.delete(name);
     stale.delete(name);
     const keys = [...state.keys()].filter((key) => key.split(':')[0] === name.split(':')[0]);
-    if (event === 'copyStarted') for (const key of keys) stale.add(key);
-    if (event === 'copyFinished') for (const key of keys) if (stale.has(key)) state.delete(key);
+    if (event === 'copyStarted') {
+      for (const key of keys) stale.add(key);
+    }
+    if (event === 'copyFinished') {
+      for (const key of keys) {
+        if (stale.has(key)) state.delete(key);
+      }
+    }
   }
   return state;
 }
@@ -148,8 +154,9 @@ describe('in JetStream', () => {
       env,
     });
     let output = '';
-    for (const stream of [child.stdout, child.stderr])
+    for (const stream of [child.stdout, child.stderr]) {
       stream.on('data', (data: Buffer) => (output += data.toString()));
+    }
     await eventually('the consumer has printed six states', () => output.split('\n').length > 6).finally(() =>
       child.kill(),
     );

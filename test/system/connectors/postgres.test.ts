@@ -21,8 +21,9 @@ describeSink('postgres', {
       toWithWrongSecret: { ...to, url: server.url.replace(server.password, WRONG_SECRET) },
       rejectedValue: 'a\0b',
       async read() {
-        if ((await server.query('SELECT WHERE to_regclass($1) IS NULL', [to.table])).length > 0)
+        if ((await server.query('SELECT WHERE to_regclass($1) IS NULL', [to.table])).length > 0) {
           return new Map();
+        }
         const text = `SELECT bucket || ':' || key AS id, value FROM ${to.table}`;
         const rows = await server.query<{ id: string; value: unknown }>(text);
         return new Map(rows.map(({ id, value }) => [id, value]));

@@ -184,7 +184,8 @@ test('an empty peer with --restore-from restores nothing during a DNS outage, an
   await old.set('city', 'Lyon');
   await cli(['--url', old.url, 'backup', 'create', backups]);
   await publish(['127.0.1.1']);
-  const [first, second] = [configure('pod-0', '127.0.1.1'), configure('pod-1', '127.0.1.2')];
+  const first = configure('pod-0', '127.0.1.1');
+  const second = configure('pod-1', '127.0.1.2');
   const startWithDns = (peer: TestPeer): Promise<boolean> =>
     eventually('the DNS server answers', () => peer.start().then(() => true), PATIENT);
   await startWithDns(first);

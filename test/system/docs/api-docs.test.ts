@@ -45,7 +45,8 @@ test('serves a valid AsyncAPI document with a reply for each event', () => {
   // Disable Ajv's meta-schema, because the AsyncAPI schema includes its own copy.
   const schemas = new Ajv({ strict: false, validateFormats: false, meta: false, validateSchema: false });
   const isValid = schemas.compile(require('@asyncapi/specs/schemas/3.0.0.json') as object);
-  expect([isValid(asyncApi), isValid.errors?.[0]]).toEqual([true, undefined]);
+  expect(isValid(asyncApi)).toBe(true);
+  expect(isValid.errors?.[0]).toBeUndefined();
   const { operations } = asyncApi as { operations: Record<string, { reply?: object }> };
   expect(Object.keys(operations).filter((name) => operations[name]?.reply)).toEqual(
     OPERATIONS.map(({ name }) => name),
@@ -103,8 +104,9 @@ describe('the /docs page', () => {
         /recover-?[qQ]uorum|[/"](fault|join|decommission)\b|\/changes|curl .*\/topics\/orders\.\*|"un(watch|subscribe)"/.test(
           example,
         )
-      )
+      ) {
         continue;
+      }
       if (event === undefined) {
         const { stdout } = await run('sh', [
           '-c',

@@ -151,8 +151,9 @@ async function begin(command: string, ready: string): Promise<void> {
     () => matchesDocumentedOutput(output.stdout, `…${ready}`) || (child.exitCode !== null && 'ended'),
     { withinMs: 60_000 },
   );
-  if (isReady === 'ended')
+  if (isReady === 'ended') {
     throw new Error(`ended with ${String(child.exitCode)}: ${output.stdout}${output.stderr}`);
+  }
 }
 
 /**
@@ -162,8 +163,9 @@ async function begin(command: string, ready: string): Promise<void> {
 async function expectOutput(command: string, expected: string): Promise<void> {
   await eventually(`the command prints '${expected}'`, async () => {
     const printed = await finish(command, expected.startsWith('rumeur: '));
-    if (!matchesDocumentedOutput(printed, expected))
+    if (!matchesDocumentedOutput(printed, expected)) {
       throw new Error(`the command printed ${JSON.stringify(printed)}`);
+    }
     return true;
   });
 }
@@ -195,13 +197,15 @@ async function interruptPeer(name: string): Promise<void> {
  */
 function resetClone(): void {
   const created = readdirSync(clone).filter((name) => !pristine.includes(name));
-  for (const name of [...created, 'configs/.rumeur'])
+  for (const name of [...created, 'configs/.rumeur']) {
     rmSync(join(clone, name), { recursive: true, force: true });
+  }
 }
 
 async function perform({ kind, text, line, prints }: DocStep): Promise<void> {
-  if (kind === 'interrupt')
+  if (kind === 'interrupt') {
     return text === 'Ctrl-C' ? interruptAll() : interruptPeer(text.slice('Ctrl-C '.length));
+  }
   if (kind === 'program') {
     const file = `readme-${line}.mjs`;
     writeFileSync(join(clone, file), text);
@@ -221,17 +225,19 @@ describe.each(PAGES)('$path', (page) => {
     kind === 'program' ? runsPrograms : runsCommands,
   );
   beforeAll(resetClone);
-  if (page.text.includes('DATABASE_URL'))
+  if (page.text.includes('DATABASE_URL')) {
     beforeAll(async () => {
       env['DATABASE_URL'] = await postgres.createDatabase();
     });
+  }
 
   test('has no untested code block', () => {
     const blocks = parseCodeBlocks(page);
     const untested = blocks.filter(({ language, text }, i) => {
       if ((language === 'sh' && runsCommands) || (language === 'js' && runsPrograms)) return false;
-      if (language === 'text')
+      if (language === 'text') {
         return blocks[i - 1]?.language !== 'sh' || !steps.some(({ prints }) => prints === text);
+      }
       // Config examples are checked by test/repository/docs.test.ts instead.
       if (language === 'json') return !text.includes('"port"');
       const file = RUN_ELSEWHERE[`${page.path} ${language}`];
@@ -242,12 +248,13 @@ describe.each(PAGES)('$path', (page) => {
   });
 
   // Skip the `npm test` step, which would run the test suite recursively.
-  for (const step of steps.filter(({ text }) => text !== 'npm test'))
+  for (const step of steps.filter(({ text }) => text !== 'npm test')) {
     test(
       `line ${step.line}: ${step.kind === 'program' ? 'the program' : step.text}`,
       () => perform(step),
       90_000,
     );
+  }
 
   test('Ctrl-C stops every process and frees the ports', interruptAll);
 });

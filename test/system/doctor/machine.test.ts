@@ -24,7 +24,9 @@ test('reports the wrong clock and the slow disk of other peers', async () => {
   const ports = await findFreePorts(3);
   const configure = (name: string, i: number) =>
     cluster.configure(name, { port: ports[i] ?? 0, peers: ports });
-  const [good, early, slow] = [configure('good', 0), configure('early', 1), configure('slow', 2)];
+  const good = configure('good', 0);
+  const early = configure('early', 1);
+  const slow = configure('slow', 2);
   const library = execFileSync(requireProgram('faketime'), ['-f', '+20', 'printenv', 'LD_PRELOAD']);
   early.env = { LD_PRELOAD: String(library).trim(), FAKETIME: '+20' };
   // With -D, the peer stays the direct child, so that killing it also ends strace.

@@ -39,7 +39,9 @@ describe.each(['nginx', 'haproxy'] as const)(
     const peers = new SecurePeers();
     let [one, two] = [] as unknown as [Peer, Peer];
     let proxy: ChildProcess | undefined;
-    let [port, token, log] = [0, '', ''];
+    let port = 0;
+    let token = '';
+    let log = '';
 
     beforeAll(async () => {
       one = await peers.open('one', { trustedProxies: ['127.0.0.1'] });
@@ -108,10 +110,11 @@ describe.each(['nginx', 'haproxy'] as const)(
     test('passes the largest value, and rejects a larger body with 413', async () => {
       const makeValue = (bytes: number): string => `"${'x'.repeat(bytes - 2)}"`;
       expect((await send('PUT', '/key/large', makeValue(2 ** 20))).status).toBe(200);
-      for (const bytes of [2 ** 21, 20e6, 20e6, 20e6])
+      for (const bytes of [2 ** 21, 20e6, 20e6, 20e6]) {
         expect((await send('PUT', '/key/large', makeValue(bytes), { connection: 'keep-alive' })).status).toBe(
           413,
         );
+      }
     });
 
     test('rejects a large body without a valid token with 401', async () => {

@@ -108,10 +108,8 @@ test(
       variables: { NODE_OPTIONS: '--max-old-space-size=614' },
     });
     expect(await readBudget('a-rumeur')).toBe(1);
-    const [secret, template] = [
-      await readData('secrets/a-rumeur'),
-      await readTemplate('statefulsets/a-rumeur'),
-    ];
+    const secret = await readData('secrets/a-rumeur');
+    const template = await readTemplate('statefulsets/a-rumeur');
 
     await runWithoutWarning(`helm upgrade a ${CHART} --reuse-values --set replicaCount=5`);
     expect(await readTemplate('statefulsets/a-rumeur')).toEqual(template);

@@ -100,9 +100,11 @@ async function follow(heading: string, variables: Record<string, string> = {}): 
   for (const { text, prints } of commands) {
     // The pods have no DNS cache, so a rolling update can wait less than it does by default.
     const command = text.replace('helm install', '$& --set minReadySeconds=5');
-    if (prints === undefined) await plane.run(command, variables);
-    else
+    if (prints === undefined) {
+      await plane.run(command, variables);
+    } else {
       await waitUntil(text, async () => matchesDocumentedOutput((await plane.run(command)).stdout, prints));
+    }
   }
 }
 
@@ -141,9 +143,11 @@ async function expectHealthy(pod: string, acknowledged = readCalls('ok')): Promi
     ).toEqual(['rumeur-0', 'rumeur-1', 'rumeur-2']);
     expect(status.replacedMembers).toBeUndefined();
     const stored = new Set<string>();
-    for (const bucket of ['default', 'seats'])
-      for (const key of (await rumeur(pod, `keys --bucket ${bucket}`)).split('\n'))
+    for (const bucket of ['default', 'seats']) {
+      for (const key of (await rumeur(pod, `keys --bucket ${bucket}`)).split('\n')) {
         stored.add(`ok ${bucket} ${key}`);
+      }
+    }
     expect(acknowledged.filter((call) => !stored.has(call))).toEqual([]);
     return true;
   });
@@ -228,8 +232,9 @@ test.each([
     expect(kubelet.readLog(name)).toMatch(/^Lyon$/m);
   }
   await plane.run(`kubectl delete deployment ${app} --cascade=foreground`);
-  for (const name of names)
+  for (const name of names) {
     await waitUntil(`the last write of ${name} arrives`, () => rumeur('rumeur-0', `get ${name}`));
+  }
   await expectHealthy('rumeur-0');
 });
 

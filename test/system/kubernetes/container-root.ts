@@ -16,8 +16,9 @@ export function createBaseRoot(root: string): void {
   ]);
   const linked = execFileSync('ldd', [...programs.values()], { encoding: 'utf8' });
   const libraries = new Set(linked.match(/\/\S+(?= \(0x)/g));
-  for (const [target, source] of [...programs, ...[...libraries].map((path) => [path, path] as const)])
+  for (const [target, source] of [...programs, ...[...libraries].map((path) => [path, path] as const)]) {
     cpSync(realpathSync(source), join(root, target));
+  }
   for (const folder of ['etc', 'root', 'tmp']) mkdirSync(join(root, folder));
   chmodSync(join(root, 'tmp'), 0o1777);
 }
@@ -49,7 +50,8 @@ export function writeEnterScript(file: string, settings: ContainerSettings): voi
     ...settings.mounts,
   ];
   for (const { target } of mounts) mkdirSync(join(root, target), { recursive: true });
-  const [mount, unshare] = [requireProgram('mount'), requireProgram('unshare')];
+  const mount = requireProgram('mount');
+  const unshare = requireProgram('unshare');
   const inside = [
     `echo ${hostname} > /proc/sys/kernel/hostname`,
     ...mounts.map(

@@ -63,8 +63,9 @@ export class Container {
     void (async () => {
       for await (const passes of this.#probe(readinessProbe)) this.isReady = passes;
     })();
-    for await (const passes of this.#probe(livenessProbe))
+    for await (const passes of this.#probe(livenessProbe)) {
       if (!passes) this.#report('failed its liveness probe');
+    }
   }
 
   /** Yields true after each success, and false when the failures reach the threshold. */

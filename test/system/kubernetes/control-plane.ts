@@ -27,7 +27,8 @@ export class ControlPlane {
   /** Starts etcd and the API server. The namespace `default` then enforces the `restricted` level. */
   async start(): Promise<void> {
     const [clientPort, peerPort, port] = await findFreePorts(3);
-    const [etcd, etcdPeer] = [`http://127.0.0.1:${clientPort}`, `http://127.0.0.1:${peerPort}`];
+    const etcd = `http://127.0.0.1:${clientPort}`;
+    const etcdPeer = `http://127.0.0.1:${peerPort}`;
     this.#server = `https://127.0.0.1:${port}`;
     this.#writeFiles();
     this.#spawn(
@@ -53,7 +54,8 @@ export class ControlPlane {
   /** Defines the ServiceMonitor type without a schema, in place of the Prometheus Operator. */
   async defineServiceMonitors(): Promise<void> {
     const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } };
-    const [group, plural] = ['monitoring.coreos.com', 'servicemonitors'];
+    const group = 'monitoring.coreos.com';
+    const plural = 'servicemonitors';
     await this.call('/apis/apiextensions.k8s.io/v1/customresourcedefinitions', 'POST', {
       metadata: { name: `${plural}.${group}` },
       spec: {

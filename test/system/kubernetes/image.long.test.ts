@@ -89,11 +89,13 @@ afterAll(async () => {
 function startContainer(hostname: string, variables: readonly string[]) {
   const place = (network as PodNetwork).addPod();
   const [uid = NaN, gid = NaN] = image.User.split(':').map(Number);
-  const [script, source] = [join(directory, `exec-${hostname}`), join(directory, hostname)];
+  const script = join(directory, `exec-${hostname}`);
+  const source = join(directory, hostname);
   const owner = statSync(join(root, 'data'));
   mkdirSync(source);
   chownSync(source, owner.uid, owner.gid);
-  const [env, mounts] = [[...image.Env, ...variables], [{ source, target: '/data' }]];
+  const env = [...image.Env, ...variables];
+  const mounts = [{ source, target: '/data' }];
   writeEnterScript(script, { ...place, root, hostname, uid, gid, workingDir: image.WorkingDir, env, mounts });
   const child = spawn(script, [...image.Entrypoint, ...image.Cmd], { stdio: 'ignore' });
   processes.push(child);

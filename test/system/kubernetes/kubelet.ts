@@ -51,8 +51,9 @@ export class Kubelet {
     writeFileSync(join(root, 'usr/bin/rumeur'), '#!/bin/sh\nexec node /rumeur/cli.js "$@"', { mode: 0o755 });
     mkdirSync(join(root, 'app/node_modules'), { recursive: true });
     symlinkSync('/rumeur', join(root, 'app/node_modules/rumeur'));
-    for (const [name, source] of Object.entries(programs))
+    for (const [name, source] of Object.entries(programs)) {
       writeFileSync(join(root, `app/${name}.mjs`), source);
+    }
   }
 
   async start(): Promise<void> {

@@ -87,7 +87,8 @@ options ndots:5\n`;
 
   /** Returns the bridge port. The MAC address follows the IP address, so that ARP caches stay valid. */
   #connect(scope: string, device: string, host: number): string {
-    const [port, mac] = [`port${host}`, `02:00:00:00:00:${String(host).padStart(2, '0')}`];
+    const port = `port${host}`;
+    const mac = `02:00:00:00:00:${String(host).padStart(2, '0')}`;
     ip(`${scope}link add ${device} address ${mac} type veth peer name ${port} netns ${this.#name}`);
     ip(`${scope}address add ${this.#subnet}.${host}/24 dev ${device}`);
     ip(`${scope}link set ${device} up`);

@@ -80,8 +80,9 @@ async function expectCause(cause: string, exitCode: number): Promise<string> {
   const added = await here.cli(`addPeer ${THAT_URL}`);
   expect(added).toEqual({ code: exitCode, stdout: '', stderr: expect.stringContaining(`(${cause})`) });
   const fix = /fix: (.*)/.exec(added.stderr)?.[1] ?? '';
-  for (const { stdout } of await Promise.all([here.cli('getPeers'), here.cli('doctor')]))
+  for (const { stdout } of await Promise.all([here.cli('getPeers'), here.cli('doctor')])) {
     expect(stdout.replace(/\s+/g, ' ')).toContain(`(${cause}) fix: ${fix}`);
+  }
   await here.peer?.waitForOutput(cause);
   return fix;
 }
@@ -90,8 +91,9 @@ async function expectCause(cause: string, exitCode: number): Promise<string> {
 async function follow(fix: string): Promise<void> {
   for (const step of fix.split('; ')) {
     const host = step.startsWith('at that peer') ? there : here;
-    for (const [, name = '', field, value] of step.matchAll(/set (\w+)(?:\.(\w+))? to "(.*?)"/g))
+    for (const [, name = '', field, value] of step.matchAll(/set (\w+)(?:\.(\w+))? to "(.*?)"/g)) {
       host.configure({ [name]: field === undefined ? value : { [field]: value } });
+    }
     if (step.endsWith('restart it')) await host.start();
     for (const [, command = ''] of step.matchAll(/`(.*?)`/g)) {
       if (command.includes('<its config>')) await there.run(command.replace('<its config>', 'two'));
@@ -129,11 +131,12 @@ jest.setTimeout(180_000);
   test('the steps of the README link them', async () => {
     const section = /^## Use two machines$(.*?)^## /ms.exec(readPage('README.md').text)?.[1] ?? '';
     const parts = section.split('On the second');
-    for (const [index, host] of [here, there].entries())
+    for (const [index, host] of [here, there].entries()) {
       for (const { text, prints } of parseSteps(parts[index] ?? '')) {
         if (prints === undefined) await host.run(text);
         else await eventually(text, async () => matchesDocumentedOutput(await host.run(text), prints));
       }
+    }
     await there.run('node cli.js set city Lyon --acks 2');
     expect(await here.run('node cli.js host1 get city')).toBe('Lyon\n');
   });

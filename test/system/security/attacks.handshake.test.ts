@@ -17,7 +17,8 @@ afterEach(() => {
 
 const SECRET = randomBytes(32).toString('base64');
 const withSecret = () => ({ cluster: { secretFile: peers.write('secret', SECRET) } });
-const [UNPROVEN, STRANGER] = [{ refused: 'unproven' }, { refused: 'stranger' }];
+const UNPROVEN = { refused: 'unproven' };
+const STRANGER = { refused: 'stranger' };
 
 test('a peer rejects its own handshake proof when an attacker sends it back', async () => {
   const channel = await intruder.dial(await peers.open('a'));
@@ -38,9 +39,11 @@ test('a wrong secret gets only a rejection code, and nothing that would help to 
 });
 
 test('admission records signed by a non-member are neither accepted nor stored', async () => {
-  const [a, stranger] = [await peers.open('a'), createUnknownIdentity()];
-  for (const subject of [stranger.self, (await a.status()).fingerprint ?? ''])
+  const a = await peers.open('a');
+  const stranger = createUnknownIdentity();
+  for (const subject of [stranger.self, (await a.status()).fingerprint ?? '']) {
     stranger.declare({ kind: 'admit', subject, name: 'mallory' });
+  }
   const path = stranger.records.map(({ json }) => json);
   expect(await (await intruder.dial(a)).claim(stranger, { path })).toEqual(STRANGER);
   expect(peers.read(a, 'trustStore')).not.toContain('mallory');
@@ -50,17 +53,17 @@ describe('a man in the middle', () => {
   test('cannot replay the proof of one member to another', async () => {
     const a = await peers.open('a');
     const b = await peers.openInvited('b', a);
-    const [toB, toA] = [await intruder.impersonate((url) => b.addPeer(url)), await intruder.dial(a)];
-    const [ofB, ofA] = [await toB.receive(), await toA.receive()];
+    const toB = await intruder.impersonate((url) => b.addPeer(url));
+    const toA = await intruder.dial(a);
+    const ofB = await toB.receive();
+    const ofA = await toA.receive();
     expect(await Promise.all([toA.exchange(ofB), toB.exchange(ofA)])).toEqual([UNPROVEN, UNPROVEN]);
   });
 
   test('with its own key can neither relay nor reflect a MAC', async () => {
-    const [a, b, attacker] = [
-      await peers.open('a', withSecret()),
-      await peers.open('b', withSecret()),
-      createUnknownIdentity(),
-    ];
+    const a = await peers.open('a', withSecret());
+    const b = await peers.open('b', withSecret());
+    const attacker = createUnknownIdentity();
     const toB = await intruder.impersonate((url) => b.addPeer(url));
     await toB.exchange(toB.buildProof(attacker));
     const claim = await toB.receive();
@@ -70,10 +73,12 @@ describe('a man in the middle', () => {
   });
 
   test('never receives an invitation', async () => {
-    const [a, b] = [await peers.open('a'), await peers.open('b')];
+    const a = await peers.open('a');
+    const b = await peers.open('b');
     const toB = await intruder.impersonate(async (url) => b.join((await a.invite({ url })).invitation));
     await toB.exchange(toB.buildProof(createUnknownIdentity()));
-    expect([await toB.receive(), await toB.receive()]).toEqual([{ refused: 'impostor' }, null]);
+    expect(await toB.receive()).toEqual({ refused: 'impostor' });
+    expect(await toB.receive()).toBeNull();
   });
 
   test('cannot downgrade the link by declining the TLS upgrade', async () => {
@@ -92,7 +97,8 @@ describe('a man in the middle', () => {
   test('that eavesdrops sees no names or data, and cannot replay the session', async () => {
     const a = await peers.open('Antoinette', withSecret());
     await a.set('Metropolis', 'Lugdunum');
-    const [sent, received]: [Buffer[], Buffer[]] = [[], []];
+    const sent: Buffer[] = [];
+    const received: Buffer[] = [];
     const tap = await intruder.listen((near) => {
       const far = intruder.connect(a).on('data', (bytes: Buffer) => received.push(bytes));
       near

@@ -18,9 +18,13 @@ import { requireProgram } from '../../tools/programs.js';
 
 const cluster = new Cluster();
 const authority = new CertificateAuthority(cluster.folder, 'ca');
-const [secrets, errors, terminals, servers]: [string[], string[], Terminal[], Server[]] = [[], [], [], []];
+const secrets: string[] = [];
+const errors: string[] = [];
+const terminals: Terminal[] = [];
+const servers: Server[] = [];
 let first: TestPeer;
-let [port, fingerprint] = [0, ''];
+let port = 0;
+let fingerprint = '';
 
 const at = (name: string): string => join(cluster.folder, name);
 
@@ -176,7 +180,8 @@ describe('from another machine', () => {
 
   test('long-running commands end when their token is revoked', async () => {
     const remote = await token('brief', 'read,write *:*');
-    const [watch, subscribe] = [begin(...remote, 'watch'), begin(...remote, 'subscribe', '*')];
+    const watch = begin(...remote, 'watch');
+    const subscribe = begin(...remote, 'subscribe', '*');
     const lock = begin(...remote, 'lock', 'a', '--ttl', '10m', '--', 'sh', '-c', 'echo held; exec cat');
     await Promise.all([
       watch.waitForOutput('watching'),
@@ -184,25 +189,26 @@ describe('from another machine', () => {
       lock.waitForOutput('held'),
     ]);
     expect(await expectSuccess(first.cli('token', 'revoke', 'brief'))).toBe('1 revoked');
-    for (const { ended } of [watch, subscribe, lock])
+    for (const { ended } of [watch, subscribe, lock]) {
       expect(await expectFailure(ended)).toMatch(/^rumeur: .*revoked/m);
+    }
   }, 30_000);
 });
 
 describe('join', () => {
   test('works before the first start, with a line-wrapped invitation, and after failed attempts', async () => {
-    const [line, second] = [
-      await invite(),
-      await configure('second', { buckets: { carts: { policy: 'set' } } }),
-    ];
+    const line = await invite();
+    const second = await configure('second', { buckets: { carts: { policy: 'set' } } });
     const off = await configure('off', { security: {} });
     expect(await expectFailure(off.cli('join', line))).toContain('set "host": "0.0.0.0"');
-    for (const args of [[line], [line, 'join'], ['join', '--url', line], [second.config, 'addPeer', line]])
+    for (const args of [[line], [line, 'join'], ['join', '--url', line], [second.config, 'addPeer', line]]) {
       expect(await expectFailure(cli(args))).toContain(
         'an invitation can only be passed to the "join" command',
       );
-    for (const cut of [line.slice(0, -9), line.slice(3), line.slice(-68)])
+    }
+    for (const cut of [line.slice(0, -9), line.slice(3), line.slice(-68)]) {
       expect(await expectFailure(second.cli('join', '--', cut))).toContain('the invitation is truncated');
+    }
     const input = line.replace(/.{40}/g, '$&\r\n');
     const { stdout, stderr } = await cli([second.config, 'join', '-'], { input });
     expect(stdout).toBe('member of "shop" with first\n');
@@ -272,8 +278,9 @@ describe('join', () => {
 describe('after the other tests', () => {
   test('no secret is in a log, a status, a list, an export or an error', async () => {
     const texts = [...errors, ...cluster.peers.map(({ log }) => log)];
-    for (const args of [['status'], ['getPeers'], ['token', 'list'], ['export', '-'], ['whoami']])
+    for (const args of [['status'], ['getPeers'], ['token', 'list'], ['export', '-'], ['whoami']]) {
       texts.push(await expectSuccess(first.cli(...args, '--json')));
+    }
     expect(secrets.filter((secret) => texts.join().includes(secret))).toEqual([]);
   });
 

@@ -74,26 +74,27 @@ const withTls = (name: string, { cert, key }: ReturnType<CertificateAuthority['i
 });
 
 test('rotating certificates, CA and secret on five peers under load fails no write, and the old credentials stop working', async () => {
-  const [old, next] = [
-    new CertificateAuthority(peers.folder, 'old'),
-    new CertificateAuthority(peers.folder, 'next'),
-  ];
-  const [former, secret] = [newSecret(), newSecret()];
+  const old = new CertificateAuthority(peers.folder, 'old');
+  const next = new CertificateAuthority(peers.folder, 'next');
+  const former = newSecret();
+  const secret = newSecret();
   const files = (name: string, ca: CertificateAuthority, text: string) => ({
     ...withSecret(name, text),
     ...withTls(name, ca.issue(), ca.cert),
   });
   const a = await peers.open('a', files('a', old, former));
   const five = [a];
-  for (const name of 'bcde')
+  for (const name of 'bcde') {
     five.push(await peers.open(name, { ...files(name, old, former), peers: [a.url] }));
+  }
   await waitUntilLinked(...five);
   const count = await underLoad(five, 5, async () => {
     for (const { name } of five) files(name, next, secret);
-    for (const peer of five)
+    for (const peer of five) {
       await eventually('the peer serves the new certificate', () => isCertifiedBy(next.cert, peer), {
         everyMs: 100,
       });
+    }
   });
   expect(await Promise.all(five.map(async (peer) => (await peer.status()).buckets['default']?.keys))).toEqual(
     five.map(() => count),
@@ -121,10 +122,8 @@ test('a peer renews its own certificate while it runs, with the same key', async
     'the certificate is renewed',
     async () => (await a.status()).certificateExpiresAt !== certificateExpiresAt,
   );
-  expect([await isCertifiedBy(peers.read(a, 'certificate'), a), (await a.status()).fingerprint]).toEqual([
-    true,
-    fingerprint,
-  ]);
+  expect(await isCertifiedBy(peers.read(a, 'certificate'), a)).toBe(true);
+  expect((await a.status()).fingerprint).toEqual(fingerprint);
 });
 
 test.each([
@@ -143,7 +142,8 @@ test('security can be enabled peer by peer, while each write reaches all running
     ...(await Promise.all(['b', 'c'].map((name) => peers.open(name, { ...off, peers: [first.url] })))),
   ];
   await waitUntilLinked(...three);
-  const [urls, secret] = [three.map(({ url }) => url), withSecret('all', newSecret())];
+  const urls = three.map(({ url }) => url);
+  const secret = withSecret('all', newSecret());
   let count = 0;
   for (const mode of ['permissive', 'required'] as const) {
     for (const peer of [...three]) {

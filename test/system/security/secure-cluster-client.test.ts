@@ -14,7 +14,8 @@ import { Terminal } from '../../tools/terminal.js';
 
 const cluster = new Cluster();
 let peers: [TestPeer, TestPeer, TestPeer];
-let [token, fingerprint] = ['', ''];
+let token = '';
+let fingerprint = '';
 const SLOWLY = { everyMs: 250 };
 
 async function hasCity(url: string): Promise<boolean> {
@@ -37,8 +38,9 @@ beforeAll(async () => {
   ).stdout.trim();
   const start = (name: string): Promise<TestPeer> => cluster.start(name, { ...config, peers: [port] });
   peers = [first, ...(await Promise.all([start('two'), start('three')]))];
-  for (const { url } of peers)
+  for (const { url } of peers) {
     await eventually(`${url} accepts the client`, () => checkConnection(url), SLOWLY);
+  }
 }, 60_000);
 afterAll(() => cluster.stop());
 
@@ -77,8 +79,9 @@ test('the client and curl verify every peer behind a load balancer that passes T
 
 test('the cluster client refuses endpoints that do not match its trust setting', async () => {
   const endpoints = peers.map(({ url }) => url);
-  for (const tls of [undefined, trustFingerprint(`cluster.${'A'.repeat(43)}`)])
+  for (const tls of [undefined, trustFingerprint(`cluster.${'A'.repeat(43)}`)]) {
     await expect(connect({ endpoints, token, tls })).rejects.toMatchObject({ code: 'PEER_REFUSED' });
+  }
 });
 
 test('the cluster client discovers the other peers, and survives kill -9 of the anchor', async () => {

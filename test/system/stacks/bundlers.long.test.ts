@@ -113,10 +113,11 @@ describe('a page that Vite has built, at a secure peer with allowedOrigins', () 
   async function visit(host: string, client: string, transport: string): Promise<string | null> {
     const page = await browser.newPage({ ignoreHTTPSErrors: true });
     // Chromium refuses port 1, so each WebSocket fails as it does behind a proxy without upgrades.
-    if (transport === 'polling')
+    if (transport === 'polling') {
       await page.addInitScript(
         "WebSocket = class extends WebSocket { constructor() { super('ws://127.0.0.1:1'); } }",
       );
+    }
     const query = new URLSearchParams({ url: peer.url, token: peer.token, client });
     await page.goto(`http://${host}:${port}/?${query.toString()}`);
     const output = await page.locator('output').textContent();

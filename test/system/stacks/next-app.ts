@@ -81,8 +81,9 @@ export class NextApp {
     this.#children.add(child);
     child.on('close', () => this.#children.delete(child));
     const started = { child, url: `http://127.0.0.1:${port}`, databasePort, output: '' };
-    for (const stream of [child.stdout, child.stderr])
+    for (const stream of [child.stdout, child.stderr]) {
       stream.on('data', (chunk) => (started.output += String(chunk)));
+    }
     return started;
   }
 

@@ -107,10 +107,11 @@ beforeAll(async () => {
   await run(START);
   await waitForWorkers();
   db = await connect({ endpoints: [`127.0.0.1:${peerPort}`] });
-  for (let first = 0; first < STORED_KEYS; first += KEYS_PER_BATCH)
+  for (let first = 0; first < STORED_KEYS; first += KEYS_PER_BATCH) {
     await db.setMany(
       Array.from({ length: KEYS_PER_BATCH }, (_, i) => [`key:${first + i}`, 'x'.repeat(100)] as const),
     );
+  }
 }, INSTALL_TIMEOUT_MS);
 
 afterAll(async () => {

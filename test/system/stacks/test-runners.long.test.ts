@@ -22,8 +22,9 @@ beforeAll(async () => {
   );
   const blocks = parseCodeBlocks(readPage('docs/guides/testing.md'));
   expect(blocks).toHaveLength(GUIDE_FILES.length);
-  for (const [index, file] of GUIDE_FILES.entries())
+  for (const [index, file] of GUIDE_FILES.entries()) {
     await writeFile(join(project.directory, file), blocks[index]?.text ?? '');
+  }
 }, INSTALL_TIMEOUT_MS);
 afterAll(() => project.remove());
 

@@ -59,7 +59,8 @@ async function expectRecovery(peer: TestPeer, space: { less(): void; more(): voi
     const ack = await call(socket, 'set', 'again', 1);
     return ack.ok;
   });
-  expect([again, socket.connected]).toEqual([true, true]);
+  expect(again).toBe(true);
+  expect(socket.connected).toBe(true);
   await eventually('the recovery is logged', () => peer.log.includes('"event":"disk-resumed"'));
   expect(peer.log).toContain('"event":"disk-full"');
   // The rejected write is gone, because there is no other peer that could have received it. All acknowledged
@@ -111,7 +112,8 @@ describe('a full disk', () => {
     disk.release();
     await eventually('the peer accepts writes again', async () => (await peer.call('set', 'b', 1)).ok);
     const { readOnly, disk: state } = await peer.status();
-    expect([readOnly, state?.state]).toEqual([false, 'ok']);
+    expect(readOnly).toBe(false);
+    expect(state?.state).toBe('ok');
     expect(await peer.kill('SIGTERM')).toBe(0);
   });
 

@@ -141,10 +141,11 @@ export class ChaosClient implements ChaosCaller {
     const { number: slot, generation } = this.slot;
     const start = Date.now();
     const ack = await this.#request(event, args);
-    if (ack?.ok === false && !EXPECTED_ERRORS.has(ack.error?.code ?? ''))
+    if (ack?.ok === false && !EXPECTED_ERRORS.has(ack.error?.code ?? '')) {
       this.problems.push(
         `${event} ${JSON.stringify(args)} at ${this.slot.peer.name}: ${JSON.stringify(ack.error)}`,
       );
+    }
     if (ack?.ok === true) this.acknowledged++;
     const attempt = { slot, generation, start, end: ack ? Date.now() : Infinity, ack };
     if (!ack) {

@@ -84,8 +84,9 @@ export class ChaosFaultInjector {
     while (
       this.#running.size >= (fault.isExclusive ? 1 : this.#testbed.slots.length / 2) ||
       (this.#isExclusive && this.#running.size > 0)
-    )
+    ) {
       await Promise.race(this.#running);
+    }
     if (this.#isStopped) return;
     this.#isExclusive = fault.isExclusive ?? false;
     const end = fault

@@ -37,8 +37,9 @@ export const findErrors = (testbed: ChaosTestbed): string[] =>
 /** Counts the warnings of all peers by event. */
 export function countWarnings(testbed: ChaosTestbed): Map<string, number> {
   const counts = new Map<string, number>();
-  for (const { level, event } of testbed.slots.flatMap(({ peer }) => parseLog(peer.log)))
+  for (const { level, event } of testbed.slots.flatMap(({ peer }) => parseLog(peer.log))) {
     if (level === WARN_LEVEL) counts.set(event, (counts.get(event) ?? 0) + 1);
+  }
   return counts;
 }
 

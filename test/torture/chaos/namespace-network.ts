@@ -50,7 +50,8 @@ export class NamespaceNetwork implements Network {
   }
 
   async #attach(slot: number): Promise<void> {
-    const [near, pid] = [`${BRIDGE}${slot}`, String(this.#holders[slot]?.pid)];
+    const near = `${BRIDGE}${slot}`;
+    const pid = String(this.#holders[slot]?.pid);
     await ip(this.#hub, 'link', 'add', near, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', pid);
     await ip(this.#hub, 'link', 'set', near, 'master', BRIDGE, 'up');
     await this.#within(slot, 'addr', 'add', `${getHost(slot)}/24`, 'dev', 'eth0');

@@ -31,6 +31,8 @@ export interface Network {
 /** Returns all pairs of `count` slots, the lower number first. */
 export function listPairs(count: number): [low: number, high: number][] {
   const pairs: [number, number][] = [];
-  for (let high = 1; high < count; high++) for (let low = 0; low < high; low++) pairs.push([low, high]);
+  for (let high = 1; high < count; high++) {
+    for (let low = 0; low < high; low++) pairs.push([low, high]);
+  }
   return pairs;
 }

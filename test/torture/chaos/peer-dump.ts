@@ -31,11 +31,12 @@ export async function dumpPeer({ peer }: PeerSlot): Promise<PeerDump> {
     rows[bucket] = found;
   }
   const siblings = new Map<string, string[]>();
-  for (const key of rows.carts?.keys() ?? [])
+  for (const key of rows.carts?.keys() ?? []) {
     siblings.set(
       key,
       (await callForValue(socket, 'get', key, { bucket: 'carts', siblings: true })) as string[],
     );
+  }
   return { rows: rows as PeerDump['rows'], siblings };
 }
 

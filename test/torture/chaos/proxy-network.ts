@@ -18,8 +18,9 @@ export class ProxyNetwork implements Network {
 
   static async open(count: number): Promise<ProxyNetwork> {
     const network = new ProxyNetwork(await findFreePorts(count));
-    for (const [low, high] of listPairs(count))
+    for (const [low, high] of listPairs(count)) {
       network.#proxies.set(toLinkName(low, high), await Proxy.to(network.#ports[low] ?? 0));
+    }
     return network;
   }
 

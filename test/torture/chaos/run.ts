@@ -91,7 +91,9 @@ export class Chaos {
     const { ms, joinsAfter } = this.#options;
     const late = slots.at(-1) as PeerSlot;
     late.isBusy = true;
-    for (const slot of slots) if (slot !== late) await this.#testbed.start(slot);
+    for (const slot of slots) {
+      if (slot !== late) await this.#testbed.start(slot);
+    }
     this.observer.start();
     const clients = this.#clients.map((client) => client.run(this.#options.pauseMs));
     const faults = this.faults.run();
@@ -136,8 +138,9 @@ export class Chaos {
   async #isConverged(): Promise<boolean> {
     const states = await this.#statuses();
     const same = new Set(states.map((status) => summarizeState(status))).size === 1;
-    if (!same)
+    if (!same) {
       throw new Error(states.map((status) => `${status.name}: ${summarizeState(status)}`).join('\n'));
+    }
     return true;
   }
 
@@ -154,8 +157,9 @@ export class Chaos {
     for (const other of others) {
       const theirs = serializeDump(await dumpPeer(other));
       const different = theirs.filter((text) => !texts.has(text));
-      if (different.length > 0 || theirs.length !== texts.size)
+      if (different.length > 0 || theirs.length !== texts.size) {
         this.problems.push(`${other.peer.name} has different data: ${different.join(' | ')}`);
+      }
     }
   }
 

@@ -17,7 +17,8 @@ const { seconds, seed, json } = new Command('npm run torture -- client')
 const interrupt = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interrupt.abort());
 
-const [faults, calls] = [Random.fromNumber(seed), Random.fromNumber(seed + 1)];
+const faults = Random.fromNumber(seed);
+const calls = Random.fromNumber(seed + 1);
 const report = await tortureClient({
   seconds,
   random: { faults: () => faults.float(), calls: () => calls.float() },

@@ -48,7 +48,8 @@ export async function tortureClient(options: ClientTortureOptions): Promise<Clie
     await cluster.open();
     // A fault at an endpoint that gets no calls would show no recovery time.
     db = await connect({ endpoints: cluster.endpoints, balance: 'round-robin' });
-    const [workload, watcher] = [new Workload(db), new MirrorWatcher()];
+    const workload = new Workload(db);
+    const watcher = new MirrorWatcher();
     void watcher.run(db);
     workload.start(options.random.calls);
     const run = async () => ({
@@ -85,8 +86,9 @@ async function restartEachPeer(
     await cluster.heal();
   }
   const failed = [...workload.failures.values()].reduce((sum, count) => sum + count, 0);
-  if (failed > 0)
+  if (failed > 0) {
     workload.violations.push(`the rolling restart failed calls: ${JSON.stringify([...workload.failures])}`);
+  }
   return { calls: workload.calls, failed };
 }
 
@@ -119,11 +121,13 @@ async function injectFaults(
     (recoveryMs[second ? 'two faults' : kind] ??= []).push(gapMs);
     await cluster.heal();
   }
-  for (const [kind, targetMs] of Object.entries(RECOVERY_TARGETS_MS))
-    for (const ms of (recoveryMs[kind] ?? []).filter((one) => one > targetMs))
+  for (const [kind, targetMs] of Object.entries(RECOVERY_TARGETS_MS)) {
+    for (const ms of (recoveryMs[kind] ?? []).filter((one) => one > targetMs)) {
       workload.violations.push(
         `calls took ${ms} ms to succeed again after a ${kind}; the target is ${targetMs} ms`,
       );
+    }
+  }
   return recoveryMs;
 }
 
@@ -150,10 +154,11 @@ async function checkCounters(cluster: ProxiedCluster, { counters, violations }: 
   return Promise.all(
     counters.map(async ({ key, bucket, acknowledged, unknown }) => {
       const value = Number(await process.value('get', key, { bucket }));
-      if (value < acknowledged || value > acknowledged + unknown)
+      if (value < acknowledged || value > acknowledged + unknown) {
         violations.push(
           `the counter ${key} is ${value}, after ${acknowledged} acknowledged and ${unknown} unknown increments`,
         );
+      }
       return { key, acknowledged, unknown, value };
     }),
   );

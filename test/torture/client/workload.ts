@@ -99,11 +99,14 @@ export class Workload {
     const read = async (key: string): Promise<number | undefined> => {
       const outcome = await this.#call(db.get(key));
       if (outcome.code !== undefined) return undefined;
-      const [value, floor] = [(outcome.value ?? 0) as number, floors.get(key)];
+      const value = (outcome.value ?? 0) as number;
+      const floor = floors.get(key);
       if (floor && value < floor.value) {
-        if (this.#unknown.has(`${key}=${value}`)) this.lateWrites.add(`${key}=${value}`);
-        else
+        if (this.#unknown.has(`${key}=${value}`)) {
+          this.lateWrites.add(`${key}=${value}`);
+        } else {
           this.violations.push(`${floor.guarantee}: session ${id} read ${key}=${value} after ${floor.value}`);
+        }
       }
       raise(key, value, 'monotonic reads');
       return value;
@@ -113,8 +116,9 @@ export class Workload {
       if (await write(`first:${id}`, n)) await write(`second:${id}`, n);
       await read(`first:${id}`);
       const seen = await read(`first:${findNeighbour(id)}`);
-      if (seen !== undefined && seen >= (floors.get(`echo:${id}`)?.value ?? 0))
+      if (seen !== undefined && seen >= (floors.get(`echo:${id}`)?.value ?? 0)) {
         await write(`echo:${id}`, seen);
+      }
       const other = Math.floor(random() * SESSIONS);
       raise(`first:${other}`, await read(`second:${other}`), 'monotonic writes');
       await read(`first:${other}`);
@@ -133,7 +137,8 @@ export class Workload {
 
   /** Uses a new session each time, because an older one may depend on a write that only a dead peer has. */
   async #measureGap(n: number): Promise<void> {
-    const [db, key] = [this.#db.session(), `churn:${n % 50}`];
+    const db = this.#db.session();
+    const key = `churn:${n % 50}`;
     const written = await this.#call<unknown>(n % 7 === 0 ? db.delete(key) : db.set(key, n));
     if (written.code !== undefined || (await this.#call(db.get(key))).code !== undefined) return;
     this.longestGapMs = Math.max(this.longestGapMs, performance.now() - this.succeededAt);
@@ -150,13 +155,15 @@ export class MirrorWatcher {
   async run(db: Database): Promise<void> {
     for (let stream: AsyncIterable<{ key?: string; value?: unknown }> = db.session().watch(); ;) {
       try {
-        for await (const { key, value } of stream)
+        for await (const { key, value } of stream) {
           if (key !== undefined && value === undefined) this.values.delete(key);
           else if (key !== undefined) this.values.set(key, value);
+        }
         return;
       } catch (error) {
-        if (!(error instanceof RumeurError) || error.code !== 'CURSOR_EXPIRED')
+        if (!(error instanceof RumeurError) || error.code !== 'CURSOR_EXPIRED') {
           return void (this.error = error);
+        }
         this.restarts++;
         this.values.clear();
         stream = db.session().changes({ since: 'start' });

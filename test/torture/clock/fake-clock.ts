@@ -48,8 +48,10 @@ export class FakeClock {
   }
 
   close(): void {
-    for (const pid of this.#pids)
-      for (const name of [`faketime_shm_${pid}`, `sem.faketime_sem_${pid}`])
+    for (const pid of this.#pids) {
+      for (const name of [`faketime_shm_${pid}`, `sem.faketime_sem_${pid}`]) {
         rmSync(`/dev/shm/${name}`, { force: true });
+      }
+    }
   }
 }

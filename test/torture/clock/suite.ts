@@ -104,7 +104,9 @@ class ClockSuite implements OpenSuite {
       // Peers defer writes with future timestamps from a fast clock, so move all clocks past those
       // timestamps.
       const isDeferred = (await world.settle()) === 'deferred';
-      if (isDeferred) for (const each of clocks) each.set(`+${MAX_OFFSET_S + 600}`);
+      if (isDeferred) {
+        for (const each of clocks) each.set(`+${MAX_OFFSET_S + 600}`);
+      }
       const refused = world.problems.filter((text) => text.includes(ALLOWED_ERROR)).length;
       const problems = (await world.check()).filter((text) => !text.includes(ALLOWED_ERROR));
       if (during === 0) problems.push('no write succeeded during the fault');

@@ -68,8 +68,9 @@ async function assertStable(deployment: Deployment, peer: OperatedPeer): Promise
     }
     if (policy !== 'leader') continue;
     const { leader, nextVoters } = await admin.send<Leadership>('GET', '/voters', { bucket: name });
-    if (nextVoters || !permanentNames.includes(leader?.name ?? ''))
+    if (nextVoters || !permanentNames.includes(leader?.name ?? '')) {
       throw new Error(`${name} has no stable leader`);
+    }
   }
 }
 
@@ -113,8 +114,9 @@ async function readContents({ peers, buckets }: Deployment): Promise<ClusterCont
   const contents = new Map<string, Map<string, string>>();
   for (const peer of peers) {
     const sync = await peer.admin.send<SyncCheck>('GET', '/check-sync');
-    if (peers.length > 1 && !sync.inSync)
+    if (peers.length > 1 && !sync.inSync) {
       throw new Error(`${peer.name} is not in sync: ${JSON.stringify(sync)}`);
+    }
   }
   for (const peer of peers) {
     for (const { name } of buckets) {

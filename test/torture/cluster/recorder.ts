@@ -74,10 +74,13 @@ export class HistoryRecorder {
     } catch (error) {
       const code = error instanceof RumeurError ? error.code : 'INTERNAL';
       const failure = `${call.text} (${Date.now() - startedAt} ms) failed with ${describeError(error)}`;
-      if (code === 'INTERNAL') this.fail(`internal error: ${failure}`);
-      else if (this.isHealthy && !call.mayFailWith(code))
+      if (code === 'INTERNAL') {
+        this.fail(`internal error: ${failure}`);
+      } else if (this.isHealthy && !call.mayFailWith(code)) {
         this.fail(`failure in a healthy cluster: ${failure}`);
-      else this.log(failure);
+      } else {
+        this.log(failure);
+      }
       return { status: WITHOUT_EFFECT.has(code) ? 'rejected' : 'unknown' };
     }
   }

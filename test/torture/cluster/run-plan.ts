@@ -64,8 +64,9 @@ async function setUp(context: RunContext): Promise<void> {
     deployment.addBucket(bucket);
   }
   // The runner may be at a temporary peer, which cannot create the bucket for its state.
-  if (context.application.connector)
+  if (context.application.connector) {
     await bucketActions.create(context, { name: 'connectors', policy: 'leader', layout: 'everywhere' });
+  }
   await checkpoint(context);
 }
 

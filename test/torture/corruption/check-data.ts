@@ -20,7 +20,8 @@ export function checkPeerData(
   const wrong = new Map<string, string[]>();
   let isChanged = false;
   for (const [i, one] of filled.entries()) {
-    const [wanted, result] = [texts[i] ?? null, values[i] ?? { text: null }];
+    const wanted = texts[i] ?? null;
+    const result = values[i] ?? { text: null };
     if ('text' in result && result.text === wanted) continue;
     isChanged = true;
     const name = one.key.join(' ');

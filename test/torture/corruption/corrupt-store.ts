@@ -85,7 +85,8 @@ function change(
   const block = bytes.subarray(drawn * BLOCK, (drawn + 1) * BLOCK);
   switch (kind) {
     case 'bit': {
-      const [at, bit] = [random.integer(0, bytes.length - 1), random.integer(0, 7)];
+      const at = random.integer(0, bytes.length - 1);
+      const bit = random.integer(0, 7);
       bytes.writeUInt8(bytes.readUInt8(at) ^ (1 << bit), at);
       return [`bit ${bit} of byte ${at}`, bytes];
     }

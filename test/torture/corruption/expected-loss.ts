@@ -36,7 +36,8 @@ export function computeExpectedLoss(before: StoreFiles, after: StoreFiles): Expe
     fs.append(name, [bytes], () => undefined);
   }
   const isSame = (name: string, from = 0, to?: number): boolean => {
-    const [was, is] = [before.get(name)?.subarray(from, to), after.get(name)?.subarray(from, to)];
+    const was = before.get(name)?.subarray(from, to);
+    const is = after.get(name)?.subarray(from, to);
     return was !== undefined && is?.equals(was) === true;
   };
   const keys = new Set<string>();
@@ -46,16 +47,23 @@ export function computeExpectedLoss(before: StoreFiles, after: StoreFiles): Expe
     const name = segmentFileName(segment);
     const records = readRecords(fs, name);
     const isIntact = ({ at, length }: LogRecord): boolean => isSame(name, at, at + length);
-    if (segment === segments.at(-1) && !isSame(closeMarkerFileName(segment)))
+    if (segment === segments.at(-1) && !isSame(closeMarkerFileName(segment))) {
       end = findTornTail(records, isIntact);
+    }
     for (const record of records) {
       if (record.kind === 'checkpoint') continue;
       const isLost = !isIntact(record) || record.at >= end;
-      if (isLost) for (const key of [...listWrittenKeys(record), ...listRemovedKeys(record)]) keys.add(key);
+      if (isLost) {
+        for (const key of [...listWrittenKeys(record), ...listRemovedKeys(record)]) keys.add(key);
+      }
       // If a later intact record writes the key again, the key no longer counts as lost. This applies only to
       // the `lww` bucket. A later record that removes the key does not count, because it cannot restore the
       // lost data.
-      else for (const key of listWrittenKeys(record)) if (key.startsWith('default ')) keys.delete(key);
+      else {
+        for (const key of listWrittenKeys(record)) {
+          if (key.startsWith('default ')) keys.delete(key);
+        }
+      }
     }
   }
   return { keys, mayBeSilent: end < Infinity };

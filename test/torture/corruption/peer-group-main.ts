@@ -61,11 +61,13 @@ async function fill(): Promise<TemplateKey[]> {
   const counters = numbers.slice(0, COUNTERS);
   const buildValue = (n: number, round: number): string =>
     `value ${n} of ${round} ${'y'.repeat(n % 11 === 0 ? 7000 : 20 + n)}`;
-  for (const round of [1, 2])
-    for (let from = 0; from < KEYS; from += STEP)
+  for (const round of [1, 2]) {
+    for (let from = 0; from < KEYS; from += STEP) {
       await Promise.all(
         numbers.slice(from, from + STEP).map((n) => at(n).set(`k${n}`, buildValue(n, round))),
       );
+    }
+  }
   await Promise.all(
     running().flatMap((peer, index) => [
       ...counters.map((n) => peer.incr(`c${n}`, n + 1, { bucket: 'sums' })),
@@ -120,8 +122,9 @@ async function read(peer: Peer, keys: readonly BucketKey[]): Promise<PeerData> {
   const others: string[] = [];
   for (const bucket of Object.keys(TEMPLATE_BUCKETS)) {
     try {
-      for await (const key of peer.keys({ bucket }))
+      for await (const key of peer.keys({ bucket })) {
         if (!known.has(`${bucket} ${key}`)) others.push(`${bucket} ${key}`);
+      }
     } catch (error) {
       // Ignore a `RumeurError`, because a listing is allowed to fail. The expected keys have already been
       // read one by one.

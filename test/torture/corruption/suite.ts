@@ -135,8 +135,11 @@ class CorruptionSuite implements OpenSuite {
     // Make the files look as if the peers were either killed or closed cleanly. In the second case, the store
     // may also detect the corruption by noticing that a file was modified after the close.
     const isKilled = random.float() < 0.5;
-    if (isKilled) for (const directory of directories) removeCloseMarkers(directory);
-    else directories.forEach(hideModification);
+    if (isKilled) {
+      for (const directory of directories) removeCloseMarkers(directory);
+    } else {
+      directories.forEach(hideModification);
+    }
     if (!isRunning) corruptStores(testCase);
     if (!isRunning && random.float() < 0.5) directories.forEach(hideModification);
     let result = await this.#startAndCheck(id, testCase, isRunning);
@@ -180,7 +183,9 @@ class CorruptionSuite implements OpenSuite {
 }
 
 function removeCloseMarkers(directory: string): void {
-  for (const name of readdirSync(directory)) if (name.endsWith('.closed')) rmSync(join(directory, name));
+  for (const name of readdirSync(directory)) {
+    if (name.endsWith('.closed')) rmSync(join(directory, name));
+  }
 }
 
 function corruptStores(testCase: CorruptionCase): void {
@@ -243,10 +248,12 @@ async function checkRecovery(
   testCase.isReported ||= isReported;
   const isChanged = checked.some((one) => one.isChanged);
   if (log.lastIndexOf('"store-salvaged"') < restartedAt) add('not salvaged', 'salvage did not finish');
-  if (isReported && !shown.some(({ hasSalvaged }) => hasSalvaged))
+  if (isReported && !shown.some(({ hasSalvaged }) => hasSalvaged)) {
     add('unreported', 'the status does not report the salvage');
-  if (isChanged && !testCase.isReported && !mayBeSilent)
+  }
+  if (isChanged && !testCase.isReported && !mayBeSilent) {
     add('unreported', 'data was lost, but no peer logged it');
+  }
   return {
     outcome: `${isChanged ? 'lost some' : 'intact'}${testCase.isReported ? ', reported' : ''}`,
     problems,

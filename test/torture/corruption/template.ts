@@ -33,8 +33,9 @@ export class Template {
     const opened = await peers.send<OpenResults>({ do: 'open', directories, cluster });
     if (opened.some((code) => code !== '')) throw new Error(`the template did not open: ${opened.join()}`);
     const filled = await peers.send<TemplateKey[]>({ do: 'fill' });
-    if (!(await peers.send<boolean>({ do: 'settle', ms: withinMs })))
+    if (!(await peers.send<boolean>({ do: 'settle', ms: withinMs }))) {
       throw new Error('the template cluster did not converge');
+    }
     const [shown] = await peers.send<PeerData[]>({ do: 'read', keys: filled.map(({ key }) => key) });
     const texts = (shown?.values ?? []).map((result) => ('text' in result ? result.text : null));
     await peers.send({ do: 'close' });
@@ -61,10 +62,8 @@ export class Template {
  */
 export function hideModification(directory: string): void {
   const newest = findNewestSegment(directory);
-  const [log, closed] = [
-    join(directory, segmentFileName(newest)),
-    join(directory, closeMarkerFileName(newest)),
-  ];
+  const log = join(directory, segmentFileName(newest));
+  const closed = join(directory, closeMarkerFileName(newest));
   if (!existsSync(closed)) return;
   const { ctimeNs } = statSync(log, { bigint: true });
   const text = readFileSync(closed, 'utf8');

@@ -130,8 +130,9 @@ async function afterFault(
   fault: SyscallFault | undefined,
 ): Promise<ReadonlyMap<string, number>> {
   const status = await victim.status();
-  if (fault?.isLasting === true && observed.refusals > 0 && status?.readOnly === false)
+  if (fault?.isLasting === true && observed.refusals > 0 && status?.readOnly === false) {
     observed.problem('unreported', 'writes are rejected, but the status is not read-only');
+  }
   const reading = await victim.read();
   if (!reading) observed.problem('hang', 'a read got no response');
   return new Map(observed.refusals > 0 ? (reading?.values ?? []) : []);
@@ -161,9 +162,11 @@ async function expectClose(
 ): Promise<void> {
   const result = await victim.close();
   // `close` waits for the disk, so it may hang when the disk does.
-  if (result?.closed === false && fault?.error !== 'hang') observed.problem('hang', 'close did not settle');
-  else if (result?.code !== undefined && !DISK_CODES.has(result.code))
+  if (result?.closed === false && fault?.error !== 'hang') {
+    observed.problem('hang', 'close did not settle');
+  } else if (result?.code !== undefined && !DISK_CODES.has(result.code)) {
     observed.problem('code', `close failed with ${result.code}`);
+  }
   if (typeof (await victim.ended) === 'string') observed.problems.push(describeDeath(victim));
 }
 
@@ -177,6 +180,7 @@ async function expectKept(
   const lost = missing.filter((n) => observed.acked.has(n));
   const gone = missing.filter((n) => !observed.acked.has(n));
   if (lost.length > 0) observed.problem('lost', `acknowledged writes ${lost.join(', ')}`);
-  if (gone.length > 0)
+  if (gone.length > 0) {
     observed.problem('read-then-lost', `writes ${gone.join(', ')}: served after the error`);
+  }
 }

@@ -33,8 +33,9 @@ export async function runOpenFault(
     const result = await victim.opened();
     if (result?.at === 'refused') {
       outcome = 'refused';
-      if (!result.code.startsWith('DISK_'))
+      if (!result.code.startsWith('DISK_')) {
         problems.push({ kind: 'code', text: `opening failed with ${result.code}: ${result.message}` });
+      }
     } else if (!result) {
       outcome = 'died';
       if (victim.end === undefined) problems.push({ kind: 'hang', text: 'the process did not respond' });
@@ -44,8 +45,9 @@ export async function runOpenFault(
     if (result?.at === 'refused') await victim.ended;
   } finally {
     const end = await victim.kill();
-    if (typeof end === 'string' && end !== 'SIGKILL')
+    if (typeof end === 'string' && end !== 'SIGKILL') {
       problems.push({ kind: 'died', text: `the process ended with ${end}` });
+    }
   }
   // The next start must find all acknowledged writes, whatever happened to this process.
   const lost = await missingAfterRestart(directory, acked);

@@ -63,7 +63,9 @@ export function parseFileName(text: string, directory: string): string | undefin
   const at = text.indexOf(directory);
   if (at < 0) return undefined;
   const rest = /^[^">,]*/.exec(text.slice(at + directory.length))?.[0] ?? '';
-  return rest === '' ? '' : rest.startsWith('/') ? rest.slice(1) : undefined;
+  if (rest === '') return '';
+  if (rest.startsWith('/')) return rest.slice(1);
+  return undefined;
 }
 
 /** Lists one fault for each combination of system call and possible error. */
@@ -75,12 +77,14 @@ export function listFaults(stage: FaultStage, counts: ReadonlyMap<string, number
       ...(OWN_ERRORS[call] ?? ERRORS),
       ...(SYNCS.has(call) ? ['slow', ...(stage === 'commit' ? ['hang'] : [])] : []),
     ];
-    for (let nth = 1; nth <= count; nth++)
+    for (let nth = 1; nth <= count; nth++) {
       for (const error of errors) {
         const canLast = stage === 'commit' && !ONCE.has(error);
-        for (const isLasting of canLast ? [false, true] : [false])
+        for (const isLasting of canLast ? [false, true] : [false]) {
           faults.push({ stage, call, file, nth, error, isLasting });
+        }
       }
+    }
   }
   return faults;
 }

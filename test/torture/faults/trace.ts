@@ -25,27 +25,33 @@ export function checkTrace(trace: string, dataFiles: ReadonlySet<string>, acks: 
    * `isBroken` is set when a system call on a data file fails, and cleared when a new file handle is opened.
    * `isReported` is set if the peer rejects a write while `isBroken` is true.
    */
-  let [isBroken, isReported] = [false, false];
+  let isBroken = false;
+  let isReported = false;
   for (const { name, text } of readSyscalls(trace)) {
     const isInjected = text.includes('(INJECTED)') || text.includes('(DELAYED)');
     isHit ||= isInjected;
-    if (isReported && text.includes(`<${acks}>, "ack `))
+    if (isReported && text.includes(`<${acks}>, "ack `)) {
       problems.push({
         kind: 'ack-after-error',
         text: `acknowledged before a new handle was opened: ${text}`,
       });
+    }
     if (isBroken && text.includes(`<${acks}>, "no `)) isReported = true;
-    if (name === 'openat' && WRITABLE.test(text) && dataFiles.has(/"([^"]*)"/.exec(text)?.[1] ?? ''))
-      [isBroken, isReported] = [false, false];
+    if (name === 'openat' && WRITABLE.test(text) && dataFiles.has(/"([^"]*)"/.exec(text)?.[1] ?? '')) {
+      isBroken = false;
+      isReported = false;
+    }
     const handle = /^\w+\((\d+)<([^>]*)>/.exec(text);
     if (!handle) continue;
     const [, fd = '', path = ''] = handle;
     if (dataFiles.has(path) && text.includes('= -1 ')) isBroken = true;
-    if (name === 'close') failed.delete(fd);
-    else if (SYNCS.has(name)) {
+    if (name === 'close') {
+      failed.delete(fd);
+    } else if (SYNCS.has(name)) {
       const earlier = failed.get(fd);
-      if (earlier !== undefined)
+      if (earlier !== undefined) {
         problems.push({ kind: 'sync-retried', text: `${path}: ${earlier}, then ${text}` });
+      }
       if (text.includes('= -1 ')) failed.set(fd, text);
     }
   }

@@ -132,8 +132,9 @@ export class LoadedCluster {
       'all peers converge, or defer writes',
       async () => {
         const statuses = await Promise.all(this.testbed.slots.map((slot) => this.testbed.status(slot)));
-        if (statuses.some(({ deferredUntil = {} }) => Object.keys(deferredUntil).length > 0))
+        if (statuses.some(({ deferredUntil = {} }) => Object.keys(deferredUntil).length > 0)) {
           return 'deferred';
+        }
         await this.#isConverged();
         return 'converged';
       },
@@ -155,8 +156,9 @@ export class LoadedCluster {
     const texts = new Set(serializeDump(snapshot));
     for (const other of others) {
       const different = serializeDump(await dumpPeer(other)).filter((text) => !texts.has(text));
-      if (different.length > 0)
+      if (different.length > 0) {
         this.problems.push(`${other.peer.name} holds different data: ${different.join(' | ')}`);
+      }
     }
     return [...this.problems, ...findErrors(this.testbed)];
   }

@@ -89,8 +89,9 @@ async function firstSync(world: LoadedCluster, slot: PeerSlot, random: Random): 
     // Evict the old peer id, so that no peer waits for it. `NOT_FOUND` is expected if that id was never
     // announced.
     const { ok, error } = await survivor.peer.call('removePeer', old, { evict: true });
-    if (!ok && error?.code !== 'NOT_FOUND')
+    if (!ok && error?.code !== 'NOT_FOUND') {
       throw new Error(`could not evict ${old}: ${error?.message ?? ''}`);
+    }
   };
 }
 

@@ -12,7 +12,8 @@ const KEYS_AT_A_TIME = 2;
  * Clients move to a new key after `MAX_CALLS` calls, or once `MAX_OPEN` writes are pending or have an unknown
  * outcome. These limits keep the linearizability checker's search small.
  */
-const [MAX_CALLS, MAX_OPEN] = [200, 6];
+const MAX_CALLS = 200;
+const MAX_OPEN = 6;
 const MAX_PAUSE_MS = 400;
 const TIMEOUT_MS = 1500;
 const MIXED = ['set', 'set', 'swap', 'swap', 'incr', 'incr', 'delete', 'read'] as const;
@@ -82,11 +83,12 @@ export class LeaderClients {
 
   /** Reads every key once more. A lost acknowledged write then makes the key's history non-linearizable. */
   async readAll(peer: TestPeer): Promise<void> {
-    for (const key of this.keys)
+    for (const key of this.keys) {
       await eventually(
         `${key.name} is read`,
         async () => (await this.#call(peer.name, await peer.socket(), key, 'read')) === 'ok',
       );
+    }
   }
 
   #key(): KeyHistory {
@@ -107,7 +109,9 @@ export class LeaderClients {
   }
 
   async #call(peer: string, socket: Socket, key: KeyHistory, kind: RegisterOp['do']): Promise<string> {
-    const [op, begin, isWrite] = [this.#op(kind, key), performance.now(), kind !== 'read'];
+    const op = this.#op(kind, key);
+    const begin = performance.now();
+    const isWrite = kind !== 'read';
     if (isWrite) key.open++;
     const request = socket.timeout(TIMEOUT_MS).emitWithAck(...buildEvent(key, op)) as Promise<Ack>;
     const ack = await request.catch(() => undefined);

@@ -42,7 +42,9 @@ function send({ peer: { pid } }: VoterProcess, signal: NodeJS.Signals): void {
 }
 
 function checkAlive(voters: readonly VoterProcess[]): void {
-  for (const { peer } of voters) if (!peer.running) throw new Error(`${peer.name} exited unexpectedly`);
+  for (const { peer } of voters) {
+    if (!peer.running) throw new Error(`${peer.name} exited unexpectedly`);
+  }
 }
 
 /** Injects faults into the voters. */

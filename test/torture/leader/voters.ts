@@ -55,7 +55,9 @@ export class VoterCluster {
     const ports = await findFreePorts(VOTER_COUNT);
     for (const [i, port] of ports.entries()) {
       const proxies = new Map<number, Proxy>();
-      for (const other of ports) if (other !== port) proxies.set(other, await Proxy.to(other));
+      for (const other of ports) {
+        if (other !== port) proxies.set(other, await Proxy.to(other));
+      }
       const peer = this.cluster.configure(`v${i}`, {
         port,
         // Voters also dial advertised addresses. Advertise a dead port, so that no link bypasses the proxies.
@@ -103,27 +105,33 @@ export class VoterCluster {
     receivers: readonly VoterProcess[],
     how: LinkFault | 'reset',
   ): void {
-    for (const from of senders)
-      for (const to of receivers)
+    for (const from of senders) {
+      for (const to of receivers) {
         for (const [proxy, direction] of [
           [from.proxies.get(to.port), 'towards'],
           [to.proxies.get(from.port), 'back'],
-        ] as const)
+        ] as const) {
           if (how === 'broken') proxy?.partition();
           else if (how === 'reset') proxy?.reset(direction);
           else proxy?.hold(how === 'silent' ? 'both' : direction);
+        }
+      }
+    }
   }
 
   heal(): void {
-    for (const { proxies } of this.all) for (const proxy of proxies.values()) proxy.heal();
+    for (const { proxies } of this.all) {
+      for (const proxy of proxies.values()) proxy.heal();
+    }
   }
 
   async waitUntilConnected(): Promise<void> {
     for (const { peer } of this.all) await peer.connected(VOTER_COUNT - 1);
-    for (const { peer } of this.all)
+    for (const { peer } of this.all) {
       await eventually(`${peer.name} reads at the leader`, () =>
         peer.value('keys', { consistency: 'linearizable', limit: 1 }),
       );
+    }
   }
 
   /**

@@ -98,8 +98,9 @@ export class Load {
     const lost: string[] = [];
     for (const [key, index] of this.#lastAcked) {
       const value = await peer.get(key);
-      if (typeof value !== 'number' || value < index)
+      if (typeof value !== 'number' || value < index) {
         lost.push(`${key}: ${String(value)} instead of ${index}`);
+      }
     }
     return lost;
   }

@@ -43,9 +43,10 @@ export class Mesh {
         ...(gossip ? { gossip } : {}),
       });
     });
-    for (const [i, proxy] of proxies.entries())
+    for (const [i, proxy] of proxies.entries()) {
       proxy.isSlow = (port) =>
         listPeerConnections(this.slowEnds[i === 0 ? 1 : 0]).some(({ near }) => near === port);
+    }
   }
 
   static async open(options: MeshOptions): Promise<Mesh> {
@@ -120,8 +121,9 @@ export class Mesh {
         if (j <= i) continue;
         const ends = [findRow(lists[i] ?? [], b), findRow(lists[j] ?? [], a)];
         const states = ends.map((end) => `${end?.state ?? 'unknown'} ${end?.direction ?? ''}`).sort();
-        if (states.join() !== 'connected in,connected out')
+        if (states.join() !== 'connected in,connected out') {
           problems.push(`${a.name}-${b.name} ${states.join(' and ')}`);
+        }
       }
     }
     return [...problems, ...this.#connectionProblems()];

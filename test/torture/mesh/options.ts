@@ -88,8 +88,10 @@ const storage = (text: string): 'disk' | 'memory' =>
 
 function phases(text: string): Phase[] {
   const wanted = text.split(',');
-  for (const word of wanted)
-    if (!(PHASES as readonly string[]).includes(word))
+  for (const word of wanted) {
+    if (!(PHASES as readonly string[]).includes(word)) {
       fail(`--phases: no phase is named ${JSON.stringify(word)}`);
+    }
+  }
   return PHASES.filter((phase) => wanted.includes(phase));
 }

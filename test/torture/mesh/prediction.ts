@@ -68,11 +68,12 @@ export function predict({ peers, ms, seed, busyMs, slow, writes, kills }: RunScr
       peer.slowDown(busyMs, ms);
     });
   }
-  for (const [i, { slot, afterMs }] of writes.entries())
+  for (const [i, { slot, afterMs }] of writes.entries()) {
     world.at(from + afterMs, () => {
       const peer = peerAt(slot);
       if (peer.running) peer.set(`key-${i % KEYS}`, `${i}`);
     });
+  }
   world.run(from + ms);
   return computeCost(minus(total(), before), peers);
 }

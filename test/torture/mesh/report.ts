@@ -43,11 +43,12 @@ function joinRows(peers: number, { joinedMs = NaN, formedMs = NaN, first, idle }
       `${writes}: ${pushesReceived} pushes received, ${needed} required, ${pushesDuplicate} duplicates`,
     ]);
   }
-  if (idle)
+  if (idle) {
     rows.push([
       'idle traffic',
       `${Math.round(idle.bytesPerLinkAndSecond)} bytes/s per link, over ${Math.round(idle.seconds)} s`,
     ]);
+  }
   return rows;
 }
 
@@ -111,7 +112,8 @@ function costTable(when: string, found: CostComparison | undefined, predicted: C
   const links = countLinks(peers);
   const table = new Table({ head: [when, 'real', 'simulator', 'ratio'], style: { head: [], border: [] } });
   const add = (name: string, of: (cost: Cost) => number): void => {
-    const [real, simulated] = [of(found.real), of(predicted)];
+    const real = of(found.real);
+    const simulated = of(predicted);
     table.push([
       name,
       number(real),

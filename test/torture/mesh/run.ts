@@ -148,8 +148,9 @@ export class ClusterRun {
     for (const peer of peers) await this.#load.attach(peer);
     // Measure the very first writes, before any broadcast tree has formed.
     const before = await this.#counts();
-    for (let round = 0; round < 3; round++)
+    for (let round = 0; round < 3; round++) {
       for (const peer of peers) await peer.set(`first-${round}-${peer.name}`, round);
+    }
     await this.mesh.waitForConvergence(EQUAL_WITHIN_MS);
     this.results.first = minus(await this.#counts(), before);
   }
@@ -168,7 +169,8 @@ export class ClusterRun {
   async #idle(): Promise<void> {
     const { calm, peers } = this.#options;
     await this.#wait(SETTLE_MS, 'waiting for the last writes to settle');
-    const [before, from] = [await this.#counts(), performance.now()];
+    const before = await this.#counts();
+    const from = performance.now();
     await this.#wait(calm * 1000, 'idle');
     const sent = minus(await this.#counts(), before)['bytesSent'] ?? 0;
     const seconds = (performance.now() - from) / 1000;

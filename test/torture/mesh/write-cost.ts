@@ -3,8 +3,9 @@ export type Counts = Readonly<Record<string, number>>;
 
 export function sumCounts(all: readonly Counts[]): Counts {
   const sum: Record<string, number> = {};
-  for (const counts of all)
+  for (const counts of all) {
     for (const [name, count] of Object.entries(counts)) sum[name] = (sum[name] ?? 0) + count;
+  }
   return sum;
 }
 

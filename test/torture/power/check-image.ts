@@ -16,8 +16,9 @@ export function getDurableWrites(
   moment: number,
 ): ReadonlyMap<string, number> {
   const last = new Map(durable);
-  for (const event of events.slice(0, moment))
+  for (const event of events.slice(0, moment)) {
     if (event.kind === 'acked') last.set(buildKey(event.n), event.n);
+  }
   return last;
 }
 
@@ -57,7 +58,9 @@ function identifyWrite(text: string | null | undefined, min: number, requested: 
     const n = parseStoredWriteNumber(text);
     return n >= min && !isDelete(n) ? n : undefined;
   }
-  for (let n = min; n <= Math.max(requested, min); n += KEYS) if (isDelete(n)) return n;
+  for (let n = min; n <= Math.max(requested, min); n += KEYS) {
+    if (isDelete(n)) return n;
+  }
   return undefined;
 }
 

@@ -73,8 +73,9 @@ function applyEvents(disk: Disk, events: readonly DiskEvent[]): void {
   const flushes = new Map<number, () => void>();
   const fileNamed = (name: string): DiskFile | undefined => disk.names.get(name);
   for (const event of events) {
-    if (event.kind === 'create') disk.create(event.name).inode = event.inode;
-    else if (event.kind === 'append') {
+    if (event.kind === 'create') {
+      disk.create(event.name).inode = event.inode;
+    } else if (event.kind === 'append') {
       const file = fileNamed(event.name) as DiskFile;
       disk.append(file, event.bytes);
       file.changed = event.changed;
@@ -82,9 +83,13 @@ function applyEvents(disk: Disk, events: readonly DiskEvent[]): void {
       // The file may have been removed in the meantime.
       const file = fileNamed(event.name);
       if (file && file.flushed >= event.start) file.flushed = event.size;
-    } else if (event.kind === 'flushing names') flushes.set(event.flush, disk.flushDirectory());
-    else if (event.kind === 'flushed names') flushes.get(event.flush)?.();
-    else if (event.kind === 'remove') for (const name of event.names) disk.remove(name);
+    } else if (event.kind === 'flushing names') {
+      flushes.set(event.flush, disk.flushDirectory());
+    } else if (event.kind === 'flushed names') {
+      flushes.get(event.flush)?.();
+    } else if (event.kind === 'remove') {
+      for (const name of event.names) disk.remove(name);
+    }
   }
 }
 

@@ -23,7 +23,8 @@ export async function record({ folder, seed, bursts }: RecordOptions): Promise<R
   const random = Random.fromNumber(seed);
   const neighbour = await openPeer({ name: 'neighbour', storage: 'memory' });
   const recordings: Recording[] = [];
-  let [base, durable]: [Files, ReadonlyMap<string, number>] = [new Map(), new Map()];
+  let base: Files = new Map();
+  let durable: ReadonlyMap<string, number> = new Map();
   let n = 0;
   try {
     for (const [run, count] of bursts.entries()) {
@@ -70,7 +71,8 @@ async function recordRun({
   const stop = recorder.start();
   try {
     const peer = await openPeer({ name: 'recorded', dataDir, peers: [neighbour.port] });
-    let [n, end] = [first, 0];
+    let n = first;
+    let end = 0;
     for (const size of sizes) {
       // Also write at the neighbour. This exercises the lazy flush that the recorded peer uses for remote
       // writes.

@@ -54,10 +54,11 @@ export class PowerLossSuite implements OpenSuite {
         seed: seed + Number(ids.at(-1)),
         bursts: this.#bursts,
       });
-      for (const id of ids)
+      for (const id of ids) {
         yield await (id.startsWith('lying')
           ? runControl(id, recordings, Random.fromNumber(seed))
           : this.#checkCase(id, recordings, Random.fromNumber(seed + Number(id))));
+      }
     } finally {
       rmSync(this.#folder, { recursive: true, force: true });
     }
@@ -70,8 +71,9 @@ export class PowerLossSuite implements OpenSuite {
     const problems = await checkImage(recording, image).catch((error: unknown) => [
       { kind: 'unopenable', text: String(error) },
     ]);
-    if (problems.length > 0 && this.#kept++ < MAX_SAVED)
+    if (problems.length > 0 && this.#kept++ < MAX_SAVED) {
       writeImage(image.files, join(this.#context.keep, `power-${id}`));
+    }
     const group = run === 0 ? 'first run' : 'run after a power loss';
     return { id, group, outcome: problems.length === 0 ? 'kept' : 'bad', problems };
   }

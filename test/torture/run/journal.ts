@@ -25,8 +25,9 @@ export class Journal {
     mkdirSync(dirname(path), { recursive: true });
     if (!existsSync(path)) return;
     // The last line is incomplete if the machine crashed while writing it.
-    for (const line of readFileSync(path, 'utf8').split('\n'))
+    for (const line of readFileSync(path, 'utf8').split('\n')) {
       if (line.endsWith('}')) this.rows.push(JSON.parse(line) as JournalRow);
+    }
   }
 
   add(row: JournalRow): void {
@@ -37,7 +38,9 @@ export class Journal {
   /** Returns the latest row of each case of a run. */
   listRows(key: RunKey): JournalRow[] {
     const last = new Map<string, JournalRow>();
-    for (const row of this.rows) if (belongs(row, key)) last.set(row.id, row);
+    for (const row of this.rows) {
+      if (belongs(row, key)) last.set(row.id, row);
+    }
     return [...last.values()];
   }
 }

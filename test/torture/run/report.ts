@@ -74,9 +74,11 @@ const shorten = (text: string): string =>
  */
 export function readReport(path: string): { readonly before: string; readonly after: string } {
   const text = existsSync(path) ? readFileSync(path, 'utf8') : '';
-  const [from, to] = [text.indexOf(FROM), text.indexOf(TO)];
-  if (from < 0 || to < from)
+  const from = text.indexOf(FROM);
+  const to = text.indexOf(TO);
+  if (from < 0 || to < from) {
     throw new Error(`${path} must be a file that contains the lines ${FROM} and ${TO}`);
+  }
   return { before: text.slice(0, from), after: text.slice(to) };
 }
 

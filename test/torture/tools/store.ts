@@ -42,15 +42,18 @@ export async function readStore(directory: string): Promise<StoreReading> {
 
 export function readContent({ view, stored }: ReadableStore): Omit<StoreReading, 'problems'> {
   const rows: StoredRow[] = [];
-  for (const bucket of stored?.buckets.keys() ?? [])
-    for (const cell of view.cells(bucket, {}))
-      for (const entry of cell)
+  for (const bucket of stored?.buckets.keys() ?? []) {
+    for (const cell of view.cells(bucket, {})) {
+      for (const entry of cell) {
         rows.push({
           bucket,
           key: entry.key,
           version: `${entry.writerId}.${entry.seq}`,
           text: entry.value,
         });
+      }
+    }
+  }
   const vectors = new Map(
     [...(stored?.buckets ?? [])].map(([name, { vector }]): [string, Map<string, Intervals>] => [
       name,

@@ -53,10 +53,11 @@ export class BankClients {
   /** Connects to each peer, and opens the accounts. */
   async open(urls: readonly string[]): Promise<void> {
     for (const url of urls) this.#connections.push(await connect(url, { timeoutMs: TIMEOUT_MS }));
-    for (const { key, bucket } of ACCOUNTS)
+    for (const { key, bucket } of ACCOUNTS) {
       await this.#retry(`${key} is opened`, (db) =>
         db.set(key, OPENING_BALANCE, { bucket, idempotencyKey: key }),
       );
+    }
   }
 
   async work(shouldContinue: () => boolean): Promise<void> {
@@ -74,7 +75,7 @@ export class BankClients {
   async readAll(): Promise<void> {
     const values = new Map<string, number | undefined>();
     const all = [...ACCOUNTS, ...this.#transfers.flatMap(listReceipts)];
-    for (const bucket of BUCKETS)
+    for (const bucket of BUCKETS) {
       for (const rest = listKeys(all, bucket); rest.length > 0;) {
         const keys = rest.splice(0, KEYS_PER_READ);
         const found = await this.#retry(`${bucket} is read`, (db) =>
@@ -82,6 +83,7 @@ export class BankClients {
         );
         for (const [i, key] of keys.entries()) values.set(key, found[i]);
       }
+    }
     this.#values = values;
     await this.#retry('the total is read', (db) => this.#readTotal(db));
   }
@@ -91,7 +93,9 @@ export class BankClients {
   }
 
   report(): ReportLine[] {
-    const [transfers, totals, values] = [this.#transfers, this.#totals, this.#values];
+    const transfers = this.#transfers;
+    const totals = this.#totals;
+    const values = this.#values;
     return [
       { text: `calls ${String(this.#outcomes)}` },
       { text: `transfers acknowledged by a retry after an unknown outcome ${this.#recoveredByRetry}` },
@@ -157,7 +161,8 @@ export class BankClients {
   #drawTransfer(): BankTransfer {
     const from = this.#random.pick(ACCOUNTS) as BankKey;
     const to = this.#random.pick(ACCOUNTS.filter((account) => account !== from)) as BankKey;
-    const [id, amount] = [`t${this.#transfers.length}`, this.#random.integer(1, 100)];
+    const id = `t${this.#transfers.length}`;
+    const amount = this.#random.integer(1, 100);
     const transfer: BankTransfer = { id, from, to, amount, outcome: 'rejected' };
     this.#transfers.push(transfer);
     this.#record(transfer);
@@ -180,7 +185,8 @@ export class BankClients {
 
   /** Makes a call at a random peer. Returns `ok` or the error code. */
   async #call(name: string, call: (db: Database) => Promise<unknown>): Promise<string> {
-    const [peer, begin] = [this.#random.integer(0, this.#connections.length - 1), performance.now()];
+    const peer = this.#random.integer(0, this.#connections.length - 1);
+    const begin = performance.now();
     let outcome = 'ok';
     try {
       await call(this.#connections[peer] as Database);

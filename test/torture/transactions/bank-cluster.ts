@@ -25,8 +25,9 @@ export class BankCluster extends VoterCluster {
 
   override async open(): Promise<void> {
     await super.open();
-    for (const region of ['eu', 'us'])
+    for (const region of ['eu', 'us']) {
       await this.all[0]?.peer.value('createBucket', region, { policy: 'leader', on: [`${region}=true`] });
+    }
     await this.waitUntilHealthy();
   }
 

@@ -1,10 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { ACCOUNTS, type BankTransfer, checkLedger, OPENING_BALANCE, TOTAL } from './ledger.js';
 
-const [from, to] = [
-  { bucket: 'eu', key: 'eu-1' },
-  { bucket: 'us', key: 'us-1' },
-];
+const from = { bucket: 'eu', key: 'eu-1' };
+const to = { bucket: 'us', key: 'us-1' };
 
 /** Checks a run in which transfer `a` was correct, and transfer `b` was applied as often as given. */
 function isWrong(outcome: BankTransfer['outcome'], debits: number, credits: number, lost = 0, total = TOTAL) {

@@ -48,16 +48,19 @@ export function checkLedger({ transfers, totals, values }: Ledger): ReportLine[]
   for (const transfer of transfers) {
     const { id, from, to, amount, outcome } = transfer;
     const [debits = 0, credits = 0] = listReceipts(transfer).map(({ key }) => values.get(key));
-    if (debits !== credits || !ALLOWED_COUNTS[outcome].includes(debits))
+    if (debits !== credits || !ALLOWED_COUNTS[outcome].includes(debits)) {
       problems.push(`the ${outcome} transfer ${id} has ${debits} debits and ${credits} credits`);
+    }
     add(from, -amount * debits);
     add(to, amount * credits);
     counts[outcome]++;
     if (outcome === 'unknown' && debits > 0) counts.appliedUnknown++;
   }
-  for (const [key, balance] of balances)
-    if (values.get(key) !== balance)
+  for (const [key, balance] of balances) {
+    if (values.get(key) !== balance) {
       problems.push(`${key} holds ${values.get(key)}, but its receipts add up to ${balance}`);
+    }
+  }
   const right = totals.filter((total) => total === TOTAL).length;
   return [
     {

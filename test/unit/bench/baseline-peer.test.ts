@@ -20,8 +20,9 @@ describe('BaselinePeer', () => {
     const three = await open([one, two]);
     await eventually('all are connected', () => peers.every((peer) => peer.links() === 2));
     const events: string[] = [];
-    for (const [index, peer] of peers.entries())
+    for (const [index, peer] of peers.entries()) {
       peer.watch('k', ({ name }) => events.push(`${index} ${name}`));
+    }
     for (let i = 0; i < 20; i++) one.set(buildKey('k', i), buildValue(i));
     await eventually('all peers have all keys', () => peers.every((peer) => peer.keys() === 20));
     expect(await three.get(buildKey('k', 7))).toEqual(buildValue(7));

@@ -51,8 +51,9 @@ describe('the tables of `npm run bench -- gossip`', () => {
   // the replica has changed but the page was not regenerated.
   test('match the headers and the first row in docs/internals/gossip.md', () => {
     const text = extractProse(readPage('docs/internals/gossip.md'));
-    for (const table of buildExperiments(false).filter(({ name }) => name !== 'speed'))
+    for (const table of buildExperiments(false).filter(({ name }) => name !== 'speed')) {
       expect(text).toContain(formatMarkdownTable(table, []).trimEnd());
+    }
     const [table] = buildExperiments(false);
     const row = table?.rows[0];
     if (!table || !row) throw new Error('there is no table');

@@ -2,7 +2,8 @@ import { expect, test } from '@jest/globals';
 import { createZipfian, scatter } from '../../../bench/key-chooser.js';
 
 test('zipfian ranks follow the distribution with the constant 0.99', () => {
-  const [count, draws] = [1000, 20_000];
+  const count = 1000;
+  const draws = 20_000;
   let draw = 0;
   // Evenly spaced inputs give the distribution of the generator without sampling noise.
   const nextRank = createZipfian(count, () => draw++ / draws);
@@ -14,7 +15,8 @@ test('zipfian ranks follow the distribution with the constant 0.99', () => {
   // The first two ranks are exact, and the others are approximated.
   expect(Math.max(...[1, 2].map(errorBelow))).toBeLessThan(0.001);
   expect(Math.max(...[10, 100, 500].map(errorBelow))).toBeLessThan(0.02);
-  expect([ranks[0], ranks.at(-1)]).toEqual([0, count - 1]);
+  expect(ranks[0]).toBe(0);
+  expect(ranks.at(-1)).toEqual(count - 1);
 });
 
 test.each([1, 100, 1024])('scattering %i positions visits each key once', (count) => {

@@ -31,8 +31,9 @@ describe('config and command', () => {
       ls: 'keys',
       members: 'getPeers',
     };
-    for (const [alias, command] of Object.entries(names))
+    for (const [alias, command] of Object.entries(names)) {
       expect(parse(`c ${alias}`)).toEqual(run('c', command));
+    }
   });
 
   test('does not parse words after -- as options', () => {

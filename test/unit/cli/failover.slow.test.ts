@@ -16,7 +16,9 @@ const cluster = new Cluster();
 const tokenFile = join(cluster.folder, 'token');
 const cleanups: (() => unknown)[] = [];
 /** A secure cluster. `one` is the only voter, so no test waits for an election. */
-let one: TestPeer, two: TestPeer, three: TestPeer;
+let one: TestPeer;
+let two: TestPeer;
+let three: TestPeer;
 let credentials: string[] = [];
 /** Nothing listens on this port, which is outside the range that the system assigns. */
 const DEAD = '127.0.0.1:1';
@@ -54,10 +56,11 @@ beforeAll(async () => {
     cluster.start('two', { ...config, port: 0, peers: [port] }),
     cluster.start('three', { ...config, port: 0, peers: [port] }),
   ]);
-  for (const { url } of [two, three])
+  for (const { url } of [two, three]) {
     await eventually(`${url} accepts the token`, async () => (await run(url, 'whoami')).code === 0, {
       everyMs: 250,
     });
+  }
 }, 60_000);
 afterEach(() => Promise.all(cleanups.splice(0).map((cleanup) => cleanup())));
 afterAll(() => cluster.stop());
@@ -143,11 +146,14 @@ test('lock renews at another endpoint after its connection is lost', async () =>
 });
 
 test('watch and subscribe move on from a frozen peer and from a killed peer', async () => {
-  const [toTwo, toThree, toOne] = [await startProxy(two), await startProxy(three), await startProxy(one)];
+  const toTwo = await startProxy(two);
+  const toThree = await startProxy(three);
+  const toOne = await startProxy(one);
   // Each endpoint becomes reachable only when it is needed, so the order of the moves is certain.
   for (const proxy of [toThree, toOne]) proxy.partition();
   const urls = [toTwo, toThree, toOne].map(({ port }) => port).join();
-  const [watch, subscribe] = [type(urls, 'watch', 'w'), type(urls, 'subscribe', 'news')];
+  const watch = type(urls, 'watch', 'w');
+  const subscribe = type(urls, 'subscribe', 'news');
   const waitUntilAt = async ({ port }: Proxy): Promise<void> => {
     for (const command of [watch, subscribe]) await command.waitForOutput(` at https://127.0.0.1:${port}`);
   };

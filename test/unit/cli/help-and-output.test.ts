@@ -82,8 +82,9 @@ describe('command arguments', () => {
   });
 
   test('rejects too few or too many arguments, and options without a value', async () => {
-    for (const rest of [[], ['a', 'b']])
+    for (const rest of [[], ['a', 'b']]) {
       await expect(parse('get', ...rest)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+    }
     await expect(parse('get', 'a', '--bucket')).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
     await expect(parse('start', '--url', 'x')).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
   });
@@ -235,8 +236,9 @@ test('formats a status as text', () => {
     'you, bucket orders: not replicated, it is missing from the remote config',
     'bucket default: 5 tombstones are kept until two (you) confirms them, last report 1 min ago',
     'and until three (her) confirms them, last report 30 s ago',
-  ])
+  ]) {
     expect(text).toContain(part);
+  }
   expect(formatStatus({ ...status, inSync: true, readOnly: false })).toMatch(/^in sync, 1 of 1/m);
   expect(formatStatus({ ...status, peers: [] })).toContain('alone');
   expect(text).not.toContain('redundancy');
@@ -297,8 +299,9 @@ describe('explain output', () => {
       '  received   before this peer started, or too long ago',
       '  replaced   1970-01-01T00:00:02.000Z',
       'deleted',
-    ])
+    ]) {
       expect(lines).toContain(line);
+    }
     const gone = { ...explained, writes: [], replaced: [] };
     expect(formatExplanation(gone)).toContain('no current value');
     const set = { ...explained, writes: [{ member: 'm', deleted: true as const, ...write }], more: true };

@@ -20,7 +20,8 @@ test.each([6, 7, 8, 9, 10, 11, 12])(
 );
 
 test("keeps messages in order when a link's delay is removed", async () => {
-  const [line, received] = [new DelayLine(), [] as string[]];
+  const line = new DelayLine();
+  const received: string[] = [];
   line.after(5, () => received.push('slow'));
   line.after(0, () => received.push('fast'));
   await new Promise<void>((resolve) => line.after(5, resolve));

@@ -51,10 +51,8 @@ describe('redundancy', () => {
 
 test('only peers that crash and restart send member announcements', () => {
   const announced = ({ messages }: ReturnType<typeof simulate>): number => messages['members'] ?? 0;
-  const [few, all] = [
-    simulate({ peers: '10', crash: '10', writes: '5' }),
-    simulate({ peers: '10', crash: '100', writes: '5' }),
-  ];
+  const few = simulate({ peers: '10', crash: '10', writes: '5' });
+  const all = simulate({ peers: '10', crash: '100', writes: '5' });
   expect(announced(few)).toBeGreaterThan(0);
   expect(announced(few)).toBeLessThan(announced(all) / 4);
   expect(few.convergenceMs).not.toBeNull();
@@ -124,7 +122,8 @@ describe('on a terminal', () => {
 
 test('help states the range of every numeric option', async () => {
   const help = (await buildHelp('simulate')).replaceAll(/\s+/g, ' ');
-  for (const range of ['2 to 10000', '1 to 64', '0 to 90', '0 to 100', 'up to 60m', '1 to 10000'])
+  for (const range of ['2 to 10000', '1 to 64', '0 to 90', '0 to 100', 'up to 60m', '1 to 10000']) {
     expect(help).toContain(range);
+  }
   expect(help).toContain('a full mesh up to 51 peers, else 5');
 });

@@ -128,15 +128,17 @@ describe('defaults', () => {
     [{ tls: { caFile: 'ca' } }, 'required'],
   ])('resolves the fields %j to the security mode %s, even if the config is parsed twice', (fields, mode) => {
     const config = parseConfig({ port: 1, ...fields });
-    expect([config.security.mode, parseConfig(config)]).toEqual([mode, config]);
+    expect(config.security.mode).toEqual(mode);
+    expect(parseConfig(config)).toEqual(config);
   });
 
   test('accepts $schema, and accepts a non-loopback host when security is off', () => {
     expect(
       parseConfig({ $schema: './s.json', port: 1, host: '0.0.0.0', security: { mode: 'off' } }).host,
     ).toBe('0.0.0.0');
-    for (const host of ['127.0.0.1', '127.3.2.1', 'localhost', '::1'])
+    for (const host of ['127.0.0.1', '127.3.2.1', 'localhost', '::1']) {
       expect(parseConfig({ port: 1, host }).host).toBe(host);
+    }
   });
 });
 

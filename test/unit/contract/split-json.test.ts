@@ -14,7 +14,8 @@ test('splits an array into the unchanged texts of its items', () => {
 });
 
 test('returns the text of the last member with a given name', () => {
-  const [one, two] = ['{"a":[1.10,"]}"],"\\u0061":"\\\\\\""}', '{"b" : {"a": 1}, "a" : 2e0 }'];
+  const one = '{"a":[1.10,"]}"],"\\u0061":"\\\\\\""}';
+  const two = '{"b" : {"a": 1}, "a" : 2e0 }';
   expect(getMemberText(one, 'a')).toBe('"\\\\\\""');
   expect(getMemberText(two, 'a')).toBe(' 2e0 ');
   expect(getMemberText(two, 'c')).toBeUndefined();

@@ -28,9 +28,11 @@ test('lines arrive once and in order when frames are dropped, repeated and reord
     const lines = sizes.map((size, i) => i.toString(36) + 'x'.repeat(size));
     for (const line of lines) sender.write(line);
     sender.flush();
-    for (const [index, copies] of steps)
-      for (const frame of inTransit.splice(index % inTransit.length, 1))
+    for (const [index, copies] of steps) {
+      for (const frame of inTransit.splice(index % inTransit.length, 1)) {
         for (let i = 0; i < copies; i++) receiver.receive(frame);
+      }
+    }
     for (let tick = 0; tick < 8; tick++) {
       sender.tick();
       receiver.tick();
@@ -45,7 +47,9 @@ test('a receiver reports a frame that never arrives, and continues with the next
   const { inTransit, received, sender, receiver } = createPair();
   for (const line of ['first', 'x'.repeat(40_000), 'last']) sender.write(line);
   sender.flush();
-  for (const frame of inTransit.splice(0)) if (frame.seq !== 1) receiver.receive(frame);
+  for (const frame of inTransit.splice(0)) {
+    if (frame.seq !== 1) receiver.receive(frame);
+  }
   expect(received).toEqual(['first']);
   while (receiver.tick());
   expect(received).toEqual(['first', LOSS, 'last']);

@@ -7,7 +7,8 @@ import type { Stamp } from '../../../src/model/timestamp.js';
 const writerId = 'o'.repeat(21) as WriterId;
 const write = (seq: number, value: string | null) =>
   sealEntry({ key: 'k', writerId, seq, stamp: BigInt(seq) as Stamp, value });
-const [tombstone, live] = [write(1, null), write(2, '1')];
+const tombstone = write(1, null);
+const live = write(2, '1');
 
 describe('a cell', () => {
   test('is live if at least one of its writes is not a tombstone', () => {

@@ -125,6 +125,8 @@ describe('the checksum of an entry', () => {
       { context: new VersionVector() },
     ];
     const all = [{}, ...changes].map((change) => sealEntry({ ...base, ...change }));
-    for (const a of all) for (const b of all) expect(isSameWrite(a, b)).toBe(a === b);
+    for (const a of all) {
+      for (const b of all) expect(isSameWrite(a, b)).toBe(a === b);
+    }
   });
 });

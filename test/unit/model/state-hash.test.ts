@@ -93,14 +93,16 @@ describe('hashEntry', () => {
       { check: 0 },
     ];
     const terms = [{}, ...changes].map((change) => toHex(hashToBytes({ ...base, ...change })));
-    for (const at of [0, 8, 16, 24])
+    for (const at of [0, 8, 16, 24]) {
       expect(new Set(terms.map((term) => term.slice(at, at + 8))).size).toBe(terms.length);
+    }
   });
 
   test('gives 100,000 similar entries distinct 64-bit prefixes', () => {
     const halves = new Set<string>();
-    for (let seq = 1; seq <= 100_000; seq++)
+    for (let seq = 1; seq <= 100_000; seq++) {
       halves.add(toHex(hashToBytes({ ...base, key: `k${seq}`, seq, check: seq & 7 }).subarray(0, 8)));
+    }
     expect(halves.size).toBe(100_000);
   });
 });

@@ -241,7 +241,8 @@ describe('StandaloneHttpServer', () => {
       .mount('/')
       .on('request', ({ url }, response) => (url === '/stream' ? response.write('.') : response.end()));
     const smallPort = await small.listen('127.0.0.1', 0);
-    const [busy, idle] = [await open(smallPort), await open(smallPort)];
+    const busy = await open(smallPort);
+    const idle = await open(smallPort);
     for (const [socket, path] of [
       [busy, '/'],
       [busy, '/stream'],

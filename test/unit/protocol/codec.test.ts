@@ -113,8 +113,9 @@ describe('hostile bytes', () => {
       new Array<number>(1_000_000).fill(0x91),
       new Array<number>(1_000_000).fill(0x90),
     ];
-    for (const attack of attacks)
+    for (const attack of attacks) {
       expect(() => decodeMessage(new Uint8Array(attack))).toThrow(MalformedMessage);
+    }
     expect(process.memoryUsage().heapUsed - before).toBeLessThan(64 * 2 ** 20);
     expect(performance.now() - started).toBeLessThan(5000);
   });

@@ -84,13 +84,15 @@ describe('two links to one peer', () => {
   });
 
   test('after simultaneous dials, the link from the lower peer id stays', () => {
-    const [mine, theirs] = [linkTo(HIGH, 'out', 0), linkTo(HIGH, 'in', 10)];
+    const mine = linkTo(HIGH, 'out', 0);
+    const theirs = linkTo(HIGH, 'in', 10);
     expect(findKeptLinks(LOW, [mine, theirs])).toEqual([mine]);
     expect(findKeptLinks(LOW, [theirs, mine])).toEqual([mine]);
   });
 
   test('a much later dial replaces the first link, because the other peer must have lost that link', () => {
-    const [old, fresh] = [linkTo(HIGH, 'out', 0), linkTo(HIGH, 'in', 60_000)];
+    const old = linkTo(HIGH, 'out', 0);
+    const fresh = linkTo(HIGH, 'in', 60_000);
     expect(findKeptLinks(LOW, [old, fresh])).toEqual([fresh]);
   });
 
@@ -101,7 +103,8 @@ describe('two links to one peer', () => {
       ['in', 'out'],
       ['out', 'out'],
     ] as const) {
-      const [old, fresh] = [linkTo(HIGH, a, 0, BEFORE), linkTo(HIGH, b, 1)];
+      const old = linkTo(HIGH, a, 0, BEFORE);
+      const fresh = linkTo(HIGH, b, 1);
       expect(findKeptLinks(LOW, [old, fresh])).toEqual([fresh]);
     }
   });

@@ -67,23 +67,23 @@ describe('merging records of a member', () => {
 
   test('returns the first record if the second has nothing new', () => {
     const known = { ...base, number: createStamp(9), evictedUpTo: createStamp(5), downUpTo: createStamp(5) };
-    for (const old of [base, { ...base, evictedUpTo: createStamp(5) }, { ...known, writerIds: [] }])
+    for (const old of [base, { ...base, evictedUpTo: createStamp(5) }, { ...known, writerIds: [] }]) {
       expect(mergeRecord(known, old)).toBe(known);
+    }
   });
 
   test('ignores the order of the vectors when the announcement numbers are equal', () => {
     const row = (name: string, seq: number) =>
       [name as BucketName, new VersionVector([['o'.repeat(21) as WriterId, [1, seq]]])] as const;
-    const [a, b] = [row('a', 1), row('b', 2)];
+    const a = row('a', 1);
+    const b = row('b', 2);
     const record = { ...base, vectors: [a, b] };
     expect(mergeRecord(record, { ...base, vectors: [b, a] })).toBe(record);
   });
 
   test('chooses the same record in either order when only the addresses differ', () => {
-    const [a, b] = [
-      { ...base, url: 'http://a:1' },
-      { ...base, url: 'http://b:1' },
-    ];
+    const a = { ...base, url: 'http://a:1' };
+    const b = { ...base, url: 'http://b:1' };
     expect(mergeRecord(a, b)).toBe(mergeRecord(b, a));
   });
 

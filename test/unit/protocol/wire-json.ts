@@ -82,8 +82,9 @@ function revive(name: string, value: unknown): unknown {
   if (name === 'frames') return (value as unknown[]).map(reviveFrame);
   if (HASHES.has(name) && typeof value === 'string') return Buffer.from(value, 'hex');
   if (STAMPS.has(name)) return stampFromText(String(value));
-  if (Array.isArray(value))
+  if (Array.isArray(value)) {
     return value.map((item) => (isVectorRow(item) ? [item[0], reviveVector(item[1])] : revive('', item)));
+  }
   if (typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(Object.entries(value).map(([key, member]) => [key, revive(key, member)]));
 }

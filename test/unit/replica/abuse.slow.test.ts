@@ -101,7 +101,8 @@ test('ignores responses to an abandoned session, and closes the link if they rep
   late.push({ type: 'differ', request, n: 0, blocks: [], start });
   expect(hasViolation()).toBe(false);
   subject.receive(link, ...late);
-  expect([hasViolation(), subject.closes]).toEqual([true, []]);
+  expect(hasViolation()).toBe(true);
+  expect(subject.closes).toEqual([]);
   for (let i = 0; i < 100; i++) subject.receive(link, ...late);
   expect(subject.closes).toEqual([link]);
   expect(subject.covered).toBe('');

@@ -220,8 +220,9 @@ export class TestReplica {
   advance(millis: number, limit = 1000): void {
     const until = this.now + millis;
     for (let i = 0; this.wakeAt <= until; i++) {
-      if (i >= limit)
+      if (i >= limit) {
         throw new Error(`the replica woke up ${limit} times within ${millis} ms, which suggests a busy loop`);
+      }
       this.now = Math.max(this.now, this.wakeAt);
       this.handle({ kind: 'wake' });
     }

@@ -36,7 +36,9 @@ export class TestStore implements StoreView {
 
   #copy(source: TestStore): void {
     const { clock, buckets, addresses, members } = source.#state.toCheckpoint();
-    const [format, inode, segments] = [1, '', [] as const];
+    const format = 1;
+    const inode = '';
+    const segments = [] as const;
     const ids = { peer: source.initial.peerId, writerId: source.writerId };
     this.#state.reset({ format, inode, segments, ...ids, clock, buckets, addresses, members });
     for (const bucket of source.#index.buckets) {

@@ -126,7 +126,8 @@ describe('recovery of a failed store', () => {
     const driver = new RecoveryDriver();
     driver.now = 5;
     driver.fail(failed);
-    expect([driver.recovery.error, driver.recovery.since]).toEqual([failed, 1_000_005]);
+    expect(driver.recovery.error).toEqual(failed);
+    expect(driver.recovery.since).toBe(1_000_005);
     driver.end('closed', full);
     expect(driver.recovery.error).toBe(full);
   });

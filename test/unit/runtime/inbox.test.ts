@@ -3,7 +3,8 @@ import type { BucketName, LinkId } from '../../../src/model/base/ids.js';
 import { Inbox } from '../../../src/runtime/loop-queues.js';
 import type { ReplicaInput } from '../../../src/replica/core/inputs-and-effects.js';
 
-const [FIRST, SECOND] = [1 as LinkId, 2 as LinkId];
+const FIRST = 1 as LinkId;
+const SECOND = 2 as LinkId;
 const MB = 2 ** 20;
 const bucket = 'default' as BucketName;
 const NO_BACKPRESSURE = { pause: (): void => undefined, resume: (): void => undefined };
@@ -70,8 +71,9 @@ describe('Inbox', () => {
     for (waiting = 1; waiting <= 20; waiting++) receive(FIRST);
     expect(flow).toEqual([['pause', FIRST, 16]]);
     waiting = 20;
-    for (let input = inbox.take(); input; input = inbox.take())
+    for (let input = inbox.take(); input; input = inbox.take()) {
       if (input.kind === 'received') waiting -= input.messages.filter(({ link }) => link === FIRST).length;
+    }
     expect(flow.slice(1)).toEqual([['resume', FIRST, 8]]);
     expect(waiting).toBe(0);
   });

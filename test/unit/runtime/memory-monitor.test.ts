@@ -44,7 +44,8 @@ const monitors: MemoryMonitor[] = [];
 afterEach(() => monitors.splice(0).forEach((monitor) => monitor.close()));
 
 function openMonitor(): { heap: SmallHeap; monitor: MemoryMonitor; events: string[] } {
-  const [heap, events] = [new SmallHeap(), [] as string[]];
+  const heap = new SmallHeap();
+  const events: string[] = [];
   const monitor = new MemoryMonitor(heap, {
     heap,
     heapPercent: 65,
@@ -117,9 +118,15 @@ test('a sharded map keeps its entries when it splits and shrinks', () => {
   const map = new ShardedMap<number>();
   for (let i = 0; i < 70_000; i++) map.set(`key${i}`, i);
   map.set('key1', -1);
-  expect([map.delete('key2'), map.delete('key2'), map.size]).toEqual([true, false, 69_999]);
-  expect([map.get('key1'), map.get('key2'), map.get('key69999')]).toEqual([-1, undefined, 69_999]);
+  expect(map.delete('key2')).toBe(true);
+  expect(map.delete('key2')).toBe(false);
+  expect(map.size).toBe(69_999);
+  expect(map.get('key1')).toBe(-1);
+  expect(map.get('key2')).toBeUndefined();
+  expect(map.get('key69999')).toBe(69_999);
   expect([...map].filter(([key, value]) => map.get(key) === value)).toHaveLength(69_999);
   for (let i = 3; i < 60_000; i++) map.delete(`key${i}`);
-  expect([map.size, [...map].length, map.get('key60000')]).toEqual([10_002, 10_002, 60_000]);
+  expect(map.size).toBe(10_002);
+  expect([...map].length).toBe(10_002);
+  expect(map.get('key60000')).toBe(60_000);
 });

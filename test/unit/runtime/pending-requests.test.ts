@@ -11,7 +11,8 @@ test('matches a write to its own result when the result of an earlier rejected w
   requests.rejectAll(new RumeurError('DISK_FAILED', 'the disk is slow'), 'all');
   await expect(rejected).rejects.toMatchObject({ code: 'DISK_FAILED' });
   const later = requests.write(true, 1, (results) => results);
-  const [first, second] = [result(), result()];
+  const first = result();
+  const second = result();
   for (const one of [first, second]) {
     const group = requests.recordOutcomes([one]);
     if (group) requests.settle(group);

@@ -159,7 +159,8 @@ test('leave() waits for a stalled disk without busy-looping', async () => {
   let hasLeft = false;
   const left = loop.leave().then(() => (hasLeft = true));
   for (let i = 0; i < 50; i++) await turn();
-  expect([hasLeft, scheduled.mock.calls.length]).toEqual([false, 50]);
+  expect(hasLeft).toBe(false);
+  expect(scheduled.mock.calls.length).toBe(50);
   scheduled.mockRestore();
   disk.release();
   await Promise.all([left, ...writes]);

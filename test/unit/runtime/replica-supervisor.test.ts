@@ -118,12 +118,11 @@ describe('a peer whose disk fails', () => {
     const cause = error('DISK_FAILED');
     disk.handles[0]?.fail(cause);
     // The handle becomes unreadable and the failure is reported synchronously, within the same tick.
-    expect([former.handle.closeReason, supervisor.incarnation.failure, supervisor.incarnation.loop]).toEqual([
-      cause,
-      cause,
-      undefined,
-    ]);
-    expect([losses, supervisor.disk.error]).toEqual([[cause], cause]);
+    expect(former.handle.closeReason).toEqual(cause);
+    expect(supervisor.incarnation.failure).toEqual(cause);
+    expect(supervisor.incarnation.loop).toBeUndefined();
+    expect(losses).toEqual([cause]);
+    expect(supervisor.disk.error).toEqual(cause);
     await expect(write({ incarnation: former }, 'late')).rejects.toBe(cause);
 
     await eventually('the store is writable again', () => supervisor.incarnation.loop !== undefined);
@@ -163,10 +162,8 @@ describe('a peer whose disk fails', () => {
     );
     await eventually('the store is readable', () => !supervisor.incarnation.handle.closeReason);
     expect(listKeys(supervisor)).toEqual(['durable']);
-    expect([supervisor.incarnation.loop, supervisor.incarnation.failure?.code]).toEqual([
-      undefined,
-      'DISK_FAILED',
-    ]);
+    expect(supervisor.incarnation.loop).toBeUndefined();
+    expect(supervisor.incarnation.failure?.code).toBe('DISK_FAILED');
     expect(supervisor.incarnation.replica.core.buckets.get(DEFAULT_BUCKET)?.keys).toBe(1);
     await supervisor.leave();
     await supervisor.close();
@@ -193,7 +190,9 @@ describe('a peer whose disk fails', () => {
     disk.flush();
     const cause = error('INTERNAL');
     supervisor.incarnation.loop?.fail(cause);
-    expect([supervisor.incarnation.failure, supervisor.disk.error, losses]).toEqual([cause, cause, [cause]]);
+    expect(supervisor.incarnation.failure).toEqual(cause);
+    expect(supervisor.disk.error).toEqual(cause);
+    expect(losses).toEqual([cause]);
     await eventually('the store is writable again', () => supervisor.incarnation.loop !== undefined);
     await write(supervisor, 'new');
     expect(listKeys(supervisor)).toEqual(['durable', 'new']);
@@ -210,10 +209,8 @@ describe('a peer that starts on an unwritable disk', () => {
     disk.beginError = error('DISK_FULL');
     const { supervisor, logEvents } = await start(disk);
     expect(listKeys(supervisor)).toEqual(['durable']);
-    expect([supervisor.incarnation.failure?.code, logEvents.map(({ event }) => event)]).toEqual([
-      'DISK_FULL',
-      ['disk-full'],
-    ]);
+    expect(supervisor.incarnation.failure?.code).toBe('DISK_FULL');
+    expect(logEvents.map(({ event }) => event)).toEqual(['disk-full']);
     disk.beginError = undefined;
     await eventually('the store is writable', () => supervisor.incarnation.loop !== undefined);
   });

@@ -53,8 +53,9 @@ async function startIncarnation(disk: StallableDisk) {
 async function createCorruptStore() {
   const disk = new StallableDisk();
   const former = await startIncarnation(disk);
-  for (const key of ['a', 'b', 'c'])
+  for (const key of ['a', 'b', 'c']) {
     await former.loop.write(DEFAULT_BUCKET, [{ key, value: `"old ${key}"` }]);
+  }
   const writerId = former.store.initial.writerId;
   const copy = disk.copy((_name, bytes) => {
     const at = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf('"old b"');

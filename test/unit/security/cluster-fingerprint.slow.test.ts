@@ -21,8 +21,11 @@ import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 const peers = new SecurePeers();
 const servers: Server[] = [];
 /** Each peer was invited by the one before it, so the chain from `a` to `c` has two admissions. */
-let a: Peer, b: Peer, c: Peer;
-let [fingerprint, token] = ['', ''];
+let a: Peer;
+let b: Peer;
+let c: Peer;
+let fingerprint = '';
+let token = '';
 
 /** Loads what a thief gets from a peer's disk. */
 const readKeys = (peer: Peer): TrustStore =>
@@ -252,7 +255,9 @@ describe('the client sends no token to', () => {
     ],
   ])('a key that an evicted member admits after naming it in %s', async (_name, plant) => {
     const createStore = (): TrustStore => new TrustStore(new KeyPair());
-    const [member, thief, hidden] = [createStore(), createStore(), createStore()];
+    const member = createStore();
+    const thief = createStore();
+    const hidden = createStore();
     const copy = (from: TrustStore, to: TrustStore): void => from.records.forEach(({ json }) => to.add(json));
     member.declare({ kind: 'admit', subject: thief.self, name: 'thief' });
     plant(thief, hidden.self);
@@ -282,8 +287,9 @@ test("a peer's fingerprint accepts only that peer, and a malformed fingerprint i
   const tls = trustFingerprint(readKeys(a).self);
   expect(await tryToConnect(a, tls)).toBe('accepted');
   expect(await tryToConnect(b, tls)).toMatch(/^PEER_REFUSED/);
-  for (const text of ['', 'cluster', `${fingerprint}.`, fingerprint.slice(0, -1), undefined as never])
+  for (const text of ['', 'cluster', `${fingerprint}.`, fingerprint.slice(0, -1), undefined as never]) {
     expect(() => trustFingerprint(text)).toThrow(expect.objectContaining({ code: 'ARGUMENT_INVALID' }));
+  }
 });
 
 test('a peer serves one proof per connection', async () => {

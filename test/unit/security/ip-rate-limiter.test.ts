@@ -17,7 +17,8 @@ test('delays and then rejects connections beyond the rate, without affecting oth
 
 test('frees a slot when a connection is released', () => {
   const rateLimiter = new IpRateLimiter({ ...LIMITS, connectionsPerAddress: 1 });
-  expect([rateLimiter.admit('10.0.0.1', 0), rateLimiter.admit('::ffff:10.0.0.1', 0)]).toEqual([0, undefined]);
+  expect(rateLimiter.admit('10.0.0.1', 0)).toBe(0);
+  expect(rateLimiter.admit('::ffff:10.0.0.1', 0)).toBeUndefined();
   rateLimiter.release('10.0.0.1');
   expect(rateLimiter.admit('10.0.0.1', 0)).toBe(0);
 });
@@ -27,9 +28,7 @@ test('throttles only the failing address, and lifts the block soon after the fai
   expect(
     Array.from({ length: 1000 }, () => rateLimiter.recordFailure('10.0.0.1', 0)).filter(Boolean),
   ).toHaveLength(20);
-  expect([
-    rateLimiter.admit('10.0.0.1', 0),
-    rateLimiter.admit('10.0.0.2', 0),
-    rateLimiter.admit('10.0.0.1', 5000),
-  ]).toEqual([undefined, 0, 0]);
+  expect(rateLimiter.admit('10.0.0.1', 0)).toBeUndefined();
+  expect(rateLimiter.admit('10.0.0.2', 0)).toBe(0);
+  expect(rateLimiter.admit('10.0.0.1', 5000)).toBe(0);
 });

@@ -62,7 +62,8 @@ test('writes the acks of concurrent requests to the socket together', async () =
 describe('limits', () => {
   test('rejects a client above the limit with a reason, and accepts one after another has left', async () => {
     const server = await start({ clients: 2 });
-    const [first, other] = [await client(server), await client(server, {})];
+    const first = await client(server);
+    const other = await client(server, {});
     for (const socket of [first, other]) await callForValue(socket, 'get', 'a');
     await expect(connect(server.url)).rejects.toMatchObject({
       message: expect.stringMatching(/^OVERLOADED: .*2 clients/),
@@ -76,7 +77,8 @@ describe('limits', () => {
 
   test('evicts an idle client to admit a new one', async () => {
     const server = await start({ clients: 2 });
-    const [silent, active] = [await client(server), await client(server)];
+    const silent = await client(server);
+    const active = await client(server);
     await callForValue(active, 'get', 'a');
     await eventually('a new client connects', () => client(server).catch(() => undefined));
     await until(() => !silent.connected);
@@ -100,7 +102,8 @@ describe('limits', () => {
 
   test('keeps request capacity for other clients when one client floods the peer', async () => {
     const server = await start({ pendingWrites: 5 });
-    const [greedy, modest] = [await client(server), await client(server)];
+    const greedy = await client(server);
+    const modest = await client(server);
     const release = server.service.holdDisk();
     const requests = [1, 2, 3, 4, 5].map((i) => call(greedy, 'set', `g${i}`, i));
     await call(greedy, 'status');
@@ -176,8 +179,9 @@ describe('limits', () => {
     setReading(slow, false);
     const value = 'x'.repeat(MEBIBYTE - 2);
     let writes = 0;
-    for (; server.service.watches.size > 1 && writes < 100; writes++)
+    for (; server.service.watches.size > 1 && writes < 100; writes++) {
       await callForValue(writer, 'set', 'a', value);
+    }
     expect(writes).toBeLessThan(100);
     expect(server.service.watches.size).toBe(1);
     const failures = collect(slow, 'failed', 2);

@@ -7,7 +7,11 @@ const SMALL = { ...DEFAULT_SCENARIO, peers: 8, links: 3 };
 
 function countReachable(start: number, links: PeerGraph['links']): number {
   const reached = new Set([start]);
-  for (const peer of reached) for (const [a, b] of links) if (a === peer || b === peer) reached.add(a).add(b);
+  for (const peer of reached) {
+    for (const [a, b] of links) {
+      if (a === peer || b === peer) reached.add(a).add(b);
+    }
+  }
   return reached.size;
 }
 
@@ -51,12 +55,16 @@ test('builds a connected graph with connected halves and the requested number of
 test('flooding sends two duplicates over each non-tree link, whereas a tree sends only announcements there', () => {
   const { links, flood, tree } = compareBroadcasts(SMALL);
   const spare = links.length - 7;
-  expect([flood.needed.length, flood.duplicates.length]).toEqual([7, 2 * spare]);
-  expect([tree.needed.length, tree.duplicates.length]).toEqual([7, 0]);
+  expect(flood.needed.length).toBe(7);
+  expect(flood.duplicates.length).toEqual(2 * spare);
+  expect(tree.needed.length).toBe(7);
+  expect(tree.duplicates.length).toBe(0);
   expect(tree.announcements).toBeGreaterThanOrEqual(spare);
   for (const { from, sentMs, hops, isLate } of tree.needed) {
     const sender = tree.needed.find(({ to }) => to === from) ?? { ms: 0, hops: 0 };
-    expect([sentMs, hops, isLate]).toEqual([sender.ms, sender.hops + 1, false]);
+    expect(sentMs).toEqual(sender.ms);
+    expect(hops).toEqual(sender.hops + 1);
+    expect(isLate).toBe(false);
   }
 });
 

@@ -101,8 +101,9 @@ describe('competing processes that are killed at random times', () => {
       // On a busy machine, many processes are killed before they get the lock. Keep starting processes until
       // the lock has been acquired often enough.
       const runRacers = async (): Promise<void> => {
-        for (let n = 0; n < 4 || (await readTurns()).length <= 5; n++)
+        for (let n = 0; n < 4 || (await readTurns()).length <= 5; n++) {
           await start([mode, directory, journal, `${50 * (n + 1) + Math.random() * 250}`]).ended;
+        }
       };
       await Promise.all(Array.from({ length: 4 }, runRacers));
       const turns = await readTurns();

@@ -17,7 +17,8 @@ const writers = (from: number, to: number): VersionVector =>
   );
 
 describe('the large vector of a member in the log', () => {
-  const [own, announced] = [writers(0, 1000), writers(2, 1003)];
+  const own = writers(0, 1000);
+  const announced = writers(2, 1003);
   const about = {
     peer: peerId('A'),
     name: 'a',

@@ -67,17 +67,18 @@ export class LockTable {
       [name, id, by, requestId, caller].some(
         (text) => Buffer.byteLength(text) > MAX_LOCK_NAME_BYTES || !text.isWellFormed(),
       )
-    )
+    ) {
       throw new RumeurError(
         'ARGUMENT_INVALID',
         `the name and the id of a lock must be valid Unicode of at most ${MAX_LOCK_NAME_BYTES} bytes`,
       );
+    }
 
     if (!this.#locks.has(name)) this.#checkCapacity(request);
     const lock = getOrCreate(this.#locks, name, (): Lock => ({ holders: new Map(), waiters: [] }));
     const holder = findHolder(lock, id);
     if (holder?.mode === request.mode) return this.#respond(proposal, this.renew(turn, name, id));
-    if (holder)
+    if (holder) {
       throw new RumeurError(
         'ARGUMENT_INVALID',
         `a holder with this id already has the lock in ${holder.mode} mode`,
@@ -85,11 +86,13 @@ export class LockTable {
           hint: 'release it first',
         },
       );
+    }
     this.#removeWaiter(lock, id);
-    if (lock.waiters.length >= MAX_LOCK_WAITERS)
+    if (lock.waiters.length >= MAX_LOCK_WAITERS) {
       throw new RumeurError('OVERLOADED', `this lock has reached its limit of ${MAX_LOCK_WAITERS} waiters`, {
         hint: 'try again later',
       });
+    }
     lock.waiters.push({ request, proposal, since: turn.now - waitedMs, until: turn.now + waitMs });
     lock.waiters.sort((a, b) => a.since - b.since);
     this.#grantAndExpire(turn, name, lock);
@@ -102,15 +105,19 @@ export class LockTable {
    * @throws RumeurError `OVERLOADED`
    */
   #checkCapacity({ caller }: LockCommand): void {
-    const [free, hint] = [MAX_LOCKS - this.#locks.size, 'wait until some locks are released'];
-    if (free <= 0)
+    const free = MAX_LOCKS - this.#locks.size;
+    const hint = 'wait until some locks are released';
+    if (free <= 0) {
       throw new RumeurError('OVERLOADED', `the limit of ${MAX_LOCKS} held locks is reached`, { hint });
+    }
     if (caller === undefined || this.#locks.size < free) return;
     let held = 0;
-    for (const { holders } of this.#locks.values())
+    for (const { holders } of this.#locks.values()) {
       if (holders.keys().next().value?.caller === caller) held++;
-    if (held >= free)
+    }
+    if (held >= free) {
       throw new RumeurError('OVERLOADED', `this token has reached its fair share of ${held} locks`, { hint });
+    }
   }
 
   renew({ now }: Turn, name: string, id: string): CommandResult {
@@ -191,12 +198,16 @@ export class LockTable {
         };
         holders.set(holder, now + ttlMs);
         responses.set(waiter.proposal, holder);
-      } else if (waiter.until <= now) responses.set(waiter.proposal, undefined);
-      else waiting.push(waiter);
+      } else if (waiter.until <= now) {
+        responses.set(waiter.proposal, undefined);
+      } else {
+        waiting.push(waiter);
+      }
     }
     lock.waiters = waiting;
-    if (expired.length > 0 || [...responses.values()].some(Boolean))
+    if (expired.length > 0 || [...responses.values()].some(Boolean)) {
       pending.appendRecord(LOCK_PREFIX + name, holders.size > 0 ? [...holders.keys()] : null);
+    }
     for (const [proposal, holder] of responses) this.#respond(proposal, toLockResult(holder));
     if (holders.size === 0) this.#locks.delete(name);
     this.dueAt = Math.min(
@@ -208,7 +219,9 @@ export class LockTable {
   /** Removes the waiter with this id, if any, and responds that the lock was not granted. */
   #removeWaiter({ waiters }: Lock, id: string): void {
     const at = waiters.findIndex(({ request }) => request.id === id);
-    if (at >= 0) for (const { proposal } of waiters.splice(at, 1)) this.#respond(proposal, {});
+    if (at >= 0) {
+      for (const { proposal } of waiters.splice(at, 1)) this.#respond(proposal, {});
+    }
   }
 
   #respond(proposal: PendingProposal, result: CommandResult): void {

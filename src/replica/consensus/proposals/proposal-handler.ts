@@ -61,7 +61,8 @@ export class ProposalHandler {
     while (canCommit && leader.hasCapacity && !this.#leader.isResigning) {
       const proposal = this.participant.records.takeResumed() ?? next();
       if (!proposal) break;
-      const [{ command }, { lastIndex }] = [proposal, leader.pending];
+      const { command } = proposal;
+      const { lastIndex } = leader.pending;
       const outcome = this.#tryExecute(turn, proposal);
       if (!outcome) continue;
       const respond = (later: Turn): void => proposal.respond(later, outcome);
@@ -85,8 +86,9 @@ export class ProposalHandler {
     } catch (error) {
       if (!(error instanceof RumeurError)) throw error;
       const { command } = proposal;
-      if (error.code === 'KEY_LOCKED' && 'ops' in command)
+      if (error.code === 'KEY_LOCKED' && 'ops' in command) {
         this.participant.writers.onRefused(turn, command.ops);
+      }
       return error;
     }
   }
@@ -142,15 +144,18 @@ export class ProposalHandler {
    */
   #resolveVoters(peers: readonly PeerId[]): Voter[] {
     const [current = [], next] = this.#leader.voterSets;
-    if (peers.length === 0 || new Set(peers).size < peers.length)
+    if (peers.length === 0 || new Set(peers).size < peers.length) {
       throw new RumeurError('ARGUMENT_INVALID', 'the list of voters must not be empty or contain duplicates');
-    if (next)
+    }
+    if (next) {
       throw new RumeurError('CONFIG_CHANGE_IN_PROGRESS', 'another voter change is in progress', {
         hint: 'try again when that change is committed',
       });
+    }
     const voters = peers.map((peer) => {
-      if (this.#context.peers.isTemporary(peer))
+      if (this.#context.peers.isTemporary(peer)) {
         throw new RumeurError('ARGUMENT_INVALID', `peer ${peer} is temporary, so it cannot be a voter`);
+      }
       const voter = this.#context.peers.toVoter(peer) ?? current.find((one) => one.peer === peer);
       if (voter) return voter;
       throw new RumeurError(

@@ -95,13 +95,15 @@ export class ProposalQueue {
   ): void {
     const { command, request, from, withinMs } = proposal;
     const bytes = measureCommand(command);
-    if (bytes > MAX_TRANSACTION_BYTES)
+    if (bytes > MAX_TRANSACTION_BYTES) {
       return respond(turn, createTooLargeError('transaction', bytes, MAX_TRANSACTION_BYTES));
+    }
     if (
       this.#queued.size + this.#inFlight.size >= getQueueLimit(command) ||
       this.#bytes + bytes > MAX_PENDING_BYTES
-    )
+    ) {
       return respond(turn, createOverloadedError());
+    }
     if (from && command.do === 'locks' && !canPush(from)) return respond(turn, createOverloadedError());
     const pending: QueuedProposal = {
       command,
@@ -145,11 +147,11 @@ export class ProposalQueue {
     this.#leaderLink = leaderLink;
     for (const pending of this.#queued) {
       const { command, request, deadline } = pending;
-      if (request === undefined && !log.voters.some(peers.isSelf))
+      if (request === undefined && !log.voters.some(peers.isSelf)) {
         pending.respond(turn, createDeclinedError());
-      else if (request === undefined || (command.do === 'write' && !(command.forward ?? options.forward)))
+      } else if (request === undefined || (command.do === 'write' && !(command.forward ?? options.forward))) {
         pending.respond(turn, this.#createNotLeaderError());
-      else if (leaderLink && !isLeaderRemoved) {
+      } else if (leaderLink && !isLeaderRemoved) {
         this.#markInFlight(pending);
         this.#forwarded.set(request, pending);
         const withinMs = Math.max(0, Math.ceil(deadline - turn.now));
@@ -219,15 +221,17 @@ export class ProposalQueue {
 
   /** Fails all proposals. Other voters may still commit those that are in flight. */
   failAll(turn: Turn, error: RumeurError): void {
-    for (const pending of this.#inFlight)
+    for (const pending of this.#inFlight) {
       pending.respond(turn, mayHaveChanged(pending) ? createOutcomeUnknownError(error.message) : error);
+    }
     for (const pending of this.#queued) pending.respond(turn, error);
   }
 
   /** Fails the reads, which may otherwise wait for a transaction whose next step is queued behind them. */
   failReads(turn: Turn, error: RumeurError): void {
-    for (const pending of [...this.#inFlight, ...this.#queued])
+    for (const pending of [...this.#inFlight, ...this.#queued]) {
       if (pending.command.do === 'read') pending.respond(turn, error);
+    }
   }
 
   /** Fails the proposals from a link that no longer carries the bucket. The link may still deliver replies. */
@@ -249,16 +253,18 @@ export class ProposalQueue {
     if (turn.now < this.dueAt) return;
     this.dueAt = Infinity;
     for (const pending of [...this.#queued, ...this.#inFlight]) {
-      if (pending.deadline > turn.now) this.dueAt = Math.min(this.dueAt, roundDeadline(pending.deadline));
-      else if (this.#queued.has(pending) || pending.isDeclined)
+      if (pending.deadline > turn.now) {
+        this.dueAt = Math.min(this.dueAt, roundDeadline(pending.deadline));
+      } else if (this.#queued.has(pending) || pending.isDeclined) {
         pending.respond(turn, isLeader ? createOverloadedError() : this.#createNotLeaderError());
-      else
+      } else {
         pending.respond(
           turn,
           mayHaveChanged(pending)
             ? createOutcomeUnknownError('a majority of the voters did not respond in time')
             : createTimeoutError(),
         );
+      }
     }
   }
 }

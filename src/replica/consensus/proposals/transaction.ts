@@ -49,7 +49,8 @@ export function executeTransaction(
     pending.appendTransaction(entries);
     return rowsUpTo(pending.lastIndex);
   }
-  const [key, fingerprint] = [toRecordId(idempotencyKey), fingerprintRequest(ops)];
+  const key = toRecordId(idempotencyKey);
+  const fingerprint = fingerprintRequest(ops);
   const recorded = decodeRecord(pending.get(turn, key)[0]);
   if (recorded && recorded.fingerprint !== fingerprint) throw createKeyReusedError();
   if (recorded?.outcome instanceof RumeurError) throw recorded.outcome;
@@ -93,8 +94,9 @@ export function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp
     if ('ifVersion' in op) checkPrecondition(visible, op);
     // Limit the bytes read, so that a few small ops cannot make the leader rewrite large values many times.
     if (!('value' in op)) bytesRead += visible[0]?.value?.length ?? 0;
-    if (bytesRead > MAX_TRANSACTION_BYTES)
+    if (bytesRead > MAX_TRANSACTION_BYTES) {
       throw createTooLargeError('transaction', bytesRead, MAX_TRANSACTION_BYTES);
+    }
     const { value, meta, sum } = computeChange(op, cell, visible[0]);
     if (typeof value === 'string') pending.checkMemory(turn, op.key);
     const entry =
@@ -122,8 +124,9 @@ export function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp
 function computeChange(op: LeaderOp, cell: Cell, current: Entry | undefined): KeyChange {
   if ('increment' in op) return applyIncrement(op, current);
   if ('members' in op) return changeMembers(op, current);
-  if ('touch' in op)
+  if ('touch' in op) {
     return current ? { value: current.value, meta: buildMeta(op.expiresAt, current.meta?.tags) } : {};
+  }
   if (op.ifTag !== undefined && cell[0]?.meta?.tags?.includes(op.ifTag) !== true) return {};
   // Write the delete even if the value has already expired, because that frees its memory sooner.
   if (op.value === null) return cell.some(hasValue) ? { value: null } : {};
@@ -136,8 +139,9 @@ function applyIncrement(op: IncrementOp, current: Entry | undefined): KeyChange 
   const before = Number(current?.value ?? 0);
   const increment = resolveIncrement(op, before);
   const sum = before + increment;
-  if ([before, increment, sum].every(Number.isSafeInteger))
+  if ([before, increment, sum].every(Number.isSafeInteger)) {
     return { value: String(sum), meta: current ? current.meta : buildMeta(expiresAt), sum };
+  }
   throw new RumeurError(
     'VALUE_INVALID',
     `cannot increment '${key}' by ${op.increment}: the current value and the result must be safe integers`,
@@ -150,9 +154,10 @@ function applyIncrement(op: IncrementOp, current: Entry | undefined): KeyChange 
 function changeMembers({ key, members, areIn }: SetMembersOp, current: Entry | undefined): KeyChange {
   const set = new Set(parseSetMembers(key, current?.value ?? undefined));
   const before = set.size;
-  for (const member of members)
+  for (const member of members) {
     if (areIn) set.add(member);
     else set.delete(member);
+  }
   const sum = Math.abs(set.size - before);
   if (sum === 0) return { sum };
   if (set.size === 0) return { value: null, sum };

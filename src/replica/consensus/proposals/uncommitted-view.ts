@@ -92,14 +92,16 @@ export class PendingState {
   takeFrames(): Frame[] {
     if (this.#unsent.length === 0) return [];
     const frames = buildFrames(this.#log.bucket.name, this.#unsent);
-    [this.#unsent, this.bytes] = [[], 0];
+    this.#unsent = [];
+    this.bytes = 0;
     return frames;
   }
 
   /** Removes the writes of a committed frame from the pending state, because they are now in the store. */
   removeCommitted(frame: Frame): void {
-    for (const key of frame.keys())
+    for (const key of frame.keys()) {
       if ((this.#uncommitted.get(key)?.seq ?? 0) <= frame.last) this.#uncommitted.delete(key);
+    }
   }
 }
 
@@ -109,10 +111,13 @@ export class PendingState {
  */
 export function checkAndWeigh(entry: Entry): number {
   const { key, value } = entry;
-  const [keyBytes, valueBytes] = [Buffer.byteLength(key), Buffer.byteLength(value ?? '')];
-  if (keyBytes > MAX_KEY_BYTES || !key.isWellFormed())
+  const keyBytes = Buffer.byteLength(key);
+  const valueBytes = Buffer.byteLength(value ?? '');
+  if (keyBytes > MAX_KEY_BYTES || !key.isWellFormed()) {
     throw new RumeurError('KEY_INVALID', 'a key, name or id is too long or contains invalid Unicode');
-  if (valueBytes > MAX_CONSENSUS_VALUE_BYTES)
+  }
+  if (valueBytes > MAX_CONSENSUS_VALUE_BYTES) {
     throw createTooLargeError('value', valueBytes, MAX_CONSENSUS_VALUE_BYTES);
+  }
   return weighWrite(entry);
 }

@@ -26,7 +26,8 @@ export function evaluatePart(
   { checks, ops, idempotency }: TransactionPart,
   now: WallClock,
 ): EvaluatedPart {
-  const [failed, expiring]: [number[], string[]] = [[], []];
+  const failed: number[] = [];
+  const expiring: string[] = [];
   for (const [index, { key, version }] of checks.entries()) {
     if (key < FIRST_USER_KEY) throw createReservedKeyError();
     pending.locks.checkReadable(key);
@@ -42,8 +43,9 @@ export function evaluatePart(
     return { verdict: { rows }, entries, expiring };
   } catch (error) {
     // This error depends on the stored data, like a failed check, so a retry must get it too.
-    if (error instanceof RumeurError && error.code === 'VALUE_INVALID')
+    if (error instanceof RumeurError && error.code === 'VALUE_INVALID') {
       return { verdict: { invalid: error.message }, entries: [], expiring };
+    }
     throw error;
   }
 }

@@ -90,8 +90,9 @@ export class Participant {
         return {};
       case 'finish': {
         const record = this.records.get(command.id);
-        if (record?.state === 'prepared')
+        if (record?.state === 'prepared') {
           this.records.remove(command.id, command.commit ? this.#createEntries(record) : []);
+        }
         return {};
       }
     }
@@ -118,7 +119,9 @@ export class Participant {
     if (idempotency) exclusive.add(toRecordId(idempotency.key));
     for (const key of expiring) this.#pending.locks.checkWritable(key);
     const shared = new Set(checks.flatMap(({ key }) => (exclusive.has(key) ? [] : key)));
-    for (const { key } of checks) if (!written.has(key)) this.writers.admitCheck(turn, key);
+    for (const { key } of checks) {
+      if (!written.has(key)) this.writers.admitCheck(turn, key);
+    }
     const writes = entries.map(({ key, value, meta }) => ({
       key,
       value,
@@ -141,7 +144,7 @@ export class Participant {
 
   /** @throws RumeurError `BUCKET_UNKNOWN`, `TRANSACTION_ABORTED`, `CLOCK_DRIFT` */
   #checkAttempt(turn: Turn, header: TransactionHeader): void {
-    if (this.#pending.get(turn, SEAL_KEY).length > 0)
+    if (this.#pending.get(turn, SEAL_KEY).length > 0) {
       throw new RumeurError(
         'BUCKET_UNKNOWN',
         `bucket '${toUserName(this.#context.log.bucket.name)}' is being deleted`,
@@ -149,7 +152,8 @@ export class Participant {
           hint: 'nothing was written. If `bucket delete` was interrupted, run it again',
         },
       );
-    if (this.records.get(header.id) || isFenced(this.#readFence(turn), header))
+    }
+    if (this.records.get(header.id) || isFenced(this.#readFence(turn), header)) {
       throw new RumeurError(
         'TRANSACTION_ABORTED',
         'the transaction was aborted, because it arrived too late',
@@ -157,21 +161,27 @@ export class Participant {
           hint: "this attempt wrote nothing: try again. If this persists, check this peer's clock",
         },
       );
+    }
     // A start time in the future could become the watermark, which would refuse all transactions until then.
-    if (header.startedAt > this.#readClock(turn) + this.#context.core.options.maxClockDriftMs)
+    if (header.startedAt > this.#readClock(turn) + this.#context.core.options.maxClockDriftMs) {
       throw new RumeurError('CLOCK_DRIFT', "this peer's clock is too far ahead of the leader's clock", {
         hint: 'nothing was written: correct the clock (NTP) and try again',
       });
+    }
   }
 
   #decide(turn: Turn, command: CommandOf<'decide'>): StepResult {
     const { id, verdict } = command;
     const record = this.records.get(id);
-    if (!('rows' in verdict)) this.#pending.appendTransaction(this.#addReceipt(turn, [], command));
+    if (!('rows' in verdict)) {
+      this.#pending.appendTransaction(this.#addReceipt(turn, [], command));
+    }
     // Rule "first decision": an abort has removed the prepare record.
-    else if (!record) return {};
-    else if (record.state === 'prepared')
+    else if (!record) {
+      return {};
+    } else if (record.state === 'prepared') {
       this.records.markCommitted(turn, id, this.#addReceipt(turn, this.#createEntries(record), command));
+    }
     return { verdict };
   }
 
@@ -180,8 +190,9 @@ export class Participant {
     const record = this.records.get(attempt.id);
     if (record?.state === 'committed') return true;
     // Only the decider knows the outcome. An abort elsewhere could drop a part of a committed transaction.
-    if (record && record.header.buckets[0] !== this.#context.log.bucket.name)
+    if (record && record.header.buckets[0] !== this.#context.log.bucket.name) {
       throw new RumeurError('FORBIDDEN', 'only the bucket that decides a transaction can resolve it');
+    }
     const fence = this.#readFence(turn);
     if (record) this.records.remove(attempt.id, []);
     else if (!isFenced(fence, attempt)) this.#writeFence(turn, extendFence(fence, attempt));
@@ -192,10 +203,11 @@ export class Participant {
   #writeFence(turn: Turn, fence: TransactionFence): void {
     // Any member can send `resolve`. A recent or future watermark would refuse all new transactions.
     const latest = this.#readClock(turn) - this.#context.options.electionTimeoutMs;
-    if (fence.watermark !== undefined && fence.watermark > latest)
+    if (fence.watermark !== undefined && fence.watermark > latest) {
       throw new RumeurError('OVERLOADED', 'too many recent transactions were aborted', {
         hint: 'recovery tries again. If this persists, check the clocks of the peers',
       });
+    }
     this.#pending.appendRecord(FENCE_KEY, fence);
   }
 

@@ -42,7 +42,9 @@ export class PrepareGate {
   }
 
   isPaused({ now }: Turn): boolean {
-    for (const [id, until] of this.#pauses) if (until <= now) this.#pauses.delete(id);
+    for (const [id, until] of this.#pauses) {
+      if (until <= now) this.#pauses.delete(id);
+    }
     return this.#pauses.size > 0;
   }
 

@@ -72,12 +72,14 @@ export class RecordTable {
   add(turn: Turn, record: TransactionRecord): void {
     const value = JSON.stringify(record);
     const bytes = Buffer.byteLength(value);
-    if (bytes > MAX_CONSENSUS_VALUE_BYTES)
+    if (bytes > MAX_CONSENSUS_VALUE_BYTES) {
       throw createTooLargeError('prepared part of the transaction', bytes, MAX_CONSENSUS_VALUE_BYTES);
-    if (this.#rows.size >= MAX_PENDING_TRANSACTIONS || this.#bytes + bytes > MAX_PREPARED_BYTES)
+    }
+    if (this.#rows.size >= MAX_PENDING_TRANSACTIONS || this.#bytes + bytes > MAX_PREPARED_BYTES) {
       throw new RumeurError('OVERLOADED', 'too many transactions are pending; nothing was written', {
         hint: 'try again. If this persists, check that each of their buckets has a leader',
       });
+    }
     let number = 0;
     while (this.#slots.has(`${SLOT_PREFIX}${number}`)) number++;
     const slot = `${SLOT_PREFIX}${number}`;

@@ -43,10 +43,11 @@ export class WaitingWriters {
   admitCheck(turn: Turn, key: string): void {
     const writer = this.#find(turn, key);
     if (!writer) return;
-    if (writer.isStarving)
+    if (writer.isStarving) {
       throw new RumeurError('KEY_LOCKED', `a writer is waiting for '${key}'; nothing was written`, {
         hint: 'try again in a moment',
       });
+    }
     writer.isOvertaken = true;
   }
 

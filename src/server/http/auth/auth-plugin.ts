@@ -72,8 +72,9 @@ export class HttpAuthPlugin {
   guard(app: FastifyInstance, service: Services): void {
     app.addHook('onRoute', ({ method, url }) => {
       const route = `${normalizeMethod(String(method))} ${url}`;
-      if (!ROUTE_PERMISSIONS[route])
+      if (!ROUTE_PERMISSIONS[route]) {
         throw new RumeurError('INTERNAL', `no permission rule is defined for ${route}`);
+      }
     });
     app.addHook('onRequest', (request, reply, done) => {
       this.#check(request, reply, service);
@@ -84,8 +85,9 @@ export class HttpAuthPlugin {
       if (quota && payload instanceof Readable) return done(null, throttle(payload, quota, request.socket));
       // Charge for the payload of a HEAD response too. It is never sent, but the peer still had to generate
       // it.
-      if (request.method === 'HEAD')
+      if (request.method === 'HEAD') {
         quota?.chargeBytes((payload as string | Buffer | undefined)?.length ?? 0);
+      }
       done(null, payload);
     });
     app.post('/login', (request, reply) => this.#login(request, reply));
@@ -99,7 +101,8 @@ export class HttpAuthPlugin {
   #check(request: FastifyRequest, reply: FastifyReply, service: Services): void {
     const rejection = this.#states.get(request.raw)?.rejection;
     if (rejection) throw rejection;
-    const [auth, method] = [this.getAuthContext(request), normalizeMethod(request.method)];
+    const auth = this.getAuthContext(request);
+    const method = normalizeMethod(request.method);
     const route = `${method} ${request.routeOptions.url}`;
     const accessRequest = ROUTE_PERMISSIONS[route]?.(request, method);
     if (!accessRequest) {
@@ -113,16 +116,18 @@ export class HttpAuthPlugin {
     if (reply.raw.destroyed) return void reply.hijack();
     if ('httpStream' in accessRequest.operation) reply.raw.once('close', auth.acquire('watches'));
     // Streaming routes and `/metrics` bypass the dispatcher, so they are audited here.
-    if (method === 'GET')
+    if (method === 'GET') {
       reply.raw.once('close', () => {
         const { statusCode } = reply.raw;
-        if (!auth.hasPerformed)
+        if (!auth.hasPerformed) {
           auth.record(
             'reads',
             toAuditEvent(accessRequest, permissions),
             statusCode < 400 ? 'ok' : String(statusCode),
           );
+        }
       });
+    }
   }
 
   #login(request: FastifyRequest, reply: FastifyReply): FastifyReply {
@@ -136,10 +141,11 @@ export class HttpAuthPlugin {
   /** Ends a console login. The request body is the `proof` that `/login` returned. */
   #logout(request: FastifyRequest, reply: FastifyReply): FastifyReply {
     const principal = this.#authenticator.logins.end(String(request.body));
-    if (principal)
+    if (principal) {
       this.#authenticator
         .createAuthorizer(this.getAuthContext(request).address, principal)
         .record('logins', { act: 'logout' });
+    }
     return sendJson(principal ? this.#withCookie(reply, '') : reply, { success: true });
   }
 

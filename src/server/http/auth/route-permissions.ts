@@ -11,7 +11,8 @@ type RouteRule = (request: FastifyRequest, method: string) => AccessRequest | un
 const forOperation: RouteRule = (request, method) => {
   const found = findRoute(method, getPath(request));
   if (!found) return undefined;
-  const [{ operation, argument }, { query }] = [found, request as RequestParts];
+  const { operation, argument } = found;
+  const { query } = request as RequestParts;
   const subject = argument === undefined ? undefined : parsePathArgument(argument, query);
   return { operation, subject, options: parseQuery(operation, query) };
 };

@@ -18,8 +18,9 @@ const PROBES: Readonly<Record<string, readonly (keyof Health)[]>> = {
  * peer out of service, and reads would stop too.
  */
 export function addProbes(app: FastifyInstance, service: Services): void {
-  for (const [name, checks] of Object.entries(PROBES))
+  for (const [name, checks] of Object.entries(PROBES)) {
     app.get(`/${name}`, (request, reply) => sendProbe(name, checks, service.status.health(), request, reply));
+  }
 }
 
 function sendProbe(
@@ -42,8 +43,9 @@ function sendProbe(
       ? `[+]${check} ok`
       : `[-]${check} failed: ${showsReasons ? problem : 'reason withheld'}`;
   });
-  if (warning !== undefined)
+  if (warning !== undefined) {
     lines.push(`[!]writes would fail: ${showsReasons ? warning : 'reason withheld'}`);
+  }
   const text = isVerbose ? [...lines, `${name} check ${isHealthy ? 'passed' : 'failed'}`].join('\n') : 'ok';
   return reply
     .code(isHealthy ? 200 : 503)

@@ -417,8 +417,9 @@ function getProcessRegistry(): Registry {
   collectDefaultMetrics({ register: (sharedRegistry = new Registry()), prefix });
   // Remove these gauges, because Prometheus reserves the suffix `_total` for counters. They are only the sums
   // of the per-type gauges.
-  for (const kind of ['handles', 'requests', 'resources'])
+  for (const kind of ['handles', 'requests', 'resources']) {
     sharedRegistry.removeSingleMetric(`${prefix}nodejs_active_${kind}_total`);
+  }
   return sharedRegistry;
 }
 

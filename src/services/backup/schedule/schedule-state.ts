@@ -86,7 +86,8 @@ export function getDelayMs(
   records: ScheduleRecords,
   { peer, isTemporary, leaseMs, startedAt }: Candidate,
 ): number {
-  const [failure, { success }] = [findOpenFailure(records), records];
+  const failure = findOpenFailure(records);
+  const { success } = records;
   const isFirst = failure
     ? failure.peer !== peer || failure.at < startedAt
     : (success?.peer ?? peer) === peer;

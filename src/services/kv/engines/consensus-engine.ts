@@ -32,13 +32,14 @@ export class ConsensusEngine implements BucketEngine {
   }
 
   write(ops: readonly WriteOp[], options?: CommitOptions): Promise<WriteResult[]> {
-    if (ops.some((op) => 'context' in op))
+    if (ops.some((op) => 'context' in op)) {
       requireFeature(
         this.#engine,
         this.#bucket.name,
         'siblings',
         'or write with ifVersion instead of a context',
       );
+    }
     // The ops contain no invalidation rules. The leader orders all writes, so plain deletes are enough to
     // invalidate keys in a leader bucket.
     return ops.length === 0 ? Promise.resolve([]) : this.#commit(ops as readonly LeaderOp[], options);

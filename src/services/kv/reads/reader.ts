@@ -160,8 +160,11 @@ export class Reader {
 
   /** Must be called after each commit. */
   recordChanges(list: ChangeList): void {
-    for (const [view, bucket] of this.#frozen)
-      if (bucket === list.bucket) for (const change of list.changes) view.recordChange(change);
+    for (const [view, bucket] of this.#frozen) {
+      if (bucket === list.bucket) {
+        for (const change of list.changes) view.recordChange(change);
+      }
+    }
   }
 
   #readVisible(bucket: BucketState, key: string, cell = this.cell(bucket, key)): VisibleValue | undefined {
@@ -197,9 +200,11 @@ export class Reader {
     // directly, so sort it and remove duplicates.
     for (const member of new Set(
       parseSetMembers(key, this.#readVisible(bucket, key)?.value).sort(compareUtf8),
-    ))
-      if ((after === undefined || compareUtf8(member, after) > 0) && !page.add(member, member, 0))
+    )) {
+      if ((after === undefined || compareUtf8(member, after) > 0) && !page.add(member, member, 0)) {
         return page.partialPage;
+      }
+    }
     return page.lastPage;
   }
 
@@ -221,7 +226,8 @@ export class Reader {
   #scanValues(bucket: BucketState, range: ScanRange): Page<Row> {
     const page = new PageBuilder<Row>(range.limit, range.maxBytes ?? Infinity);
     for (const cell of this.#cells(bucket, range)) {
-      const [key, row] = [getCellKey(cell), this.#buildRow(bucket.policy, cell, range)];
+      const key = getCellKey(cell);
+      const row = this.#buildRow(bucket.policy, cell, range);
       if (row && !range.withExpired) this.#checkRenewal(bucket, cell);
       const hasRoom = row
         ? page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value) + measureTags(row))
@@ -252,11 +258,12 @@ export class Reader {
       );
       if (!metadata || keysOnly) return metadata && toVisibleRow(getCellKey(cell), metadata);
       const omittedBytes = measureOversizedValue(policy, metadata.entry, maxValueBytes);
-      if (omittedBytes !== undefined)
+      if (omittedBytes !== undefined) {
         return addMetadata(
           { ...toVisibleRow(getCellKey(cell), metadata), omitted: omittedBytes },
           metadata.entry,
         );
+      }
     }
     const visible = readVisibleValue(policy, cell, this.#now);
     return visible && addMetadata(toVisibleRow(getCellKey(cell), visible), visible.entry);

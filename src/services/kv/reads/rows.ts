@@ -29,13 +29,14 @@ export function readVisibleValue(policy: Policy, cell: Cell, now: ReadClock): Vi
   const visible = filterVisible(cell, now);
   const entry = visible.at(-1);
   if (!entry) return undefined;
-  if (policy.aggregate)
+  if (policy.aggregate) {
     return {
       value: policy.aggregate.combine(visible),
       entry,
       siblings: 1,
       expiresAt: findLastExpiry(visible),
     };
+  }
   const siblings = withoutRestoredCopies(visible).length;
   return { value: entry.value as string, entry, siblings, expiresAt: getExpiry(entry) };
 }

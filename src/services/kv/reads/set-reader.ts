@@ -47,8 +47,9 @@ export class SetReader {
   *memberCells(bucket: BucketState, key: string, after?: string): Generator<FoundMember> {
     if (key.includes(NUL)) return;
     const range = { prefix: key + NUL, ...(after === undefined ? {} : { after: memberKey(key, after) }) };
-    for (const cell of this.#cells(bucket, range))
+    for (const cell of this.#cells(bucket, range)) {
       yield { member: splitMemberKey(getCellKey(cell)).member, cell };
+    }
   }
 
   members(bucket: BucketState, key: string, { after, limit }: MemberRange): Page<string> {
@@ -89,8 +90,9 @@ export class SetReader {
     const budget = new TurnBudget();
     for (const { key } of rows) {
       const row = yield* this.#read(bucket, new SetRow(key, range.maxValueBytes), budget);
-      if (row && !page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value)))
+      if (row && !page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value))) {
         return page.partialPage;
+      }
     }
     return after === undefined ? page.lastPage : { ...page.lastPage, after };
   }
@@ -195,8 +197,9 @@ class SetRow {
 
   /** `undefined` for an empty set. */
   get row(): Row | undefined {
-    if (this.isOmitted)
+    if (this.isOmitted) {
       return this.#greatest && { ...toRow(this.key, '', this.#greatest), omitted: this.#bytes };
+    }
     return this.#greatest && toRow(this.key, `[${this.#members.join(',')}]`, this.#greatest);
   }
 }

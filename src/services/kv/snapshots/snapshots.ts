@@ -46,10 +46,11 @@ export class Snapshots {
    * @throws RumeurError `OVERLOADED`
    */
   take(readErrors: Map<string, RumeurError | undefined>): SnapshotHandle {
-    if (this.#open.size >= MAX_SNAPSHOTS)
+    if (this.#open.size >= MAX_SNAPSHOTS) {
       throw new RumeurError('OVERLOADED', `too many open snapshots: the limit is ${MAX_SNAPSHOTS}`, {
         hint: 'close each snapshot after reading it',
       });
+    }
     /** Settles after the reads that wait for a key order. The view must record changes until then. */
     let delayedReads: Promise<unknown> | undefined;
     const getBucket = (name: string): BucketState => {
@@ -108,7 +109,9 @@ export class Snapshots {
 
   /** Called after each commit. */
   recordChanges(list: ChangeList): void {
-    for (const view of this.#open.keys()) for (const change of list.changes) view.recordChange(change);
+    for (const view of this.#open.keys()) {
+      for (const change of list.changes) view.recordChange(change);
+    }
   }
 
   /** Makes the open snapshots fail for a dropped copy, even after this peer holds the bucket again. */

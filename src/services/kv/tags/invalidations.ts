@@ -225,8 +225,9 @@ export class Invalidations {
     this.#loaded = state;
     for (const { name } of engine.buckets()) {
       this.observe(name);
-      for (const [entry] of state.view.cells(name, { prefix: RULE_PREFIX }))
+      for (const [entry] of state.view.cells(name, { prefix: RULE_PREFIX })) {
         if (entry) this.adoptRule(name, entry);
+      }
     }
   }
 
@@ -319,10 +320,11 @@ export class Invalidations {
   /** Returns how many unexpired values `invalidate` would delete at this peer. */
   async count(bucket: BucketName, filter: InvalidateFilter): Promise<number> {
     let count = 0;
-    for await (const keys of this.#findCandidates(bucket, filter))
+    for await (const keys of this.#findCandidates(bucket, filter)) {
       count += this.#select(bucket, keys, filter).filter(
         (entry) => hasValue(entry) && getExpiry(entry) > this.#store.now(),
       ).length;
+    }
     return count;
   }
 
@@ -331,7 +333,8 @@ export class Invalidations {
    * another peer may have renewed their TTL.
    */
   #select(bucket: BucketName, keys: readonly string[], filter: InvalidateFilter): Entry[] {
-    const [view, selects] = [this.#store.view(bucket), buildSelector(filter)];
+    const view = this.#store.view(bucket);
+    const selects = buildSelector(filter);
     return keys.flatMap((key) => {
       const cell = view.get(bucket, key);
       return cell[0] && isDeletable(cell[0]) && selects(key, getTags(cell)) ? [cell[0]] : [];
@@ -375,7 +378,8 @@ export class Invalidations {
    */
   async #findTagged(bucket: BucketName, tag: string): Promise<string[] | undefined> {
     await this.#store.whenOrdered(bucket);
-    const [view, now] = [this.#store.view(bucket), performance.now()];
+    const view = this.#store.view(bucket);
+    const now = performance.now();
     let slot = this.#indexes.get(bucket);
     if (slot?.view !== view || (slot.index.hasOverflowed && now - slot.createdAt > REINDEX_AFTER_MS)) {
       const index = new TagIndex();
@@ -406,8 +410,9 @@ export class Invalidations {
 
   recordChanges(list: ChangeList): void {
     this.#loadRules();
-    if (this.#indexes.has(list.bucket) || (list.from && this.#mayHaveRules(list.bucket)))
+    if (this.#indexes.has(list.bucket) || (list.from && this.#mayHaveRules(list.bucket))) {
       for (const change of list.changes) this.recordChange(change);
+    }
   }
 
   recordChange({ bucket, entry: { key }, before, cell, from }: CellUpdate): void {

@@ -223,8 +223,11 @@ export class InvalidationRules {
     const tables = this.#tables.get(bucket);
     if (!tables) return undefined;
     this.#dropExpired();
-    for (const candidates of [tables.byKey.match(key), ...tags.map((tag) => tables.byTag.match(tag))])
-      for (const rule of candidates) if (stamp < rule.before && rule.selects(key, tags)) return rule;
+    for (const candidates of [tables.byKey.match(key), ...tags.map((tag) => tables.byTag.match(tag))]) {
+      for (const rule of candidates) {
+        if (stamp < rule.before && rule.selects(key, tags)) return rule;
+      }
+    }
     return undefined;
   }
 
@@ -243,8 +246,9 @@ export class InvalidationRules {
   /** Removes the rules of a bucket. */
   forget(bucket: BucketName): void {
     this.#revision = undefined;
-    for (const table of Object.values(this.#tables.get(bucket) ?? {}))
+    for (const table of Object.values(this.#tables.get(bucket) ?? {})) {
       for (const rule of table.all()) this.#remove(rule);
+    }
     this.#tables.delete(bucket);
     this.#pending.delete(bucket);
     this.#history.forget(bucket);

@@ -56,7 +56,9 @@ export class RuleHistory {
     // This is the case of every load that takes less than the lifetime of a rule.
     if (!history || stamp >= history.latest) return false;
     if (stamp < history.forgottenUpTo) return true;
-    for (const rule of history.rules) if (stamp < rule.before && rule.selects(key, tags)) return true;
+    for (const rule of history.rules) {
+      if (stamp < rule.before && rule.selects(key, tags)) return true;
+    }
     return false;
   }
 

@@ -44,7 +44,7 @@ export class LoadLeases {
   async grant(name: string, key: string, tags: readonly string[], write: WriteOps): Promise<string> {
     const bucket = this.#engine.bucket(name);
     if (bucket.policy.usesConsensus) return this.#writePlaceholder(bucket, key, tags, write);
-    if (bucket.policy.keepsSiblings)
+    if (bucket.policy.keepsSiblings) {
       throw new RumeurError(
         'UNSUPPORTED_BY_POLICY',
         'getOrSet and leases do not work under the policy "siblings"',
@@ -52,6 +52,7 @@ export class LoadLeases {
           hint: 'a stale load would survive a concurrent delete: cache in a bucket with the policy "lww" or "leader"',
         },
       );
+    }
     await this.#engine.whenApplied();
     // An earlier invalidation in the same millisecond would end the lease.
     const isInvalidated = this.#isInvalidatedSince(bucket, key, tags, this.#readClock());
@@ -79,18 +80,20 @@ export class LoadLeases {
     if (bucket.policy.usesConsensus) return { ...ifAbsent, ifTag: lease };
     const [, time, stampText = '', forgotten, bucketId, revision] = GOSSIP_LEASE.exec(lease) ?? [];
     const stamp = stampFromText(stampText);
-    if (stamp === undefined)
+    if (stamp === undefined) {
       throw new RumeurError('ARGUMENT_INVALID', 'the lease was not issued for this bucket', {
         hint: 'pass the result of the operation "lease" unchanged',
       });
+    }
     // The bucket was deleted during the load, and with it the history that the lease is compared with.
     if (bucketId !== parseStoredName(bucket.name).id) throw createLeaseError(op.key);
     // Under `fww`, nothing removes a value.
     if (!bucket.policy.hasAmendments) return ifAbsent;
     // With an unchanged revision, every known invalidation preceded the load.
     const isUnchanged = revision !== undefined && revision === this.#invalidations.readRevision();
-    if (!isUnchanged && this.#isInvalidatedSince(bucket, op.key, op.tags ?? [], Number(time)))
+    if (!isUnchanged && this.#isInvalidatedSince(bucket, op.key, op.tags ?? [], Number(time))) {
       throw createLeaseError(op.key);
+    }
     return { ...ifAbsent, load: { stamp, forgottenRemovals: Number(forgotten) } };
   }
 

@@ -83,7 +83,9 @@ export class CallQueue {
         this.#source.onRefusal();
         if (isLost && call.isWrite) queued.reject(createUnknownOutcomeError(error));
         else this.#waiting.push(queued);
-      } else queued.reject(error);
+      } else {
+        queued.reject(error);
+      }
     }
     if (--this.#inFlight === 0) this.#retryLater(this.#waiting);
   }

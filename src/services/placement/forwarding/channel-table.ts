@@ -49,7 +49,10 @@ export class ChannelTable {
     const id = getOrCreate(this.#ids, connection, () => this.#nextId++);
     const { stream, opened } = this.#getLink(link);
     return getOrCreate(opened, id, () => {
-      const channel = new OriginChannel(id, stream, () => (cancel(), opened.delete(id)));
+      const channel = new OriginChannel(id, stream, () => {
+        cancel();
+        return opened.delete(id);
+      });
       const cancel = whenAborted(connection, () => channel.close(createDisconnectedError()));
       return channel;
     });
@@ -72,10 +75,12 @@ export class ChannelTable {
   #closeOverdue(link: LinkId): void {
     const overdue = [...this.#getLink(link).opened.values()].filter(({ isOverdue }) => isOverdue);
     if (overdue.length === 0) return;
-    if (this.#engine.inspector.relayLinks.isResponsive(link))
+    if (this.#engine.inspector.relayLinks.isResponsive(link)) {
       return this.#engine.enqueue({ kind: 'checkLink', link });
-    for (const channel of overdue)
+    }
+    for (const channel of overdue) {
       channel.close(new RumeurError('PEER_UNREACHABLE', 'the holder does not respond'));
+    }
   }
 
   receive({ link, payload }: RelayedBytes): void {
@@ -94,11 +99,14 @@ export class ChannelTable {
   }
 
   #dispatch(channels: LinkChannels, packet: Packet): void {
-    if (packet.type === 'call') this.#serve(channels, packet);
-    else if (packet.type === 'close') {
+    if (packet.type === 'call') {
+      this.#serve(channels, packet);
+    } else if (packet.type === 'close') {
       channels.accepted.get(packet.channel)?.close();
       channels.accepted.delete(packet.channel);
-    } else channels.opened.get(packet.channel)?.receive(packet);
+    } else {
+      channels.opened.get(packet.channel)?.receive(packet);
+    }
   }
 
   #serve({ stream, accepted, pending }: LinkChannels, call: PacketOf<'call'>): void {
@@ -115,10 +123,11 @@ export class ChannelTable {
     };
     try {
       if (this.#isStopping) throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder is stopping');
-      if (pending.size >= MAX_PENDING_CALLS || (accepted.size >= MAX_CHANNELS && !accepted.has(channel)))
+      if (pending.size >= MAX_PENDING_CALLS || (accepted.size >= MAX_CHANNELS && !accepted.has(channel))) {
         throw new RumeurError('OVERLOADED', 'the holder has too many forwarded calls from this peer', {
           hint: 'retry, or send the call to a holder',
         });
+      }
       const reply = getOrCreate(accepted, channel, () => new HolderChannel(this.#base, stream)).execute(call);
       if (!(reply instanceof Promise)) return succeed(reply);
       const done: Promise<void> = reply

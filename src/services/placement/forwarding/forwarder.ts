@@ -49,10 +49,11 @@ export class Forwarder {
   async submit(caller: Caller, stored: BucketName, call: RoutedCall, order: number): Promise<Reply> {
     const { callerId } = caller.auth;
     const bytes = CALL_OVERHEAD_BYTES + (call.measure?.() ?? 0);
-    if (!this.#share.hasRoom(callerId, bytes))
+    if (!this.#share.hasRoom(callerId, bytes)) {
       throw new RumeurError('OVERLOADED', 'this peer has too many calls that wait for a holder', {
         hint: 'wait for some replies before sending more, or send the calls to a holder',
       });
+    }
     const connection = caller.disconnectSignal?.() ?? this.#embedded;
     const queue = call.isUnordered
       ? this.#createQueue(stored, connection, () => undefined)
@@ -75,8 +76,9 @@ export class Forwarder {
   openAdminChannel(): Channel {
     const links = this.#engine.inspector.relayLinks.listAdmins();
     const link = links[Math.floor(Math.random() * links.length)];
-    if (link === undefined)
+    if (link === undefined) {
       throw new RumeurError('PEER_UNREACHABLE', 'this peer has no link to a peer with the role "admin"');
+    }
     return this.channels.open(this.#embedded, link);
   }
 
@@ -113,15 +115,18 @@ export class Forwarder {
     const { placement, inspector, closedError } = this.#engine;
     if (closedError ?? connection.aborted) throw closedError ?? createDisconnectedError();
     if (placement.getCopyState(stored) === 'serving') return 'local';
-    if (placement.catalog.isDeleted(parseStoredName(stored)))
+    if (placement.catalog.isDeleted(parseStoredName(stored))) {
       throw createNotServingError(placement.catalog, stored);
+    }
     // The holder enforces this. The check here only gives the caller a clear error at once.
-    if (placement.catalog.findOwner(stored) && !inspector.relayLinks.maySelfUse(stored))
+    if (placement.catalog.findOwner(stored) && !inspector.relayLinks.maySelfUse(stored)) {
       throw createNotPlacedError(stored);
+    }
     if (this.#engine.failure) return undefined;
     const route = this.#routes.get(stored);
-    if (route && !route.isRefused && inspector.relayLinks.isServing(route.link, stored))
+    if (route && !route.isRefused && inspector.relayLinks.isServing(route.link, stored)) {
       return this.channels.open(connection, route.link);
+    }
     // After a refusal, the holders take turns.
     const links = inspector.relayLinks.listServing(stored);
     const link = links[((route ? links.indexOf(route.link) : -1) + 1) % links.length];

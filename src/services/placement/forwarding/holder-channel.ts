@@ -66,10 +66,11 @@ export class HolderChannel {
     const callerId = isAdmin ? call.callerId : `link-${link}`;
     const operation = PEER_OPERATIONS.find((one) => one.name === name) ?? findOperation(name);
     const options = validateOptions(operation, call.options);
-    if (!isAdmin && needsAdmin(operation, call.args))
+    if (!isAdmin && needsAdmin(operation, call.args)) {
       throw new RumeurError('FORBIDDEN', `a peer with the role "member" cannot forward "${name}"`, {
         hint: 'run the command at a peer with the role "admin"',
       });
+    }
     if (operation !== RELAYED_STEP && !isBackupCall(name, options)) this.#admit(operation, options.bucket);
     const caller: Caller = {
       ...this.#base,
@@ -86,7 +87,10 @@ export class HolderChannel {
     const reply = operation.execute(caller, call.args, options);
     if (operation.access !== 'read') return reply;
     // The peer may have lost its access while the read waited, as the pull of a feed does.
-    return andThen(reply, (read) => (this.#checkLink(options.bucket as BucketName), read));
+    return andThen(reply, (read) => {
+      this.#checkLink(options.bucket as BucketName);
+      return read;
+    });
   }
 
   get #links(): Engine['inspector']['relayLinks'] {
@@ -94,19 +98,22 @@ export class HolderChannel {
   }
 
   #admit({ name, isRouted }: Operation, bucket: string | undefined): void {
-    if (!isRouted || !isStoredName(bucket) || isSystemBucket(bucket))
+    if (!isRouted || !isStoredName(bucket) || isSystemBucket(bucket)) {
       throw new RumeurError('FORBIDDEN', `a peer cannot forward this call of "${name}"`);
-    if (this.#base.service.placement.engine.placement.getCopyState(bucket) !== 'serving')
+    }
+    if (this.#base.service.placement.engine.placement.getCopyState(bucket) !== 'serving') {
       throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder does not serve the bucket');
+    }
     this.#checkLink(bucket);
   }
 
   #checkLink(bucket: BucketName): void {
     if (!this.#links.mayUse(this.#stream.link, bucket)) throw createNotPlacedError(bucket);
-    if (this.#stream.backlog > MAX_LINK_BACKLOG_BYTES)
+    if (this.#stream.backlog > MAX_LINK_BACKLOG_BYTES) {
       throw new RumeurError('OVERLOADED', 'the link from the holder of the bucket is congested', {
         hint: 'send fewer calls at once, or send them to a holder',
       });
+    }
   }
 
   close(): void {

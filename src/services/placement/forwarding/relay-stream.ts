@@ -79,24 +79,27 @@ export class RelayStream {
   /** @throws `BATCH_TOO_LARGE` */
   send(sent: Packet): void {
     const line = `${JSON.stringify(sent)}\n`;
-    if (3 * line.length > MAX_PACKET_BYTES && Buffer.byteLength(line) > MAX_PACKET_BYTES)
+    if (3 * line.length > MAX_PACKET_BYTES && Buffer.byteLength(line) > MAX_PACKET_BYTES) {
       throw new RumeurError('BATCH_TOO_LARGE', 'the call or its reply is too large to be forwarded', {
         hint: 'split the call, or send it to a holder of the bucket',
       });
+    }
     this.#outgoingLength += line.length;
     if (this.#outgoing.push(line) === 1) process.nextTick(() => this.#flush());
   }
 
   #flush(): void {
     const bytes = Buffer.from(this.#outgoing.join(''));
-    [this.#outgoing, this.#outgoingLength] = [[], 0];
+    this.#outgoing = [];
+    this.#outgoingLength = 0;
     this.#enqueued += bytes.length;
-    for (let at = 0; at < bytes.length && !this.#isClosed; at += MAX_PAYLOAD_BYTES)
+    for (let at = 0; at < bytes.length && !this.#isClosed; at += MAX_PAYLOAD_BYTES) {
       this.#engine.enqueue({
         kind: 'relay',
         link: this.link,
         payload: bytes.subarray(at, at + MAX_PAYLOAD_BYTES),
       });
+    }
   }
 
   /** Yields the packets that a payload completes. @throws if a packet is malformed or too large */
@@ -110,13 +113,17 @@ export class RelayStream {
       if (
         this.#partialBytes > MAX_PACKET_BYTES ||
         this.#partial.length > MAX_PACKET_BYTES / MAX_PAYLOAD_BYTES + 2
-      )
+      ) {
         throw new Error('the packet is too large');
+      }
       if (end < 0) return;
       const line = Buffer.concat(this.#partial);
-      [this.#partial, this.#partialBytes, from] = [[], 0, end + 1];
-      if (line.length > MAX_ELEMENTS && countStructuralBytes(line) > MAX_ELEMENTS)
+      this.#partial = [];
+      this.#partialBytes = 0;
+      from = end + 1;
+      if (line.length > MAX_ELEMENTS && countStructuralBytes(line) > MAX_ELEMENTS) {
         throw new Error('the packet has too many elements');
+      }
       yield packet.parse(JSON.parse(line.toString()));
     }
   }
@@ -128,8 +135,10 @@ export class RelayStream {
 
 /** Counts the bytes of JSON text that are outside strings. They bound the objects that parsing allocates. */
 function countStructuralBytes(json: Uint8Array): number {
-  const [quote, backslash] = [0x22, 0x5c];
-  let [count, isInString] = [0, false];
+  const quote = 0x22;
+  const backslash = 0x5c;
+  let count = 0;
+  let isInString = false;
   for (let i = 0; i < json.length; i++) {
     if (json[i] === quote) isInString = !isInString;
     else if (!isInString) count++;

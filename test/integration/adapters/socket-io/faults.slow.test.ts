@@ -50,7 +50,8 @@ test.each(MODES)('requests in flight complete when a server is killed, %s', asyn
 
 test.each(MODES)('after a partition, servers are counted again and no loss is silent, %s', async (mode) => {
   const { proxy, near, far } = await startAcrossProxy(mode);
-  const [ann, bob] = [await fixture.addClient(near), await fixture.addClient(far)];
+  const ann = await fixture.addClient(near);
+  const bob = await fixture.addClient(far);
   await Promise.all([near.io.fetchSockets(), far.io.fetchSockets()]);
   proxy.partition();
   await waitForCount([near], 1);
@@ -104,7 +105,8 @@ test('a server with a cluster client continues at another peer when its peer clo
   fixture.defer(() => db.close());
   await eventually('the client discovers the second peer', async () => (await db.endpoints()).length === 2);
   const [a, b] = await fixture.startServers([second, db]);
-  const [ann, bob] = [await fixture.addClient(a), await fixture.addClient(b)];
+  const ann = await fixture.addClient(a);
+  const bob = await fixture.addClient(b);
   await first.close();
   a.io.to(bob.socket.id).emit('end');
   b.io.to(ann.socket.id).emit('end');
@@ -125,7 +127,8 @@ test('the grants in the guide are enough, and a missing grant is reported', asyn
   await eventually('the error is reported', () => deaf.errors.some(({ code }) => code === 'FORBIDDEN'));
   const [a, b] = await fixture.startServers([peer, await connectWith(keys, 'read,write @topics:socket.io')]);
   await fixture.addClient(a);
-  expect([(await b.io.fetchSockets()).length, b.errors]).toEqual([1, []]);
+  expect((await b.io.fetchSockets()).length).toBe(1);
+  expect(b.errors).toEqual([]);
 });
 
 test.each(MODES)('a server writes its key again after the bucket is cleared, %s', async (mode) => {

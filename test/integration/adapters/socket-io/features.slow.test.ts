@@ -17,10 +17,15 @@ import {
 type Ack = (response: unknown) => void;
 
 describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
-  const [shared, fixture] = [new AdapterFixture(), new AdapterFixture()];
+  const shared = new AdapterFixture();
+  const fixture = new AdapterFixture();
   let dbs: [Database, Database, Database];
-  let a: TestServer, b: TestServer, c: TestServer;
-  let ann: TestClient, bob: TestClient, cy: TestClient;
+  let a: TestServer;
+  let b: TestServer;
+  let c: TestServer;
+  let ann: TestClient;
+  let bob: TestClient;
+  let cy: TestClient;
   let run = 0;
   let name = '';
   const readAll = (): Promise<unknown[][]> => Promise.all([ann, bob, cy].map(readNames));
@@ -110,8 +115,9 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
 
   test('a broadcast collects the acknowledgements of all clients', async () => {
     const second = await fixture.addClient(b);
-    for (const [i, { client }] of [ann, bob, cy, second].entries())
+    for (const [i, { client }] of [ann, bob, cy, second].entries()) {
       client.on('ask', (ack: Ack) => ack(Buffer.of(i)));
+    }
     const responses = (await a.io.timeout(PATIENT_MS).emitWithAck('ask')) as Buffer[];
     expect(responses.map(([byte]) => byte).sort()).toEqual([0, 1, 2, 3]);
     expect(await a.io.to('empty').timeout(PATIENT_MS).emitWithAck('ask')).toEqual([]);
@@ -139,7 +145,8 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
     const [found, ...others] = await a.io.in('red').fetchSockets();
     expect(others).toEqual([]);
     expect(found).toMatchObject({ id: bob.socket.id, handshake: { issued: bob.socket.handshake.issued } });
-    expect([found?.data, found?.rooms]).toEqual([bob.socket.data, bob.socket.rooms]);
+    expect(found?.data).toEqual(bob.socket.data);
+    expect(found?.rooms).toEqual(bob.socket.rooms);
     bob.client.on('ask', (ack: Ack) => ack('yes'));
     expect(await found?.timeout(PATIENT_MS).emitWithAck('ask')).toBe('yes');
   });
@@ -186,7 +193,8 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
 
   test('namespaces are separate, and a server that lacks one does not delay a request', async () => {
     for (const { io } of [a, b, c]) io.of(/^\/team-\d$/);
-    const [first, second] = [await fixture.addClient(a, '/team-1'), await fixture.addClient(b, '/team-1')];
+    const first = await fixture.addClient(a, '/team-1');
+    const second = await fixture.addClient(b, '/team-1');
     const team = a.io.of('/team-1');
     for (const { client } of [first, second]) client.on('ask', (ack: Ack) => ack(1));
     b.io.of('/team-1').on('ask', (ack: Ack) => ack('b'));
@@ -194,7 +202,8 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
     expect(await team.serverSideEmitWithAck('ask')).toEqual(['b']);
     a.io.emit('end');
     team.emit('end');
-    expect([await readNames(second), await readNames(bob)]).toEqual([['ask'], []]);
+    expect(await readNames(second)).toEqual(['ask']);
+    expect(await readNames(bob)).toEqual([]);
     second.client.close();
     await eventually('the empty namespace is removed', () => !b.io._nsps.has('/team-1'));
     expect(await team.fetchSockets()).toEqual([first.socket]);
@@ -226,8 +235,9 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
   });
 
   test('invalid arguments are rejected', () => {
-    for (const options of [{ name: 'a*' }, { timeoutMs: 0 }, { key: 'x' }])
+    for (const options of [{ name: 'a*' }, { timeoutMs: 0 }, { key: 'x' }]) {
       expect(() => createAdapter(dbs[0], options)).toThrow(/option/);
+    }
     expect(() => createAdapter(Promise.resolve(dbs[0]) as never)).toThrow('must be a database');
   });
 });

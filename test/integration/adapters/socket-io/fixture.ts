@@ -132,11 +132,12 @@ export class AdapterFixture {
 }
 
 export async function waitForCount(servers: readonly TestServer[], count: number): Promise<void> {
-  for (const { io } of servers)
+  for (const { io } of servers) {
     await eventually(
       `a server counts ${count}`,
       async () => (await io.sockets.adapter.serverCount()) === count,
     );
+  }
 }
 
 /** Waits for the event `end`. Removes and returns the events before it. */

@@ -14,9 +14,12 @@ import {
 const RECOVERY = { connectionStateRecovery: { skipMiddlewares: false } };
 
 describe.each(MODES)('connection state recovery, %s', (mode) => {
-  const [shared, fixture] = [new AdapterFixture(), new AdapterFixture()];
+  const shared = new AdapterFixture();
+  const fixture = new AdapterFixture();
   let dbs: [Database, Database, Database];
-  let a: TestServer, b: TestServer, c: TestServer;
+  let a: TestServer;
+  let b: TestServer;
+  let c: TestServer;
   let run = 0;
   let name = '';
 
@@ -30,9 +33,10 @@ describe.each(MODES)('connection state recovery, %s', (mode) => {
 
   /** Returns what the client would send when it reconnects, after it has received one more event. */
   async function readAuth({ client, socket }: TestClient): Promise<{ pid: string; offset: string }> {
-    const offset = await new Promise<string>(
-      (resolve) => (client.once('mark', resolve), socket.emit('mark')),
-    );
+    const offset = await new Promise<string>((resolve) => {
+      client.once('mark', resolve);
+      return socket.emit('mark');
+    });
     return { pid: (client as unknown as { _pid: string })._pid, offset };
   }
 
@@ -71,7 +75,8 @@ describe.each(MODES)('connection state recovery, %s', (mode) => {
     c.io.to(before.socket.id).emit('direct');
     const after = await fixture.addClient(b, '/', auth);
     expect(after.socket).toMatchObject({ recovered: true, id: before.socket.id });
-    expect([after.socket.data, after.socket.rooms.has('red')]).toEqual([before.socket.data, true]);
+    expect(after.socket.data).toEqual(before.socket.data);
+    expect(after.socket.rooms.has('red')).toBe(true);
     b.io.emit('end');
     const events = await readUntilEnd(after);
     expect(events.map(([event]) => event)).toEqual(['in flight', 'local', 'red', 'direct']);
@@ -95,7 +100,8 @@ describe.each(MODES)('connection state recovery, %s', (mode) => {
       );
       expect(eventsAtConnect).toBe(2);
       a.io.emit('end');
-      expect([first.client.recovered, await readNames(first)]).toEqual([true, ['missed', 'middleware']]);
+      expect(first.client.recovered).toBe(true);
+      expect(await readNames(first)).toEqual(['missed', 'middleware']);
     }
   });
 
@@ -110,7 +116,8 @@ describe.each(MODES)('connection state recovery, %s', (mode) => {
     b.io.emit('missed');
     const after = await fixture.addClient(a, '/', auth);
     a.io.emit('end');
-    expect([after.socket.recovered, await readNames(after)]).toEqual([true, ['missed']]);
+    expect(after.socket.recovered).toBe(true);
+    expect(await readNames(after)).toEqual(['missed']);
   });
 
   test('a wrong id, offset or namespace is refused, and a session is restored only once', async () => {
@@ -160,7 +167,8 @@ describe.each(MODES)('connection state recovery, %s', (mode) => {
   });
 
   test('a session is refused if a server left before the dead connection was noticed', async () => {
-    const [dead, alive] = [await fixture.addClient(a), await fixture.addClient(a)];
+    const dead = await fixture.addClient(a);
+    const alive = await fixture.addClient(a);
     const auth = await readAuth(dead);
     await dbs[0].set(`${name}/crashed`, 0);
     await waitForCount([a, b], 4);
@@ -169,7 +177,8 @@ describe.each(MODES)('connection state recovery, %s', (mode) => {
     dead.socket.emit('in flight');
     const laterAuth = await readAuth(alive);
     await Promise.all([dead, alive].map(cut));
-    expect([await isRecovered(b, auth), await isRecovered(b, laterAuth)]).toEqual([false, true]);
+    expect(await isRecovered(b, auth)).toBe(false);
+    expect(await isRecovered(b, laterAuth)).toBe(true);
   });
 
   test('an expired session is refused', async () => {

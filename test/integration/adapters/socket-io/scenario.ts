@@ -76,8 +76,9 @@ export async function runScenario(
   seed: number,
 ): Promise<string[]> {
   const clients: TestClient[] = [];
-  for (let index = 0; index < CLIENTS; index++)
+  for (let index = 0; index < CLIENTS; index++) {
     clients.push(await fixture.addClient(servers[index % servers.length] as TestServer, '/', { index }));
+  }
   for (const { client } of clients) client.on('echo', echo).on('barrier', echo);
   for (const { io } of servers) io.on('echo', echo);
   const showWithoutIds = (value: unknown): string =>

@@ -93,9 +93,11 @@ describe.each(Object.entries(DEPLOYMENTS))('%s', (_name, open) => {
         }
         await deployment.sync?.();
 
-        for (const { name, cookie, laterCookies } of races)
-          for (const sent of new Set([cookie, ...laterCookies]))
+        for (const { name, cookie, laterCookies } of races) {
+          for (const sent of new Set([cookie, ...laterCookies])) {
             for (const app of [a, b]) expect(`${name}: ${(await app(sent)).body}`).toBe(`${name}: anonymous`);
+          }
+        }
       },
     );
   });

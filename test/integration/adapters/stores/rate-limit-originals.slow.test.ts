@@ -117,8 +117,9 @@ describe('@fastify/rate-limit', () => {
     const app = Fastify();
     await app.register(fastifyRateLimit, { max: 2, timeWindow: WINDOW_MS, ...options });
     for (const path of ['/global', '/also-global']) app.get(path, () => 'ok');
-    for (const path of ['/own', '/also-own'])
+    for (const path of ['/own', '/also-own']) {
       app.get(path, { config: { rateLimit: { max: 1, ban: 1 } } }, () => 'ok');
+    }
     const limiter = app.createRateLimit({ max: 3 });
     const addManualRoute = (path: string, limit: typeof limiter, how = {}) =>
       app.get(path, { config: { rateLimit: false } }, async (request) => {

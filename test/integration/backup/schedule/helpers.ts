@@ -29,8 +29,9 @@ export const waitForFailure = (peer: TestPeer, text: string): Promise<unknown> =
 /** Verifies every backup in a location. Returns the number of keys in each, oldest first. */
 export async function verifyAll(location: string): Promise<(number | undefined)[]> {
   const counts = [];
-  for (const backup of await listBackups(location))
+  for (const backup of await listBackups(location)) {
     counts.push((await verifyBackup((await openSource(backup.location)).read())).buckets['default']?.keys);
+  }
   return counts;
 }
 

@@ -37,13 +37,14 @@ test('a restart and a new peer add no backup, and both peers report the same one
   const b = await cluster.start('b', { port: 0, peers: [a.url], backup });
   await waitForSuccess(b);
   await waitForTicks(b);
-  for (const peer of [a, b])
+  for (const peer of [a, b]) {
     expect((await peer.status()).backup).toEqual({
       everyMs: 3_600_000,
       lastSuccessAt,
       ageMs: expect.any(Number),
       lastError: null,
     });
+  }
   expect(JSON.parse((await cli(['backup', 'list', to, '--json'])).stdout)).toMatchObject([
     { createdAt: lastSuccessAt },
   ]);
@@ -85,8 +86,9 @@ test('the log, the status and the metrics show a failure until a backup succeeds
     /The last scheduled backup failed\n.*not a directory/,
   );
   const metrics = await scrape(a);
-  for (const line of ['age_seconds \\+Inf', 'failing 1', 'failures_total [1-9]'])
+  for (const line of ['age_seconds \\+Inf', 'failing 1', 'failures_total [1-9]']) {
     expect(metrics).toMatch(new RegExp(`^rumeur_backup_${line}`, 'm'));
+  }
   rmSync(to);
   await waitForSuccess(a);
   expect((await a.status()).backup?.lastError).toBeNull();

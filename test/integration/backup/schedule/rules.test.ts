@@ -72,7 +72,8 @@ describe('a series', () => {
   test('prunes only its own oldest backups, and never the one just added', async () => {
     const manual = createBackupName({ cluster: 'shop', createdAt: 0 });
     const foreign = [manual, nameAt(0, '0000bbbb'), nameAt(0, OWN, 'blog'), `${nameAt(0)}.copy`, 'notes'];
-    const [added, newest] = [nameAt(1), nameAt(4)];
+    const added = nameAt(1);
+    const newest = nameAt(4);
     create(...foreign, added, nameAt(2), nameAt(3), newest);
     await series.deleteOldest(added, 2);
     expectFiles(...foreign, added, newest);

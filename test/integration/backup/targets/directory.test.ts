@@ -29,7 +29,8 @@ test('a backup in a new directory is private, listed, and readable twice', async
   expect(statSync(location).mode & 0o777).toBe(0o600);
   expect(await listBackups(directory)).toMatchObject([{ location, cluster: 'shop', size: 4 }]);
   const source = await openSource(location);
-  expect([await text(source.read()), await text(source.read())]).toEqual(['data', 'data']);
+  expect(await text(source.read())).toBe('data');
+  expect(await text(source.read())).toBe('data');
 });
 
 test('a backup that replaces a readable file is private', async () => {

@@ -28,11 +28,15 @@ let authorization: string | undefined;
 const server = createServer((request, response) => {
   authorization = request.headers.authorization;
   void text(request).then((body) => {
-    if (request.url === '/container') response.end(JSON.stringify(CONTAINER_REPLY));
-    else if (request.url?.startsWith('/bucket') === true) response.end('<ListBucketResult/>');
-    else if (body.includes('WebIdentityToken=trusted')) response.end(ROLE_REPLY);
-    else
+    if (request.url === '/container') {
+      response.end(JSON.stringify(CONTAINER_REPLY));
+    } else if (request.url?.startsWith('/bucket') === true) {
+      response.end('<ListBucketResult/>');
+    } else if (body.includes('WebIdentityToken=trusted')) {
+      response.end(ROLE_REPLY);
+    } else {
       response.writeHead(403).end('<ErrorResponse><Error><Code>AccessDenied</Code></Error></ErrorResponse>');
+    }
   });
 });
 

@@ -81,7 +81,9 @@ export class SourceWorkload {
  */
 export function findRegressions(writes: readonly SourceWrite[], history: readonly TargetChange[]): string[] {
   const removals = new Map<string, SourceWrite[]>();
-  for (const write of writes) if (write.canRemove) getOrCreate(removals, write.key, () => []).push(write);
+  for (const write of writes) {
+    if (write.canRemove) getOrCreate(removals, write.key, () => []).push(write);
+  }
   /** For each key, the earliest timestamp that its state at the target can have, and all of its values. */
   const states = new Map<string, { floor: string; current?: number | undefined; seen: Set<number> }>();
   return history.flatMap(({ key, write }, position) => {

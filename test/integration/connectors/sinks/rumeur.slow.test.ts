@@ -86,7 +86,9 @@ describe('clusters that are linked by connectors', () => {
     });
 
   test('form a cascade with a transform at each step, and a loop stops before it writes', async () => {
-    const [shop, region, head] = [await openCluster(), await openCluster(), await openCluster()];
+    const shop = await openCluster();
+    const region = await openCluster();
+    const head = await openCluster();
     const transform: ConnectorDefinition['transform'] = ({ value }) => ({ value: Number(value) * 10 });
     link(shop, region, { transform });
     link(region, head, { transform });
@@ -105,7 +107,8 @@ describe('clusters that are linked by connectors', () => {
   }, 60_000);
 
   test('may exchange different prefixes, and delete only the keys that they have copied', async () => {
-    const [shop, head] = [await openCluster(), await openCluster()];
+    const shop = await openCluster();
+    const head = await openCluster();
     await head.setMany([
       ['price/tea', 3],
       ['order/manual', 1],

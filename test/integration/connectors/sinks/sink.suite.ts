@@ -218,8 +218,9 @@ function testFailures(fixture: SinkFixture, harness: SinkHarness): void {
     const bad = rejectedValue === undefined ? [] : [createRecord('bad', rejectedValue)];
     const records = [createRecord('nul', 'a\0b'), ...bad, good, createRecord('a\0b', 2)];
     const rejected = (await sink.write(toBatch('1', ...records))) ?? [];
-    for (const { error } of rejected)
+    for (const { error } of rejected) {
       expect(error).toMatchObject({ code: 'RECORD_REJECTED', hint: expect.any(String) });
+    }
     const rest = records.filter((record) => !rejected.some((one) => one.record.key === record.key));
     expect(rest).toContain(good);
     expect(rest.map(({ key }) => key)).not.toContain('bad');
@@ -227,8 +228,9 @@ function testFailures(fixture: SinkFixture, harness: SinkHarness): void {
       await fixture.expectState({});
       expect((await fixture.open()).checkpoint).toBeUndefined();
     }
-    if (rejected.length > 0)
+    if (rejected.length > 0) {
       expect((await (await fixture.open()).sink.write(toBatch('1', ...rest))) ?? []).toEqual([]);
+    }
     await fixture.expectState(Object.fromEntries(rest.map((record) => [toName(record), record.value])));
   });
 
@@ -260,7 +262,8 @@ function testFailures(fixture: SinkFixture, harness: SinkHarness): void {
 function testDelivery(fixture: SinkFixture, harness: SinkHarness): void {
   test('follows the source through a runner, across a restart and a resync', async () => {
     const { source, connector, target } = fixture;
-    const [a, b] = [source.bucket('suite-a'), source.bucket('suite-b')];
+    const a = source.bucket('suite-a');
+    const b = source.bucket('suite-b');
     const definition = { from: { bucket: 'suite-*' }, to: target.to } as ConnectorDefinition;
     const waitForState = (state: Record<string, unknown>): Promise<unknown> =>
       eventually('the target equals the source', () => fixture.expectState(state).then(() => true), {
@@ -289,8 +292,9 @@ function testDelivery(fixture: SinkFixture, harness: SinkHarness): void {
       await a.set('last', 6);
       await waitForState({ 'suite-a:kept': 1, 'suite-b:new': 5, 'suite-a:last': 6 });
     });
-    if (harness.canScan)
+    if (harness.canScan) {
       expect(await verifyConnector(source, connector, definition)).toMatchObject({ differenceCount: 0 });
+    }
   }, 90_000);
 }
 
@@ -335,11 +339,14 @@ function testScans(fixture: SinkFixture): void {
     const many = Array.from({ length: 2500 }, (_, i) => createRecord(`k${i}`, i, { bucket: 'suite-b' }));
     const records = [...listKeys(fixture.target).map((key) => createRecord(key, 1)), ...many];
     const size = sink.maxBatchRecords ?? 1000;
-    for (let i = 0; i < records.length; i += size)
+    for (let i = 0; i < records.length; i += size) {
       await sink.write(toBatch('1', ...records.slice(i, i + size)));
+    }
     const reader = await fixture.open({ fence: undefined });
     const names = new Set<string>();
-    for await (const page of reader.sink.scan?.() ?? []) for (const key of page) names.add(toName(key));
+    for await (const page of reader.sink.scan?.() ?? []) {
+      for (const key of page) names.add(toName(key));
+    }
     expect([...names].sort()).toEqual(records.map(toName).sort());
     await sink.write(toBatch('2'));
   });

@@ -48,12 +48,19 @@ export class WebhookReceiver {
 
   /** Returns the state that the events describe, under `<bucket>:<key>`. A finished copy sweeps its bucket. */
   read(): Map<string, unknown> {
-    const [state, stale] = [new Map<string, unknown>(), new Set<string>()];
+    const state = new Map<string, unknown>();
+    const stale = new Set<string>();
     for (const { type, data } of this.events.values()) {
       const name = `${data.bucket}:${data.key ?? ''}`;
       const inBucket = (): string[] => [...state.keys()].filter((one) => one.startsWith(name));
-      if (type === 'copy.started') for (const one of inBucket()) stale.add(one);
-      if (type === 'copy.finished') for (const one of inBucket()) if (stale.has(one)) state.delete(one);
+      if (type === 'copy.started') {
+        for (const one of inBucket()) stale.add(one);
+      }
+      if (type === 'copy.finished') {
+        for (const one of inBucket()) {
+          if (stale.has(one)) state.delete(one);
+        }
+      }
       if (type === 'key.set') state.set(name, data.value);
       if (type === 'key.deleted') state.delete(name);
       stale.delete(name);

@@ -127,7 +127,10 @@ describe('the requests of the webhook sink', () => {
     [500, 'soon', 0, 0],
   ])('wait after HTTP %i as long as Retry-After asks (%#)', async (status, header, minMs, maxMs) => {
     const { sink, receiver } = await openSink();
-    receiver.respond = (_, response) => (response.setHeader('retry-after', header), status);
+    receiver.respond = (_, response) => {
+      response.setHeader('retry-after', header);
+      return status;
+    };
     const waitMs = (await getError(sink.write(toBatch('a')))).details?.['retryAfterMs'] ?? 0;
     expect(waitMs).toBeGreaterThanOrEqual(minMs);
     expect(waitMs).toBeLessThanOrEqual(maxMs);
@@ -140,8 +143,12 @@ describe('the requests of the webhook sink', () => {
   });
 
   test('follow no redirect', async () => {
-    const [{ sink, receiver }, other] = [await openSink(), await startReceiver()];
-    receiver.respond = (_, response) => (response.setHeader('location', other.receiver.url), 307);
+    const { sink, receiver } = await openSink();
+    const other = await startReceiver();
+    receiver.respond = (_, response) => {
+      response.setHeader('location', other.receiver.url);
+      return 307;
+    };
     expect((await getError(sink.write(toBatch('a')))).code).toBe('TARGET_INVALID');
     expect(other.receiver.accepted).toBe(0);
   });
@@ -161,7 +168,8 @@ describe('the requests of the webhook sink', () => {
       { url: 'http://u:aGlkZGVu@127.0.0.1' },
     ]) {
       const { code, message } = await getError(openSink(options));
-      expect([code, message.includes('aGlkZGVu')]).toEqual(['CONFIG_INVALID', false]);
+      expect(code).toBe('CONFIG_INVALID');
+      expect(message.includes('aGlkZGVu')).toBe(false);
     }
   });
 });

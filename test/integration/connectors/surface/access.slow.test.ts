@@ -16,7 +16,8 @@ test('only an admin token writes or locks in the state bucket, under any of its 
   const { id } = await peer.createBucket('connectors', { policy: 'leader' });
   const open = async (grant: string) =>
     connect(peer.url, { token: (await peer.createToken('t', { grants: [grant] })).token });
-  const [writer, admin] = [await open('read,write *:*'), await open('admin connectors:*')];
+  const writer = await open('read,write *:*');
+  const admin = await open('admin connectors:*');
   try {
     for (const bucket of ['connectors', `connectors@${id}`]) {
       const forbidden = { code: 'FORBIDDEN', message: expect.stringContaining('"admin"') };

@@ -118,7 +118,9 @@ test('an invalid definition fails at startup, without printing its password', as
     const { code, stderr } = await cluster
       .configure('one', { port, connectors: { file: file as never } })
       .cli('start');
-    expect([code, stderr.includes('CONFIG_INVALID'), stderr.includes('s3cr3t')]).toEqual([2, true, false]);
+    expect(code).toBe(2);
+    expect(stderr.includes('CONFIG_INVALID')).toBe(true);
+    expect(stderr.includes('s3cr3t')).toBe(false);
   }
 });
 

@@ -15,11 +15,9 @@ const getKey = async (peer: Peer): Promise<string> => (await peer.status()).fing
 
 test('a member cannot change the cluster, and records cross a chain of members in both directions', async () => {
   const config = { gossip: { discovery: false, dialBackoffMs: [20, 200] as [number, number] } };
-  const [hq, region, shop] = [
-    await peers.open('hq', config),
-    await peers.open('region', config),
-    await peers.open('shop', config),
-  ];
+  const hq = await peers.open('hq', config);
+  const region = await peers.open('region', config);
+  const shop = await peers.open('shop', config);
   await region.join((await hq.invite({ role: 'member' })).invitation);
   const adminToken = readFileSync(getKeyFilePaths(`${peers.folder}/hq`).adminToken, 'utf8').trim();
   const response = await fetch(
@@ -55,7 +53,9 @@ test('an evicted key cannot evict the honest peers through a peer that was offli
   let off = await peers.openInvited('off', a, at(2));
   let thief = await peers.openInvited('thief', a, at(3));
   await waitUntilLinked(a, b, off, thief);
-  const [keyA, keyB, keyOfThief] = [await getKey(a), await getKey(b), await getKey(thief)];
+  const keyA = await getKey(a);
+  const keyB = await getKey(b);
+  const keyOfThief = await getKey(thief);
   await Promise.all([off.close(), thief.close()]);
   await a.removePeer(keyOfThief, { evict: true });
   await eventually('b has the eviction', () => peers.read(b, 'trustStore').includes('evict'));

@@ -30,7 +30,11 @@ const deletion = (name: string): TrustStatement => ({
 
 let clock: number;
 /** The admins, from the most senior, and a member. */
-let a: TrustStore, b: TrustStore, off: TrustStore, thief: TrustStore, shop: TrustStore;
+let a: TrustStore;
+let b: TrustStore;
+let off: TrustStore;
+let thief: TrustStore;
+let shop: TrustStore;
 
 const listJson = (...stores: TrustStore[]): string[] =>
   stores.flatMap(({ records }) => records.map(({ json }) => json));
@@ -81,14 +85,16 @@ test('all peers agree on the roles and labels, and a new invitation changes them
   meet(shop, b, { clock: 0 }, { role: 'member', labels: { shop: 'nice' } });
   expect(shop.state.getLabels(shop.self)).toEqual({ shop: 'nice' });
   meet(shop, b, {}, { role: 'admin', labels: {} });
-  expect([shop.state.isRestricted, b.state.getRole(shop.self)]).toEqual([false, 'admin']);
+  expect(shop.state.isRestricted).toBe(false);
+  expect(b.state.getRole(shop.self)).toBe('admin');
   expect(() => meet(off, a, {}, LYON)).toThrow('cannot make it a member');
 });
 
 test('the statements of a member have no effect, even if they reach an admin', () => {
   const puppet = createTrustStore('puppet');
-  for (const subject of [puppet.self, shop.self])
+  for (const subject of [puppet.self, shop.self]) {
     shop.declare({ kind: 'admit', subject, name: 'x', labels: { shop: 'nice' }, at: 9e9 });
+  }
   puppet.declare({ kind: 'admit', subject: shop.self, name: 'x' });
   a.declare(TOKEN);
   shop.declare({ kind: 'revoke', subject: computeDigest('t') });
@@ -98,11 +104,9 @@ test('the statements of a member have no effect, even if they reach an admin', (
   receive(a, shop, puppet);
   const { state } = a;
   expect(listRoles(a)).toEqual(['admin', 'admin', 'admin', 'admin', 'member']);
-  expect([state.isMember(puppet.self), state.catalog, [...state.tokens.keys()]]).toEqual([
-    false,
-    [],
-    [computeDigest('t')],
-  ]);
+  expect(state.isMember(puppet.self)).toBe(false);
+  expect(state.catalog).toEqual([]);
+  expect([...state.tokens.keys()]).toEqual([computeDigest('t')]);
   expect(state.getLabels(shop.self)).toEqual({ shop: 'lyon' });
 });
 
@@ -118,7 +122,8 @@ test('a member can add only a few records about itself, and cannot take the id o
   expect(addRecordsFromMember(a, listJson(shop, stranger))).toBe(true);
   expect(a.records.length - before).toBe(MAX_MEMBER_RECORDS - 1);
   receive(a, shop);
-  expect([a.state.findKey(id(0)), a.state.findKey(id(1))]).toEqual([b.self, shop.self]);
+  expect(a.state.findKey(id(0))).toEqual(b.self);
+  expect(a.state.findKey(id(1))).toEqual(shop.self);
 });
 
 test('a member admits no peer by the secret, and a cluster fingerprint does not verify it', () => {
@@ -146,8 +151,9 @@ test('an evicted admin keeps its known records, and can neither evict nor promot
   puppet.declare({ kind: 'admit', subject: thief.self, name: 'x', root: { key: puppet.self, at: 0 } });
   thief.declare({ kind: 'admit', subject: shop.self, name: 'x', labels: {}, at: 9e9 });
   thief.declare(deletion('orders'));
-  for (const by of [thief, puppet])
+  for (const by of [thief, puppet]) {
     for (const { self } of [a, b]) by.declare({ kind: 'evict', subject: self, kept: [] });
+  }
   thief.declare({ kind: 'evict', subject: thief.self, kept: [] });
   for (const store of [a, b, off, shop]) {
     receive(store, puppet, thief, b);
@@ -176,19 +182,18 @@ test('a junior admin can evict the root, which cannot undo that by dialling', ()
 });
 
 test('peers with a secret agree on a root while the cluster forms, and keep it afterwards', () => {
-  const [p, q, r, s] = [
-    createTrustStore('p'),
-    createTrustStore('q'),
-    createTrustStore('r'),
-    createTrustStore('s'),
-  ];
+  const p = createTrustStore('p');
+  const q = createTrustStore('q');
+  const r = createTrustStore('r');
+  const s = createTrustStore('s');
   for (const [from, to] of [
     [p, q],
     [r, s],
     [q, r],
     [s, p],
-  ] as const)
+  ] as const) {
     meet(from, to, SECRET);
+  }
   expect(new Set([p, q, r, s].map(({ state }) => state.root?.key)).size).toBe(1);
   const { root } = p.state;
   meet(a, p, { ...SECRET, clock: 1e7 });

@@ -78,7 +78,8 @@ test('the calls of a key go to the holders of its shard', async () => {
     async () => {
       const details = await a.showBucket('events');
       const holders = details.placement.flatMap((shard) => shard.holders);
-      expect([holders.length, new Set(holders.map(({ id }) => id)).size]).toEqual([6, 3]);
+      expect(holders.length).toBe(6);
+      expect(new Set(holders.map(({ id }) => id)).size).toBe(3);
       return details;
     },
     { withinMs: 60_000 },
@@ -93,7 +94,9 @@ test('the calls of a key go to the holders of its shard', async () => {
 });
 
 test('an inherited property is not a copy, and the only holder is recognized', () => {
-  const [lyon, hq] = [{ report: { copies: { orders: '1' } } }, { report: { copies: { stock: '1' } } }];
+  const lyon = { report: { copies: { orders: '1' } } };
+  const hq = { report: { copies: { stock: '1' } } };
   expect(listHolders([lyon], { bucket: 'constructor', keys: [] })).toEqual([]);
-  expect([isOnlyHolder(lyon, [hq]), isOnlyHolder(lyon, [hq, { ...lyon }])]).toEqual([true, false]);
+  expect(isOnlyHolder(lyon, [hq])).toBe(true);
+  expect(isOnlyHolder(lyon, [hq, { ...lyon }])).toBe(false);
 });

@@ -47,7 +47,8 @@ test('two definitions of one name keep their own data, and the conflict is logge
 
 test('a returning peer wipes a deleted bucket, and a new bucket of the same name is empty', () => {
   const cluster = new CatalogCluster();
-  const [first, second] = [cluster.add(), cluster.add()];
+  const first = cluster.add();
+  const second = cluster.add();
   const old = cluster.change(first, CREATE);
   first.write(toStoredName(old), { key: 'key', value: '1' });
   cluster.run(10_000);
@@ -57,14 +58,10 @@ test('a returning peer wipes a deleted bucket, and a new bucket of the same name
   second.start();
   expect(read(second, toStoredName(old), 'key')).toBe('1');
   cluster.run(10_000);
-  expect([cluster.listStates(toStoredName(old)), cluster.listStates(stored)]).toEqual([
-    ['none', 'none'],
-    ['serving', 'serving'],
-  ]);
-  expect([read(second, toStoredName(old), 'key'), read(second, stored, 'key')]).toEqual([
-    undefined,
-    undefined,
-  ]);
+  expect(cluster.listStates(toStoredName(old))).toEqual(['none', 'none']);
+  expect(cluster.listStates(stored)).toEqual(['serving', 'serving']);
+  expect(read(second, toStoredName(old), 'key')).toBeUndefined();
+  expect(read(second, stored, 'key')).toBeUndefined();
 });
 
 test('a statement that changes the policy or the shard count is ignored', () => {
@@ -80,7 +77,8 @@ test('a statement that changes the policy or the shard count is ignored', () => 
 
 test('a bucket whose only complete copy is lost serves again only after an eviction and a recovery', () => {
   const cluster = new CatalogCluster();
-  const [first, second] = [cluster.add(), cluster.add()];
+  const first = cluster.add();
+  const second = cluster.add();
   cluster.run(2_000);
   const { name, id } = cluster.change(first, CREATE);
   const stored = toStoredName({ name, id });

@@ -30,16 +30,15 @@ test('a bucket moves to the peers that match, and back, with a new writer id', (
   lyon.write(stored, { key: 'refused', value: '1' });
   cluster.run(10_000);
   expect(cluster.listStates(stored)).toEqual(['none', 'serving', 'none']);
-  expect([read(lyon, stored, 'a'), read(paris, stored, 'a'), read(paris, stored, 'refused')]).toEqual([
-    undefined,
-    '1',
-    undefined,
-  ]);
+  expect(read(lyon, stored, 'a')).toBeUndefined();
+  expect(read(paris, stored, 'a')).toBe('1');
+  expect(read(paris, stored, 'refused')).toBeUndefined();
   expect(lyon.replica.core.writerId).toBe(writerId);
 
   cluster.change(nice, { do: 'update', name, id, on: ['shop=lyon'] });
   cluster.run(20_000);
-  expect([cluster.listStates(stored), read(lyon, stored, 'a')]).toEqual([['serving', 'none', 'none'], '1']);
+  expect(cluster.listStates(stored)).toEqual(['serving', 'none', 'none']);
+  expect(read(lyon, stored, 'a')).toBe('1');
   expect(lyon.replica.core.writerId).not.toBe(writerId);
 });
 
@@ -89,7 +88,8 @@ test('an update places a plain config bucket', () => {
   paris.set('a', 'b');
   cluster.change(paris, { do: 'update', name: 'default', id: 'config', on: ['shop=lyon'] });
   cluster.run(20_000);
-  expect([cluster.listStates(lyon.bucket.name), lyon.bucket.keys]).toEqual([['serving', 'none'], 1]);
+  expect(cluster.listStates(lyon.bucket.name)).toEqual(['serving', 'none']);
+  expect(lyon.bucket.keys).toBe(1);
 });
 
 test('the only copy serves again after its store was corrupt', () => {

@@ -46,7 +46,8 @@ test.each([
 ])(
   'with %i shards, %i replicas and %i zones, a seventh peer moves only its share',
   (shards, replicas, zones) => {
-    const [six, seven] = [listPeers(6, zones), listPeers(7, zones)];
+    const six = listPeers(6, zones);
+    const seven = listPeers(7, zones);
     const limit = (1.5 * shards * replicas) / 7;
     for (let seed = 0; seed < 20; seed++) {
       const before = computeLayout({ previous: createEmpty(shards), candidates: six, replicas, seed });
@@ -60,7 +61,9 @@ test.each([
 
 test('shards follow joins and decommissions, at most four at a time, but not crashes', () => {
   const cluster = new CatalogCluster();
-  const [first, second, third] = [cluster.add(), cluster.add(), cluster.add()];
+  const first = cluster.add();
+  const second = cluster.add();
+  const third = cluster.add();
   cluster.run(2_000);
   const definition = cluster.change(first, {
     do: 'create',
@@ -85,7 +88,8 @@ test('shards follow joins and decommissions, at most four at a time, but not cra
     );
     return false;
   });
-  expect([countCopies(), mostJoining]).toEqual([[12, 12, 12, 12], 4]);
+  expect(countCopies()).toEqual([12, 12, 12, 12]);
+  expect(mostJoining).toBe(4);
 
   second.take({ kind: 'vacate' });
   cluster.run(30_000);
@@ -102,7 +106,8 @@ test('shards follow joins and decommissions, at most four at a time, but not cra
 
 test('two peers that keep disagreeing about the candidates publish less and less often', () => {
   const cluster = new CatalogCluster();
-  const [first, second] = [cluster.add(), cluster.add()];
+  const first = cluster.add();
+  const second = cluster.add();
   cluster.run(2_000);
   second.replica.core.placement.listShardCandidates = () => [
     { peer: second.replica.peerId, zone: undefined },

@@ -42,7 +42,8 @@ test('the copy of a relabelled member is reported, and the remedy hands it over'
   await waitForHolders(hq, bucket, ['hq', 'lyon']);
   await hq.updateBucket(bucket, { on: ['role=hq'] });
   await waitForHolders(hq, bucket, ['hq']);
-  expect([await hq.get('a', { bucket }), (await hq.showBucket(bucket)).warnings]).toEqual([1, []]);
+  expect(await hq.get('a', { bucket })).toBe(1);
+  expect((await hq.showBucket(bucket)).warnings).toEqual([]);
 }, 60_000);
 
 test('a former holder hands over the writes that it made before it learned of the update', async () => {

@@ -22,6 +22,7 @@ test.each<[string, CatalogStatement[], BucketDefinition[]]>([
     random.shuffle(statements);
     const catalog = new Catalog();
     for (const statement of statements) catalog.add(statement);
-    expect([catalog.list(), catalog.find(ref.name)]).toEqual([expected, expected]);
+    expect(catalog.list()).toEqual(expected);
+    expect(catalog.find(ref.name)).toEqual(expected);
   }
 });

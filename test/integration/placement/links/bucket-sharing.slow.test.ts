@@ -24,11 +24,16 @@ test('a neighbour that does not hold a bucket causes no warning, and gets no wri
   a.write('k');
   expect(listTypes(a)).toEqual(['bucketHeld']);
   settle(a, b);
-  expect([a.link.shared.has(ORDERS), a.link.refused.size, b.link.refused.size]).toEqual([false, 0, 0]);
+  expect(a.link.shared.has(ORDERS)).toBe(false);
+  expect(a.link.refused.size).toBe(0);
+  expect(b.link.refused.size).toBe(0);
   b.open('joining');
   settle(a, b);
-  expect([a.link.shared.get(ORDERS), b.link.shared.get(ORDERS)]).toEqual(['joining', 'serving']);
-  expect([b.orders?.keys, a.problems, b.problems]).toEqual([1, [], []]);
+  expect(a.link.shared.get(ORDERS)).toBe('joining');
+  expect(b.link.shared.get(ORDERS)).toBe('serving');
+  expect(b.orders?.keys).toBe(1);
+  expect(a.problems).toEqual([]);
+  expect(b.problems).toEqual([]);
 });
 
 test('different policies are refused until one end closes the bucket', () => {
@@ -37,20 +42,24 @@ test('different policies are refused until one end closes the bucket', () => {
   b.open('serving', 'fww');
   settle(a, b);
   expect(a.link.refused.get(ORDERS)).toBe('its policy is fww on the remote peer and lww on this peer');
-  expect([a.link.shared.has(ORDERS), a.problems.length]).toEqual([false, 1]);
+  expect(a.link.shared.has(ORDERS)).toBe(false);
+  expect(a.problems.length).toBe(1);
   b.close();
   b.open();
   settle(a, b);
-  expect([a.link.refused.size, a.link.shared.has(ORDERS)]).toEqual([0, true]);
+  expect(a.link.refused.size).toBe(0);
+  expect(a.link.shared.has(ORDERS)).toBe(true);
 });
 
 test('the vector of a joining copy does not count as the vector of the complete copy', () => {
   const [a, b] = createPair(1, (end) => end.open('joining'));
   settle(a, b);
-  expect([b.link.shared.get(ORDERS), b.link.completeVectors.has(ORDERS)]).toEqual(['joining', true]);
+  expect(b.link.shared.get(ORDERS)).toBe('joining');
+  expect(b.link.completeVectors.has(ORDERS)).toBe(true);
   a.inTurn((turn) => setCopyState(turn, a.orders as BucketState, 'serving'));
   b.receiveFrom(a, listTypes(a).indexOf('bucketHeld') + 1);
-  expect([b.link.shared.get(ORDERS), b.link.completeVectors.has(ORDERS)]).toEqual(['serving', false]);
+  expect(b.link.shared.get(ORDERS)).toBe('serving');
+  expect(b.link.completeVectors.has(ORDERS)).toBe(false);
   b.receiveFrom(a);
   expect(b.link.completeVectors.has(ORDERS)).toBe(true);
 });
@@ -65,7 +74,8 @@ test('closing a bucket fails its waiters, and frees its idempotency records', ()
   a.open();
   settle(a, b);
   expect(a.replies).toMatchObject([{ request: 1, outcome: { code: 'OUTCOME_UNKNOWN' } }]);
-  expect([a.replica.core.idempotency.bytes, b.orders?.keys]).toEqual([0, 0]);
+  expect(a.replica.core.idempotency.bytes).toBe(0);
+  expect(b.orders?.keys).toBe(0);
 });
 
 test('a copy that is wiped during a flush is neither acknowledged nor announced', () => {
@@ -92,7 +102,8 @@ test('a leaving copy acknowledges nothing', () => {
   a.advance(1);
   b.receiveFrom(a);
   b.flush();
-  expect([b.orders?.keys, listTypes(b).includes('ackResponse')]).toEqual([1, false]);
+  expect(b.orders?.keys).toBe(1);
+  expect(listTypes(b).includes('ackResponse')).toBe(false);
 });
 
 test('a neighbour that announces too many buckets is disconnected', () => {
@@ -122,18 +133,30 @@ test('messages that cross a close and a reopening cause no violation, and corrup
     for (let step = 0; step < 200; step++) {
       const [end, other] = random.float() < 0.5 ? [a, b] : [b, a];
       const dice = random.float();
-      if (dice < 0.35) end.receiveFrom(other, 1 + Math.floor(4 * random.float()));
-      else if (dice < 0.65) for (const one of [a, b]) one.advance(40);
-      else if (dice < 0.7) end.flush();
-      else if (!end.orders) open(end);
-      else if (dice < 0.75) end.close();
-      else if (dice < 0.8) end.handle({ kind: 'verify', request: step, bucket: ORDERS });
-      else if (dice < 0.85) end.handle({ kind: 'compare', request: step });
-      else end.write(`k${step}`);
+      if (dice < 0.35) {
+        end.receiveFrom(other, 1 + Math.floor(4 * random.float()));
+      } else if (dice < 0.65) {
+        for (const one of [a, b]) one.advance(40);
+      } else if (dice < 0.7) {
+        end.flush();
+      } else if (!end.orders) {
+        open(end);
+      } else if (dice < 0.75) {
+        end.close();
+      } else if (dice < 0.8) {
+        end.handle({ kind: 'verify', request: step, bucket: ORDERS });
+      } else if (dice < 0.85) {
+        end.handle({ kind: 'compare', request: step });
+      } else {
+        end.write(`k${step}`);
+      }
     }
-    for (const end of [a, b]) if (!end.orders) open(end);
+    for (const end of [a, b]) {
+      if (!end.orders) open(end);
+    }
     settle(a, b, 150, 100);
-    const [ours, theirs] = [a.orders as BucketState, b.orders as BucketState];
+    const ours = a.orders as BucketState;
+    const theirs = b.orders as BucketState;
     expect({ seed, problems: [...a.problems, ...b.problems] }).toEqual({ seed, problems: [] });
     expect({ seed, vector: ours.vector.toText() }).toEqual({ seed, vector: theirs.vector.toText() });
     // Every write has its own key, so each version in the vector must be stored.

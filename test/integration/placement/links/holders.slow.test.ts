@@ -12,7 +12,8 @@ import { CatalogCluster, read } from '../core/cluster.js';
 const LYON = { labels: { shop: 'lyon' } };
 
 function createOrders(cluster: CatalogCluster, at: SimPeer): BucketName {
-  const [name, on] = ['orders', ['shop=lyon']];
+  const name = 'orders';
+  const on = ['shop=lyon'];
   const stored = toStoredName(cluster.change(at, { do: 'create', name, policy: 'lww', on }));
   cluster.run(20_000);
   return stored;
@@ -46,14 +47,17 @@ test('ring neighbours choose each other, and connect all holders, also those tha
     }));
     const graph = new Map(holders.map((one) => [one, new Set(selectRingNeighbours(holders, one.peer))]));
     const reached = new Set(holders.slice(0, 1));
-    for (const one of reached)
+    for (const one of reached) {
       for (const other of graph.get(one) ?? []) {
-        expect([graph.get(other)?.has(one), one.url ?? other.url]).toEqual([true, 'url']);
+        expect(graph.get(other)?.has(one)).toBe(true);
+        expect(one.url ?? other.url).toBe('url');
         reached.add(other);
       }
+    }
     expect(reached.size).toBe(size);
-    if (size <= 5)
+    if (size <= 5) {
       expect([...graph.values()].map((others) => others.size)).toEqual(holders.map(() => size - 1));
+    }
   }
 });
 
@@ -72,7 +76,8 @@ test('the holders of a bucket link to each other in a partial view, and stay lin
   const listLinks = (): unknown[] =>
     holders.flatMap((a) => holders.flatMap((b) => findLink(a.replica.core, b.replica.peerId)?.id ?? []));
   const links = listLinks();
-  expect([links.length, holders.every(({ replica }) => replica.isPartialView)]).toEqual([6, true]);
+  expect(links.length).toBe(6);
+  expect(holders.every(({ replica }) => replica.isPartialView)).toBe(true);
   expect(confirm(cluster, holders[1] as SimPeer, orders, 'all')).toMatchObject({
     isReached: true,
     members: 3,
@@ -125,7 +130,8 @@ test('lazy push and anti-entropy reach the one other holder among many neighbour
   };
   writeWithoutPush('announced', 20);
   cluster.run(1_000);
-  expect([counters.pushesDropped, read(b, orders, 'announced')]).toEqual([1, '1']);
+  expect(counters.pushesDropped).toBe(1);
+  expect(read(b, orders, 'announced')).toBe('1');
   const rounds = link?.traffic.rounds ?? NaN;
   cluster.run(60_000);
   expect((link?.traffic.rounds ?? NaN) - rounds).toBeGreaterThanOrEqual(6);

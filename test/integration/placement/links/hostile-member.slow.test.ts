@@ -139,7 +139,8 @@ test('new labels change the shared buckets of an open link, also if the member a
   const link = office.connect('L');
   office.admit('L', { shop: 'paris' }, 2);
   office.write(office.lyon);
-  expect([office.listShared(link), office.subject.sent('push')]).toEqual([[office.paris], []]);
+  expect(office.listShared(link)).toEqual([office.paris]);
+  expect(office.subject.sent('push')).toEqual([]);
 });
 
 test('a member cannot use the peer id of another key, or make this peer give up its own', () => {
@@ -147,8 +148,9 @@ test('a member cannot use the peer id of another key, or make this peer give up 
   const { subject } = office;
   const admin = office.connect('H');
   const session = id('z') as SessionId;
-  for (const peer of [peerId('H'), peerId('P'), subject.replica.peerId])
+  for (const peer of [peerId('H'), peerId('P'), subject.replica.peerId]) {
     expect(takeGoodbyeCodes(subject, office.connect('L', { peer, session }))).toEqual(['PEER_REFUSED']);
+  }
   expect(subject.closes).not.toContain(admin);
   const goodbye = { type: 'goodbye', code: 'REPLACED', reason: '' } as const;
   expect(() => subject.receive(office.connect('L'), goodbye)).not.toThrow();
@@ -185,7 +187,8 @@ test('the signed eviction of a key evicts its peer without a ban', () => {
 test('a member cannot forge the acks of another bucket, or block its tombstone collection', () => {
   const office = new HeadOffice();
   const { subject, paris } = office;
-  const [hostile, holder] = [office.connect('L'), office.connect('P')];
+  const hostile = office.connect('L');
+  const holder = office.connect('P');
   const vectors = [[paris, vector('')]] as const;
   subject.receive(hostile, { type: 'members', records: [buildRecord('L', { vectors })] });
   subject.receive(holder, { type: 'members', records: [buildRecord('P', { vectors })] });
@@ -204,7 +207,8 @@ test('a member cannot forge the acks of another bucket, or block its tombstone c
 test('an ack avoids a member that may not hold its bucket', () => {
   const office = new HeadOffice();
   const { subject, paris } = office;
-  const [other, writer] = [office.connect('L'), office.connect('P')];
+  const other = office.connect('L');
+  const writer = office.connect('P');
   const header = { peer: peerId('P'), sender: id('p') as SessionId, n: 1, hops: 2 };
   const writes = [{ bucket: paris, writerId: op('p', 1, 1, 'k').writerId, from: 1 }];
   subject.receive(other, { type: 'ackRequest', ...header, writes, timeoutMs: 1000 });
@@ -213,13 +217,12 @@ test('an ack avoids a member that may not hold its bucket', () => {
 
 test('a status request that has passed through a member asks for responses without keys', () => {
   const office = new HeadOffice();
-  const [member, admin] = [office.connect('L'), office.connect('H')];
+  const member = office.connect('L');
+  const admin = office.connect('H');
   const query = { type: 'statusRequest', sender: id('h') as SessionId, hops: 1, traced: [] } as const;
   const forged = office.subject.receive(member, { ...query, round: 1, isRedacted: false });
-  expect([forged.deliveries, office.subject.sent('statusRequest', admin)]).toMatchObject([
-    [{ isRedacted: true }],
-    [{ isRedacted: true }],
-  ]);
+  expect(forged.deliveries).toMatchObject([{ isRedacted: true }]);
+  expect(office.subject.sent('statusRequest', admin)).toMatchObject([{ isRedacted: true }]);
   expect(office.subject.receive(admin, { ...query, round: 2 }).deliveries).toEqual([{ ...query, round: 2 }]);
 });
 

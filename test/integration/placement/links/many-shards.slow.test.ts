@@ -31,7 +31,8 @@ test('a link runs eight deltas at a time, and every bucket gets its turn', () =>
 
 test('a rebalance under load adds no writer id, and needs few announcements', () => {
   const cluster = new CatalogCluster();
-  const [a, b] = [cluster.add(), cluster.add()];
+  const a = cluster.add();
+  const b = cluster.add();
   cluster.run(10_000);
   const shards = listStoredNames(
     cluster.change(a, { do: 'create', name: 'e', policy: 'lww', shards: 64, replicas: 1 }),
@@ -48,7 +49,8 @@ test('a rebalance under load adds no writer id, and needs few announcements', ()
   }
   cluster.run(15_000);
   const counts = [a, b, c].map(({ replica }) => shards.filter((one) => replica.core.buckets.has(one)).length);
-  expect([counts.sort(), a.replica.core.writerId]).toEqual([[21, 21, 22], writerId]);
+  expect(counts.sort()).toEqual([21, 21, 22]);
+  expect(a.replica.core.writerId).toEqual(writerId);
   expect(numbers.size).toBeLessThan(15);
 }, 60_000);
 
@@ -76,7 +78,8 @@ test('a peer that has restarted takes a new writer id before it holds a dropped 
 
 test('verify compares the holders of every shard, and reports the shards that it cannot reach', async () => {
   const a = await peers.open('a');
-  const [b, c] = [await peers.open('b', [a]), await peers.open('c', [a])];
+  const b = await peers.open('b', [a]);
+  const c = await peers.open('c', [a]);
   await a.createBucket('events', { shards: 6, replicas: 2 });
   await eventually('the shards are balanced', async () => {
     const { placement } = await a.showBucket('events');

@@ -6,7 +6,8 @@ const peers = new SecurePeers();
 afterAll(() => peers.close());
 
 test('a member can trace a write of another bucket, but does not learn its key', async () => {
-  const [hq, shop] = [await peers.open('hq'), await peers.open('shop')];
+  const hq = await peers.open('hq');
+  const shop = await peers.open('shop');
   await shop.join((await hq.invite({ role: 'member' })).invitation);
   await eventually('the peers are linked', () => isLinked(shop, hq));
   const { version } = await hq.set('secret-key', 1);

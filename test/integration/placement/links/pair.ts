@@ -49,8 +49,9 @@ export class PairedPeer {
     this.outbox.push(...effects.sends.map(({ bytes }) => bytes));
     this.replies.push(...effects.replies);
     this.problems.push(...effects.closes.map(({ reason }) => reason));
-    for (const { level, message } of effects.logEvents)
+    for (const { level, message } of effects.logEvents) {
       if (level === 'warn' || level === 'error') this.problems.push(message);
+    }
     this.wakeAt = effects.wakeAt;
   }
 
@@ -91,8 +92,9 @@ export class PairedPeer {
   }
 
   receiveFrom(other: PairedPeer, count = Infinity): void {
-    for (const bytes of other.outbox.splice(0, count))
+    for (const bytes of other.outbox.splice(0, count)) {
       this.handle({ kind: 'received', messages: [{ link: LINK, bytes }] });
+    }
   }
 
   advance(ms: number): void {
@@ -103,7 +105,8 @@ export class PairedPeer {
 
 /** Creates two peers whose `hello` messages are still in flight. */
 export function createPair(seed = 1, prepare?: (end: PairedPeer) => void): [PairedPeer, PairedPeer] {
-  const [a, b] = [new PairedPeer('A', seed), new PairedPeer('B', seed)];
+  const a = new PairedPeer('A', seed);
+  const b = new PairedPeer('B', seed);
   for (const end of [a, b]) prepare?.(end);
   a.connect('out');
   b.connect('in');
@@ -111,7 +114,7 @@ export function createPair(seed = 1, prepare?: (end: PairedPeer) => void): [Pair
 }
 
 export function settle(a: PairedPeer, b: PairedPeer, rounds = 20, stepMs = 10): void {
-  for (let i = 0; i < rounds; i++)
+  for (let i = 0; i < rounds; i++) {
     for (const [end, other] of [
       [a, b],
       [b, a],
@@ -120,4 +123,5 @@ export function settle(a: PairedPeer, b: PairedPeer, rounds = 20, stepMs = 10): 
       end.flush();
       other.receiveFrom(end);
     }
+  }
 }

@@ -20,8 +20,11 @@ class ZonedCluster extends CatalogCluster {
   constructor() {
     super();
     this.run(10_000);
-    for (const a of this.peers)
-      for (const b of this.peers) if (getZone(a) < getZone(b)) this.world.network.lagBetween(a, b, 40, 1e7);
+    for (const a of this.peers) {
+      for (const b of this.peers) {
+        if (getZone(a) < getZone(b)) this.world.network.lagBetween(a, b, 40, 1e7);
+      }
+    }
     this.run(40_000);
     this.world.observer.delivered = (from, to, kind, bytes) => {
       if (getZone(from) === getZone(to) || (kind !== 'push' && kind !== 'chunk')) return;
@@ -76,5 +79,6 @@ test('a delta comes from the own zone, and replaces a running delta from another
   const near = connect('B', 'eu', 'a:1-500');
   subject.receive(far, chunk({ request, entries: [op('a', 1000, 1, 'k')] }));
   subject.advance(5_000);
-  expect([subject.sent('cancel', far).length, subject.sent('deltaRequest', near).length]).toEqual([1, 1]);
+  expect(subject.sent('cancel', far).length).toBe(1);
+  expect(subject.sent('deltaRequest', near).length).toBe(1);
 });

@@ -67,9 +67,12 @@ test('bad input gets a named error', async () => {
 });
 
 test('two definitions of one name keep their data until one is deleted', async () => {
-  const [a, b] = [await cluster.open('a'), await cluster.open('b')];
-  const [first, second] = [await a.createBucket('orders'), await b.createBucket('orders')];
-  const [nameA, nameB] = [`orders@${first.id}`, `orders@${second.id}`];
+  const a = await cluster.open('a');
+  const b = await cluster.open('b');
+  const first = await a.createBucket('orders');
+  const second = await b.createBucket('orders');
+  const nameA = `orders@${first.id}`;
+  const nameB = `orders@${second.id}`;
   await Promise.all([a.bucket('orders').set('k', 'a'), b.bucket('orders').set('k', 'b')]);
   await a.addPeer(b.url);
   await waitForHolders(a, nameB, ['a', 'b']);
@@ -82,7 +85,8 @@ test('two definitions of one name keep their data until one is deleted', async (
     warnings: [{ code: 'conflict' }],
   });
   expect(Object.keys(await a.buckets()).sort()).toEqual(['default', nameA, nameB].sort());
-  expect([await a.bucket(nameA).get('k'), await a.bucket(nameB).get('k')]).toEqual(['a', 'b']);
+  expect(await a.bucket(nameA).get('k')).toBe('a');
+  expect(await a.bucket(nameB).get('k')).toBe('b');
 
   await a.deleteBucket(nameA);
   expect(await a.bucket('orders').get('k')).toBe('b');

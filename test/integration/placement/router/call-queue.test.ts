@@ -19,7 +19,8 @@ test('refused calls run at the next target in their order, before a later call',
     createUnavailableError: () => unavailable,
     onIdle: () => undefined,
   });
-  const [applied, refusals]: [number[], (() => void)[]] = [[], []];
+  const applied: number[] = [];
+  const refusals: (() => void)[] = [];
   const add = (order: number): Promise<unknown> => {
     const call: RoutedCall = {
       isWrite: true,
@@ -59,9 +60,11 @@ test('a neighbour that may not hold a bucket gets no call, although it claims to
 
 test('calls avoid a new link while a second link to the same peer is opening', () => {
   const stored = 'orders@x' as BucketName;
-  const [url, remoteBuckets] = ['http://hq:1', new Map([[stored, { copy: 'serving' }]])];
+  const url = 'http://hq:1';
+  const remoteBuckets = new Map([[stored, { copy: 'serving' }]]);
   const link = { id: 0, hello: { peer: 'hq', url }, remoteBuckets, openedAt: Infinity };
-  const [links, address] = [new Map<number, object>([[0, link]]), { dialing: true }];
+  const links = new Map<number, object>([[0, link]]);
+  const address = { dialing: true };
   const core = { links, addresses: new Map([[url, address]]), placement: { mayHold: () => true } };
   const relayLinks = new RelayLinks({ core, liveness: { isSuspect: () => false } } as unknown as Replica);
   expect(relayLinks.listServing(stored)).toEqual([]);

@@ -35,11 +35,9 @@ test('a peer without a copy forwards reads and writes for the library, a client 
       code: 'PRECONDITION_FAILED',
     });
     const [first, second, third] = await orders.getMany(['a', 'b', 'c']);
-    expect([first, Buffer.compare(second as never, bytes), third]).toEqual([
-      { $value: 'é"\n' },
-      0,
-      undefined,
-    ]);
+    expect(first).toEqual({ $value: 'é"\n' });
+    expect(Buffer.compare(second as never, bytes)).toBe(0);
+    expect(third).toBeUndefined();
     expect(await orders.keys().toArray()).toEqual(['a', 'b']);
     expect(await orders.clear({ all: true })).toBe(2);
   }
@@ -58,7 +56,8 @@ test('counters, idempotency keys and locks work through a peer without a copy', 
   const [a, b] = await openPair();
   await b.createBucket('locks', { ...ON_A, policy: 'leader' });
   const add = (): Promise<unknown> => b.bucket('locks').incr('n', undefined, { idempotencyKey: 'once' });
-  expect([await add(), await add()]).toMatchObject([{ value: 1 }, { value: 1 }]);
+  expect(await add()).toMatchObject({ value: 1 });
+  expect(await add()).toMatchObject({ value: 1 });
   const second = await b.locks.request('job', () =>
     a.locks.request('job', { ifAvailable: true }, (lock) => lock),
   );
@@ -136,9 +135,11 @@ test('in a partial view, a peer dials a holder to which it has no link', async (
   for (const peer of others) await waitForHolders(peer, 'orders', ['a']);
   const unlinked: Peer[] = [];
   await eventually('some peer has no link to a', async () => {
-    for (const peer of others)
-      if ((await peer.getPeers()).some(({ id, state }) => id === a.id && state === 'alive'))
+    for (const peer of others) {
+      if ((await peer.getPeers()).some(({ id, state }) => id === a.id && state === 'alive')) {
         unlinked.push(peer);
+      }
+    }
     return unlinked.length > 0;
   });
   // The first attempt can fail while `a` closes a surplus link to make room.

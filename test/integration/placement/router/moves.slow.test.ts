@@ -53,7 +53,8 @@ function addLeaderLoad(load: MoveLoad, peer: Peer): void {
   const bucket = peer.bucket('moving');
   load.repeat(`pipelined increments at ${name}`, async (round) => {
     const [first, second] = await Promise.all([bucket.incr(name), bucket.incr(name)]);
-    expect([first.value, second.value]).toEqual([2 * round - 1, 2 * round]);
+    expect(first.value).toEqual(2 * round - 1);
+    expect(second.value).toEqual(2 * round);
   });
   load.repeat(`linearizable read at ${name}`, async (round) => {
     await bucket.set(`read/${name}`, round);
@@ -116,8 +117,9 @@ async function moveUnderLoad(
   // A busy machine must not cause an unplanned election.
   const leader = { electionTimeoutMs: 1_500 };
   try {
-    for (const name of ['a', 'b', 'c', 'outside'])
+    for (const name of ['a', 'b', 'c', 'outside']) {
       peers.push(await cluster.open(name, peers, { labels: { site: name }, leader }));
+    }
     const [first] = peers as [Peer];
     await first.createBucket('fixed', { policy: 'leader', on: ['site=a'] });
     await first.createBucket('moving', { ...definition, on: ['site=a'] });

@@ -16,7 +16,8 @@ test('a late reply to a closed channel does not answer a call of the channel tha
 
   const reopened = new OriginChannel(7, stream, () => undefined);
   const reply = reopened.call(caller, 'get', ['b'], {});
-  for (const { channel, id, args } of sent.filter((packet) => 'args' in packet))
+  for (const { channel, id, args } of sent.filter((packet) => 'args' in packet)) {
     reopened.receive({ type: 'reply', channel, id, reply: { value: args[0] } });
+  }
   expect(await reply).toEqual({ value: 'b' });
 });

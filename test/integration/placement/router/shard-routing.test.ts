@@ -15,8 +15,9 @@ test('the shard of a key never changes, because stored data depends on it', () =
 test('keys with one hash tag share a shard, and other keys spread evenly', () => {
   expect(new Set(['user7', '{user7}/cart', 'a{user7}{b}'].map((key) => findShard(key, 256))).size).toBe(1);
   const counts = Array<number>(16).fill(0);
-  for (let i = 0; i < 16_000; i++)
+  for (let i = 0; i < 16_000; i++) {
     counts[findShard(`key:${i}`, 16)] = (counts[findShard(`key:${i}`, 16)] ?? 0) + 1;
+  }
   expect(counts.filter((count) => Math.abs(count - 1000) > 120)).toEqual([]);
 });
 

@@ -76,8 +76,9 @@ test('counters, sets and siblings work in every shard', async () => {
   await Promise.all((['counter', 'set', 'siblings'] as const).map((policy) => createSharded(policy, policy)));
   const keys = KEYS.slice(0, 20);
   for (const key of keys) {
-    for (const peer of [a, b])
+    for (const peer of [a, b]) {
       await peer.bucket('counter').incr(key, 2, { idempotencyKey: key, acks: 'all' });
+    }
     await b.bucket('set').sadd(key, ['x', 'y']);
     await b.bucket('siblings').set(key, 1);
   }

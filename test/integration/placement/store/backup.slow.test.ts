@@ -35,12 +35,11 @@ test('restores a deleted bucket into a new bucket of the same name', async () =>
 }, 60_000);
 
 test('keeps conflicting definitions apart, and restores the deleted one on request', async () => {
-  const [a, b] = [await openWithOrder('a'), await openWithOrder('b')];
+  const a = await openWithOrder('a');
+  const b = await openWithOrder('b');
   await b.set('second', 'b', { bucket });
-  const [ofA, ofB] = [
-    `orders@${(await a.showBucket(bucket)).id}`,
-    `orders@${(await b.showBucket(bucket)).id}`,
-  ];
+  const ofA = `orders@${(await a.showBucket(bucket)).id}`;
+  const ofB = `orders@${(await b.showBucket(bucket)).id}`;
   await a.addPeer(b.url);
   await waitForHolders(a, ofB, 2);
   const file = await cluster.backUp(a);

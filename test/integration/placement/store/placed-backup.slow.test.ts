@@ -81,8 +81,9 @@ test('a backup falls back to another holder if the first one refuses', async () 
   // The router keeps to one holder until that holder refuses, so one of these rounds must fall back.
   for (const busy of [lyon, second]) {
     const client = await connect(busy.url);
-    for (let i = 0; i < MAX_DOWNLOADS; i++)
+    for (let i = 0; i < MAX_DOWNLOADS; i++) {
       await eventually('a download starts', () => callForValue(client, 'startBackup'));
+    }
     const { buckets } = await verifyBackup(createReadStream(await cluster.backUp(office)));
     client.close();
     expect(buckets['lyon']?.keys).toBe(KEYS.length);

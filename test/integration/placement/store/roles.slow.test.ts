@@ -55,7 +55,9 @@ test.each([false, true])(
     const file = await saveBackup(old, peers.folder, { withKeys });
     await Promise.all([old.close(), oldShop.close()]);
     const directory = join(peers.folder, 'lyon');
-    for (const name of readdirSync(directory)) if (/^\d/.test(name)) rmSync(join(directory, name));
+    for (const name of readdirSync(directory)) {
+      if (/^\d/.test(name)) rmSync(join(directory, name));
+    }
     await expect(peers.open('lyon', {}, { restoreFrom: file })).rejects.toMatchObject({ code: 'FORBIDDEN' });
 
     const office = await peers.open('new-office', { labels: { shop: 'nice' } }, { restoreFrom: file });

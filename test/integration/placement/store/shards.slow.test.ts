@@ -46,7 +46,8 @@ test('restores all shards, also into a bucket with another number of shards', as
   for (const key of KEYS.slice(0, 8)) await a.bucket('groups').sadd(key, ['x', 'y']);
   const file = await cluster.backUp(b);
   const { header, buckets } = await verifyBackup(createReadStream(file));
-  expect([header.unconfirmed, buckets['events']?.keys]).toEqual([[], KEYS.length]);
+  expect(header.unconfirmed).toEqual([]);
+  expect(buckets['events']?.keys).toEqual(KEYS.length);
 
   for (const key of createKeys('extra', 10)) await a.bucket('events').set(key, 0);
   await a.bucket('events').delete('k7');
@@ -56,8 +57,9 @@ test('restores all shards, also into a bucket with another number of shards', as
   const summary = await restore(a, file, '--mode', 'replace');
   expect(summary).toMatchObject({ created: 1 + 16, deleted: 10, unchanged: KEYS.length - 1 });
   expect(await b.bucket('events').keys().toArray()).toEqual(KEYS);
-  for (const key of KEYS.slice(0, 8))
+  for (const key of KEYS.slice(0, 8)) {
     expect(await b.bucket('groups').smembers(key).toArray()).toEqual(['x', 'y']);
+  }
 }, 180_000);
 
 test('exports and imports across shards, and no command ignores a lost shard', async () => {

@@ -57,7 +57,9 @@ test('a dropped bucket leaves the index at once, and the disk without further wr
   await eventually('the values have left the disk', () => !isOnDisk('secret'));
   await reopen();
   const { keys, vector, copy } = store.initial.buckets.get(GONE) ?? {};
-  expect([keys, vector?.size, copy]).toEqual([0, 0, { state: 'dropped', policy: 'lww', epoch: 2 }]);
+  expect(keys).toBe(0);
+  expect(vector?.size).toBe(0);
+  expect(copy).toEqual({ state: 'dropped', policy: 'lww', epoch: 2 });
   expect(store.initial.buckets.get(KEPT)?.keys).toBe(10);
 });
 

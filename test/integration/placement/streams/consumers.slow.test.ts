@@ -3,7 +3,8 @@ import { type Database, type FeedOptions, Peer } from '../../../../src/index.js'
 import { eventually } from '../../../tools/eventually.js';
 import { type PlacementFixture, waitForBucket, withPeers } from './fixture.js';
 
-const [MINUTE_MS, HOUR_MS] = [60_000, 3_600_000];
+const MINUTE_MS = 60_000;
+const HOUR_MS = 3_600_000;
 
 /** Opens the same peer each time, with a clock that is `aheadMs` ahead. */
 async function start(fixture: PlacementFixture, aheadMs = 0): Promise<Peer> {

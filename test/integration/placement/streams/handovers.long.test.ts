@@ -66,8 +66,9 @@ test(
     const [admin] = peers as [Peer];
     const settle = (holders: string[]): Promise<unknown> =>
       Promise.all(peers.flatMap((peer) => BUCKETS.map((bucket) => waitForHolders(peer, bucket, holders))));
-    for (const name of BUCKETS)
+    for (const name of BUCKETS) {
       await admin.createBucket(name, { policy: POLICIES[name], on: toSelectors(['a']) });
+    }
     await settle(['a']);
     const clients = await Promise.all(peers.map(async (peer) => (await fixture.connect(peer)).db));
     const streams = [...peers, ...clients].map(
@@ -91,21 +92,24 @@ test(
     expect(workload.errors).toEqual([]);
 
     const total = [...workload.rounds.values()].reduce((sum, rounds) => sum + rounds);
-    for (const bucket of ['hits', 'seats'])
+    for (const bucket of ['hits', 'seats']) {
       await eventually(
         `${bucket} has every increment`,
         async () => (await admin.bucket(bucket).get('n')) === total,
       );
+    }
     const countMembers = async (): Promise<number> =>
       (await admin.bucket('sets').smembers('all').toArray()).length;
     await eventually('the set has every member', async () => (await countMembers()) === total);
     const kept = [...workload.rounds].flatMap(([name, last]) => [`${name}/${last}`, `${name}/${last - 1}`]);
     const listOwned = (owner: string): string[] => peers.map((_, i) => `${owner}/${i}`);
-    for (const stream of streams)
+    for (const stream of streams) {
       await stream.waitForKeys(...kept, ...listOwned('peer'), ...listOwned('client'));
+    }
     for (const db of clients) await db.close();
-    for (const [i, stream] of streams.entries())
+    for (const [i, stream] of streams.entries()) {
       if (i < peers.length) await stream.waitForKeys(...kept, ...listOwned('peer'));
+    }
   }),
   180_000,
 );

@@ -88,8 +88,9 @@ describe('streams and ephemeral keys of a placed bucket', () => {
     withPeers(async (fixture) => {
       const [a, b, host] = (await startCluster(fixture, ['a', 'b', 'c'], ['a', 'b'])) as [Peer, Peer, Peer];
       const { db } = await fixture.connect(host);
-      for (const key of ['presence', 'replaced'])
+      for (const key of ['presence', 'replaced']) {
         await db.bucket('orders').set(key, 1, { ...EPHEMERAL, acks: 2, timeoutMs: 20_000 });
+      }
       await host.bucket('orders').set('embedded', 1, EPHEMERAL);
       await a.bucket('orders').set('replaced', 2);
       await eventually(

@@ -153,8 +153,9 @@ describe('a connected reader', () => {
       const feed = new Recorder(peer.changes({ prefix: 'quiet/', since: 'start' }));
       await peer.set('quiet/a', 1);
       await feed.waitForKeys('quiet/a');
-      for (let round = 0; round < 11; round++)
+      for (let round = 0; round < 11; round++) {
         await peer.batch(buildEntries(`absent/${round}/`).map(([key]) => ({ key, deleted: true })));
+      }
       await waitForCollection(peer);
       await peer.set('quiet/b', 1);
       await feed.waitForKeys('quiet/a', 'quiet/b');
@@ -188,8 +189,9 @@ describe('a connected reader', () => {
       await a.incr('k', 1, { bucket, ttlMs: 1500 });
       await b.incr('k', 10, { bucket, ttlMs: 5 * MINUTE_MS });
       await a.addPeer(b.url);
-      for (const { values } of readers)
+      for (const { values } of readers) {
         await eventually('only one window counts', () => values.get('k') === 10);
+      }
     }),
   );
 });

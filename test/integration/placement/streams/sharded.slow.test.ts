@@ -40,7 +40,9 @@ describe('a sharded bucket', () => {
     'has one feed, whose cursor works at any peer while shards move',
     withPeers(async (fixture) => {
       const [a, b] = await startPair(fixture, 6);
-      const [old, added, later] = [listKeys('old', 30), listKeys('added', 30), listKeys('later', 30)];
+      const old = listKeys('old', 30);
+      const added = listKeys('added', 30);
+      const later = listKeys('later', 30);
       await setAll(a, old);
       const { db } = await fixture.connect(b);
       const stream = db.bucket('events').changes({ since: 'start' });

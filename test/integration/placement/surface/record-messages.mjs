@@ -5,7 +5,8 @@ import { appendFileSync } from 'node:fs';
 
 const { emit } = EventEmitter.prototype;
 EventEmitter.prototype.emit = function (event, ...args) {
-  if (event === 'message' && args[0] instanceof Uint8Array)
+  if (event === 'message' && args[0] instanceof Uint8Array) {
     appendFileSync(process.env.RECORD_MESSAGES_TO, args[0]);
+  }
   return emit.call(this, event, ...args);
 };

@@ -9,12 +9,14 @@ import { waitForHolders } from '../router/cluster.js';
 import { run, waitFor } from './run-cli.js';
 
 jest.setTimeout(120_000);
-let peers: SecurePeers, cluster: Cluster;
+let peers: SecurePeers;
+let cluster: Cluster;
 beforeEach(() => void ([peers, cluster] = [new SecurePeers(), new Cluster()]));
 afterEach(() => Promise.all([peers.close(), cluster.stop()]));
 
 async function openChain(): Promise<[hq: Peer, shop: Peer]> {
-  const [hq, shop] = [await peers.open('hq'), await peers.open('shop')];
+  const hq = await peers.open('hq');
+  const shop = await peers.open('shop');
   await shop.join((await hq.invite({ role: 'member', labels: { shop: 'lyon' } })).invitation);
   await hq.createBucket('catalogue');
   for (const peer of [hq, shop]) await waitForHolders(peer, 'catalogue', ['hq', 'shop']);
@@ -84,9 +86,7 @@ test('the CLI warns about the eviction of a last holder, and then reports that r
   const hq = await startChain();
   const evicted = await hq.cli('removePeer', 'shop', '--evict');
   const shown = await hq.cli('bucket', 'show', 'orders');
-  expect([evicted.stdout, evicted.stderr, shown.stdout + shown.stderr]).toEqual([
-    'OK\n',
-    expect.stringMatching(/warning: shop had .*'orders'.*--recover/),
-    expect.stringContaining('reads and writes fail, BUCKET_UNAVAILABLE'),
-  ]);
+  expect(evicted.stdout).toBe('OK\n');
+  expect(evicted.stderr).toMatch(/warning: shop had .*'orders'.*--recover/);
+  expect(shown.stdout + shown.stderr).toContain('reads and writes fail, BUCKET_UNAVAILABLE');
 });

@@ -8,7 +8,9 @@ import { Cluster, type TestPeer } from '../../../tools/peer-process.js';
 import { findFreePorts } from '../../../tools/ports.js';
 import { run, waitFor } from './run-cli.js';
 
-const [SHARDS, REPLICAS, WORKERS] = [16, 2, 4];
+const SHARDS = 16;
+const REPLICAS = 2;
+const WORKERS = 4;
 const TIMEOUT_MS = 120_000;
 const EVENTS = { bucket: 'events' };
 

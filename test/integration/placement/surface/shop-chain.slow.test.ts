@@ -16,7 +16,10 @@ const cluster = new Cluster();
 const ports = new Map<string, number>();
 /** The values that were written to the bucket of each shop. */
 const secrets = new Map<TestPeer, string[]>();
-let hq: TestPeer, lyon: TestPeer, nice: TestPeer, metz: TestPeer;
+let hq: TestPeer;
+let lyon: TestPeer;
+let nice: TestPeer;
+let metz: TestPeer;
 
 const getRecording = ({ name }: TestPeer): string => join(cluster.folder, `${name}.messages`);
 
@@ -81,13 +84,14 @@ test(
     // The config bucket `default` is not replicated with members, which must not look like lag.
     await run(hq, 'set', 'a', '1');
     await run(lyon, 'set', 'counted', '1', '--bucket', 'orders-lyon', '--acks', 'all');
-    for (const peer of [hq, lyon])
+    for (const peer of [hq, lyon]) {
       await waitFor(`${peer.name} is healthy`, async () => {
         expect((await readStatus(peer)).inSync).toBe(true);
         expect((await runDoctor([peer.config])).codes.filter((code) => !code.startsWith('DISK_'))).toEqual(
           [],
         );
       });
+    }
     expect(await readStatus(lyon)).toMatchObject({
       peerRole: 'member',
       labels: { shop: 'lyon' },
@@ -122,8 +126,9 @@ test(
       expect([command, stderr]).toEqual([command, expect.stringContaining('FORBIDDEN')]);
     }
     // Whatever these commands return, they must not bring another shop's values to this shop.
-    for (const command of ['status --cluster', 'export -', `backup create ${cluster.folder}/`])
+    for (const command of ['status --cluster', 'export -', `backup create ${cluster.folder}/`]) {
       await lyon.cli(...command.split(' '));
+    }
   },
   TIMEOUT_MS,
 );
@@ -143,12 +148,13 @@ test(
   "the values of a shop are in no other shop's data directory, and on none of its links",
   async () => {
     await Promise.all([hq, lyon, nice, metz].map((peer) => peer.kill('SIGTERM')));
-    for (const shop of [lyon, nice, metz])
+    for (const shop of [lyon, nice, metz]) {
       for (const bytes of [readDataDir(shop), readFileSync(getRecording(shop))]) {
         const found = [...secrets.values()].flat().filter((value) => bytes.includes(value));
         // Finding the shop's own values proves that the search would find the others too.
         expect(found).toEqual(secrets.get(shop));
       }
+    }
   },
   TIMEOUT_MS,
 );

@@ -163,7 +163,8 @@ export function runLogMutant(
       try {
         new LogSimulation(seed, mutant).run();
       } catch (error) {
-        const [kind, message] = [getViolationKind(error), getErrorMessage(error)];
+        const kind = getViolationKind(error);
+        const message = getErrorMessage(error);
         // A mutant can break several rules. Continue until a seed breaks the expected one.
         if (mutant.expected.test(`${kind}: ${message}`)) return { seeds: seed, kind, message };
       }

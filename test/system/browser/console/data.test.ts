@@ -192,7 +192,8 @@ inBrowser('the data page', (visit) => {
       await field(page).fill('12');
       await button(page, 'Save').click();
       const leader = new URL((await link(page, 'Open this key at there').getAttribute('href')) ?? '');
-      expect([leader.port, leader.hash]).toEqual([new URL(there.url).port, '#/data/led/seat']);
+      expect(leader.port).toEqual(new URL(there.url).port);
+      expect(leader.hash).toBe('#/data/led/seat');
     },
     SLOW_MS,
   );

@@ -60,12 +60,13 @@ inBrowser('the console of a demo', (visit) => {
   async function expectConverged(page: Page): Promise<void> {
     await waitForHeadline(page, /^All 3 peers hold the same data$/);
     const hashes = [];
-    for (const n of [1, 2, 3])
+    for (const n of [1, 2, 3]) {
       hashes.push(
         Object.values((await status(n)).buckets)
           .map(({ hash }) => hash)
           .join(),
       );
+    }
     expect(new Set(hashes).size).toBe(1);
   }
 
@@ -73,7 +74,8 @@ inBrowser('the console of a demo', (visit) => {
     const page = await open(1, { viewport: PHONE, hasTouch: true });
     const target = button(page, 'Write');
     await target.waitFor();
-    const [box, navigation] = [await target.boundingBox(), await page.getByLabel('Pages').boundingBox()];
+    const box = await target.boundingBox();
+    const navigation = await page.getByLabel('Pages').boundingBox();
     expect(await page.evaluate('scrollY')).toBe(0);
     // The button must end above the navigation bar, which is fixed to the bottom of the screen.
     expect(box && box.y + box.height).toBeLessThanOrEqual(Math.min(navigation?.y ?? 0, PHONE.height));

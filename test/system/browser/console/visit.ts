@@ -36,8 +36,9 @@ export function inBrowser(title: string, tests: (visit: Visit) => void): void {
       });
       const hosts = [url, ...peers].map((one) => new URL(one).host);
       const check = (request: { url(): string }): void => {
-        if (!hosts.includes(new URL(request.url()).host))
+        if (!hosts.includes(new URL(request.url()).host)) {
           faults.push(`unexpected request to ${request.url()}`);
+        }
       };
       page.setDefaultTimeout(20_000);
       page

@@ -90,8 +90,9 @@ const FEATURES = {
   async memory() {
     const peer = await openPeer('full');
     const fill = async () => {
-      for (let batch = 0; ; batch++)
+      for (let batch = 0; ; batch++) {
         await peer.setMany(Array.from({ length: 1000 }, (_, i) => [`${batch}:${i}:`.padEnd(500, 'x'), 0]));
+      }
     };
     await assert.rejects(fill, { code: 'MEMORY_FULL' });
   },

@@ -22,7 +22,8 @@ export interface AckedWrite {
 /** Orders writes by timestamp, writer id and sequence number. Two peers can issue the same timestamp. */
 export function isLater(a: AckedWrite, b: AckedWrite): boolean {
   if (a.timestamp !== b.timestamp) return a.timestamp > b.timestamp;
-  const [[writerId = '', seq], [other = '', otherSeq]] = [a.version.split('.'), b.version.split('.')];
+  const [writerId = '', seq] = a.version.split('.');
+  const [other = '', otherSeq] = b.version.split('.');
   return writerId === other ? Number(seq) > Number(otherSeq) : writerId > other;
 }
 

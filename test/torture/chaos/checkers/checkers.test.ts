@@ -118,7 +118,8 @@ describe('chaos test checkers', () => {
       if (!row) throw new Error('nothing was written');
       return row;
     };
-    const [winner, loser] = [await write('b'), await write('a')];
+    const winner = await write('b');
+    const loser = await write('a');
     const checkRow = (row: DumpRow): string[] =>
       checker.check({ rows: { ...EMPTY, default: new Map([[row.key, row]]) }, siblings: new Map() });
     expect(checkRow(winner)).toEqual([]);
@@ -134,8 +135,9 @@ describe('chaos test checkers', () => {
 
   test('detect a counter that is off by one', async () => {
     const { checker, snapshot } = await exercise(new CounterChecker());
-    for (const by of [-1, 1])
+    for (const by of [-1, 1]) {
       expect(checker.check(change(snapshot, 'sums', ({ value }) => Number(value) + by))).toHaveLength(1);
+    }
   });
 
   test('detect resurrected keys and members', async () => {
@@ -181,8 +183,9 @@ describe('chaos test checkers', () => {
     test('detects a superseded value', async () => {
       const [[key, [old = ''] = []] = ['']] = siblings.snapshot.siblings;
       const now = (): unknown => siblings.model.rows.carts.get(key)?.value;
-      for (let i = 0; now() === old || now() === undefined; i++)
+      for (let i = 0; now() === old || now() === undefined; i++) {
         await siblings.checker.act(siblings.model, Random.fromNumber(i));
+      }
       const { rows, siblings: values } = siblings.model.snapshot;
       const back = new Map([...values, [key, [old, String(now())]]]);
       expect(siblings.checker.check({ rows, siblings: back })).toMatchObject([expect.stringContaining(old)]);

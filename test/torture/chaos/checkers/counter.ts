@@ -49,8 +49,9 @@ export class CounterChecker implements PolicyChecker {
     for (const [key, history] of this.#keys) {
       const value = Number(rows.sums.get(key)?.value ?? 0);
       const [min, max] = getExpectedRange(history);
-      if (!(value >= min && value <= max))
+      if (!(value >= min && value <= max)) {
         violations.push(`counter ${key}: ${value} is not between ${min} and ${max}`);
+      }
     }
     return violations;
   }
@@ -62,7 +63,8 @@ export class CounterChecker implements PolicyChecker {
  */
 function getExpectedRange({ steps, deletes }: History): [least: number, most: number] {
   const deletedAt = Math.max(-Infinity, ...deletes.map(({ end }) => end));
-  let [min, max] = [0, 0];
+  let min = 0;
+  let max = 0;
   for (const { attempt, by } of steps) {
     const isCertain = isAcked(attempt) && attempt.start > deletedAt;
     if (by < 0 || isCertain) min += by;

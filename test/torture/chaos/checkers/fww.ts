@@ -45,10 +45,11 @@ export class FwwChecker implements PolicyChecker {
       const wasWritten =
         unsure.has(String(row.value)) ||
         acked.some(({ timestamp, value }) => timestamp === row.timestamp && value === row.value);
-      if (!wasWritten || (first !== undefined && row.timestamp > first))
+      if (!wasWritten || (first !== undefined && row.timestamp > first)) {
         violations.push(
           `fww ${key}: expected the first of ${JSON.stringify(acked)}, found ${JSON.stringify(row)}`,
         );
+      }
     }
     return violations;
   }

@@ -63,8 +63,9 @@ export class LwwChecker implements PolicyChecker {
           unsureDeletes.some(({ end }) => end + AHEAD_MS >= toMillis(last.timestamp));
         if (!isDeleted) violations.push(`lww ${key}: lost ${known}`);
       } else if (unsure.has(String(row.value))) {
-        if (last && row.timestamp < last.timestamp)
+        if (last && row.timestamp < last.timestamp) {
           violations.push(`lww ${key}: older than ${known}: ${JSON.stringify(row)}`);
+        }
       } else if (row.timestamp !== last?.timestamp || row.value !== last.value) {
         violations.push(`lww ${key}: expected ${known}, found ${JSON.stringify(row)}`);
       }

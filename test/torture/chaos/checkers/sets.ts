@@ -44,8 +44,9 @@ export class SetChecker implements PolicyChecker {
       .map((key) => `${key}: never written`);
     for (const [key, members] of this.#sets) {
       const current = new Set((rows.tags.get(key)?.value ?? []) as string[]);
-      for (const member of current)
+      for (const member of current) {
         if (!members.has(member)) violations.push(`set ${key}: ${member} was never written`);
+      }
       for (const [member, history] of members) {
         const isMember = current.has(member);
         if (!isMember && mustBeMember(history)) violations.push(`set ${key}: lost ${member}`);

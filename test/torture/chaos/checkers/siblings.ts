@@ -54,8 +54,9 @@ export class SiblingsChecker implements PolicyChecker {
     for (const [key, writes] of this.#keys) {
       const current = new Set(siblings.get(key) ?? []);
       const known = new Set(writes.map(({ value }) => value));
-      for (const value of current)
+      for (const value of current) {
         if (!known.has(value)) violations.push(`siblings ${key}: ${value} was never written`);
+      }
       for (const write of writes) violations.push(...this.#checkWrite(key, write, writes, current));
     }
     return violations;

@@ -33,8 +33,9 @@ export const join: OperatorAction = (context) => {
     async run() {
       // No peer dials a temporary peer. Without discovery, the operator must give it the new addresses.
       for (const temporary of deployment.plan.hasDiscovery ? [] : temporaryPeers) {
-        for (const { url } of peers.filter((peer) => !peer.isTemporary))
+        for (const { url } of peers.filter((peer) => !peer.isTemporary)) {
           await operate(context, temporary, ['addPeer', url]);
+        }
       }
       await Promise.all(peers.map((peer) => peer.start()));
     },

@@ -44,8 +44,9 @@ export class ClientPool {
       const describe = (kind: InterfaceName) => ({ name: `${kind}@${peer.name}`, kind, peer });
       if (needsOneUrl) this.library.push({ ...describe('one-url'), db: await this.connectTo(peer) });
       if (peer.embedded) this.library.push({ ...describe('embedded'), db: peer.embedded });
-      if (interfaces.includes('http'))
+      if (interfaces.includes('http')) {
         this.#http.push({ ...describe('http'), db: new HttpDataClient(peer.url, this.#token) });
+      }
     }
     const kind = 'cluster-client';
     if (!interfaces.includes(kind) || this.library.some((client) => client.kind === kind)) return;

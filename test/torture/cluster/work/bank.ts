@@ -62,13 +62,15 @@ async function readTotal(deployment: Deployment, account: string, choose: Choice
   const outcome = await deployment.call(target, `${account} total`, () =>
     client.db.transaction(async (transaction) => {
       let total = 0;
-      for (const { name } of buckets)
+      for (const { name } of buckets) {
         total += (await transaction.get<number>(account, { bucket: name })) ?? 0;
+      }
       return total;
     }),
   );
-  if (outcome.status === 'acknowledged' && outcome.value !== 0)
+  if (outcome.status === 'acknowledged' && outcome.value !== 0) {
     deployment.recorder.fail(`wrong total in a transaction: ${account} is ${outcome.value}`);
+  }
 }
 
 /** A linearizable read waits for a prepared transaction, so no checkpoint passes while one is unfinished. */
@@ -81,8 +83,9 @@ async function findUnfinished(
   for (const { name: bucket } of deployment.listBuckets(['leader'])) {
     for (const key of [account, `transfers/${account}`]) {
       const value = await db.get(key, { bucket, consistency: 'linearizable' });
-      if (toValueState(value) !== contents.get(bucket)?.get(key))
+      if (toValueState(value) !== contents.get(bucket)?.get(key)) {
         return [`unfinished transaction: ${bucket} ${key}`];
+      }
     }
   }
   return [];
@@ -96,8 +99,9 @@ export function createBankWorkloads(deployment: Deployment): ClusterWorkload[] {
     },
     async findViolations(contents: ClusterContents): Promise<string[]> {
       let total = 0;
-      for (const { name } of listBankBuckets(deployment))
+      for (const { name } of listBankBuckets(deployment)) {
         total += Number(contents.get(name)?.get(account) ?? 0);
+      }
       if (total !== 0) return [`wrong total: ${account} is ${total}`];
       return await findUnfinished(deployment, account, contents);
     },

@@ -55,8 +55,9 @@ export class ConnectorWorkload implements ClusterWorkload {
 
   async findViolations(contents: ClusterContents): Promise<string[]> {
     const status = this.#runner && (await getConnector(this.#runner.client.db, CONNECTOR_NAME));
-    if (status?.state !== 'streaming')
+    if (status?.state !== 'streaming') {
       return [`connector does not stream: ${String(status?.state)} ${JSON.stringify(status?.lastError)}`];
+    }
     const expected = new Map<string, string>();
     for (const [bucket, entries] of contents) {
       if (!bucket.startsWith('data-')) continue;

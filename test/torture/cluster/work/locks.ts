@@ -19,8 +19,9 @@ export function createLockWorkloads(deployment: Deployment): ClusterWorkload[] {
     const token = lock.fencingToken;
     const lastToken = lastTokens.get(bucket) ?? 0;
     if (holders.get(bucket)?.signal.aborted === false) recorder.fail(`two lock holders: ${bucket}`);
-    if (token <= lastToken)
+    if (token <= lastToken) {
       recorder.fail(`fencing token did not rise: ${bucket} gave ${token} after ${lastToken}`);
+    }
     lastTokens.set(bucket, token);
     holders.set(bucket, lock);
     await sleep(holdMs);

@@ -110,18 +110,14 @@ describe('the order of calls', () => {
     const order = new CallOrder();
     const isFree = (key: string, access: 'read' | 'increment' | 'write'): boolean =>
       order.whenFree(order.enter([key], access)) === undefined;
-    expect([isFree('a', 'read'), isFree('a', 'read'), isFree('a', 'write'), isFree('a', 'read')]).toEqual([
-      true,
-      true,
-      false,
-      false,
-    ]);
-    expect([
-      isFree('b', 'increment'),
-      isFree('b', 'increment'),
-      isFree('c', 'write'),
-      isFree('c', 'write'),
-    ]).toEqual([true, true, true, false]);
+    expect(isFree('a', 'read')).toBe(true);
+    expect(isFree('a', 'read')).toBe(true);
+    expect(isFree('a', 'write')).toBe(false);
+    expect(isFree('a', 'read')).toBe(false);
+    expect(isFree('b', 'increment')).toBe(true);
+    expect(isFree('b', 'increment')).toBe(true);
+    expect(isFree('c', 'write')).toBe(true);
+    expect(isFree('c', 'write')).toBe(false);
   });
 
   test('holds a call back until all earlier calls have left, even if one stopped waiting', async () => {

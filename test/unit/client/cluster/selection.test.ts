@@ -49,7 +49,8 @@ describe('balancing', () => {
   });
 
   test('gives the newest round trip a weight of one fifth', () => {
-    expect([averageRtt(null, 10), averageRtt(10, 60)]).toEqual([10, 20]);
+    expect(averageRtt(null, 10)).toBe(10);
+    expect(averageRtt(10, 60)).toBe(20);
   });
 });
 

@@ -33,7 +33,10 @@ function openClient() {
     },
     openStream(_name: string, _args: unknown, options: unknown) {
       let push: (item: StreamItem, bytes: number) => void;
-      const source = new StreamBuffer<StreamItem>((given) => ((push = given), () => undefined));
+      const source = new StreamBuffer<StreamItem>((given) => {
+        push = given;
+        return () => undefined;
+      });
       streams.push({ options, source, push: (item) => push(item, 0) });
       return source;
     },
@@ -91,10 +94,8 @@ test('a resuming watch delays no write, and waits for its cursor instead of its 
   await deliver(streams[0], { cursor: 'first' }, LOST);
   const write = db.set('k', 1);
   await nextTurn();
-  expect([sent, streams.map(({ options }) => options)]).toEqual([
-    ['set k 1'],
-    [{}, { since: 'first', session: 'new' }],
-  ]);
+  expect(sent).toEqual(['set k 1']);
+  expect(streams.map(({ options }) => options)).toEqual([{}, { since: 'first', session: 'new' }]);
   await finish([write]);
 });
 

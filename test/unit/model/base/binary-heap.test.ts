@@ -13,7 +13,9 @@ test('a heap pops items in order when pushes and pops are interleaved', () => {
           heap.push(item);
           model.push(item);
           model.sort((a, b) => a - b);
-        } else expect(heap.pop()).toBe(model.shift());
+        } else {
+          expect(heap.pop()).toBe(model.shift());
+        }
         expect(heap.size).toBe(model.length);
       }
     }),

@@ -18,8 +18,9 @@ describe('ids and bucket names', () => {
   });
 
   test('a bucket name has 1 to 64 lower-case letters, digits, dashes or underscores', () => {
-    for (const valid of ['default', 'a', '0', 'a-b_c', 'x'.repeat(64)])
+    for (const valid of ['default', 'a', '0', 'a-b_c', 'x'.repeat(64)]) {
       expect(isBucketName(valid)).toBe(true);
+    }
     for (const invalid of ['', '_a', '-a', 'A', 'a b', 'x'.repeat(65), 'a\n', undefined]) {
       expect(isBucketName(invalid)).toBe(false);
     }

@@ -50,7 +50,8 @@ describe('intervals', () => {
   test('union, subtract and atLeast agree with a Set', () => {
     fc.assert(
       fc.property(ranges, ranges, fc.integer({ min: 0, max: 70 }), (listA, listB, from) => {
-        const [a, b] = [build(listA), build(listB)];
+        const a = build(listA);
+        const b = build(listB);
         const copies = [a.set.slice(), b.set.slice()];
         expectSame(intervals.union(a.set, b.set), new Set([...a.model, ...b.model]));
         expectSame(

@@ -12,7 +12,9 @@ describe('LruMap', () => {
   test('returns the latest value of a key from either generation', () => {
     const map = new LruMap<string, number>(2);
     for (const [i, key] of ['a', 'b', 'c', 'a'].entries()) map.set(key, i);
-    expect([map.get('a'), map.get('b'), map.get('c')]).toEqual([3, 1, 2]);
+    expect(map.get('a')).toBe(3);
+    expect(map.get('b')).toBe(1);
+    expect(map.get('c')).toBe(2);
   });
 
   test('never holds more than twice minSize keys', () => {

@@ -135,10 +135,11 @@ describe('concurrent replies', () => {
           EMPTY,
           calls.flatMap(({ seen }) => seen),
         );
-        for (const row of all.rows.values())
+        for (const row of all.rows.values()) {
           expect(
             subtract(findUnseen(last, row), [...last.rows.values()].some(isPruned) ? findStable(row) : []),
           ).toEqual([]);
+        }
         for (const row of last.rows.values()) expect(findUnseen(addRows(all, [PRUNED]), row)).toEqual([]);
       }),
     );

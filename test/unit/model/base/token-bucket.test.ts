@@ -23,7 +23,8 @@ test('an overdrawn bucket must refill its deficit before the next token is avail
 test('the bucket refills up to its burst size and no further', () => {
   const bucket = new TokenBucket(0, RATE);
   bucket.spend(0, 5);
-  expect([bucket.isFull(9), bucket.isFull(10)]).toEqual([false, true]);
+  expect(bucket.isFull(9)).toBe(false);
+  expect(bucket.isFull(10)).toBe(true);
   bucket.spend(1_000_000, 10);
   expect(bucket.readyAt(1_000_000)).toBe(1_000_002);
 });

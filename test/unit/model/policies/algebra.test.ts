@@ -61,7 +61,8 @@ describe.each(POLICIES)('the CRDT laws of %s, with arbitrary writes', (name) => 
   test('is associative: merging partial states equals applying all writes', () => {
     fc.assert(
       fc.property(entries, fc.nat(), fc.nat(), (list, x, y) => {
-        const [a, b] = [list.slice(x % (list.length + 1)), list.slice(0, y % (list.length + 1))];
+        const a = list.slice(x % (list.length + 1));
+        const b = list.slice(0, y % (list.length + 1));
         const merged = fold(policy, fold(policy, a), fold(policy, b));
         expect(listDots(merged)).toEqual(listDots(fold(policy, [...a, ...b])));
       }),

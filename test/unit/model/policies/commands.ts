@@ -95,12 +95,14 @@ function perform(
   if (!replica || !other) return;
   const { name } = world.policy;
   const text = buildKey(name, key);
-  if (type === 'read') world.read(replica, text);
-  else if (type === 'take') {
+  if (type === 'read') {
+    world.read(replica, text);
+  } else if (type === 'take') {
     const entry = world.log[by % (world.log.length || 1)];
     if (entry) world.receive(replica, entry);
-  } else if (type === 'sync') world.sync(other, replica, by % 5 === 0 ? Infinity : 1 + (by % 3));
-  else if (type === 'drop') {
+  } else if (type === 'sync') {
+    world.sync(other, replica, by % 5 === 0 ? Infinity : 1 + (by % 3));
+  } else if (type === 'drop') {
     if (drops) world.dropTombstones(replica);
   } else {
     const readings = world.readings.filter((reading) => reading.key === text);

@@ -30,7 +30,8 @@ describe('the text of a context', () => {
         const text = contextToText(written);
         expect(encodeURIComponent(text)).toBe(text);
         const read = contextFromText(text);
-        expect([read.stamp, read.dots.toText()]).toEqual([written.stamp, written.dots.toText()]);
+        expect(read.stamp).toEqual(written.stamp);
+        expect(read.dots.toText()).toEqual(written.dots.toText());
       }),
     );
   });

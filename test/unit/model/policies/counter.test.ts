@@ -77,7 +77,8 @@ describe('a counter', () => {
       value: null,
       context,
     });
-    const [first, second] = [total('[1,0]'), total('[2,0]', WRITER_ID, 2)];
+    const first = total('[1,0]');
+    const second = total('[2,0]', WRITER_ID, 2);
     expect(fold(counter, [removed, first, second])).toEqual([removed]);
     expect(fold(counter, [second, first, removed])).toEqual([removed]);
   });

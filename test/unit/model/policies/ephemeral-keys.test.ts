@@ -13,10 +13,8 @@ import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import type { LocalOp } from '../../../../src/model/write-op.js';
 
 const key = 'k';
-const [FIRST, SECOND]: [Owner, Owner] = [
-  ['first', 1],
-  ['second', 1],
-];
+const FIRST: Owner = ['first', 1];
+const SECOND: Owner = ['second', 1];
 
 /** Executes an op at `ms`, at a peer that holds `cell`. */
 function write(ms: number, cell: Cell, op: LocalOp): Entry {
@@ -51,7 +49,8 @@ describe('ephemeral values', () => {
 
   test('are visible only while their host is live, even after a touch', () => {
     const entries = [original, write(20, [original], { key, touch: true })];
-    expect([readInEveryOrder(entries, ['first']), readInEveryOrder(entries, [])]).toEqual([['1'], [null]]);
+    expect(readInEveryOrder(entries, ['first'])).toEqual(['1']);
+    expect(readInEveryOrder(entries, [])).toEqual([null]);
   });
 
   test('a restore beats a release that the former host writes later', () => {

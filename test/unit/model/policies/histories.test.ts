@@ -45,7 +45,8 @@ describe.each(['siblings', 'counter', 'set'] as const)('histories under %s', (na
     fc.assert(
       fc.property(commands(), picks, picks, (list, x, y) => {
         const all = underKey(play(policy, list), 0);
-        const [a, b] = [pickWrites(all, x), pickWrites(all, y)];
+        const a = pickWrites(all, x);
+        const b = pickWrites(all, y);
         const merged = fold(policy, fold(policy, b), fold(policy, a));
         expect(listDots(merged)).toEqual(listDots(fold(policy, [...a, ...b])));
       }),

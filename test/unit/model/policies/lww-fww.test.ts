@@ -45,7 +45,8 @@ describe('fww', () => {
   });
 
   test('an older write wins even if it arrives later', () => {
-    const [early, late] = [write(1n, PUT.value), write(2n, PUT.value)];
+    const early = write(1n, PUT.value);
+    const late = write(2n, PUT.value);
     expect(fww.admit([late], early)).toEqual([early]);
     expect(fww.admit([early], late)).toBeUndefined();
     expect(fww.rewrite(late, state)).toEqual({ value: PUT.value });

@@ -65,8 +65,9 @@ describe('a forged context', () => {
     ['future writes of another peer', id(1), [6, Number.MAX_SAFE_INTEGER]],
     ['a writer that does not exist', id(99), [1, 1]],
   ])('is rejected if it names %s', (_, writerId, set) => {
-    for (const value of ['2', null])
+    for (const value of ['2', null]) {
       expect(() => prepare(cell, withDots(writerId, set), value)).toThrow(rejected('CATCHING_UP'));
+    }
   });
 
   test('cannot add the writes of other keys to the history of this key', () => {

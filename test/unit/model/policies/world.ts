@@ -177,9 +177,13 @@ export class ModelCluster {
 
   /** Delivers every write to every replica, then syncs every pair of replicas. */
   heal(): void {
-    for (const replica of this.replicas) for (const entry of this.log) this.receive(replica, entry);
+    for (const replica of this.replicas) {
+      for (const entry of this.log) this.receive(replica, entry);
+    }
     for (let round = 0; round < 2; round++) {
-      for (const from of this.replicas) for (const to of this.replicas) this.sync(from, to, Infinity);
+      for (const from of this.replicas) {
+        for (const to of this.replicas) this.sync(from, to, Infinity);
+      }
     }
   }
 

@@ -100,12 +100,15 @@ function play(name: PolicyName, list: Steps, deletes: boolean): { world: ModelCl
     if (action.type === 'write') {
       writes.push(action.write);
       world.write(replica, buildOp(name, action.write.key, action.write.by, deletes));
-    } else if (action.type === 'sync')
+    } else if (action.type === 'sync') {
       world.sync(world.replicas[action.from] as ModelReplica, replica, action.most);
+    }
     // After a clean restart, the replica keeps its writer id.
-    else if (action.type === 'close') replica.firstSeq = replica.written + 1;
-    else if (action.type === 'copy') copies.push({ replica, copy: cloneState(replica) });
-    else {
+    else if (action.type === 'close') {
+      replica.firstSeq = replica.written + 1;
+    } else if (action.type === 'copy') {
+      copies.push({ replica, copy: cloneState(replica) });
+    } else {
       const found = copies[action.copy % (copies.length || 1)];
       if (!found) continue;
       writes.push(...action.writes);
@@ -148,8 +151,9 @@ describe('a store that is restored from an old copy', () => {
           const cells = world.replicas.map((replica) => listDots(world.cell(replica, buildKey(name, index))));
           expect(cells[1]).toEqual(cells[0]);
           expect(cells[2]).toEqual(cells[0]);
-          if (name === 'counter')
+          if (name === 'counter') {
             expect(liveWriterIds(world, index)).toHaveLength(new Set(liveWriterIds(world, index)).size);
+          }
         }
       }),
       { numRuns },

@@ -3,7 +3,10 @@ import { computeDigest } from '../../../../src/model/security/key-fingerprint.js
 import type { TrustStore } from '../../../../src/model/security/trust-store.js';
 import { createTrustStore } from '../../../simulation/security/handshake.js';
 
-let a: TrustStore, b: TrustStore, c: TrustStore, d: TrustStore;
+let a: TrustStore;
+let b: TrustStore;
+let c: TrustStore;
+let d: TrustStore;
 
 function receiveRecords(store: TrustStore, ...others: TrustStore[]): void {
   for (const { json } of others.flatMap(({ records }) => records)) store.add(json);
@@ -59,5 +62,6 @@ test('ignores statements from a key that was never admitted', () => {
   d.declare(token('own'));
   evict(d, b);
   receiveRecords(a, d);
-  expect([getMembership(a), a.state.tokens.size]).toEqual([[true, true, true, false], 0]);
+  expect(getMembership(a)).toEqual([true, true, true, false]);
+  expect(a.state.tokens.size).toBe(0);
 });

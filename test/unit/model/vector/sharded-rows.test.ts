@@ -51,10 +51,13 @@ describe('large version vectors', () => {
           return { vector, dots: new Set(listDots(vector)) };
         });
         for (const { kind, a, b, writerId, seq } of changes) {
-          const [one, other] = [all[a] as Modelled, all[b] as Modelled];
-          if (kind === 'clone') all[a] = { vector: other.vector.clone(), dots: new Set(other.dots) };
-          else if (kind === 'compare') compare(one, other);
-          else if (kind === 'merge') {
+          const one = all[a] as Modelled;
+          const other = all[b] as Modelled;
+          if (kind === 'clone') {
+            all[a] = { vector: other.vector.clone(), dots: new Set(other.dots) };
+          } else if (kind === 'compare') {
+            compare(one, other);
+          } else if (kind === 'merge') {
             one.vector.merge(other.vector);
             for (const dot of other.dots) one.dots.add(dot);
           } else if (kind === 'add') {

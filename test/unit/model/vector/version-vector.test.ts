@@ -29,7 +29,9 @@ describe('a version vector', () => {
   test('merge is commutative, associative and idempotent', () => {
     fc.assert(
       fc.property(dots, dots, dots, (x, y, z) => {
-        const [a, b, c] = [buildVector(x), buildVector(y), buildVector(z)];
+        const a = buildVector(x);
+        const b = buildVector(y);
+        const c = buildVector(z);
         expect(merged(a, b)).toBe(merged(b, a));
         const ab = buildVector([...x, ...y]);
         expect(merged(ab, c)).toBe(merged(a, buildVector([...y, ...z])));
@@ -41,8 +43,10 @@ describe('a version vector', () => {
   test('covers, minus, within and count agree with a Set', () => {
     fc.assert(
       fc.property(dots, dots, (x, y) => {
-        const [a, b] = [buildVector(x), buildVector(y)];
-        const [inA, inB] = [new Set(x.map(dotToText)), new Set(y.map(dotToText))];
+        const a = buildVector(x);
+        const b = buildVector(y);
+        const inA = new Set(x.map(dotToText));
+        const inB = new Set(y.map(dotToText));
         const rest = a.minus(b);
         for (const d of all) {
           const text = dotToText(d);
@@ -59,7 +63,8 @@ describe('a version vector', () => {
   test('equals another vector exactly when both cover the same dots', () => {
     fc.assert(
       fc.property(dots, dots, (x, y) => {
-        const [a, b] = [buildVector(x), buildVector(y)];
+        const a = buildVector(x);
+        const b = buildVector(y);
         expect(a.equals(b)).toBe(a.toText() === b.toText());
         expect(a.equals(buildVector([...x].reverse()))).toBe(true);
         expect(a.equals(a.clone())).toBe(true);
@@ -71,7 +76,8 @@ describe('a version vector', () => {
     fc.assert(
       fc.property(dots, fc.integer(), (x, turn) => {
         const shifted = [...x.slice(turn % (x.length || 1)), ...x.slice(0, turn % (x.length || 1))].reverse();
-        const [a, b] = [buildVector(x), buildVector(shifted)];
+        const a = buildVector(x);
+        const b = buildVector(shifted);
         expect(b.hash()).toEqual(a.hash());
         expect(new VersionVector([...a.entries()].reverse()).hash()).toEqual(a.hash());
       }),

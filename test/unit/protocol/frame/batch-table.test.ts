@@ -24,10 +24,8 @@ function receive(...writes: UnsealedEntry[]): Frame {
 
 describe('a frame', () => {
   test('preserves the batch and stamp of each write, even if the frame contains only part of a batch', () => {
-    const [one, other] = [
-      { first: 1, last: 4 },
-      { first: 6, last: 9 },
-    ];
+    const one = { first: 1, last: 4 };
+    const other = { first: 6, last: 9 };
     const writes = [member(2, 0, one), member(4, 0, one), member(5, 1), member(6, 2, other)];
     const fields = ({ seq, stamp, batch }: UnsealedEntry) => ({ seq, stamp, batch });
     expect(receive(...writes).entries.map(fields)).toEqual(writes.map(fields));

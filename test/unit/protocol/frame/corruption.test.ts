@@ -50,7 +50,7 @@ describe.each(Object.entries(FRAMES))('a corrupt %s frame', (_, frame) => {
   const { bytes } = frame;
 
   test('is rejected or decodes unchanged after any single-byte change', () => {
-    for (let at = 0; at < bytes.length; at++)
+    for (let at = 0; at < bytes.length; at++) {
       for (const mask of [1, 0x80, 0xff, bytes[at] as number]) {
         const corrupt = Buffer.from(bytes);
         corrupt[at] = (corrupt[at] as number) ^ mask;
@@ -58,10 +58,11 @@ describe.each(Object.entries(FRAMES))('a corrupt %s frame', (_, frame) => {
         // The checksum covers everything except the first four bytes, which include the hop count.
         if (at >= 4 && mask !== 0) expect(receive(corrupt)).toBeUndefined();
       }
+    }
   });
 
   test('is detected when it is loaded from the log, or still decodes unchanged', () => {
-    for (let at = 0; at < bytes.length; at++)
+    for (let at = 0; at < bytes.length; at++) {
       for (const mask of [1, 0x80, 0xff]) {
         const corrupt = Buffer.from(bytes);
         corrupt[at] = (corrupt[at] as number) ^ mask;
@@ -83,11 +84,13 @@ describe.each(Object.entries(FRAMES))('a corrupt %s frame', (_, frame) => {
         }
         expect(['detected', formatWrites(frame)]).toContain(sent);
       }
+    }
   });
 
   test('is rejected if it is truncated or extended', () => {
-    for (let length = 0; length < bytes.length; length++)
+    for (let length = 0; length < bytes.length; length++) {
       expect(receive(bytes.subarray(0, length))).toBeUndefined();
+    }
     expect(receive(Buffer.concat([bytes, Buffer.from('1')]))).toBeUndefined();
   });
 });

@@ -148,8 +148,9 @@ const HOSTILE: readonly (readonly [string, Partial<FrameParts>, string])[] = [
 
 describe.each(Object.entries(RECEIVERS))('a frame in the message %s', (_, receive) => {
   test('is accepted if it is valid', () => {
-    for (const valid of [{}, listed([0, 1n], [7, 2n]), value(`"${'x'.repeat(MAX_VALUE_BYTES - 2)}"`)])
+    for (const valid of [{}, listed([0, 1n], [7, 2n]), value(`"${'x'.repeat(MAX_VALUE_BYTES - 2)}"`)]) {
       expect(() => receive(forge(valid))).not.toThrow();
+    }
     const largest = VersionVector.fromDots(
       Array.from({ length: MAX_CONTEXT_INTERVALS }, (_one, i) => ({
         writerId: P as WriterId,
@@ -195,8 +196,9 @@ describe.each(Object.entries(RECEIVERS))('a frame in the message %s', (_, receiv
 
 test('rejects a push whose stamps do not ascend', () => {
   const push = RECEIVERS['push'] as (frame: Uint8Array) => void;
-  for (const second of [5n, 4n])
+  for (const second of [5n, 4n]) {
     expect(() => push(forge(listed([0, 5n], [2, second])))).toThrow('stamps out of order');
+  }
 });
 
 describe('frames in one message', () => {
@@ -210,8 +212,9 @@ describe('frames in one message', () => {
       [of(O, 3), of(O, 1)],
       [of(O, 1), of(O, 2)],
       [of(O, 1), of(P, 1), of(O, 1)],
-    ])
+    ]) {
       expect(() => receive(...wrong)).toThrow('frames are out of order');
+    }
   });
 
   test('must not exceed MAX_OPERATIONS writes in total', () => {

@@ -73,7 +73,8 @@ describe('a frame', () => {
             throw new Error(what);
           },
         };
-        const [unloaded, corrupt] = [Frame.open(one.bytes), Frame.open(one.bytes)];
+        const unloaded = Frame.open(one.bytes);
+        const corrupt = Frame.open(one.bytes);
         unloaded.unload(source, at);
         expect(toPlainData(unloaded.entries.map(plainWrite))).toEqual(
           toPlainData(one.entries.map(plainWrite)),
@@ -86,7 +87,8 @@ describe('a frame', () => {
   });
 
   test('has the documented layout', () => {
-    const [first, second] = [{ ...tombstone(1), value: '"one"' }, tombstone(2)];
+    const first = { ...tombstone(1), value: '"one"' };
+    const second = tombstone(2);
     const dense = [
       { ...first, stamp: createStamp(0, 5) },
       { ...second, stamp: createStamp(0, 6), key: 'l' },
@@ -110,10 +112,8 @@ describe('a frame', () => {
     expect(buildFrame(tombstone(1))).toHaveLength(bare);
     // The context adds 10 bytes: five list headers, the writer index 0 and four small numbers.
     expect(buildFrame(tombstone(1, own))).toHaveLength(bare + 10);
-    const [named, twice] = [
-      buildFrame(tombstone(1, other)),
-      buildFrame(tombstone(1, other), tombstone(2, other)),
-    ];
+    const named = buildFrame(tombstone(1, other));
+    const twice = buildFrame(tombstone(1, other), tombstone(2, other));
     expect(named).toHaveLength(bare + 8 + 22);
     expect(twice.length - named.length).toBe(8 + ',"k"'.length + 5);
   });

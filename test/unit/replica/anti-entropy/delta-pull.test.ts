@@ -167,7 +167,8 @@ describe('pulling a delta', () => {
   describe('when the replica lacks writes whose tombstones the source has already collected', () => {
     const requested = (subject: TestReplica): string => {
       subject.advance(100);
-      const [deltas, comparisons] = [subject.sent('deltaRequest'), subject.sent('compare')];
+      const deltas = subject.sent('deltaRequest');
+      const comparisons = subject.sent('compare');
       return [
         ...deltas.map((request) => formatVector(request.vector)),
         ...comparisons.map(() => 'compare'),

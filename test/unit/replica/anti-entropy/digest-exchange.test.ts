@@ -57,7 +57,8 @@ describe('a new link', () => {
 describe('writes that one neighbour withholds', () => {
   test('requests them from another neighbour when the first defers them', () => {
     const subject = new TestReplica();
-    const [fast, good] = [subject.connect('A'), subject.connect('G')];
+    const fast = subject.connect('A');
+    const good = subject.connect('G');
     subject.receive(fast, vectors('a:1-1 b:1-1'));
     subject.receive(good, vectors('b:1-1'));
     subject.advance(200);
@@ -72,7 +73,8 @@ describe('writes that one neighbour withholds', () => {
 
   test('requests them from another neighbour when the first sends only empty chunks', () => {
     const subject = new TestReplica();
-    const [idle, good] = [subject.connect('A'), subject.connect('G')];
+    const idle = subject.connect('A');
+    const good = subject.connect('G');
     subject.receive(idle, vectors('z:1-9 b:1-1'));
     subject.receive(good, vectors('b:1-1'));
     subject.advance(200);
@@ -222,7 +224,8 @@ describe('an anti-entropy round', () => {
 
   test('sends a digest to the other neighbours soon after a delta brings new writes', () => {
     const subject = new TestReplica();
-    const [a, b] = [subject.connect('A'), subject.connect('B')] as const;
+    const a = subject.connect('A');
+    const b = subject.connect('B');
     subject.receive(a, vectors('a:1-1'));
     subject.advance(0);
     const [request] = subject.sent('deltaRequest');
@@ -239,7 +242,8 @@ describe('an anti-entropy round', () => {
 
   test('also sends a digest when a delta only claims superseded writes, because claims cannot be pushed', () => {
     const subject = new TestReplica({ antiEntropyMs: [1e8, 1e8] });
-    const [a, b] = [subject.connect('A'), subject.connect('B')] as const;
+    const a = subject.connect('A');
+    const b = subject.connect('B');
     const countDigests = (covered: string): number => {
       subject.receive(a, vectors('a:1-1'));
       subject.advance(60);

@@ -6,7 +6,8 @@ import { TestStore } from '../store.js';
 import { member, receiveMembers } from '../membership/builders.js';
 
 /** The current holders have collected the tombstone `a:3` of `DELETED`. An outdated holder has only `a:1`. */
-const [DELETED, KEPT] = [op('a', 1, 1, 'deleted'), op('a', 2, 2, 'kept')];
+const DELETED = op('a', 1, 1, 'deleted');
+const KEPT = op('a', 2, 2, 'kept');
 const CURRENT = 'a:1-3';
 
 /** Advertises a vector, and returns the number of the delta request that follows. */
@@ -31,8 +32,9 @@ function serveRepair(subject: TestReplica, link: LinkId): void {
     const [query] = [...subject.sent('compare', link), ...subject.sent('listing', link)];
     if (!query) return;
     const { request, n } = query;
-    if (query.type === 'listing') subject.receive(link, answer({ request, n, drop: [0] }));
-    else {
+    if (query.type === 'listing') {
+      subject.receive(link, answer({ request, n, drop: [0] }));
+    } else {
       const blocks = query.blocks.map((_, i) => i);
       subject.receive(link, { type: 'differ', request, n, blocks, start: n === 0 ? start : null });
     }

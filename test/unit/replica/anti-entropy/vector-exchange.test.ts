@@ -27,7 +27,8 @@ function createExchange(covered: string): {
   send: () => Vectors;
   receive: (m: Vectors) => string;
 } {
-  const [sender, receiver] = [new VectorExchange(), new VectorExchange()];
+  const sender = new VectorExchange();
+  const receiver = new VectorExchange();
   const bucket = openBucket(BUCKET, 'lww', undefined);
   bucket.vector.merge(vector(covered));
   return {
@@ -45,16 +46,15 @@ describe('VectorExchange', () => {
   test('sends the full vector first, then only the rows that grew or shrank', () => {
     const { own, send, receive } = createExchange('a:1-3 b:1-5 c:1-1');
     const full = send();
-    expect([full.changes, formatRows(full), receive(full)]).toEqual([
-      undefined,
-      formatVector(own),
-      formatVector(own),
-    ]);
+    expect(full.changes).toBeUndefined();
+    expect(formatRows(full)).toEqual(formatVector(own));
+    expect(receive(full)).toEqual(formatVector(own));
     own.add(writerId('b'), 7, 9);
     own.add(writerId('d'), 1, 1);
     own.removeAll(writerId('a'), [2, 2]);
     const changes = send();
-    expect([changes.changes, formatRows(changes)]).toEqual([true, 'a:1-1,3-3 b:1-5,7-9 d:1-1']);
+    expect(changes.changes).toBe(true);
+    expect(formatRows(changes)).toBe('a:1-1,3-3 b:1-5,7-9 d:1-1');
     expect(receive(changes)).toBe(formatVector(own));
     expect(formatRows(send())).toBe('');
   });
@@ -64,7 +64,8 @@ describe('VectorExchange', () => {
     receive(send());
     own.removeAll(writerId('a'), [1, 3]);
     const message = send();
-    expect([message.changes, receive(message)]).toEqual([undefined, 'b:1-5']);
+    expect(message.changes).toBeUndefined();
+    expect(receive(message)).toBe('b:1-5');
   });
 
   test('always reconstructs the vector of the sender, after any changes', () => {

@@ -11,7 +11,9 @@ import { BUCKET, formatMessageDots, op, push, formatVector, TestReplica, vector 
 /** A replica with three neighbours. */
 function createHub(): { subject: TestReplica; a: LinkId; b: LinkId; c: LinkId } {
   const subject = new TestReplica();
-  const [a, b, c] = [subject.connect('A'), subject.connect('B'), subject.connect('C')] as const;
+  const a = subject.connect('A');
+  const b = subject.connect('B');
+  const c = subject.connect('C');
   subject.clear();
   return { subject, a, b, c };
 }
@@ -42,7 +44,9 @@ describe('eager push', () => {
     subject.receive(a, message);
     subject.clear();
     const step = subject.receive(b, message);
-    expect([step.sends, step.persist, step.changes]).toEqual([[], undefined, []]);
+    expect(step.sends).toEqual([]);
+    expect(step.persist).toBeUndefined();
+    expect(step.changes).toEqual([]);
   });
 
   test('applies and relays only the new writes of a push', () => {
@@ -96,7 +100,8 @@ describe('eager push', () => {
   test('rejects a frame whose timestamps decrease', () => {
     const { subject, a } = createHub();
     subject.receive(a, push(op('a', 1, 2, 'x'), op('a', 2, 1, 'y')));
-    expect([subject.covered, subject.closes]).toEqual(['', [a]]);
+    expect(subject.covered).toBe('');
+    expect(subject.closes).toEqual([a]);
   });
 
   test('rejects invalid seqs without updating the remote vector, even if no write is new', () => {
@@ -115,7 +120,8 @@ describe('eager push', () => {
     ] as const) {
       const subject = new TestReplica({ buckets: { [BUCKET]: { policy: 'siblings' } } });
       subject.receive(subject.connect('A'), buildSiblings(count));
-      expect([subject.closes.length, subject.covered]).toEqual([closes, closes === 1 ? '' : `a:1-${count}`]);
+      expect(subject.closes.length).toEqual(closes);
+      expect(subject.covered).toEqual(closes === 1 ? '' : `a:1-${count}`);
     }
   });
 
@@ -135,7 +141,8 @@ describe('eager push', () => {
       hops: 1,
       frame: Frame.of('other' as typeof BUCKET, [sealEntry(op('a', 1, 1, 'x'))]),
     });
-    expect([subject.covered, subject.closes]).toEqual(['', []]);
+    expect(subject.covered).toBe('');
+    expect(subject.closes).toEqual([]);
   });
 
   test('splits many writes into several frames', () => {

@@ -17,7 +17,8 @@ const graft = (rows: string, eager = true): Graft => ({
  */
 function createWithFiveWrites(): { subject: TestReplica; a: LinkId; b: LinkId } {
   const subject = new TestReplica();
-  const [a, b] = [subject.connect('A'), subject.connect('B')] as const;
+  const a = subject.connect('A');
+  const b = subject.connect('B');
   subject.receiveWrites(
     a,
     op('a', 1, 1, 'x', 'old'),
@@ -73,7 +74,8 @@ describe('handling a graft', () => {
 
   test('serves a large graft frame by frame, within the push window', () => {
     const subject = new TestReplica();
-    const [a, b] = [subject.connect('A'), subject.connect('B')] as const;
+    const a = subject.connect('A');
+    const b = subject.connect('B');
     const value = 'v'.repeat(60_000);
     subject.bucket.vector.add(writerId('a'), 9999, 9999);
     subject.receive(b, { type: 'prune', writerIds: [writerId('a')] });
@@ -89,7 +91,8 @@ describe('handling a graft', () => {
 
   test('rate-limits the bytes sent for repeated grafts', () => {
     const subject = new TestReplica();
-    const [a, b] = [subject.connect('A'), subject.connect('B')] as const;
+    const a = subject.connect('A');
+    const b = subject.connect('B');
     const value = 'v'.repeat(60_000);
     subject.bucket.vector.add(writerId('a'), 9999, 9999);
     subject.receive(b, { type: 'prune', writerIds: [writerId('a')] });

@@ -18,7 +18,9 @@ function createHub(): { subject: TestReplica; a: LinkId; b: LinkId; c: LinkId } 
     pingMs: 3_600_000,
     pingTimeoutMs: 3_600_000,
   });
-  const [a, b, c] = [subject.connect('A'), subject.connect('B'), subject.connect('C')] as const;
+  const a = subject.connect('A');
+  const b = subject.connect('B');
+  const c = subject.connect('C');
   for (const [link, rtt] of [
     [a, 1],
     [b, 5],
@@ -66,7 +68,9 @@ describe('requesting announced writes', () => {
     const order: LinkId[] = [];
     for (let i = 0; i < 40; i++) {
       subject.advance(100);
-      for (const link of [a, b]) if (subject.sent('graft', link).length > 0) order.push(link);
+      for (const link of [a, b]) {
+        if (subject.sent('graft', link).length > 0) order.push(link);
+      }
     }
     expect(order).toEqual([a, b, a, b]);
     subject.advance(5000);
@@ -103,8 +107,9 @@ describe('requesting announced writes', () => {
     const requests: string[] = [];
     for (let i = 0; i < 160; i++) {
       subject.advance(100);
-      for (const { buckets, eager } of subject.sent('graft'))
+      for (const { buckets, eager } of subject.sent('graft')) {
         requests.push(...buckets.map(([, rows]) => `${Math.floor(i / 10)} ${formatVector(rows)} ${eager}`));
+      }
     }
     // Neighbour B announced the large write twice. The second announcement must not cause extra requests.
     expect(requests.filter((line) => line.includes('false'))).toEqual([
@@ -152,7 +157,8 @@ describe('requesting announced writes', () => {
       subject.advance(200);
       expect(known()).toBeLessThan(20_000);
     }
-    expect([subject.sent('graft'), subject.closes]).toEqual([[], []]);
+    expect(subject.sent('graft')).toEqual([]);
+    expect(subject.closes).toEqual([]);
     for (let i = 0; i < 5; i++) subject.receive(a, buildSparseHave(1, 20_000));
     expect(subject.sent('goodbye')).toMatchObject([{ reason: 'repeated abuse: too many have messages' }]);
   });

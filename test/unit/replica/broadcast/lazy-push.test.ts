@@ -20,7 +20,9 @@ import {
  */
 function createPruned(): { subject: TestReplica; a: LinkId; b: LinkId; c: LinkId } {
   const subject = new TestReplica();
-  const [a, b, c] = [subject.connect('A'), subject.connect('B'), subject.connect('C')] as const;
+  const a = subject.connect('A');
+  const b = subject.connect('B');
+  const c = subject.connect('C');
   subject.bucket.vector.add(writerId('a'), 99, 99);
   for (const link of [b, c]) subject.receive(link, { type: 'prune', writerIds: [writerId('a')] });
   subject.advance(60);
@@ -43,7 +45,8 @@ describe('announcing writes on lazy links', () => {
     const { subject, a, b, c } = createPruned();
     for (let seq = 1; seq <= 5; seq++) subject.receive(a, push(op('a', seq, seq, `k${seq}`)));
     subject.receive(c, have('a:1-3'));
-    expect([subject.sent('push'), subject.sent('have')]).toEqual([[], []]);
+    expect(subject.sent('push')).toEqual([]);
+    expect(subject.sent('have')).toEqual([]);
     const rounds = [1, 2, 3].map(() => {
       subject.advance(100);
       return [a, b, c].map((link) => formatHaves(subject.sent('have', link)).join());
@@ -75,7 +78,8 @@ describe('announcing writes on lazy links', () => {
 
   test('announces a large write immediately instead of pushing it', () => {
     const subject = new TestReplica();
-    const [a, b] = [subject.connect('A'), subject.connect('B')] as const;
+    const a = subject.connect('A');
+    const b = subject.connect('B');
     subject.clear();
     subject.writeEach(['large', 'x'.repeat(EAGER_VALUE_BYTES)], ['small', 'x']);
     for (const link of [a, b]) {
@@ -92,7 +96,8 @@ describe('receiving an announcement', () => {
    */
   function createWithLaggingNeighbour(): { subject: TestReplica; a: LinkId; b: LinkId } {
     const subject = new TestReplica();
-    const [a, b] = [subject.connect('A'), subject.connect('B')] as const;
+    const a = subject.connect('A');
+    const b = subject.connect('B');
     subject.receive(b, { type: 'prune', writerIds: [writerId('a')] });
     subject.advance(40);
     for (const { id } of subject.sent('ping', b)) subject.receive(b, { type: 'pong', id, clock: EPOCH + 40 });
@@ -168,8 +173,9 @@ describe('after receiving a missed write', () => {
     expect(getLossTimeout(3)).toBe(1000);
     // Two neighbours resend each missed write. These duplicates must not increase the timeout after which the
     // replica considers a write lost.
-    for (let seq = 4; seq < 24; seq++)
+    for (let seq = 4; seq < 24; seq++) {
       for (const link of [b, a]) subject.receive(link, buildGraftResponse(seq));
+    }
     expect(getLossTimeout(24)).toBe(20);
   });
 });
@@ -192,8 +198,9 @@ test('does not announce a write to a neighbour that sent a duplicate of it', () 
   const { subject, a, b, c } = createPruned();
   const message = push(op('x', 1, 1, 'x'));
   subject.bucket.vector.add(writerId('x'), 99, 99);
-  for (const link of [b, c])
+  for (const link of [b, c]) {
     subject.receive(link, { type: 'prune', writerIds: [op('x', 1, 1, 'x').writerId] });
+  }
   subject.receive(a, message);
   subject.receive(b, message);
   subject.advance(200);
@@ -203,7 +210,9 @@ test('does not announce a write to a neighbour that sent a duplicate of it', () 
 describe('duplicates', () => {
   test('cause one prune message per link, which lists all writer ids and is sent in the next announcement round', () => {
     const subject = new TestReplica();
-    const [a, b, c] = [subject.connect('A'), subject.connect('B'), subject.connect('C')] as const;
+    const a = subject.connect('A');
+    const b = subject.connect('B');
+    const c = subject.connect('C');
     subject.advance(60);
     subject.clear();
     for (const letter of ['x', 'y']) {
@@ -221,6 +230,7 @@ describe('duplicates', () => {
     expect(subject.sent('push', b)).toEqual([]);
     expect(subject.sent('push', c)).toHaveLength(1);
     const { prunesSent, pushesDuplicate } = subject.replica.core.counters;
-    expect([prunesSent, pushesDuplicate]).toEqual([1, 4]);
+    expect(prunesSent).toBe(1);
+    expect(pushesDuplicate).toBe(4);
   });
 });

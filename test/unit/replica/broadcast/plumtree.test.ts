@@ -3,7 +3,8 @@ import type { LinkId, WriterId } from '../../../../src/model/base/ids.js';
 import { Plumtree } from '../../../../src/replica/broadcast/plumtree.js';
 
 const writerId = (letter: string): WriterId => letter.repeat(21) as WriterId;
-const [a, b] = [writerId('a'), writerId('b')];
+const a = writerId('a');
+const b = writerId('b');
 const link = (n: number): LinkId => n as LinkId;
 
 /** A tree with links 1 to 4. */

@@ -45,7 +45,8 @@ function describeState({ bucket, storage, covered, replica }: TestReplica): unkn
   // A copy of the store computes its totals in the same way as a replay of the log.
   const replayed = new TestStore(undefined, storage).initial.buckets.get(BUCKET);
   if (replayed) {
-    expect([replayed.keys, replayed.tombstones]).toEqual([keys, tombstones]);
+    expect(replayed.keys).toEqual(keys);
+    expect(replayed.tombstones).toEqual(tombstones);
     expect(replayed.hashTree.total.toText()).toBe(hashTree.total.toText());
     expect(replayed.hashTree.ttl.read(0)).toEqual(hashTree.ttl.read(0));
   }
@@ -98,13 +99,15 @@ describe('a received frame', () => {
   test.each(policies)('has the same effects as its single writes, under the policy %s', (policy) => {
     const run = (turns: RemoteFrame[][]): unknown => {
       const subject = new TestReplica({ buckets: { [BUCKET]: { policy } } });
-      const [link, all] = [subject.connect('A'), [] as UnsealedEntry[]];
+      const link = subject.connect('A');
+      const all: UnsealedEntry[] = [];
       const effects = turns.map((frames) =>
         describeEffects(
           subject.receive(link, ...frames.map((one) => push(...buildWrites(policy, one, all)))),
         ),
       );
-      expect([subject.closes, subject.logEvents.includes('component-error')]).toEqual([[], false]);
+      expect(subject.closes).toEqual([]);
+      expect(subject.logEvents.includes('component-error')).toBe(false);
       return [effects, describeState(subject)];
     };
     fc.assert(
@@ -172,7 +175,8 @@ describe('blind local writes', () => {
         const run = (hasBlindWrites: boolean): unknown => {
           const subject = new TestReplica();
           Object.assign(subject.bucket, { policy: { ...subject.bucket.policy, hasBlindWrites } });
-          const [link, all] = [subject.connect('A'), [] as UnsealedEntry[]];
+          const link = subject.connect('A');
+          const all: UnsealedEntry[] = [];
           const effects = steps.map(({ remote, ops, skew }) => {
             subject.skew = skew;
             if (remote) subject.receive(link, push(...buildWrites('lww', remote, all)));
@@ -199,7 +203,8 @@ describe('blind local writes', () => {
   });
 
   test('do not keep a reference to the array of tags', () => {
-    const [subject, tags] = [new TestReplica(), ['a']];
+    const subject = new TestReplica();
+    const tags = ['a'];
     subject.handle({ kind: 'writes', writes: [{ bucket: BUCKET, ops: [{ key: 'k', value: '1', tags }] }] });
     tags[0] = 'changed';
     expect(subject.get('k')?.meta).toEqual({ tags: ['a'] });
@@ -212,6 +217,7 @@ describe('blind local writes', () => {
       throw new TypeError('a bug');
     });
     expect(() => subject.writeEach(['a', 'x'], ['a', 'y'])).toThrow('a bug');
-    expect([subject.data, subject.sent('push')]).toEqual([{}, []]);
+    expect(subject.data).toEqual({});
+    expect(subject.sent('push')).toEqual([]);
   });
 });

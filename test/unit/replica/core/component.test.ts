@@ -56,7 +56,8 @@ describe('an exception in a component', () => {
         .spyOn(prototype as unknown as Record<string, () => unknown>, method)
         .mockImplementation(broken);
       subject.receive(link, message);
-      expect([subject.logEvents, subject.closes]).toEqual([['component-error'], []]);
+      expect(subject.logEvents).toEqual(['component-error']);
+      expect(subject.closes).toEqual([]);
       for (let i = 0; i < 10; i++) subject.receive(link, message);
       expect(subject.closes).toEqual([link]);
       spy.mockRestore();
@@ -108,6 +109,7 @@ describe('an exception in a component', () => {
     host.emit({ log: (_level: string, event: string) => logEvents.push(event) } as never, {
       kind: 'mayFetch',
     });
-    expect([notified, logEvents]).toEqual([['first', 'third'], ['component-error']]);
+    expect(notified).toEqual(['first', 'third']);
+    expect(logEvents).toEqual(['component-error']);
   });
 });

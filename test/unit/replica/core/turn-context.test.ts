@@ -43,14 +43,18 @@ describe('the store batch of a turn', () => {
     let framed = 0;
     const check = (policy: 'lww' | 'siblings', turns: readonly TurnAction[][]): void => {
       const subject = new TestReplica({ buckets: { default: { policy } } });
-      let [seq, held] = [0, new Map<string, string>()];
+      let seq = 0;
+      let held = new Map<string, string>();
       for (const actions of turns) {
         const turn = new Turn({ mono: 0, wall: EPOCH }, subject.storage, subject.replica.core.counters);
         for (const { via, writes } of actions) {
           const ops = writes.map(([key, at]) => op('a', ++seq, at, key));
           for (const one of ops) {
-            if (via !== 'out') turn.apply(subject.bucket, sealEntry(one));
-            else for (const old of turn.get(subject.bucket, one.key)) turn.remove(subject.bucket, old);
+            if (via !== 'out') {
+              turn.apply(subject.bucket, sealEntry(one));
+            } else {
+              for (const old of turn.get(subject.bucket, one.key)) turn.remove(subject.bucket, old);
+            }
           }
           if (via === 'frame') turn.keepFrame(buildFrame(...ops));
         }

@@ -53,7 +53,8 @@ describe('marking a member down', () => {
 
   test('notifies a member in the next roster exchange that another peer has marked it down', () => {
     const subject = new TestReplica(PATIENT);
-    const [link, markedLink] = [subject.connect('A'), subject.connect('C')];
+    const link = subject.connect('A');
+    const markedLink = subject.connect('C');
     receiveMembers(subject, link);
     receiveMembers(subject, markedLink, member('C', 5000));
     subject.receive(link, buildRoster([down(member('C', 5000))], false));
@@ -87,7 +88,8 @@ describe('a peer that is marked down', () => {
     expect(formatMembers(subject)).toBe('subject@3');
     expect(announcements(subject, link)).toEqual([own(subject)]);
     const repeatMarks = (): number[] => {
-      const [begin, times]: [number, number[]] = [subject.now, []];
+      const begin: number = subject.now;
+      const times: number[] = [];
       while (subject.now < begin + 20_000) {
         subject.receive(link, buildRoster([down(own(subject))], false));
         subject.advance(50);
@@ -168,7 +170,8 @@ describe('floods of down and eviction marks', () => {
   });
 
   test('applies a down mark only after receiving the announcement that it refers to, and both peers converge', () => {
-    const [left, right] = [new TestReplica(PATIENT), new TestReplica(PATIENT)];
+    const left = new TestReplica(PATIENT);
+    const right = new TestReplica(PATIENT);
     const link = left.connect('R');
     right.connect('L');
     receiveMembers(left, link, down(member('C', 5000)));
@@ -187,7 +190,8 @@ describe('floods of down and eviction marks', () => {
 describe('a forged member record', () => {
   test('is ignored if it describes a neighbour, except for its down and eviction marks', () => {
     const subject = new TestReplica(PATIENT);
-    const [liar, victim] = [subject.connect('L'), subject.connect('V')];
+    const liar = subject.connect('L');
+    const victim = subject.connect('V');
     receiveMembers(subject, victim, member('V', 5000, 'a:1-3'));
     receiveMembers(subject, liar, { ...member('V', 9000, 'a:1-9'), downUpTo: createStamp(EPOCH + 1) });
     expect(formatMembers(subject)).toBe('V@5');
@@ -203,7 +207,8 @@ describe('a forged member record', () => {
 
   test('that describes this peer is logged and refuted, and repeated forgery closes the link', () => {
     const subject = new TestReplica({ ...PATIENT, durable: true });
-    const [liar, friend] = [subject.connect('L'), subject.connect('F')];
+    const liar = subject.connect('L');
+    const friend = subject.connect('F');
     subject.advance(3000);
     for (const letter of ['p', 'q']) {
       const received = subject.logEvents.length;

@@ -120,7 +120,8 @@ describe('announcements', () => {
     subject.advance(1000);
     expect(subject.replica.members.own?.number).toBe(ahead.number + 1n);
     expect(announced(subject, link)).toEqual(['']);
-    expect([subject.logEvents.includes('unknown-own-announcement'), subject.closes]).toEqual([false, []]);
+    expect(subject.logEvents.includes('unknown-own-announcement')).toBe(false);
+    expect(subject.closes).toEqual([]);
     receiveMembers(subject, link, member('M', 30_000));
     expect(subject.logEvents).toContain('unknown-own-announcement');
   });

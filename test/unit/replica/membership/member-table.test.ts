@@ -200,7 +200,8 @@ describe('manual eviction', () => {
     for (const link of [b]) subject.handle({ kind: 'linkClosed', link, reason: 'refused' });
     subject.handle({ kind: 'addPeer', request: 1, url: 'http://b:1' });
     const again = subject.connect('B', { direction: 'out', url: 'http://b:1' });
-    expect([subject.sent('goodbye', again), formatMembers(subject)]).toEqual([[], 'B@6']);
+    expect(subject.sent('goodbye', again)).toEqual([]);
+    expect(formatMembers(subject)).toBe('B@6');
     const [readmission] = subject.sent('members', a);
     other.receive(other.connect('C'), readmission as PeerMessage);
     expect(other.sent('goodbye', other.connect('B'))).toEqual([]);

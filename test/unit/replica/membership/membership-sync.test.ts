@@ -134,12 +134,14 @@ describe('rosters', () => {
     let messages = 0;
     for (let more = exchange(); more > 0 && messages < 1000; more = exchange()) messages += more;
     expect(messages).toBeLessThan(10);
-    expect([formatMembers(left), formatMembers(right)]).toEqual(['B@3600', 'C@7200']);
+    expect(formatMembers(left)).toBe('B@3600');
+    expect(formatMembers(right)).toBe('C@7200');
   });
 
   test('sends a full roster first, and only changes afterwards', () => {
     const subject = new TestReplica();
-    const [link, other] = [subject.connect('A'), subject.connect('B')];
+    const link = subject.connect('A');
+    const other = subject.connect('B');
     receiveMembers(subject, link, ...MANY);
     const queried = (): string[] => {
       for (const neighbour of [link, other]) receiveMembers(subject, neighbour);
@@ -224,7 +226,8 @@ describe('rosters', () => {
 
   test('does not resend records that the neighbour has received or listed', () => {
     const subject = new TestReplica();
-    const [link, other] = [subject.connect('A'), subject.connect('B')];
+    const link = subject.connect('A');
+    const other = subject.connect('B');
     receiveMembers(subject, link, member('C', 5));
     receiveMembers(subject, other, member('D', 5), member('E', 5));
     subject.receive(link, buildRoster([member('E', 5)]));
@@ -306,7 +309,8 @@ describe('rosters', () => {
 
   test('rate-limits repeated requests for large records', () => {
     const subject = new TestReplica();
-    const [link, other] = [subject.connect('A'), subject.connect('B')];
+    const link = subject.connect('A');
+    const other = subject.connect('B');
     const gaps = Array.from({ length: 2 ** 14 }, (_, i) => [2 * i + 1, 2 * i + 1]).flat();
     const vectors = [[BUCKET, new VersionVector([[writerId('a'), gaps]])]] as const;
     for (const letter of 'bc') receiveMembers(subject, link, member(letter, 5, '', { vectors }));

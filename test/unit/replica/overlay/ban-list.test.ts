@@ -37,8 +37,9 @@ function measureBan(subject: TestReplica, remotePeer: RemotePeer): number {
   for (;;) {
     const link = connectFrom(subject, remotePeer);
     const isRefused = !isAdmitted(subject, link);
-    if (isRefused) subject.handle({ kind: 'linkClosed', link, reason: 'refused' });
-    else {
+    if (isRefused) {
+      subject.handle({ kind: 'linkClosed', link, reason: 'refused' });
+    } else {
       violateProtocol(subject, link);
       return subject.now - begun;
     }

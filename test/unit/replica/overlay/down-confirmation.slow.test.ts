@@ -79,8 +79,10 @@ describe('indirect probes', () => {
       fixture.disconnectX();
       fixture.advance(20_000, () => heardMsAgo);
       // The local replica treats peer X as down in both cases.
-      expect([fixture.isSuspect, fixture.isDown]).toEqual([false, true]);
-      expect([fixture.isAnnounced, fixture.marksSent]).toEqual([isAnnounced, isAnnounced ? 3 : 0]);
+      expect(fixture.isSuspect).toBe(false);
+      expect(fixture.isDown).toBe(true);
+      expect(fixture.isAnnounced).toEqual(isAnnounced);
+      expect(fixture.marksSent).toEqual(isAnnounced ? 3 : 0);
       expect(fixture.subject.logEvents.includes('peer-down')).toBe(isAnnounced);
     }
   });
@@ -89,7 +91,8 @@ describe('indirect probes', () => {
     const fixture = new DialledFixture('A', 'B');
     fixture.disconnectX();
     fixture.advance(20_000, () => null);
-    expect([fixture.isAnnounced, fixture.marksSent]).toEqual([true, 2]);
+    expect(fixture.isAnnounced).toBe(true);
+    expect(fixture.marksSent).toBe(2);
   });
 
   test('follows the majority when one neighbour falsely reports that the peer is alive', () => {
@@ -99,7 +102,8 @@ describe('indirect probes', () => {
     // Peer X sends nothing on its link, and one neighbour reports that X is alive. That single report is not
     // enough to make the replica close the link.
     fixture.advance(14_900, answer);
-    expect([fixture.isSuspect, fixture.subject.closes]).toEqual([true, []]);
+    expect(fixture.isSuspect).toBe(true);
+    expect(fixture.subject.closes).toEqual([]);
     fixture.disconnectX();
     fixture.advance(5_000, answer);
     expect(fixture.isAnnounced).toBe(true);
@@ -114,7 +118,8 @@ describe('indirect probes', () => {
       probes++;
       return link === liar ? 0 : 14_000;
     });
-    expect([fixture.isSuspect, fixture.isAnnounced]).toEqual([true, false]);
+    expect(fixture.isSuspect).toBe(true);
+    expect(fixture.isAnnounced).toBe(false);
     expect(probes).toBeLessThan(40);
   });
 });
@@ -139,7 +144,8 @@ describe('logs a down peer exactly once', () => {
     fixture.advance(14_000, () => 13_000);
     fixture.subject.receive(a, buildRoster([down(member('X', 0))], false));
     fixture.advance(6_000, () => null);
-    expect([fixture.isSuspect, fixture.isDown]).toEqual([false, true]);
+    expect(fixture.isSuspect).toBe(false);
+    expect(fixture.isDown).toBe(true);
     expect(getDownMessages(fixture)).toEqual(['member X is down: tombstone collection waits for it']);
   });
 });
@@ -149,7 +155,8 @@ describe('a peer that only this replica considers down', () => {
     const fixture = new MemberFixture('A');
     fixture.disconnectX();
     fixture.advance(20_000, () => null);
-    expect([fixture.isDown, fixture.isAnnounced]).toEqual([true, false]);
+    expect(fixture.isDown).toBe(true);
+    expect(fixture.isAnnounced).toBe(false);
     return fixture;
   };
 

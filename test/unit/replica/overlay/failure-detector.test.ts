@@ -38,7 +38,8 @@ describe('suspecting a neighbour', () => {
     fixture.subject.now += 60_000;
     fixture.subject.handle({ kind: 'wake' });
     fixture.advance(900);
-    expect([fixture.isSuspect, fixture.subject.closes]).toEqual([false, []]);
+    expect(fixture.isSuspect).toBe(false);
+    expect(fixture.subject.closes).toEqual([]);
     // After the pause, the usual ping timeout applies again.
     fixture.advance(1_100);
     expect(fixture.isSuspect).toBe(true);
@@ -65,13 +66,16 @@ describe('a peer whose link has closed', () => {
     const asked = fixture.others.filter((link) => fixture.subject.sent('probe', link).length === 1);
     expect(asked).toHaveLength(3);
     fixture.advance(14_600, () => null);
-    expect([fixture.isSuspect, fixture.isDown]).toEqual([true, false]);
+    expect(fixture.isSuspect).toBe(true);
+    expect(fixture.isDown).toBe(false);
     fixture.advance(2_500, () => 14_000);
-    expect([fixture.isSuspect, fixture.isDown]).toEqual([false, true]);
+    expect(fixture.isSuspect).toBe(false);
+    expect(fixture.isDown).toBe(true);
     expect(fixture.subject.logEvents.filter((note) => note === 'peer-down')).toHaveLength(1);
     // A new connection from peer X clears its down state, even if X has restarted in the meantime.
     fixture.subject.connect('X', { hello: { session: id('n') as SessionId } });
-    expect([fixture.isSuspect, fixture.isDown]).toEqual([false, false]);
+    expect(fixture.isSuspect).toBe(false);
+    expect(fixture.isDown).toBe(false);
   });
 
   test('is not declared down while any neighbour still hears from it', () => {
@@ -79,7 +83,8 @@ describe('a peer whose link has closed', () => {
     fixture.disconnectX();
     const [, witness] = fixture.others;
     fixture.advance(100_000, (link) => (link === witness ? 4_000 : null));
-    expect([fixture.isSuspect, fixture.isDown]).toEqual([true, false]);
+    expect(fixture.isSuspect).toBe(true);
+    expect(fixture.isDown).toBe(false);
     fixture.advance(20_000, () => null);
     expect(fixture.isDown).toBe(true);
   });
@@ -93,7 +98,8 @@ describe('a peer whose link has closed', () => {
       subject.advance(100);
       fixture.answerPings(fixture.others);
     }
-    expect([fixture.isSuspect, fixture.isDown]).toEqual([true, false]);
+    expect(fixture.isSuspect).toBe(true);
+    expect(fixture.isDown).toBe(false);
   });
 });
 

@@ -48,7 +48,8 @@ describe('pings', () => {
 
   test('close a silent link and keep an active one', () => {
     const subject = new TestReplica();
-    const [silent, active] = [subject.connect('A'), subject.connect('B')] as const;
+    const silent = subject.connect('A');
+    const active = subject.connect('B');
     for (let i = 0; i < 4; i++) {
       subject.advance(5_000);
       subject.receive(active, { type: 'same', round: 1 });

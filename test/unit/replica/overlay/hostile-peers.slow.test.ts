@@ -47,8 +47,9 @@ describe('switching to a partial view', () => {
     for (const letter of LETTERS.slice(0, 4)) subject.connect(letter, { hello: buildAddress(letter) });
     subject.advance(6_000);
     const links = Array.from({ length: 20 }, (_, i) => join(subject, i));
-    for (const { id } of activeLinks(subject.replica.core).slice(4, 8))
+    for (const { id } of activeLinks(subject.replica.core).slice(4, 8)) {
       subject.receive(id, { type: 'shuffle', id: 1, hops: 0, partialViewPeers: 100, addresses: [] });
+    }
     subject.advance(4_900);
     expect(subject.replica.core.isPartialView).toBe(false);
     for (const link of links.slice(0, 15)) subject.handle({ kind: 'linkClosed', link, reason: 'gone' });

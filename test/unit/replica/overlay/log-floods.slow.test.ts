@@ -27,13 +27,15 @@ test('limits dial failure logs for gossiped addresses, and logs a configured add
   subject.receive(link, { type: 'peers', addresses: buildFakeAddresses(0, 500) });
   for (let i = 0; i < 200; i++) {
     subject.advance(10);
-    for (const url of subject.dials.splice(0))
+    for (const url of subject.dials.splice(0)) {
       if (url !== 'http://config:1') subject.handle({ kind: 'dialFailed', url, reason: 'refused' });
+    }
   }
   expect(subject.count('dial-failed')).toBeGreaterThan(20);
   expect(subject.count('dial-failed')).toBeLessThan(40);
-  for (let i = 0; i < 2; i++)
+  for (let i = 0; i < 2; i++) {
     subject.handle({ kind: 'dialFailed', url: 'http://config:1', reason: 'refused' });
+  }
   expect(subject.logged.filter(({ message }) => message.includes('http://config:1'))).toHaveLength(1);
 });
 

@@ -223,8 +223,9 @@ describe('the link limit', () => {
   test('also limits dials, without busy-looping', () => {
     const subject = new TestReplica({ links: 2 });
     subject.connect('X');
-    for (const url of [A, B, 'http://c:1', 'http://d:1'])
+    for (const url of [A, B, 'http://c:1', 'http://d:1']) {
       subject.handle({ kind: 'addPeer', request: 1, url });
+    }
     subject.advance(0, 10);
     expect(subject.dials).toHaveLength(1);
     subject.advance(4_000, 50);
@@ -302,7 +303,8 @@ describe('address gossip', () => {
 
   test('relays a gossiped address once, after a dial has verified it', () => {
     const subject = new TestReplica({ addresses: 64, links: 64 });
-    const [a, b] = [subject.connect('A'), subject.connect('B')] as const;
+    const a = subject.connect('A');
+    const b = subject.connect('B');
     subject.clear();
     subject.receive(a, buildPeers('C', 'D'));
     subject.receive(b, buildPeers('C', 'D'));

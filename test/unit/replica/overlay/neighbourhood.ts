@@ -43,8 +43,9 @@ export class Neighbourhood {
           subject.receive(link, { type: 'probed', id, peer, heardMsAgo: heardMsAgo?.(link) ?? null });
         }
       }
-      for (const url of subject.dials.splice(0))
+      for (const url of subject.dials.splice(0)) {
         subject.handle({ kind: 'dialFailed', url, reason: 'refused' });
+      }
     }
   }
 

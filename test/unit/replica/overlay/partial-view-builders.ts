@@ -50,8 +50,9 @@ export function createPartialView(
 
 function answerPings(subject: TestReplica): void {
   for (const { id } of activeLinks(subject.replica.core)) {
-    for (const ping of subject.sent('ping', id))
+    for (const ping of subject.sent('ping', id)) {
       subject.receive(id, { type: 'pong', id: ping.id, clock: EPOCH });
+    }
   }
 }
 

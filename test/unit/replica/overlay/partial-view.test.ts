@@ -19,12 +19,13 @@ describe('partial-view mode', () => {
     subject.connect('A', { direction: 'out', url: 'http://a:1', hello: { partialViewPeers: 100 } });
     expect(subject.replica.core.isPartialView).toBe(true);
     const other = new TestReplica({ links: 64, addresses: 512, fullMeshMaxPeers: 10 });
-    for (const letter of ['A', 'B', 'C'])
+    for (const letter of ['A', 'B', 'C']) {
       other.connect(letter, {
         direction: 'out',
         url: buildAddress(letter).url,
         hello: { partialViewPeers: letter === 'B' ? 100 : 0 },
       });
+    }
     const [a] = activeLinks(other.replica.core);
     other.receive(a?.id as LinkId, { type: 'peers', addresses: buildFakeAddresses(0, 100) });
     expect(other.replica.core.isPartialView).toBe(false);
@@ -111,8 +112,9 @@ describe('the active view', () => {
 
   test('gradually closes random surplus links, but keeps the configured peers', () => {
     const subject = createPartialView(12, { peers: ['http://a:1', 'http://b:1'] });
-    for (const letter of ['A', 'B'])
+    for (const letter of ['A', 'B']) {
       subject.replica.core.addresses.dialSucceeded(buildAddress(letter).url, peerId(letter), letter);
+    }
     expect(listNeighbourNames(subject)).toHaveLength(12);
     subject.advance(20_000);
     expect(listNeighbourNames(subject)).toHaveLength(8);
@@ -278,8 +280,9 @@ describe('the passive view', () => {
     const good = LETTERS.slice(10, 20).map(buildAddress);
     subject.receive(a, { type: 'peers', addresses: good });
     for (const { url, id, name } of good) subject.replica.core.addresses.dialSucceeded(url, id, name);
-    for (let i = 0; i < 40; i++)
+    for (let i = 0; i < 40; i++) {
       subject.receive(a, { type: 'peers', addresses: buildFakeAddresses(50 * i, 50) });
+    }
     expect(listKnownUrls(subject)).toHaveLength(20);
     expect(listKnownUrls(subject)).toEqual(expect.arrayContaining(good.map(({ url }) => url)));
   });
@@ -300,8 +303,9 @@ describe('the passive view', () => {
     subject.receive(a, { type: 'peers', addresses: buildFakeAddresses(0, 12) });
     for (let i = 0; i < 20; i++) {
       subject.advance(2_000);
-      for (const url of subject.dials.splice(0))
+      for (const url of subject.dials.splice(0)) {
         subject.handle({ kind: 'dialFailed', url, reason: 'refused' });
+      }
     }
     expect(listKnownUrls(subject).filter((url) => url.startsWith('http://10.'))).toEqual([]);
     expect(listKnownUrls(subject)).toContain('http://config:1');

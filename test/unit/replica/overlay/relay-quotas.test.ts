@@ -26,12 +26,14 @@ class RelayFixture {
     this.subject.advance(millis);
     this.#neighbour.advance(millis);
     for (const type of ['probe', 'shuffle', 'ping'] as const) {
-      for (const message of this.subject.sent(type, this.#toNeighbour))
+      for (const message of this.subject.sent(type, this.#toNeighbour)) {
         this.#neighbour.receive(this.#toSubject, message);
+      }
     }
     for (const type of ['probed', 'shuffled', 'pong'] as const) {
-      for (const message of this.#neighbour.sent(type, this.#toSubject))
+      for (const message of this.#neighbour.sent(type, this.#toSubject)) {
         this.subject.receive(this.#toNeighbour, message);
+      }
     }
   }
 

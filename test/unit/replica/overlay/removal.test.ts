@@ -76,7 +76,8 @@ describe('removing a peer', () => {
 describe('leaving', () => {
   test('sends goodbye on all links, stops dialling and refuses new links', () => {
     const subject = new TestReplica({ peers: [A] });
-    const [a, b] = [subject.connect('A'), subject.connect('B')] as const;
+    const a = subject.connect('A');
+    const b = subject.connect('B');
     subject.dials.splice(0);
     const step = subject.handle({ kind: 'leave' });
     expect(takeGoodbyeCodes(subject)).toEqual(['LEAVING', 'LEAVING']);

@@ -6,7 +6,8 @@ import { BUCKET, TestReplica } from '../builders.js';
 describe('the result of a requested comparison', () => {
   function requestComparison(): { subject: TestReplica; a: LinkId; b: LinkId } {
     const subject = new TestReplica();
-    const [a, b] = [subject.connect('A'), subject.connect('B')];
+    const a = subject.connect('A');
+    const b = subject.connect('B');
     subject.advance(0);
     subject.clear();
     subject.handle({ kind: 'compare', request: 5 });

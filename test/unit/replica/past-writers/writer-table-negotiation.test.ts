@@ -43,14 +43,16 @@ describe('negotiating past writers', () => {
     expect(subject.sent('vectors')).toEqual([]);
     subject.receive(link, hashed(new VersionVector(WRITERS.slice(0, -8).map((one) => [one, [1, 1]])).hash()));
     const [vectors] = subject.sent('vectors');
-    expect([vectors?.buckets[0]?.[1].size, vectors?.patches?.length]).toEqual([8, 1]);
+    expect(vectors?.buckets[0]?.[1].size).toBe(8);
+    expect(vectors?.patches?.length).toBe(1);
   });
 
   test('sends the full vector after five rounds without a match', () => {
     const { subject, link } = createLinked();
     for (let round = 0; round < 5; round++) subject.receive(link, except(), hashed(OTHER_HASH));
     const [vectors] = subject.sent('vectors');
-    expect([vectors?.buckets[0]?.[1].size, vectors?.patches]).toEqual([1000, undefined]);
+    expect(vectors?.buckets[0]?.[1].size).toBe(1000);
+    expect(vectors?.patches).toBeUndefined();
   });
 
   test('queues a limited number of messages if the other side never answers', () => {

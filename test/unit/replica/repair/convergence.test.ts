@@ -74,8 +74,11 @@ function runHistory(name: PolicyName, events: readonly WriterStep[]): Entry[] {
   const writers = WRITERS.map(() => new Writer());
   events.forEach((one, at) => {
     const writer = writers[one.writer] as Writer;
-    if (one.kind !== 'sync') writer.write(name, WRITERS[one.writer] as string, one, at);
-    else for (const entry of writers[one.from]?.known.values() ?? []) writer.apply(name, entry);
+    if (one.kind !== 'sync') {
+      writer.write(name, WRITERS[one.writer] as string, one, at);
+    } else {
+      for (const entry of writers[one.from]?.known.values() ?? []) writer.apply(name, entry);
+    }
   });
   const all = new Map(writers.flatMap(({ known }) => [...known]));
   return [...all.values()].sort((a, b) => (a.stamp < b.stamp ? -1 : 1));
@@ -115,7 +118,9 @@ describe.each(POLICIES)('%s', (policy) => {
           for (const side of [a, b]) expect(side.isHashValid).toBe(true);
           // The repair must keep a write if both peers had it and no write in the full history supersedes it.
           const whole = createSide('C', policy, writes, () => true);
-          for (const text of listEntries(whole)) if (common.has(text)) expect(listEntries(a)).toContain(text);
+          for (const text of listEntries(whole)) {
+            if (common.has(text)) expect(listEntries(a)).toContain(text);
+          }
         },
       ),
       { numRuns: scaleRuns(60) },

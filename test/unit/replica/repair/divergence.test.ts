@@ -61,7 +61,8 @@ describe.each(Object.values(SUPERSEDING))(
       const { a, b } = createPair(policy, loser, winner, other);
       a.loseEntry('m', 'z1');
       expectEqualAfterRepair(a, b, text(winner));
-      expect([a.lastReport.dropped, b.lastReport.dropped]).toEqual([0, 1]);
+      expect(a.lastReport.dropped).toBe(0);
+      expect(b.lastReport.dropped).toBe(1);
     });
 
     test('replaces an entry that should have been superseded', () => {
@@ -156,10 +157,12 @@ test('keeps a newer value that the other side has missed', () => {
   // garbage-collected a tombstone that could be newer.
   b.start('repair');
   runUntilIdle(a, b);
-  expect([a.live, b.live]).toEqual(['k=x1', 'k=y1']);
+  expect(a.live).toBe('k=x1');
+  expect(b.live).toBe('k=y1');
   a.start('repair');
   runUntilIdle(a, b);
-  expect([a.live, b.live]).toEqual(['k=y1', 'k=y1']);
+  expect(a.live).toBe('k=y1');
+  expect(b.live).toBe('k=y1');
 });
 
 test('verify reports differences and changes nothing', () => {
@@ -182,7 +185,8 @@ test('verify reports differences and changes nothing', () => {
   // Peer a lacks write y1. Peer b does not report that write, because peer a has no newer write for the same
   // key.
   expect(listDifferences(b)).toEqual(['k x1 missing', 'l z1 missing', 'm z2 content']);
-  expect([a.lastReport.differences, b.lastReport.differences]).toEqual([4, 3]);
+  expect(a.lastReport.differences).toBe(4);
+  expect(b.lastReport.differences).toBe(3);
 });
 
 /** Lists the differences that the given peer has found. */
@@ -228,8 +232,10 @@ describe('verify does not report an in-flight write as a difference', () => {
     const { a, b } = createPair(policy, before);
     b.applyWrites(after);
     repairBoth(a, b, 'verify');
-    expect([listDifferences(a), listDifferences(b)]).toEqual([[], []]);
-    expect([a.lastReport.inconclusive, b.lastReport.inconclusive]).toEqual([1, 1]);
+    expect(listDifferences(a)).toEqual([]);
+    expect(listDifferences(b)).toEqual([]);
+    expect(a.lastReport.inconclusive).toBe(1);
+    expect(b.lastReport.inconclusive).toBe(1);
     expect(a.lastReport.lag).toEqual({ behind: 1, ahead: 0 });
     expect(b.lastReport.lag).toEqual({ behind: 0, ahead: 1 });
   });
@@ -239,17 +245,17 @@ describe('verify does not report an in-flight write as a difference', () => {
     b.applyWrites(op('y', 1, 2, 'k', null));
     b.collectTombstones('k');
     repairBoth(a, b, 'verify');
-    expect([listDifferences(a), listDifferences(b)]).toEqual([[], []]);
-    expect([a.lastReport.inconclusive, b.lastReport.inconclusive]).toEqual([1, 1]);
+    expect(listDifferences(a)).toEqual([]);
+    expect(listDifferences(b)).toEqual([]);
+    expect(a.lastReport.inconclusive).toBe(1);
+    expect(b.lastReport.inconclusive).toBe(1);
   });
 
   test('a new key counts only as lag', () => {
     const { a, b } = createPair('lww', op('x', 1, 1, 'k'));
     b.applyWrites(op('y', 1, 2, 'l'));
     repairBoth(a, b, 'verify');
-    expect([a.lastReport, b.lastReport]).toMatchObject([
-      { differences: 0, inconclusive: 0, lag: { behind: 1 } },
-      { differences: 0, inconclusive: 0, lag: { ahead: 1 } },
-    ]);
+    expect(a.lastReport).toMatchObject({ differences: 0, inconclusive: 0, lag: { behind: 1 } });
+    expect(b.lastReport).toMatchObject({ differences: 0, inconclusive: 0, lag: { ahead: 1 } });
   });
 });

@@ -218,8 +218,9 @@ test('verify compares at most about 16,000 empty blocks, however many versions t
   side.cover(vector(`x:1-${Number.MAX_SAFE_INTEGER}`));
   const walk = new HashTreeWalk(side.storage, side.bucket, true);
   let blocks = 0;
-  for (let next = walk.next(); next; next = walk.next())
+  for (let next = walk.next(); next; next = walk.next()) {
     blocks += next.kind === 'compare' ? next.blocks.length : 0;
+  }
   expect(blocks).toBeGreaterThan(16_000);
   expect(blocks).toBeLessThanOrEqual(2 ** 14 + 1);
 });

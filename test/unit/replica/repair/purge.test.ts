@@ -18,7 +18,8 @@ function createBelowWatermark(): { a: RepairPeer; b: RepairPeer } {
   a.applyWrites(...old);
   b.applyWrites(...old, op('y', 1, 5, 'k', null));
   b.collectTombstones('k');
-  expect([a.live, b.stored]).toEqual(['k=x1 m=x2', 'm=x2']);
+  expect(a.live).toBe('k=x1 m=x2');
+  expect(b.stored).toBe('m=x2');
   return { a, b };
 }
 
@@ -172,7 +173,8 @@ describe('a deleted value is not resurrected', () => {
     a.collectTombstones('k');
     b.applyWrites(op('w', 1, 1, 'k'), op('x', 2, 2, 'k'), op('x', 1, 1, 'k'));
     a.applyWrites(op('w', 1, 1, 'k'));
-    expect([a.live, b.live]).toEqual(['k=w1', 'k=x2']);
+    expect(a.live).toBe('k=w1');
+    expect(b.live).toBe('k=x2');
     return { a, b };
   }
 

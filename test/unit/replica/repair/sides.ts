@@ -84,9 +84,11 @@ export class RepairPeer {
   /** Simulates corruption by removing an entry and its hashes without leaving a tombstone. */
   loseEntry(key: string, dot: string): void {
     this.turn((turn) => {
-      for (const entry of turn.get(this.bucket, key))
-        if (dotToText(entry).startsWith(dot[0] as string) && entry.seq === Number(dot.slice(1)))
+      for (const entry of turn.get(this.bucket, key)) {
+        if (dotToText(entry).startsWith(dot[0] as string) && entry.seq === Number(dot.slice(1))) {
           turn.remove(this.bucket, entry);
+        }
+      }
     });
   }
 
@@ -99,8 +101,9 @@ export class RepairPeer {
     });
     const after = ops.map(sealEntry);
     this.storage.commit({ ...EMPTY_BATCH, puts: [{ bucket: BUCKET, key, before: [], after }] });
-    for (const entry of after)
+    for (const entry of after) {
       if (isLive(entry)) this.bucket.hashTree.update(1, entry.writerId, entry.seq, hashEntry(entry));
+    }
   }
 
   cover(vector: VersionVector): void {
@@ -151,13 +154,17 @@ export class RepairPeer {
   receive(message: PeerMessage): Effects {
     const size = encodeMessage(message).length;
     return this.turn((turn) => {
-      if (message.type === 'compare' || message.type === 'listing')
+      if (message.type === 'compare' || message.type === 'listing') {
         this.responder.enqueue(turn, this.link, message);
-      else if (message.type === 'differ') this.initiator.onDiffer(this.link, message, size);
-      else if (message.type === 'answer') this.initiator.onAnswer(turn, this.link, message, size);
-      else if (message.type === 'cancel')
+      } else if (message.type === 'differ') {
+        this.initiator.onDiffer(this.link, message, size);
+      } else if (message.type === 'answer') {
+        this.initiator.onAnswer(turn, this.link, message, size);
+      } else if (message.type === 'cancel') {
         this.initiator.onCancel(turn, this.link, message.request, message.reason);
-      else throw new Error(`not a repair message: ${message.type}`);
+      } else {
+        throw new Error(`not a repair message: ${message.type}`);
+      }
     });
   }
 
@@ -189,8 +196,11 @@ export class RepairPeer {
   /** Whether the in-memory state hash matches the stored entries. */
   get isHashValid(): boolean {
     const sum = new SetHash();
-    for (const cell of this.storage.cells(BUCKET, {}))
-      for (const entry of cell) if (isLive(entry)) sum.add(hashEntry(entry));
+    for (const cell of this.storage.cells(BUCKET, {})) {
+      for (const entry of cell) {
+        if (isLive(entry)) sum.add(hashEntry(entry));
+      }
+    }
     return sum.toText() === this.bucket.stateHash.toText();
   }
 }

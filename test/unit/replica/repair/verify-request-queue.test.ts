@@ -34,7 +34,9 @@ class RecordingReplica extends TestReplica {
   /** Simulates corruption by removing the entries of a key without leaving a tombstone. */
   lose(key: string): void {
     const before = this.storage.get(BUCKET, key);
-    for (const entry of before) if (isLive(entry)) countEntry(this.bucket, -1, entry);
+    for (const entry of before) {
+      if (isLive(entry)) countEntry(this.bucket, -1, entry);
+    }
     this.storage.commit({ ...EMPTY_BATCH, puts: [{ bucket: BUCKET, key, before, after: [] }] });
   }
 
@@ -49,8 +51,9 @@ class RecordingReplica extends TestReplica {
 
   get comparisons(): readonly VerifyResult[] {
     const { lastReply: answer } = this;
-    if (answer === undefined || !('kind' in answer) || answer.kind !== 'verified')
+    if (answer === undefined || !('kind' in answer) || answer.kind !== 'verified') {
       throw new Error('the replica has not replied to the verify request');
+    }
     return answer.comparisons;
   }
 

@@ -36,18 +36,21 @@ describe('RangeHashTree', () => {
         const held = new Map<string, Entry>();
         // If a version is generated a second time, remove its entry instead of adding it.
         for (const [o, at] of dots) {
-          const [name, entry] = [`${o}${at}`, sealEntry(op(o, at, 1, `k${at}`))];
-          if (held.delete(name)) sums.update(-1, entry.writerId, at, hashEntry(entry));
-          else {
+          const name = `${o}${at}`;
+          const entry = sealEntry(op(o, at, 1, `k${at}`));
+          if (held.delete(name)) {
+            sums.update(-1, entry.writerId, at, hashEntry(entry));
+          } else {
             held.set(name, entry);
             sums.update(1, entry.writerId, at, hashEntry(entry));
           }
         }
         const all = [...held.values()];
         expect(sums.total.toBytes()).toEqual(hashEntries(all));
-        const [low, high] = [Math.min(one, other), Math.max(one, other)];
-        for (const level of LEVELS)
-          for (const o of ['a', 'b', 'c'])
+        const low = Math.min(one, other);
+        const high = Math.max(one, other);
+        for (const level of LEVELS) {
+          for (const o of ['a', 'b', 'c']) {
             for (const [from, to] of [
               [0, Infinity],
               [getBlockIndex(low, level), getBlockIndex(high, level)],
@@ -62,6 +65,8 @@ describe('RangeHashTree', () => {
               }));
               expect([...sums.blocks(writerId(o), level, from, to)]).toEqual(expected);
             }
+          }
+        }
       }),
     );
   });

@@ -11,7 +11,9 @@ type Step = readonly ['put' | 'remove' | 'read', number];
  */
 const KEYS = Array.from({ length: 3_000 }, (_, i) => {
   const text = String((i * 7919) % 3_000);
-  return i % 5 === 0 ? `\u{10000}${text}` : i % 7 === 0 ? `\uffee${text}` : text;
+  if (i % 5 === 0) return `\u{10000}${text}`;
+  if (i % 7 === 0) return `\uffee${text}`;
+  return text;
 });
 
 function play(steps: readonly Step[]): void {
@@ -24,11 +26,14 @@ function play(steps: readonly Step[]): void {
   };
   for (const [what, n] of steps) {
     const key = KEYS[n] as string;
-    if (what === 'read') compare(key);
-    else if (what === 'put' && !present.has(key)) {
+    if (what === 'read') {
+      compare(key);
+    } else if (what === 'put' && !present.has(key)) {
       present.add(key);
       order.add(key);
-    } else if (what === 'remove' && present.delete(key)) order.remove(key);
+    } else if (what === 'remove' && present.delete(key)) {
+      order.remove(key);
+    }
   }
   compare('');
 }

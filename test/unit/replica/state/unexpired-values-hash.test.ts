@@ -24,7 +24,9 @@ test('the TTL hash covers exactly the stored values that expire after the cutoff
         hash.update(removed ? -1 : 1, getExpiry(entry), hashEntry(entry));
         if (!removed) stored.push(entry);
         const expected = new SetHash();
-        for (const value of stored) if (getExpiry(value) > cutoff * 60_000) expected.add(hashEntry(value));
+        for (const value of stored) {
+          if (getExpiry(value) > cutoff * 60_000) expected.add(hashEntry(value));
+        }
         expect(hash.read(cutoff)).toEqual(expected.toBytes());
         expect(hash.isEmpty).toBe(stored.length === 0);
       }

@@ -78,8 +78,10 @@ describe('at the limit of writer ids', () => {
     const { subject, link } = createAtLimit();
     subject.receiveWrites(link, op('x', 1, 1, 'x'), op('y', 1, 1, 'y'), op('b', 2, 2, 'b2'));
     expect(subject.data).toEqual({ b: 'b', b2: 'b2' });
-    expect([covers(subject, 'x'), covers(subject, 'b')]).toEqual([[], [1, 2]]);
-    expect([subject.closes, countWarnings(subject)]).toEqual([[], 1]);
+    expect(covers(subject, 'x')).toEqual([]);
+    expect(covers(subject, 'b')).toEqual([1, 2]);
+    expect(subject.closes).toEqual([]);
+    expect(countWarnings(subject)).toBe(1);
     subject.now += 60_000;
     subject.receiveWrites(link, op('y', 1, 1, 'y'));
     expect(countWarnings(subject)).toBe(2);
@@ -99,14 +101,17 @@ describe('at the limit of writer ids', () => {
   test('ignores the claims of a delta after ignoring an entry that may supersede the claimed writes', () => {
     const { subject, link } = createAtLimit();
     const request = triggerDeltaRequest(subject, link, 'b:1-5 x:1-1') ?? 0;
-    const [kept, ignored] = [op('b', 3, 3, 'b3'), op('x', 1, 9, 'x')];
+    const kept = op('b', 3, 3, 'b3');
+    const ignored = op('x', 1, 9, 'x');
     subject.receive(
       link,
       chunk({ request, entries: [kept, ignored], claims: vector('b:2-5 x:1-1'), last: true }),
     );
     expect(subject.data).toEqual({ b: 'b', b3: 'b3' });
-    expect([covers(subject, 'x'), covers(subject, 'b')]).toEqual([[], [1, 1, 3, 3]]);
-    expect([subject.closes, countWarnings(subject)]).toEqual([[], 1]);
+    expect(covers(subject, 'x')).toEqual([]);
+    expect(covers(subject, 'b')).toEqual([1, 1, 3, 3]);
+    expect(subject.closes).toEqual([]);
+    expect(countWarnings(subject)).toBe(1);
     // The replica defers the missing writes and retries much later.
     expect(subject.bucket.deferred.get(link)?.until).toBeGreaterThan(EPOCH + 60_000);
     subject.advance(2_000);
@@ -120,7 +125,8 @@ describe('at the limit of writer ids', () => {
       link,
       chunk({ request, entries: [op('b', 5, 5, 'b')], claims: vector('b:2-5 x:1-1'), last: true }),
     );
-    expect([covers(subject, 'x'), covers(subject, 'b')]).toEqual([[], [1, 5]]);
+    expect(covers(subject, 'x')).toEqual([]);
+    expect(covers(subject, 'b')).toEqual([1, 5]);
     const [found] = subject.replica.core.links.values();
     expect(found && subject.bucket.backoff.rank(found, subject.now)).toBe(0);
   });
@@ -129,7 +135,8 @@ describe('at the limit of writer ids', () => {
     [0, 'k=x1', 1],
     [1, 'k=y1', 0],
   ])('defers repaired writes of new writer ids that do not fit (room for %i)', (room, live, deferred) => {
-    const [a, b] = [new RepairPeer('A'), new RepairPeer('B')];
+    const a = new RepairPeer('A');
+    const b = new RepairPeer('B');
     a.applyWrites(op('x', 1, 1, 'k'));
     b.applyWrites(op('x', 1, 1, 'k'), op('y', 1, 2, 'k'));
     fill(a.bucket, room);
@@ -140,11 +147,13 @@ describe('at the limit of writer ids', () => {
   });
 
   test('adopts a GC watermark only for the writer ids that fit', () => {
-    const [a, b] = [new RepairPeer('A'), new RepairPeer('B')];
+    const a = new RepairPeer('A');
+    const b = new RepairPeer('B');
     b.cover(vector('x:1-1 y:1-1'));
     b.turn((turn) => turn.raiseGcWatermark(b.bucket, vector('x:1-1 y:1-1')));
-    for (let i = 0; a.bucket.gcWatermark.size < MAX_REMOTE_WRITERS - 1; i++)
+    for (let i = 0; a.bucket.gcWatermark.size < MAX_REMOTE_WRITERS - 1; i++) {
       a.bucket.gcWatermark.add(numbered(i), 1, 1);
+    }
     a.start('purge');
     runUntilIdle(a, b);
     expect(a.lastReport.outcome).toBe('done');

@@ -3,7 +3,8 @@ import { chunk, op, peerId, push, TestReplica, vector } from '../builders.js';
 
 test('counts delivered writes per peer and mechanism, excluding duplicates and local writes', () => {
   const subject = new TestReplica();
-  const [a, b] = [subject.connect('A'), subject.connect('B')] as const;
+  const a = subject.connect('A');
+  const b = subject.connect('B');
   subject.write(['own', 'x']);
   for (const link of [a, b]) subject.receive(link, push(op('x', 1, 1, 'k')));
   subject.receive(a, push(op('x', 2, 2, 'k', null)));

@@ -30,7 +30,8 @@ const announce = (dots: string): PeerMessage => ({
 
 function createLinked() {
   const subject = new TestReplica();
-  const [a, b] = [subject.connect('A'), subject.connect('B')];
+  const a = subject.connect('A');
+  const b = subject.connect('B');
   subject.clear();
   return { subject, a, b };
 }
@@ -104,7 +105,8 @@ describe('a batch of several frames', () => {
 
 describe('a receiver', () => {
   test('lets one of two concurrent batches win all of their common keys', () => {
-    const [one, other] = [createLinked(), createLinked()];
+    const one = createLinked();
+    const other = createLinked();
     one.subject.write(['x', 'm'], ['y', 'm']);
     other.subject.replica.core.writerId = op('z', 1, 0, 'x').writerId;
     other.subject.write(['y', 'z'], ['x', 'z']);

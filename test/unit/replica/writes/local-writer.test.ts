@@ -61,8 +61,9 @@ describe('writing', () => {
     const subject = new TestReplica();
     subject.write(['again', null]);
     subject.advance(10);
-    for (const key of ['once', 'again'])
+    for (const key of ['once', 'again']) {
       expect(unwrap(subject.write([key, null], ...others))[0]).toMatchObject({ found: false });
+    }
     subject.receiveWrites(subject.connect('A'), op('a', 1, 5, 'once'), op('a', 2, 6, 'again'));
     expect(subject.data).toEqual({});
   });
@@ -176,9 +177,11 @@ describe('clock skew', () => {
     const subject = new TestReplica();
     const links = ['A', 'B'].map((letter) => subject.connect(letter, { hello: { clock: EPOCH } }));
     const answer = (): void => {
-      for (const link of links)
-        for (const { id } of subject.sent('ping', link))
+      for (const link of links) {
+        for (const { id } of subject.sent('ping', link)) {
           subject.receive(link, { type: 'pong', id, clock: EPOCH });
+        }
+      }
     };
     answer();
     subject.write(['k', 'v']);
@@ -284,8 +287,9 @@ describe('a writer id that was used elsewhere', () => {
   test('is kept when a neighbour covers only writes that this peer made', () => {
     const subject = createRestored(2);
     const link = subject.connect('A');
-    for (const covered of ['m:1-2', 'm:1-4'])
+    for (const covered of ['m:1-2', 'm:1-4']) {
       subject.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector(covered)]] });
+    }
     subject.advance(100);
     expect(subject.replica.core.writerId).toBe(writerId('m'));
   });

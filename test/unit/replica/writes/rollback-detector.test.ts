@@ -35,15 +35,18 @@ describe('unknown writes under the local writer id', () => {
 
   test('blames only the link whose vector reports them', () => {
     const subject = new TestReplica();
-    const [link, other] = [subject.connect('A'), subject.connect('B')];
+    const link = subject.connect('A');
+    const other = subject.connect('B');
     subject.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('m:1-9')]] });
     subject.receive(other, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('')]] });
-    expect([hasViolation(subject, link), hasViolation(subject, other)]).toEqual([true, false]);
+    expect(hasViolation(subject, link)).toBe(true);
+    expect(hasViolation(subject, other)).toBe(false);
   });
 
   test('blames the link that sends them in a repair response', () => {
     const subject = new TestReplica();
-    const [link, other] = [subject.connect('A'), subject.connect('B')];
+    const link = subject.connect('A');
+    const other = subject.connect('B');
     subject.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-1')]] });
     subject.advance(100);
     const [asked] = subject.sent('deltaRequest');
@@ -67,7 +70,8 @@ describe('unknown writes under the local writer id', () => {
     subject.receive(link, answer({ request, n, entries: [forged] }));
     expect(formatVector(subject.bucket.vector)).toBe('a:1-1 m:7-7');
     subject.receive(other, { type: 'same', round: 0 });
-    expect([hasViolation(subject, link), hasViolation(subject, other)]).toEqual([true, false]);
+    expect(hasViolation(subject, link)).toBe(true);
+    expect(hasViolation(subject, other)).toBe(false);
   });
 
   describe('when this peer reused sequence numbers while it had no neighbours', () => {

@@ -97,7 +97,8 @@ describe('replaying salvaged writes', () => {
     subject.receiveWrites(link, op('a', 5, 50, 'x', 'newer'));
     subject.receiveVector(link, '');
     subject.restore(op('b', 1, 1, 'x', 'older')).advance(0);
-    expect([subject.restored, subject.data]).toEqual([1, { x: 'newer' }]);
+    expect(subject.restored).toBe(1);
+    expect(subject.data).toEqual({ x: 'newer' });
     expect(subject.covered).toBe('a:5-5 b:1-1');
   });
 
@@ -108,7 +109,8 @@ describe('replaying salvaged writes', () => {
     subject.receiveVector(link, 'a:1-1');
     subject.batches.length = 0;
     subject.restore(op('a', 1, 1, 'x')).advance(0);
-    expect([subject.restored, subject.batches.flatMap(({ puts }) => puts)]).toEqual([0, []]);
+    expect(subject.restored).toBe(0);
+    expect(subject.batches.flatMap(({ puts }) => puts)).toEqual([]);
   });
 
   test('gives later local writes higher timestamps', () => {
@@ -144,22 +146,26 @@ describe('replaying salvaged writes', () => {
     const entries = [sealEntry(op('a', 1, 1, 'x'))];
     subject.handle({ kind: 'restore', request: 1, bucket: 'other' as typeof BUCKET, entries });
     subject.advance(NO_NEIGHBOUR_MS);
-    expect([subject.restored, subject.batches.flatMap(({ puts }) => puts)]).toEqual([0, []]);
+    expect(subject.restored).toBe(0);
+    expect(subject.batches.flatMap(({ puts }) => puts)).toEqual([]);
   });
 });
 
 describe('the replay starts', () => {
   test('immediately if the peer knows no other peers', () => {
     const subject = new RecoveringReplica(null).restore(op('a', 1, 1, 'x'));
-    expect([subject.restored, subject.data]).toEqual([1, { x: 'x' }]);
+    expect(subject.restored).toBe(1);
+    expect(subject.data).toEqual({ x: 'x' });
   });
 
   test('after five seconds without a neighbour', () => {
     const subject = new RecoveringReplica().restore(op('a', 1, 1, 'x'));
     subject.advance(NO_NEIGHBOUR_MS - 1);
-    expect([subject.restored, subject.data]).toEqual([undefined, {}]);
+    expect(subject.restored).toBeUndefined();
+    expect(subject.data).toEqual({});
     subject.advance(1);
-    expect([subject.restored, subject.data]).toEqual([1, { x: 'x' }]);
+    expect(subject.restored).toBe(1);
+    expect(subject.data).toEqual({ x: 'x' });
     // Further batches of salvaged writes are replayed immediately.
     subject.restore(op('a', 2, 2, 'y')).advance(0);
     expect(subject.data).toEqual({ x: 'x', y: 'y' });
@@ -167,7 +173,8 @@ describe('the replay starts', () => {
 
   test('once all neighbours have sent their vectors and the missing writes have arrived', () => {
     const subject = new RecoveringReplica().restore(op('a', 1, 1, 'x', 'old'), op('b', 1, 1, 'y'));
-    const [a, b] = [subject.connectNeighbour('A'), subject.connectNeighbour('B')];
+    const a = subject.connectNeighbour('A');
+    const b = subject.connectNeighbour('B');
     subject.receiveVector(a, 'a:1-2');
     subject.advance(100);
     const [asked] = subject.sent('deltaRequest');
@@ -179,7 +186,8 @@ describe('the replay starts', () => {
     expect(subject.restored).toBeUndefined();
     subject.receiveVector(b, '');
     subject.advance(0);
-    expect([subject.restored, subject.data]).toEqual([1, { y: 'y' }]);
+    expect(subject.restored).toBe(1);
+    expect(subject.data).toEqual({ y: 'y' });
     expect(subject.covered).toBe('a:1-2 b:1-1');
   });
 
@@ -196,11 +204,13 @@ describe('the replay starts', () => {
       if (covered !== undefined) subject.receiveVector(link, covered);
       subject.receive(link, { type: 'ping', id: at, clock: EPOCH });
       subject.advance(100);
-      for (const { request } of subject.sent('deltaRequest'))
+      for (const { request } of subject.sent('deltaRequest')) {
         subject.receive(link, { type: 'cancel', request, reason: 'no' });
+      }
       subject.advance(900);
     }
-    expect([subject.restored, subject.data]).toEqual([1, { y: 'y' }]);
+    expect(subject.restored).toBe(1);
+    expect(subject.data).toEqual({ y: 'y' });
   });
 
   test('only after a large delta has arrived, however long that takes', () => {
@@ -213,7 +223,8 @@ describe('the replay starts', () => {
       subject.receive(link, push(op('a', seq, seq, 'x', null)));
       subject.advance(4_000);
     }
-    expect([subject.restored, subject.data]).toEqual([1, { y: 'y' }]);
+    expect(subject.restored).toBe(1);
+    expect(subject.data).toEqual({ y: 'y' });
   });
 
   test('five seconds after the last neighbour disconnects', () => {

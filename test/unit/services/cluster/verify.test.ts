@@ -54,7 +54,8 @@ describe('toBucketComparison', () => {
 
   test('includes the reason for which the other peer cancelled', () => {
     const { result, reason } = buildComparison('cancelled', buildReport({ reason: 'busy' }));
-    expect([result, reason]).toEqual(['failed', 'the other peer cancelled the comparison: busy']);
+    expect(result).toBe('failed');
+    expect(reason).toBe('the other peer cancelled the comparison: busy');
   });
 
   test('identifies each difference by its version, and set members by name', () => {

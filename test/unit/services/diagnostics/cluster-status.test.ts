@@ -115,12 +115,14 @@ describe('TraceBuilder', () => {
 
 test('the sampler stays bounded under load, and keeps tracing a slow write', () => {
   const sampler = new TraceSampler();
-  for (let last = 2; last < 200; last++)
+  for (let last = 2; last < 200; last++) {
     sampler.update([respond('a', last, {}, { writes: [write(last)] }), respond('b', 1)], last);
+  }
   expect(sampler.builders).toHaveLength(32);
   const now = [respond('a', 199), respond('b', 2, { arrivals: [from('a', 5_002)] })];
   for (const builder of sampler.builders) builder.update(now, 0);
-  expect([sampler.update(now, 0), sampler.update(now, 0)]).toEqual([[5_000], []]);
+  expect(sampler.update(now, 0)).toEqual([5_000]);
+  expect(sampler.update(now, 0)).toEqual([]);
 });
 
 test('the sampler ignores the delay of a write that a new peer fetched an hour later', () => {

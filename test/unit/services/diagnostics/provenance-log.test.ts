@@ -39,8 +39,10 @@ function createUpdateBuilder(): (entry: Entry, cell?: readonly Entry[], from?: C
 
 describe('ProvenanceLog', () => {
   test('records when and how a write arrived, even after it is replaced', () => {
-    const [log, change] = [new ProvenanceLog(), createUpdateBuilder()];
-    const [local, remote] = [write(1), write(2)];
+    const log = new ProvenanceLog();
+    const change = createUpdateBuilder();
+    const local = write(1);
+    const remote = write(2);
     log.add(change(local), 1000);
     expect(log.findArrival(BUCKET, local)).toEqual({ at: 1000, from: undefined });
     log.add(change(remote, [remote], FROM), 2000);
@@ -52,7 +54,8 @@ describe('ProvenanceLog', () => {
   });
 
   test('lists a replaced write that predates the log, without arrival details', () => {
-    const [log, change] = [new ProvenanceLog(), createUpdateBuilder()];
+    const log = new ProvenanceLog();
+    const change = createUpdateBuilder();
     // The first change is not added to the log, as if it had happened before the peer started.
     change(write(1));
     log.add(change(write(2)), 2000);
@@ -62,15 +65,19 @@ describe('ProvenanceLog', () => {
   });
 
   test('lists siblings that predate the log only if they were replaced', () => {
-    const [log, change] = [new ProvenanceLog(), createUpdateBuilder()];
-    const [a, b, c] = [write(1), write(2), write(3)];
+    const log = new ProvenanceLog();
+    const change = createUpdateBuilder();
+    const a = write(1);
+    const b = write(2);
+    const c = write(3);
     change(b, [a, b]);
     log.add(change(c, [b, c]), 1000);
     expect(log.listReplaced(BUCKET, 'k')).toMatchObject([{ seq: 1 }]);
   });
 
   test('keeps the last five replaced writes, newest first, with their arrivals', () => {
-    const [log, change] = [new ProvenanceLog(), createUpdateBuilder()];
+    const log = new ProvenanceLog();
+    const change = createUpdateBuilder();
     for (let seq = 1; seq <= 8; seq++) log.add(change(write(seq), [write(seq)], FROM), 100 * seq);
     const replaced = log.listReplaced(BUCKET, 'k');
     expect(replaced.map(({ seq, replacedAt }) => [seq, replacedAt])).toEqual([
@@ -84,8 +91,11 @@ describe('ProvenanceLog', () => {
   });
 
   test('does not list a sibling that is still current as replaced', () => {
-    const [log, change] = [new ProvenanceLog(), createUpdateBuilder()];
-    const [a, b, c] = [write(1), write(2), write(3)];
+    const log = new ProvenanceLog();
+    const change = createUpdateBuilder();
+    const a = write(1);
+    const b = write(2);
+    const c = write(3);
     log.add(change(a), 1);
     log.add(change(b, [a, b]), 2);
     expect(log.listReplaced(BUCKET, 'k')).toEqual([]);
@@ -95,14 +105,16 @@ describe('ProvenanceLog', () => {
   });
 
   test('lists a write that was removed without a successor as replaced', () => {
-    const [log, change] = [new ProvenanceLog(), createUpdateBuilder()];
+    const log = new ProvenanceLog();
+    const change = createUpdateBuilder();
     log.add(change(write(1)), 1);
     log.add(change(write(1), [], { ...FROM, via: 'repair' }), 2);
     expect(log.listReplaced(BUCKET, 'k')).toMatchObject([{ seq: 1, replacedAt: 2 }]);
   });
 
   test('keeps a preview of each value, and marks deletes', () => {
-    const [log, change] = [new ProvenanceLog(), createUpdateBuilder()];
+    const log = new ProvenanceLog();
+    const change = createUpdateBuilder();
     const large = write(1, `"${'x'.repeat(5000)}"`);
     log.add(change(large), 1);
     log.add(change(write(2)), 2);
@@ -113,7 +125,8 @@ describe('ProvenanceLog', () => {
   });
 
   test('erases the previews of a key that was removed from the store without a change event', () => {
-    const [log, change] = [new ProvenanceLog(), createUpdateBuilder()];
+    const log = new ProvenanceLog();
+    const change = createUpdateBuilder();
     log.add(change(write(1)), 1);
     log.add(change(write(2)), 2);
     log.add({ ...change(write(3)), before: [] }, 3);
@@ -121,7 +134,8 @@ describe('ProvenanceLog', () => {
   });
 
   test('keeps the newest writes when many are replaced at once', () => {
-    const [log, change] = [new ProvenanceLog(), createUpdateBuilder()];
+    const log = new ProvenanceLog();
+    const change = createUpdateBuilder();
     const cell = Array.from({ length: 100 }, (_, i) => write(i + 1));
     cell.forEach((entry, i) => log.add(change(entry, cell.slice(0, i + 1)), i));
     expect(log.listReplaced(BUCKET, 'k')).toEqual([]);
@@ -130,7 +144,8 @@ describe('ProvenanceLog', () => {
   });
 
   test('omits only the value of a write whose file was removed', () => {
-    const [log, change] = [new ProvenanceLog(), createUpdateBuilder()];
+    const log = new ProvenanceLog();
+    const change = createUpdateBuilder();
     const { writerId, seq, stamp, key, check } = write(1);
     const entry: Entry = {
       ...{ writerId, seq, stamp, key, check },
@@ -148,7 +163,8 @@ describe('ProvenanceLog', () => {
     const before = measureHeap();
     for (let i = 0; i < 8; i++) {
       const key = `${i}`.padEnd(2 ** 24, 'x').slice(0, 30);
-      const [previous, next] = [write(2 * i + 1, '1', key), write(2 * i + 2, '1', key)];
+      const previous = write(2 * i + 1, '1', key);
+      const next = write(2 * i + 2, '1', key);
       const old = Frame.of(BUCKET, [previous]).entry(0, key);
       log.add({ bucket: BUCKET, entry: next, before: [old], cell: [next], from: undefined }, 1);
     }
@@ -159,14 +175,16 @@ describe('ProvenanceLog', () => {
   });
 
   test('keeps the last 5,000 of 15,000 arrivals, and evicts the first 5,000', () => {
-    const [log, change] = [new ProvenanceLog(), createUpdateBuilder()];
+    const log = new ProvenanceLog();
+    const change = createUpdateBuilder();
     for (let i = 0; i < 15_000; i++) log.add(change(write(i + 1, '1', `k${i}`)), i);
     const isKnown = (i: number): boolean => log.findArrival(BUCKET, write(i + 1)) !== undefined;
     expect([0, 4_999, 10_000, 14_999].map(isKnown)).toEqual([false, false, true, true]);
   });
 
   test('stores consecutive writes that arrived together as a single range', () => {
-    const [log, change] = [new ProvenanceLog(), createUpdateBuilder()];
+    const log = new ProvenanceLog();
+    const change = createUpdateBuilder();
     for (let i = 0; i < 15_000; i++) log.add(change(write(i + 1, '1', `k${i}`), undefined, FROM), 7);
     log.add(change(write(15_002)), 7);
     expect(log.findArrival(BUCKET, write(1))).toEqual({ at: 7, from: FROM });
@@ -175,7 +193,8 @@ describe('ProvenanceLog', () => {
   });
 
   test('evicts the replaced writes of a key after many other keys were overwritten', () => {
-    const [log, change] = [new ProvenanceLog(), createUpdateBuilder()];
+    const log = new ProvenanceLog();
+    const change = createUpdateBuilder();
     for (let i = 0; i < 30_000; i++) log.add(change(write(i + 1, '1', `k${i >> 1}`)), i);
     const replaced = (i: number): number => log.listReplaced(BUCKET, `k${i}`).length;
     expect([0, 4_999, 10_000, 14_999].map(replaced)).toEqual([0, 0, 1, 1]);

@@ -39,14 +39,17 @@ test('one token can use only half of the keys of a peer, however many connection
       );
   try {
     const flood = Array.from({ length: 30 }, () => service.openOwner('flood'));
-    for (const owner of flood) while (await write(owner));
+    for (const owner of flood) {
+      while (await write(owner));
+    }
     expect(flood.map(({ keys }) => keys.size).filter(Boolean)).toEqual(Array(5).fill(10_000));
 
     // The token gets its share back when another writer replaces a key, and when a connection ends.
     const again = service.openOwner('flood');
     const other = service.openOwner('other');
     for (const key of ['key-1', 'key-2']) expect(await write(other, key)).toBe(true);
-    expect([await write(again), await write(again)]).toEqual([true, false]);
+    expect(await write(again)).toBe(true);
+    expect(await write(again)).toBe(false);
     service.closeOwner(flood[0] as LocalOwner);
     expect(await write(again)).toBe(true);
   } finally {
@@ -59,5 +62,6 @@ test('a host with keys becomes live even if heartbeats have filled the table of 
   for (let i = 0; i <= MAX_HOSTS; i++) monitor.onHeartbeat(`host-${i}`);
   monitor.track('writer', true);
   monitor.stop();
-  expect([monitor.isLive(`host-${MAX_HOSTS}`), monitor.isLive('writer')]).toEqual([false, true]);
+  expect(monitor.isLive(`host-${MAX_HOSTS}`)).toBe(false);
+  expect(monitor.isLive('writer')).toBe(true);
 });

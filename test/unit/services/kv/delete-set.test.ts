@@ -22,8 +22,9 @@ function createSet(size: number, { rowsAPage: rowsPerPage, failAt }: { rowsAPage
     return last === undefined || last === members.at(-1) ? { rows } : { rows, after: last };
   };
   const remove = (batch: readonly string[]): Promise<readonly OpResult[]> => {
-    if (commits.length === failAt)
+    if (commits.length === failAt) {
       return Promise.reject(new RumeurError('DISK_FULL', 'disk is full', { hint: 'free some space' }));
+    }
     commits.push(batch.length);
     return Promise.resolve(
       batch.map((key) => {

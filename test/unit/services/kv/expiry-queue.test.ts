@@ -8,7 +8,8 @@ test('reports simultaneous expiries in write order, and yields to the event loop
   const entry = { check: 2, meta: { expiresAt: 5 } } as Entry;
   const keys = Array.from({ length: 50 }, (_, i) => `k${i}`);
   const expired: string[] = [];
-  let [now, inFirstTurn] = [0, 0];
+  let now = 0;
+  let inFirstTurn = 0;
   const expiries = new ExpiryQueue(
     () => now,
     (_bucket, key) => {

@@ -15,8 +15,9 @@ const NOW = createStamp(1000);
 
 /** Adopts rules until one does not fit. */
 function flood(rules: InvalidationRules, bucket: BucketName): void {
-  for (let i = 0; i < 100_000; i++)
+  for (let i = 0; i < 100_000; i++) {
     if (!rules.adopt({ caller: `c${i}`, bucket, filter: { pattern: 'a*b' }, before: NOW })) return;
+  }
   throw new Error('the rules have no limit');
 }
 
@@ -69,13 +70,12 @@ describe('invalidation rules', () => {
     rules.add('', DEFAULT_BUCKET, { tag: 'user:7' }, NOW);
     const applies = (tag: string, ms: number): boolean =>
       rules.appliesTo(DEFAULT_BUCKET, 'user:7', [tag], createStamp(ms));
-    expect([applies('user:7', 999), applies('user:7', 1000), applies('user:70', 999)]).toEqual([
-      true,
-      false,
-      false,
-    ]);
+    expect(applies('user:7', 999)).toBe(true);
+    expect(applies('user:7', 1000)).toBe(false);
+    expect(applies('user:70', 999)).toBe(false);
     now = RULE_LIFETIME_MS;
-    expect([applies('user:7', 999), rules.bytes]).toEqual([false, 0]);
+    expect(applies('user:7', 999)).toBe(false);
+    expect(rules.bytes).toBe(0);
   });
 
   test('reject a caller that has used up its quota, and keep capacity for other callers', () => {
@@ -142,7 +142,8 @@ describe('the tag index', () => {
     const index = new TagIndex();
     index.update('k', [], tagged('old'));
     index.update('k', tagged('old'), tagged('new'));
-    expect([index.findKeys('old'), index.findKeys('new')]).toEqual([[], ['k']]);
+    expect(index.findKeys('old')).toEqual([]);
+    expect(index.findKeys('new')).toEqual(['k']);
     index.update('k', tagged('new'), []);
     expect(index.bytes).toBe(0);
   });
@@ -150,6 +151,7 @@ describe('the tag index', () => {
   test('frees its memory and returns no keys when it exceeds its limit', () => {
     const index = new TagIndex(1000);
     for (let i = 0; i < 10; i++) index.update(`k${i}`, [], tagged('tag'));
-    expect([index.findKeys('tag'), index.bytes]).toEqual([undefined, 0]);
+    expect(index.findKeys('tag')).toBeUndefined();
+    expect(index.bytes).toBe(0);
   });
 });

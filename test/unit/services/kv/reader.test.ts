@@ -51,8 +51,9 @@ test('during recovery, rejects reads that could return a missing key, a partial 
     () => reader.siblings(siblings, 'a'),
     () => reader.members(set, 'a', { limit: 1 }),
     () => reader.scan(lww, { limit: 1 }),
-  ])
+  ]) {
     expect(read).toThrow(error);
+  }
 });
 
 describe('size limits', () => {
@@ -70,19 +71,18 @@ describe('size limits', () => {
     expect(first.rows.length).toBeGreaterThan(8000);
     expect(first.after).toBe(first.rows.at(-1));
     const rest = reader.members(bucket, 'k', { limit: 10_000, after: first.after ?? '' });
-    expect([rest.after, first.rows.length + rest.rows.length]).toEqual([undefined, 9000]);
+    expect(rest.after).toBeUndefined();
+    expect(first.rows.length + rest.rows.length).toBe(9000);
   });
 
   test('a keys-only scan reads no values, and does not count them against the page size', async () => {
     const cells = ['a', 'b', 'c'].map((key): Cell => [write(key, `"${'x'.repeat(100)}"`)]);
     const { reader, bucket } = open('lww', cells);
     const { rows, after } = await reader.scan(bucket, { limit: 10, maxBytes: 2, keysOnly: true });
-    expect([rows.map(({ key, value }) => [key, value]), after]).toEqual([
-      [
-        ['a', ''],
-        ['b', ''],
-      ],
-      'b',
+    expect(rows.map(({ key, value }) => [key, value])).toEqual([
+      ['a', ''],
+      ['b', ''],
     ]);
+    expect(after).toBe('b');
   });
 });

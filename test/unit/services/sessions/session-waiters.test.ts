@@ -21,7 +21,8 @@ beforeEach(() => {
   started = [];
 });
 afterEach(() => {
-  expect([tables.read()[0]?.size, jest.getTimerCount()]).toEqual([0, 0]);
+  expect(tables.read()[0]?.size).toBe(0);
+  expect(jest.getTimerCount()).toBe(0);
   jest.useRealTimers();
 });
 
@@ -57,7 +58,8 @@ test('a call does not check the waiting calls of other callers', async () => {
   const flood = call('flood', 1, { callerId: 'a', isReady });
   await call('other', 0, { callerId: 'b' });
   waiters.rejectAll(new RumeurError('CLOSED', 'closed'));
-  expect([await flood, isReady.mock.calls.length]).toEqual(['CLOSED', 1]);
+  expect(await flood).toBe('CLOSED');
+  expect(isReady.mock.calls.length).toBe(1);
 });
 
 test('a call that times out or is cancelled never runs', async () => {
@@ -65,7 +67,9 @@ test('a call that times out or is cancelled never runs', async () => {
   const late = call('late', 2);
   received = 1;
   jest.advanceTimersByTime(MAX_SESSION_WAIT_MS);
-  expect([await cancelled, await late, started]).toEqual(['SESSION_BEHIND', 'SESSION_BEHIND', []]);
+  expect(await cancelled).toBe('SESSION_BEHIND');
+  expect(await late).toBe('SESSION_BEHIND');
+  expect(started).toEqual([]);
 });
 
 test('one caller can use only half of the waits', async () => {
@@ -73,7 +77,8 @@ test('one caller can use only half of the waits', async () => {
   const other = call('other', 1, { callerId: 'b' });
   expect(tables.read()[0]?.size).toBe(MAX_SESSION_WAITS / 2 + 1);
   waiters.rejectAll(new RumeurError('CLOSED', 'closed'));
-  expect([await flood.at(-1), await other]).toEqual(['SESSION_BEHIND', 'CLOSED']);
+  expect(await flood.at(-1)).toBe('SESSION_BEHIND');
+  expect(await other).toBe('CLOSED');
 });
 
 test('a call does not run if its writes arrive after a freeze that outlasts its wait', async () => {
@@ -83,5 +88,6 @@ test('a call does not run if its writes arrive after a freeze that outlasts its 
   waiters.notify();
   const code = await outcome;
   clock.mockRestore();
-  expect([code, started]).toEqual(['SESSION_BEHIND', []]);
+  expect(code).toBe('SESSION_BEHIND');
+  expect(started).toEqual([]);
 });

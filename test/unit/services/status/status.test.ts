@@ -40,8 +40,9 @@ class PartialViewReplica extends TestReplica {
 
   constructor() {
     super({ fullMeshMaxPeers: 2, activeViewSize: 2, links: 16 });
-    for (const letter of ['A', 'B', 'C'])
+    for (const letter of ['A', 'B', 'C']) {
       this.connect(letter, { hello: { url: `http://${letter}:1`, partialViewPeers: 8 } });
+    }
     // Wait until the links are no longer new. Only then does the replica count them when it decides whether
     // to switch to a partial view.
     this.advance(NEW_LINK_MS + 1);
@@ -73,7 +74,9 @@ test('in a partial view, a killed member is suspect until it is declared down, e
     for (const { id } of activeLinks(peer.replica.core)) peer.receive(id, { type: 'same', round: 1 });
     isForgotten ||= peer.replica.core.addresses.get('http://x:1') === undefined;
   }
-  expect([isForgotten, [...seen], peer.getState('X')]).toEqual([true, ['suspect'], 'down']);
+  expect(isForgotten).toBe(true);
+  expect([...seen]).toEqual(['suspect']);
+  expect(peer.getState('X')).toBe('down');
 });
 
 /**
@@ -93,8 +96,9 @@ class Pair extends TestReplica {
   #keepUpUntil(until: number): void {
     while (this.now < until) {
       this.advance(100);
-      for (const { id } of this.sent('ping', this.a))
+      for (const { id } of this.sent('ping', this.a)) {
         this.receive(this.a, { type: 'pong', id, clock: EPOCH + this.now });
+      }
     }
   }
 
@@ -152,9 +156,11 @@ test('reports writes as unconfirmed if they were made after a silent neighbour l
   const pair = new Pair();
   const isInSync = (): boolean | undefined => getSyncState(pair)[0];
   pair.writeSome(5);
-  expect([isInSync(), pair.lag]).toEqual([true, { ahead: 0 }]);
+  expect(isInSync()).toBe(true);
+  expect(pair.lag).toEqual({ ahead: 0 });
   pair.advance(8_000);
-  expect([isInSync(), pair.lag]).toEqual([false, { ahead: 0, unconfirmed: 5 }]);
+  expect(isInSync()).toBe(false);
+  expect(pair.lag).toEqual({ ahead: 0, unconfirmed: 5 });
   pair.writeSome(1);
   pair.closeLink();
   expect(pair.lag).toMatchObject({ ahead: 0, unconfirmed: 6, asOf: { by: 'link' } });
@@ -174,8 +180,9 @@ describe('describeOverlay', () => {
       ],
     });
     for (let i = 0; i < 40; i++) {
-      for (const url of subject.dials.splice(0))
+      for (const url of subject.dials.splice(0)) {
         subject.handle({ kind: 'dialFailed', url, reason: 'refused' });
+      }
       subject.advance(1_000);
     }
     subject.connect('B', { hello: { url: 'http://b:1' } });

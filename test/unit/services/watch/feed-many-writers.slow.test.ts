@@ -36,7 +36,8 @@ class FeedFixture implements TableStore {
 
   put(n: number, key: string, value: string | null, at = ++this.#stamps, bucket = this.bucket): void {
     const turn = new Turn({ mono: 0, wall: 0 }, this.store, createCounters());
-    const [writerId, seq] = [writer(n), highest(bucket.vector.get(writer(n))) + 1];
+    const writerId = writer(n);
+    const seq = highest(bucket.vector.get(writer(n))) + 1;
     turn.apply(bucket, sealEntry({ writerId, seq, stamp: createStamp(at), key, value }));
     turn.cover(bucket, writerId, [seq, seq]);
     const { persist } = turn.finish(0);
@@ -67,7 +68,8 @@ class FeedFixture implements TableStore {
 
   /** Reads the feed to the end, and resumes on a different simulated peer after each page. */
   follow(since: string, between = (): void => undefined) {
-    const [values, cursors] = [new Map<string, string | null>(), [since]];
+    const values = new Map<string, string | null>();
+    const cursors = [since];
     let rows = 0;
     for (let isLast = false; !isLast;) {
       const reader = this.open(cursors.at(-1) as string);
@@ -89,14 +91,17 @@ describe('a feed cursor of a bucket with many past writers', () => {
   test.each(['lww', 'fww'] as const)('under %s stays under 2 KB and repeats nothing', (policy) => {
     const data = new FeedFixture(2000, policy);
     const { values, rows, cursor } = data.follow('start');
-    expect([values.size, rows]).toEqual([2000, 2000]);
+    expect(values.size).toBe(2000);
+    expect(rows).toBe(2000);
     expect(encodeURIComponent(cursor)).toBe(cursor);
     expect(data.follow(cursor).rows).toBe(0);
   });
 
   test('skips no write when inactive writers write again and old writes arrive during the scan', () => {
-    const [data, random] = [new FeedFixture(2000), Random.fromNumber(1)];
-    let [writers, rounds] = [2000, 0];
+    const data = new FeedFixture(2000);
+    const random = Random.fromNumber(1);
+    let writers = 2000;
+    let rounds = 0;
     const { values } = data.follow('start', () => {
       if (rounds++ >= 6) return;
       for (let i = 0; i < 30; i++) {
@@ -120,7 +125,8 @@ describe('a feed cursor of a bucket with many past writers', () => {
     const { values, rows } = data.follow('start', () => {
       while (added < 1500) data.put(1, `new${added++}`, '1');
     });
-    expect([values.size, rows]).toEqual([3600, 3600]);
+    expect(values.size).toBe(3600);
+    expect(rows).toBe(3600);
   });
 
   test('reports a new sibling of an entry that the scan has passed', () => {
@@ -143,7 +149,8 @@ describe('a feed cursor of a bucket with many past writers', () => {
   });
 
   test('waits if the peer lacks the writer table that the cursor refers to, or has a wrong table', () => {
-    const [issuer, other] = [new FeedFixture(100), new FeedFixture(100)];
+    const issuer = new FeedFixture(100);
+    const other = new FeedFixture(100);
     const reader = other.open(issuer.open('now').cursor);
     expect(reader.isAheadOf(other.bucket)).toBe(true);
     const [{ key, value } = { key: '', value: '' }] = [...issuer.store.cells(WRITERS_BUCKET, {})].flat();
@@ -186,7 +193,8 @@ describe('writer tables', () => {
     const reader = data.open(cursorToText({ bucket: BUCKET, prefix: '' }, cursor));
     expect(reader.isAheadOf(data.bucket)).toBe(true);
     expect(reader.cursor).not.toContain('*');
-    expect([data.system.keys, data.bucket.vector.size]).toEqual([0, 0]);
+    expect(data.system.keys).toBe(0);
+    expect(data.bucket.vector.size).toBe(0);
   });
 
   test('are not used if a holder does not receive them', () => {
@@ -198,8 +206,9 @@ describe('writer tables', () => {
   test('are rate-limited while the same writers keep writing', () => {
     const data = new FeedFixture(0);
     const tables = new WriterTables(data);
-    for (let seq = 1; seq < 100; seq++)
+    for (let seq = 1; seq < 100; seq++) {
       tables.select(BUCKET, new VersionVector(Array.from({ length: 200 }, (_, n) => [writer(n), [1, seq]])));
+    }
     expect(data.system.keys).toBe(33);
   });
 

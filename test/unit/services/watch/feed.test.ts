@@ -55,8 +55,9 @@ describe('a cursor', () => {
     expect(read?.initial.toText()).toBe(`${A}:6-7;`);
     expect(text.length).toBeLessThan(150);
     expect(encodeURIComponent(text)).toBe(text);
-    for (const wrong of [text.slice(1), `${text}a`, text.replace('~', ''), text.replaceAll('!', '')])
+    for (const wrong of [text.slice(1), `${text}a`, text.replace('~', ''), text.replaceAll('!', '')]) {
       expect(() => cursorFromText(SCOPE, wrong)).toThrow('invalid cursor');
+    }
     expect(() => cursorFromText({ ...SCOPE, bucket: 'c' }, text)).toThrow('belongs to the bucket "b"');
     expect(() => cursorFromText({ ...SCOPE, prefix: '' }, text)).toThrow('belongs to another prefix');
   });
@@ -115,8 +116,9 @@ describe('FeedReader', () => {
     );
     await feed.next();
     state.bucket.vector.add(A, 5, 1000);
-    for (const listener of listeners)
+    for (const listener of listeners) {
       listener({ bucket: 'b', key: 'p1', value: null, version: `${A}.500`, timestamp: '' });
+    }
     const { value } = (await feed.next()) as { value: unknown };
     expect(scans).toBe(0);
     expect(value).toMatchObject({ rows: [{ key: 'p1' }], cursor: resumeFrom(upTo(1000)).cursor });
@@ -154,9 +156,12 @@ describe('FeedReader', () => {
       return () => undefined;
     });
     const removal = { key: 'p', writerId: A, seq: 1, stamp: STAMP_ZERO, expiredAt: 1 };
-    expect([buffer.take().hasGap, buffer.take().hasGap]).toEqual([true, false]);
-    for (let i = 0; i <= 20_000; i++)
+    expect(buffer.take().hasGap).toBe(true);
+    expect(buffer.take().hasGap).toBe(false);
+    for (let i = 0; i <= 20_000; i++) {
       emit({ bucket: 'b', key: 'p', value: null, version: `${A}.1`, timestamp: '', expiresAt: 1 }, removal);
-    expect([buffer.take().hasGap, buffer.take().hasGap]).toEqual([true, false]);
+    }
+    expect(buffer.take().hasGap).toBe(true);
+    expect(buffer.take().hasGap).toBe(false);
   });
 });

@@ -31,8 +31,9 @@ test('delivers a change to the watchers with a matching prefix, without visiting
     accesses++;
     return target[name];
   };
-  for (let i = 0; i < 10_000; i++)
+  for (let i = 0; i < 10_000; i++) {
     watchers.add(bucket, new Proxy({ ...watched, prefix: `user:${i}:` }, { get }));
+  }
   accesses = 0;
   emit('abc');
   expect(accesses).toBe(0);

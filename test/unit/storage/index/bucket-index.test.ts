@@ -23,7 +23,9 @@ class Pair {
   }
 
   remove(from: number, count: number): void {
-    for (let i = from; i < from + count; i++) if (this.#keys.delete(toKey(i))) this.index.remove(toKey(i));
+    for (let i = from; i < from + count; i++) {
+      if (this.#keys.delete(toKey(i))) this.index.remove(toKey(i));
+    }
   }
 
   compare(prefix: string): void {

@@ -10,7 +10,8 @@ function indexFrame(getMeta: (i: number) => EntryMeta | undefined) {
   const frame = buildFrame(
     ...Array.from({ length: 100 }, (_, i) => ({ ...op('a', i + 1, i, `k${i}`, `é${i}`), meta: getMeta(i) })),
   );
-  const [index, disk] = [new LogIndex(), Buffer.from(frame.bytes)];
+  const index = new LogIndex();
+  const disk = Buffer.from(frame.bytes);
   const read = jest.fn((at: number, length: number) => disk.subarray(at, at + length));
   index.addFrame(frame, 1, 'new');
   frame.unload(
@@ -48,5 +49,6 @@ test('metadata other than an expiry time is read from the header', () => {
   const getMeta = (i: number): EntryMeta =>
     i === 7 ? { expiresAt: 5000, tags: ['t'] } : { expiresAt: 5000 };
   const [entry] = indexFrame(getMeta).index.get(BUCKET, 'k7');
-  expect([entry?.value, entry?.meta]).toEqual(['"é7"', getMeta(7)]);
+  expect(entry?.value).toBe('"é7"');
+  expect(entry?.meta).toEqual(getMeta(7));
 });

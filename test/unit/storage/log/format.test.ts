@@ -6,7 +6,8 @@ import { segmentFileName } from '../../../../src/storage/log/segment-frame-sourc
 import { openMemory } from '../../../../src/storage/open-store.js';
 
 test('rejects a log in an older format, and names that format', async () => {
-  const [current, old] = [new MemoryFileSystem(), new MemoryFileSystem()];
+  const current = new MemoryFileSystem();
+  const old = new MemoryFileSystem();
   await (await (await openMemory(newId, current)).begin()).close();
   const name = segmentFileName(1);
   const checkpoint = new RecordReader(current, name).read(0, false);

@@ -1,0 +1,110 @@
+// The ESLint rules that keep statements plain. CONTRIBUTING.md explains the style.
+
+/** Numbers that need no name: neighbours, halves, radixes and unit conversions. */
+const OBVIOUS_NUMBERS = new Set([0, 1, 2, 10, 16, 60, 100, 1000, 1024, 1_000_000]);
+/** Functions whose numeric argument explains itself. */
+const SELF_EXPLAINING_CALLS = new Set([
+  'at',
+  'code',
+  'padEnd',
+  'padStart',
+  'quantile',
+  'status',
+  'toFixed',
+  'toPrecision',
+  'toString',
+  'writeHead',
+]);
+const ARITHMETIC_NODES = new Set(['BinaryExpression', 'UnaryExpression']);
+/** Nodes that give a name to the value in them. */
+const NAMING_NODES = new Set([
+  'AssignmentPattern',
+  'JSXExpressionContainer',
+  'Property',
+  'PropertyDefinition',
+  'TSLiteralType',
+  'VariableDeclarator',
+]);
+
+function isConstant(node) {
+  if (node.type === 'BinaryExpression') return isConstant(node.left) && isConstant(node.right);
+  if (node.type === 'UnaryExpression') return isConstant(node.argument);
+  return node.type === 'Literal';
+}
+
+function isExplained(literal) {
+  let { parent } = literal;
+  while (ARITHMETIC_NODES.has(parent.type) && isConstant(parent)) parent = parent.parent;
+  if (NAMING_NODES.has(parent.type)) return true;
+  if (parent.type !== 'CallExpression') return false;
+  const callee = parent.callee.property ?? parent.callee;
+  return SELF_EXPLAINING_CALLS.has(callee.name);
+}
+
+/** Unlike ESLint's `no-magic-numbers`, this rule accepts constants such as `const MAX_BYTES = 64 * 1024`. */
+const namedNumbers = {
+  meta: { type: 'suggestion', schema: [] },
+  create: (context) => ({
+    ':function Literal'(node) {
+      if (typeof node.value !== 'number' || OBVIOUS_NUMBERS.has(node.value)) return;
+      if (isExplained(node)) return;
+      context.report({ node, message: `Give ${node.raw} a name, and state where it comes from.` });
+    },
+  }),
+};
+
+const TUPLE = 'ArrayExpression[elements.length>1]:not(:has(> SpreadElement))';
+const CONTROL_STATEMENT =
+  ':matches(IfStatement, ForStatement, ForOfStatement, ForInStatement, WhileStatement)';
+
+const PACKED_SYNTAX = [
+  {
+    selector: `VariableDeclarator[id.type="ArrayPattern"] > ${TUPLE}`,
+    message: 'Write one declaration for each variable.',
+  },
+  {
+    selector: `VariableDeclarator[id.type="ArrayPattern"] > TSAsExpression > ${TUPLE}`,
+    message: 'Write one declaration for each variable.',
+  },
+  {
+    selector: `AssignmentExpression[left.type="ArrayPattern"] > ${TUPLE}`,
+    message: 'Write one assignment for each variable.',
+  },
+  {
+    selector: `MemberExpression[property.name=/^to(Equal|StrictEqual|MatchObject)$/] > CallExpression[callee.name="expect"] > ${TUPLE}`,
+    message: 'Write one assertion for each fact.',
+  },
+  { selector: 'SequenceExpression', message: 'Write one statement for each step.' },
+  {
+    selector: 'ReturnStatement > UnaryExpression[operator="void"]',
+    message: 'Write the step and the return as two statements.',
+  },
+  {
+    selector:
+      ':matches(CallExpression, BinaryExpression, LogicalExpression, ConditionalExpression, MemberExpression, VariableDeclarator, Property) > AssignmentExpression',
+    message: 'Write the assignment as a statement of its own.',
+  },
+  {
+    selector: `${CONTROL_STATEMENT} > ${CONTROL_STATEMENT}:not(.alternate)`,
+    message: 'Put a nested loop or condition in a block.',
+  },
+];
+
+/** These entries must follow eslint-config-prettier, which turns `curly` off. */
+export const plainStatements = [
+  {
+    rules: {
+      curly: ['error', 'multi-line', 'consistent'],
+      'no-multi-assign': 'error',
+      'no-nested-ternary': 'error',
+      'no-restricted-syntax': ['error', ...PACKED_SYNTAX],
+      'one-var': ['error', 'never'],
+    },
+  },
+  {
+    // The numbers in tests are mostly sample data.
+    files: ['{src,cli,console,simulator,bench}/**/*.{ts,tsx}'],
+    plugins: { rumeur: { rules: { 'named-numbers': namedNumbers } } },
+    rules: { 'rumeur/named-numbers': 'error' },
+  },
+];
