@@ -24,7 +24,10 @@ const TEXT_TYPES = ['character varying', 'bpchar', 'name', '"char"'];
 const TIME_TYPE = /^(date|interval|time(stamp)? with(out)? time zone)$/;
 /** Even the wide types drop these parts of a time, so the check searches the text of the field for them. */
 const BELOW_MICROSECONDS = '[.][0-9]{6}0*[1-9]';
-const OFFSET_FROM_UTC = ':[0-9.]+ ?[+-][0:]*[1-9]';
+const OFFSET_FROM_UTC = ':[0-9. a-z]+[+-] *[0:]*[1-9]';
+/** A word after the time names a zone, unless it means UTC, a half of the day or an era. */
+const ZONE_NAME = ':[0-9. ]+([ap]m *)?(?!(z|zulu|(etc/)?(utc?|gmt)|[ap]m|ad|bc)(?![a-z]))[a-z]';
+const CALENDAR_DATE = '[0-9][-/][0-9a-z]+[-/][0-9]';
 
 export const quote = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 
@@ -59,12 +62,13 @@ export const canChangeValue = (column: PostgresColumn): boolean =>
   column.type !== toWideType(column) || column.isComposite || TIME_TYPE.test(column.baseType);
 
 /**
- * Returns the condition that `stored`, an expression of the column's type, equals its field. The statement
+ * Returns the condition that a column would store its field unchanged. The statement
  * must provide the fields twice: as the `jsonb` object `source.fields`, and in wide types as the row `wide`.
  */
-export function buildEquality(column: PostgresColumn, stored: string): string {
+export function buildFitCheck(column: PostgresColumn): string {
   // The options allow only word characters in the name of a column.
   const { name, baseType } = column;
+  const stored = `wide.${quote(name)}::${column.type}`;
   // The members of a composite type have no wide form.
   if (column.isComposite) {
     return `coalesce(to_jsonb(${stored}), 'null') @> coalesce(source.fields -> '${name}', 'null')`;
@@ -75,6 +79,7 @@ export function buildEquality(column: PostgresColumn, stored: string): string {
   const equality = `to_jsonb(ROW(${widened})) = to_jsonb(ROW(wide.${quote(name)}))`;
   if (!TIME_TYPE.test(baseType)) return equality;
   const dropped = [BELOW_MICROSECONDS];
-  if (widen(baseType).endsWith('without time zone')) dropped.push(OFFSET_FROM_UTC);
-  return `${equality} AND coalesce(source.fields ->> '${name}', '') !~ '${dropped.join('|')}'`;
+  if (widen(baseType).endsWith('without time zone')) dropped.push(OFFSET_FROM_UTC, ZONE_NAME);
+  if (baseType.startsWith('time ')) dropped.push(CALENDAR_DATE);
+  return `${equality} AND coalesce(source.fields ->> '${name}', '') !~* '${dropped.join('|')}'`;
 }

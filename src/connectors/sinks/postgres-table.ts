@@ -7,7 +7,7 @@ import { stringifyWith } from '../exact-values.js';
 import type { SinkRecord } from '../sink.js';
 import type { PostgresSinkOptions } from './options.js';
 import {
-  buildEquality,
+  buildFitCheck,
   canChangeValue,
   type PostgresColumn,
   quote,
@@ -75,10 +75,7 @@ async function readColumns(
   });
 }
 
-export type PostgresStatements = Record<
-  'target' | 'shape' | 'fence' | 'write' | 'scan' | 'present' | 'equal',
-  string
->;
+export type PostgresStatements = Record<'target' | 'shape' | 'fence' | 'write' | 'scan', string>;
 
 /** Returns the statements for the current shape of the table. @throws `TARGET_INVALID` */
 export async function readStatements(
@@ -98,9 +95,6 @@ export async function readStatements(
       WHERE CASE WHEN stored.scope = $3 THEN stored.token <= $4 ELSE $6 END RETURNING checkpoint`,
     write: buildWrite(options.table, columns, fields),
     scan: `SELECT bucket, key FROM ${target} WHERE (bucket, key) > ($1, $2) ORDER BY bucket, key LIMIT 1000`,
-    present: `SELECT bucket, key FROM ${target}
-      WHERE (bucket, key) IN (SELECT * FROM unnest($1::text[], $2::text[]))`,
-    equal: buildComparison(target, columns, fields),
   };
 }
 
@@ -126,10 +120,9 @@ function buildWrite(
   // PostgreSQL would parse one `json` array three times, and it limits one `jsonb` array to 256 MiB.
   const rows = `(SELECT line::jsonb FROM unnest(string_to_array($1, chr(10))) AS line) AS source (fields)
     ${joinWideRow(columns)}`;
-  const checks = fields.filter(canChangeValue).map((column) => {
-    const converted = `wide.${quote(column.name)}::${column.type}`;
-    return `WHEN NOT (${buildEquality(column, converted)}) THEN '${column.name}'`;
-  });
+  const checks = fields
+    .filter(canChangeValue)
+    .map((column) => `WHEN NOT (${buildFitCheck(column)}) THEN '${column.name}'`);
   const changed = checks.length > 0 ? `min(CASE ${checks.join(' ')} END) FROM ${rows}` : 'NULL::text';
   // The insert reads `deleted`, so that the deletes run first and release their unique values.
   return `WITH changed (field) AS (SELECT ${changed}), fence AS (
@@ -144,37 +137,6 @@ function buildWrite(
       ON CONFLICT (bucket, key) DO UPDATE SET ${updates.join()}
     ) SELECT EXISTS (SELECT FROM fence) AS "isWritten", field AS "changedField" FROM changed`;
 }
-
-/**
- * Selects the keys whose rows equal the source. It converts the row and not the source, because a conversion
- * to the column's type would hide what the column has lost. Its parameters come from `listSourceValues`.
- */
-function buildComparison(
-  target: string,
-  columns: readonly PostgresColumn[],
-  fields: readonly PostgresColumn[],
-): string {
-  const conditions = fields.map((column) => buildEquality(column, `stored.${quote(column.name)}`));
-  for (const { name, baseType } of columns.filter((column) => !fields.includes(column))) {
-    if (name === 'bytes') conditions.push('stored.bytes::bytea IS NOT DISTINCT FROM source.bytes');
-    if (name !== 'expires_at') continue;
-    const time = baseType.startsWith('timestamp') ? 'stored.expires_at' : 'stored.expires_at::timestamptz';
-    conditions.push(`round(1000 * extract(epoch FROM ${time})) IS NOT DISTINCT FROM source.expiry`);
-  }
-  return `SELECT bucket, key
-    FROM unnest($1::text[], $2::text[], $3::jsonb[], $4::bytea[], $5::numeric[])
-      AS source (bucket, key, fields, bytes, expiry)
-    ${joinWideRow(fields)} JOIN ${target} AS stored USING (bucket, key) WHERE ${conditions.join(' AND ')}`;
-}
-
-/** Returns the parameters of the statement `equal`. @throws `RECORD_REJECTED` */
-export const listSourceValues = (records: readonly SinkRecord[], columns?: readonly string[]): unknown[] => [
-  records.map(({ bucket }) => bucket),
-  records.map(({ key }) => key),
-  records.map((record) => `{${extractFields(record, columns).join()}}`),
-  records.map(({ value }) => (isByteArray(value) ? Buffer.from(value) : null)),
-  records.map(({ expiresAt }) => expiresAt),
-];
 
 /** Returns the rows of the records that have a value, as JSON Lines. @throws `RECORD_REJECTED` */
 export const encodeRows = (records: readonly SinkRecord[], columns: readonly string[] | undefined): string =>

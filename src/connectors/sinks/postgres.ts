@@ -11,13 +11,8 @@ import type { RecordKey, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSessio
 import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
 import type { PostgresSinkOptions } from './options.js';
 import { createTimedQuery, type PostgresQuery } from './postgres-query.js';
-import {
-  createTables,
-  encodeRows,
-  listSourceValues,
-  type PostgresStatements,
-  readStatements,
-} from './postgres-table.js';
+import { createTables, encodeRows, type PostgresStatements, readStatements } from './postgres-table.js';
+import { createRowVerifier } from './postgres-verify.js';
 import { explainTlsError, readPem } from './target-tls.js';
 
 /** Limits the round trips of one `write`. The runner repeats the batch, which finds the other rejections. */
@@ -107,16 +102,14 @@ export class PostgresSink implements Sink {
     const connection = this.#requireConnection();
     await this.#refreshShape(connection);
     const { query, sql } = connection;
-    const present = new Set<string>();
-    const equal = new Set<string>();
-    const collect = async (ids: Set<string>, text: string, values: unknown[]): Promise<void> => {
-      for (const row of await query<RecordKey>(text, values)) ids.add(identify(row));
-    };
+    const verifier = await createRowVerifier(query, sql.target, this.#options).catch(rethrow);
+    const presentKeys = await verifier.findPresent(records).catch(rethrow);
+    const present = new Set(presentKeys.map(identify));
     const isPresent = (record: SinkRecord): boolean => present.has(identify(record));
-    await collect(present, sql.present, toKeyArrays(records)).catch(rethrow);
+    const equal = new Set<string>();
     // A record that PostgreSQL cannot store is not equal to any row.
     await findRejected(records.filter(isPresent), async (part) => {
-      await collect(equal, sql.equal, listSourceValues(part, this.#options.columns));
+      for (const key of await verifier.findEqual(part)) equal.add(identify(key));
     }).catch(rethrow);
     return records
       .filter((record) => (record.value === undefined ? isPresent(record) : !equal.has(identify(record))))

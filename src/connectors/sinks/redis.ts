@@ -145,7 +145,8 @@ export class RedisSink implements Sink {
 
   async compare(records: readonly SinkRecord[]): Promise<{ record: SinkRecord; isMissing: boolean }[]> {
     const results = records.map(async (record) => {
-      const key = this.#toRedisKey(record);
+      // Calling the writer's `toRedisKey` would hide a bug in it.
+      const key = `${this.#prefix}${record.bucket}:${record.key}`;
       // Unlike GET, MGET does not fail on a key of another type.
       const [[stored], expiry] = await Promise.all([
         this.#send<[Buffer | null]>(['MGET', key]),

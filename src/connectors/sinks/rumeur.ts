@@ -125,7 +125,7 @@ export class RumeurSink implements Sink {
       yield entries.flatMap((entry) => {
         const source = this.#findSourceBucket(entry);
         if (source === undefined) return [];
-        const prefix = this.#toKey({ bucket: source, key: '' });
+        const prefix = this.#getReadPrefix(source);
         return entry.key.startsWith(prefix) ? [{ bucket: source, key: entry.key.slice(prefix.length) }] : [];
       });
     }
@@ -158,6 +158,12 @@ export class RumeurSink implements Sink {
     return `${this.#options.keyPrefix}${this.#state.session.hasSeveralBuckets ? `${bucket}/` : ''}${key}`;
   }
 
+  /** Reads do not call the writer's `toKey`, because `verify` would then miss a bug in it. */
+  #getReadPrefix(bucket: string): string {
+    const { keyPrefix } = this.#options;
+    return this.#state.session.hasSeveralBuckets ? `${keyPrefix}${bucket}/` : keyPrefix;
+  }
+
   /** Returns the source bucket of a value that this connector has written. */
   #findSourceBucket({ tags }: KeyValue): string | undefined {
     const last = parsePath(tags).at(-1);
@@ -169,7 +175,8 @@ export class RumeurSink implements Sink {
     const { db, session, consistency } = this.#state;
     const options = { consistency, signal: session.signal };
     try {
-      const entry = await openStoredText(db, this.#options.bucket).entry(this.#toKey(record), options);
+      const key = this.#getReadPrefix(record.bucket) + record.key;
+      const entry = await openStoredText(db, this.#options.bucket).entry(key, options);
       return entry && this.#findSourceBucket(entry) === record.bucket ? entry : undefined;
     } catch (thrown) {
       if (toRumeurError(thrown).code === 'KEY_TOO_LONG') return undefined;
