@@ -3,7 +3,7 @@ import { describeType } from '../contract/json-validation.js';
 import { checkKey, utf8Length } from '../contract/key-value-validation.js';
 import { RumeurError } from '../model/base/errors.js';
 
-/** The bytes reserved in each request for Socket.IO's packet header, the event name and `notAfter`. */
+/** The bytes reserved in each request for Socket.IO's packet header, the event name, `notAfter` and `requires`. */
 const PACKET_OVERHEAD = 96;
 /**
  * The maximum nesting depth of valid arguments and options. The most deeply nested case is the `tags` array

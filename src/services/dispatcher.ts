@@ -40,6 +40,7 @@ import { STATUS_OPERATIONS } from './status/operations.js';
 import { TRANSACTION_OPERATIONS } from './transactions/operations.js';
 import { WATCH_OPERATIONS } from './watch/operations.js';
 
+export { withReplayCondition } from './placement/replay-condition.js';
 export { findStart, openFeed, resolveStreamBucket } from './watch/routed-streams.js';
 export { ConnectionWatches, type WatchListener } from './watch/connection-watches.js';
 export { ConnectionSession } from './sessions/connection-session.js';

@@ -4,7 +4,7 @@
  */
 import { ExponentialBackoff, halfJitterGenerator, type IBackoff } from 'cockatiel';
 import { waitAtMost } from '../../contract/abort.js';
-import type { LibraryLimits } from '../../contract/client-handshake.js';
+import type { LibraryLimits, ReplayCondition } from '../../contract/client-handshake.js';
 import type { CallKind, CallSession, Invoker, StreamSource } from '../../contract/invoker.js';
 import type { Reply } from '../../contract/operation.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
@@ -18,7 +18,9 @@ import { ResumingStream, type StartedStream } from './resuming-stream.js';
 import {
   canReplay,
   classifyError,
+  isConditionNotMet,
   isNotStarted,
+  isReplayable,
   type RetryVerdict,
   toUnknownOutcome,
 } from './retry-rules.js';
@@ -62,11 +64,17 @@ interface PendingCall<T> {
   tried?: Set<ClusterEndpoint>;
   backoff?: IBackoff<unknown>;
   mayBeApplied?: true;
+  /** Set once the attempts are no longer confined to one store. */
+  mayRunAnywhere?: true;
 }
+
+/** Whether the peer held the bucket at the last probe. This hint saves an attempt, and proves nothing. */
+export type OwnCopyHint = (endpoint: ClusterEndpoint, route: CallRoute) => boolean;
 
 export class ClusterInvoker implements Invoker {
   readonly #pool: EndpointPool;
   readonly #timeoutMs: number;
+  readonly #expectsOwnCopy: OwnCopyHint | undefined;
   readonly #order = new CallOrder();
   /** The streams that are starting. Later writes wait for them, so that the streams see their effects. */
   readonly #starting = new Set<Promise<unknown>>();
@@ -77,10 +85,14 @@ export class ClusterInvoker implements Invoker {
   #idle: ReturnType<typeof createLatch> | undefined;
   #closing: Promise<void> | undefined;
 
-  /** @param pool an open pool, which the invoker closes */
-  constructor(pool: EndpointPool, timeoutMs: number) {
+  /**
+   * @param pool an open pool, which the invoker closes
+   * @param expectsOwnCopy pass it only if every connection leads to the same store, as with `openShared`
+   */
+  constructor(pool: EndpointPool, timeoutMs: number, expectsOwnCopy?: OwnCopyHint) {
     this.#pool = pool;
     this.#timeoutMs = timeoutMs;
+    this.#expectsOwnCopy = expectsOwnCopy;
   }
 
   get limits(): LibraryLimits {
@@ -105,9 +117,10 @@ export class ClusterInvoker implements Invoker {
       // One connection keeps the messages in order, so the next message need not wait for the reply.
       if (name === 'publish') this.#leaveOrder(call);
       const notAfter = expires ? endpoint.reserveExpiry(call.expirations, call.deadline) : undefined;
+      const requires = isReplayable(route) ? this.#chooseCondition(endpoint, call) : undefined;
       // JSON omits the fields that are undefined. `Object.assign` is faster here than a spread.
       const sent = hasValidOptions
-        ? Object.assign({}, route.options, { notAfter }, session && { session: session.getToken() })
+        ? Object.assign({}, route.options, { notAfter, requires }, session && { session: session.getToken() })
         : options;
       return endpoint.send(
         name,
@@ -119,6 +132,13 @@ export class ClusterInvoker implements Invoker {
     const streams =
       this.#starting.size > 0 && isVisibleToStreams(route) ? Promise.all(this.#starting) : undefined;
     return this.#run(route, signal, attempt, streams, this.#getRouting(session?.owner ?? this));
+  }
+
+  #chooseCondition(endpoint: ClusterEndpoint, call: PendingCall<Reply>): ReplayCondition | undefined {
+    // The peer's own copy recognizes an earlier attempt only if that attempt could not run anywhere else.
+    if (call.mayBeApplied) return call.mayRunAnywhere ? 'leader' : 'own-copy';
+    if (!this.#expectsOwnCopy?.(endpoint, call.route)) call.mayRunAnywhere = true;
+    return call.mayRunAnywhere ? undefined : 'own-copy';
   }
 
   #getRouting(owner: object): SessionRouting {
@@ -231,6 +251,11 @@ export class ClusterInvoker implements Invoker {
 
   /** @throws the error, unless the call may be retried */
   #recordFailure<T>(call: PendingCall<T>, endpoint: ClusterEndpoint, error: RumeurError): void {
+    // The bucket has moved, and no attempt has had an effect. The peer may forward the next one.
+    if (isConditionNotMet(error) && !call.mayBeApplied && !call.mayRunAnywhere) {
+      call.mayRunAnywhere = true;
+      return;
+    }
     const { route } = call;
     const isLeaderBucket = this.#pool.isLeaderBucket(route);
     const verdict = classifyError(error, route, isLeaderBucket);
@@ -238,8 +263,8 @@ export class ClusterInvoker implements Invoker {
     if (error.code === 'NOT_LEADER' || error.code.startsWith('DISK_')) endpoint.probe();
     if (verdict === 'unknown') call.mayBeApplied = true;
     if (verdict === 'fail') throw error;
-    const seesFirstAttempt = isLeaderBucket || this.#pool.reachesOneStore(route);
-    if (verdict === 'unknown' && !canReplay(route, seesFirstAttempt, performance.now() - call.startedAt)) {
+    const mayMeetCondition = isLeaderBucket || this.#expectsOwnCopy !== undefined;
+    if (verdict === 'unknown' && !canReplay(route, mayMeetCondition, performance.now() - call.startedAt)) {
       throw error;
     }
     if (isNotStarted(error)) call.expirations++;

@@ -46,8 +46,6 @@ export interface PoolOptions
   extends ClusterSettings, Pick<EndpointHost, 'timeoutMs' | 'session' | 'createConnection'> {
   /** Whether the client has a token or TLS settings. */
   readonly needsTls: boolean;
-  /** Whether every connection leads to the same data directory, as with `openShared`. */
-  readonly hasOneStore?: boolean;
   /** Replaces the hint for a call that finds no endpoint. */
   readonly outageHint?: string;
 }
@@ -182,12 +180,6 @@ export class EndpointPool {
 
   isLeaderBucket(route: CallRoute): boolean {
     return route.name === 'txn' || this.#findLeader(route) !== undefined;
-  }
-
-  /** Whether all attempts of a call run on the same store. A forwarded call may reach another holder. */
-  reachesOneStore({ bucket = '' }: CallRoute): boolean {
-    if (!this.#options.hasOneStore) return false;
-    return this.#endpoints.every(({ report }) => !report?.forwarded?.includes(bucket));
   }
 
   /** Replaces all connections, because `createConnection` now leads to another process. */

@@ -1,5 +1,5 @@
 /** Decides what follows a failed attempt. This module has no I/O, timers or clock. */
-import { NOT_STARTED } from '../../contract/client-handshake.js';
+import { CONDITION_NOT_MET, NOT_STARTED } from '../../contract/client-handshake.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { isUnanswered } from '../connection.js';
 import { type CallRoute, isAdminCall } from './call-route.js';
@@ -46,6 +46,10 @@ const MAX_REPLAY_MS = 300_000;
 export const isNotStarted = (error: RumeurError): boolean =>
   error.details?.['started'] === NOT_STARTED.started;
 
+/** Whether the peer rejected an attempt because of its `ReplayCondition`. */
+export const isConditionNotMet = (error: RumeurError): boolean =>
+  error.details?.['reason'] === CONDITION_NOT_MET.reason;
+
 export function classifyError(error: RumeurError, route: CallRoute, isLeaderBucket: boolean): RetryVerdict {
   const { code } = error;
   if (isNotStarted(error)) return 'retry';
@@ -72,18 +76,21 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
 
 /**
  * Whether a write with an unknown outcome may be sent again.
- * @param seesFirstAttempt whether the peer that executes the replay has the effects of the first attempt
+ * @param mayMeetCondition whether the replay has a chance to meet its `ReplayCondition`
  */
-export function canReplay(
-  { name, options }: CallRoute,
-  seesFirstAttempt: boolean,
-  elapsedMs: number,
-): boolean {
-  if (!seesFirstAttempt) return false;
-  // The two writes of `getOrSet`: a lease changes no value, and a leased write applies only to a missing key.
-  if (name === 'lease' || options['lease'] !== undefined) return true;
-  return options['idempotencyKey'] !== undefined && elapsedMs < MAX_REPLAY_MS;
+export function canReplay(route: CallRoute, mayMeetCondition: boolean, elapsedMs: number): boolean {
+  if (!mayMeetCondition) return false;
+  if (usesLease(route)) return true;
+  return isReplayable(route) && elapsedMs < MAX_REPLAY_MS;
 }
+
+/** The two writes of `getOrSet`: a lease changes no value, and a leased write applies only to a missing key. */
+const usesLease = ({ name, options }: CallRoute): boolean =>
+  name === 'lease' || options['lease'] !== undefined;
+
+/** Whether one store can safely execute the write twice. */
+export const isReplayable = (route: CallRoute): boolean =>
+  usesLease(route) || route.options['idempotencyKey'] !== undefined;
 
 /**
  * Whether an error counts for the circuit breaker. Limits and invalid requests do not count, because a caller

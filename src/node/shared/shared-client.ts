@@ -2,7 +2,7 @@
  * The cluster client of a shared peer. Its only endpoint leads to the current owner. The owner's own calls take
  * the same path, so a process behaves the same before and after it takes over.
  */
-import { ClusterInvoker } from '../../client/cluster/cluster-invoker.js';
+import { ClusterInvoker, type OwnCopyHint } from '../../client/cluster/cluster-invoker.js';
 import { EndpointPool } from '../../client/cluster/endpoint-pool.js';
 import type { Connection } from '../../client/connection.js';
 import { EphemeralKeys } from '../../client/ephemeral-keys.js';
@@ -18,6 +18,8 @@ import type { OwnerRecord } from './shared-directory.js';
 
 const OUTAGE_HINT =
   'nothing was executed. Check the process that last logged "shared-owner", or raise "timeoutMs" in openShared()';
+
+const expectsOwnCopy: OwnCopyHint = ({ report }, { bucket = '' }) => !report?.forwarded?.includes(bucket);
 
 export interface SharedClient {
   readonly invoker: Invoker;
@@ -40,7 +42,6 @@ export async function openSharedClient(
     discover: false,
     zone: undefined,
     needsTls: false,
-    hasOneStore: true,
     outageHint: OUTAGE_HINT,
     timeoutMs,
     session,
@@ -53,7 +54,7 @@ export async function openSharedClient(
     await election.leave();
     throw error;
   }
-  const invoker = new EphemeralKeys(new ClusterInvoker(pool, timeoutMs), onWarning);
+  const invoker = new EphemeralKeys(new ClusterInvoker(pool, timeoutMs, expectsOwnCopy), onWarning);
   const close = async (): Promise<void> => {
     await invoker.close();
     await election.leave();

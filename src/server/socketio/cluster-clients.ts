@@ -1,8 +1,9 @@
-/** The peer's side of `CLUSTER_HANDSHAKE`: the shutdown notice and the expiry of requests. */
+/** The peer's side of `CLUSTER_HANDSHAKE`: the shutdown notice, and the expiry and conditions of requests. */
 import type { Socket } from 'socket.io';
 import { waitAtMost } from '../../contract/abort.js';
 import { NOT_STARTED, STOPPING_EVENT } from '../../contract/client-handshake.js';
 import { RumeurError } from '../../model/base/errors.js';
+import { type Operation, withReplayCondition } from '../../services/dispatcher.js';
 
 /** How long a stopping peer waits for its cluster clients to disconnect, in milliseconds. */
 const MAX_DRAIN_MS = 3_000;
@@ -48,4 +49,13 @@ export function consumeExpiry(options: unknown): void {
     });
   }
   given.notAfter = undefined;
+}
+
+/** Unsets the `requires` option, and returns the variant of the operation that enforces it. */
+export function consumeReplayCondition(operation: Operation, options: unknown): Operation {
+  const given = options as { requires?: unknown } | null | undefined;
+  if (given?.requires !== 'leader' && given?.requires !== 'own-copy') return operation;
+  const conditional = withReplayCondition(operation, given.requires);
+  given.requires = undefined;
+  return conditional;
 }

@@ -26,7 +26,7 @@ import {
 import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/value-codec.js';
 import { type Reply, usesSession } from '../../contract/operation.js';
 import type { Options } from '../../contract/shared-options.js';
-import { type ClusterClients, consumeExpiry } from './cluster-clients.js';
+import { type ClusterClients, consumeExpiry, consumeReplayCondition } from './cluster-clients.js';
 import type { ConnectionLimiter } from './connection-limiter.js';
 import { type EventLimits, maxBacklogBytes, maxMessageBytes, overloaded } from './limits.js';
 import { Outbox, type Outboxes } from './send-backlog-limiter.js';
@@ -182,9 +182,12 @@ export class ClientConnection implements Caller {
       // A probe bypasses the limit on pending requests, the request metrics and the audit log.
       if (event === PROBE_EVENT) return this.#probe(given[0] === true, ack);
       this.#admit();
-      const operation = findOperation(event);
+      let operation = findOperation(event);
       const { args, options } = parseCall(operation, given);
-      if (this.isClusterClient) consumeExpiry(options);
+      if (this.isClusterClient) {
+        consumeExpiry(options);
+        operation = consumeReplayCondition(operation, options);
+      }
       const session = usesSession(operation) ? this.#addSession(operation.name, args, options) : undefined;
       const respond = (body: Reply): void => ack?.({ ok: true, ...(session?.recordReply(body) ?? body) });
       const reply = this.#shared.dispatcher.dispatch(this, operation, args, options);

@@ -7,6 +7,7 @@ import type { Delivery } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
 import type { Caller, Operation, RoutedCall, Router } from '../define-operation.js';
 import type { Forwarder } from './forwarding/forwarder.js';
+import { createUnsafeReplayError, type RoutingOptions } from './replay-condition.js';
 import { routeByKey } from './route-call.js';
 
 /** Runs each call on this peer's copy if it is serving, and otherwise at a holder. */
@@ -86,7 +87,7 @@ function createCall(
   operation: Operation,
   caller: Caller,
   given: readonly unknown[],
-  options: Options,
+  options: RoutingOptions,
 ): RoutedCall {
   let formatted: unknown[] | undefined;
   /** Validates the arguments, and converts their values to stored text. */
@@ -101,6 +102,7 @@ function createCall(
     measure: () => measureText(format()) + (options.session?.length ?? 0),
     runLocal: () => operation.execute(caller, given, options),
     runRemote: (channel) => {
+      if (options.staysLocal) return Promise.reject(createUnsafeReplayError());
       const send = (): Promise<Reply> => channel.call(caller, operation.name, format(), options);
       const owner = 'ephemeral' in options && options.ephemeral === true && caller.getOwner?.();
       if (!owner) return send();

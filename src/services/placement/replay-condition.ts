@@ -1,0 +1,31 @@
+/** Enforces a `ReplayCondition`. Only the peer knows where a write runs, because a client's probe may be stale. */
+import { CONDITION_NOT_MET, type ReplayCondition } from '../../contract/client-handshake.js';
+import { getBucket, type Options } from '../../contract/shared-options.js';
+import { RumeurError } from '../../model/base/errors.js';
+import type { Operation } from '../define-operation.js';
+
+/** The options of a call in the router. A client cannot set `staysLocal`, which forbids forwarding. */
+export type RoutingOptions = Options & { readonly staysLocal?: true };
+
+export const createUnsafeReplayError = (): RumeurError =>
+  new RumeurError(
+    'UNSUPPORTED_BY_POLICY',
+    'the bucket has no leader, and two attempts of this write could run at different holders',
+    { hint: 'read the current state, or use a leader bucket', details: CONDITION_NOT_MET },
+  );
+
+/** Returns a variant of the operation that has no effect unless the condition holds. */
+export function withReplayCondition(operation: Operation, condition: ReplayCondition): Operation {
+  // A transaction names its buckets in its items, and accepts only leader buckets.
+  if (operation.name === 'txn') return operation;
+  const run: Operation['run'] = (caller, args, options) => {
+    const { policy } = caller.service.placement.resolve(getBucket(options));
+    // The leader recognizes an earlier attempt, whichever peer received it.
+    if (policy.usesConsensus) return operation.run(caller, args, options);
+    if (condition === 'leader') throw createUnsafeReplayError();
+    // The router checks this, because the copy can stop serving while the call waits.
+    const local: RoutingOptions = { ...options, staysLocal: true };
+    return operation.run(caller, args, local);
+  };
+  return { ...operation, run };
+}
