@@ -49,16 +49,21 @@ export const FAULTS = [
   'pause-connector',
   'stop-connector',
 ] as const;
+/** The ways in which the owner of a shared peer ends. */
+export const TAKEOVERS = ['kill-owner', 'stop-owner'] as const;
 /** The values of the label `rack`, by which buckets are placed. */
 export const RACKS = ['a', 'b', 'c'];
 export const MAX_PEERS = 6;
 const STEPS_PER_SEED = 6;
+/** The seeds with `openShared` come at a fixed interval, so that even a short run has one. */
+const SHARED_SEED_INTERVAL = 4;
 const USUAL_VOTERS = 3;
 
-export type InterfaceName = (typeof INTERFACES)[number];
+export type InterfaceName = (typeof INTERFACES)[number] | 'shared';
 export type WorkloadName = (typeof WORKLOADS)[number];
 export type OperatorActionName = (typeof ACTIONS)[number];
 export type FaultName = (typeof FAULTS)[number];
+export type TakeoverName = (typeof TAKEOVERS)[number];
 
 export interface PeerChoice {
   readonly rack: string;
@@ -77,6 +82,8 @@ export interface PlannedStep {
   readonly number: number;
   readonly action: OperatorActionName;
   readonly fault: FaultName | undefined;
+  /** Only in a plan with a shared peer. It happens in addition to the fault. */
+  readonly takeover?: TakeoverName;
   /** Each step has its own seed, so that it makes the same choices in a shortened plan. */
   readonly seed: number;
 }
@@ -87,6 +94,8 @@ export interface ClusterPlan {
   readonly hasDiscovery: boolean;
   /** Whether a config lists all peers, or only those that were added before it. */
   readonly listsAllPeers: boolean;
+  /** Whether the application opens its embedded peer with `openShared`, in several processes. */
+  readonly isShared: boolean;
   readonly peers: readonly PeerChoice[];
   /** The number of voters of the leader buckets in the configs. */
   readonly voters: number;
@@ -100,9 +109,10 @@ export function createPlan(seed: number): ClusterPlan {
   const choose = new Choices(seed);
   const interfaces = choose.subset(INTERFACES);
   const workloads = choose.subset(WORKLOADS);
-  const peers = planPeers(choose, interfaces.includes('embedded'));
+  const isShared = seed % SHARED_SEED_INTERVAL === 1;
+  const peers = planPeers(choose, isShared || interfaces.includes('embedded'));
   const permanentPeers = peers.filter((peer) => !peer.isTemporary);
-  return {
+  const plan = {
     seed,
     isSecure: choose.chance(0.4),
     hasDiscovery: choose.chance(0.6),
@@ -113,7 +123,13 @@ export function createPlan(seed: number): ClusterPlan {
     workloads,
     steps: planSteps(choose, workloads.includes('connector')),
     listsAllPeers: choose.chance(0.5),
+    isShared,
   };
+  return isShared ? { ...plan, steps: addTakeovers(choose, plan.steps) } : plan;
+}
+
+function addTakeovers(choose: Choices, steps: readonly PlannedStep[]): PlannedStep[] {
+  return steps.map((step) => (choose.chance(0.65) ? { ...step, takeover: choose.one(TAKEOVERS) } : step));
 }
 
 function planPeers(choose: Choices, hasEmbedded: boolean): PeerChoice[] {
@@ -154,6 +170,7 @@ function planSteps(choose: Choices, hasConnector: boolean): PlannedStep[] {
   }));
 }
 
-export function describeStep({ number, action, fault }: PlannedStep): string {
-  return fault ? `step ${number}: ${action} during ${fault}` : `step ${number}: ${action}`;
+export function describeStep({ number, action, fault, takeover }: PlannedStep): string {
+  const text = fault ? `step ${number}: ${action} during ${fault}` : `step ${number}: ${action}`;
+  return takeover ? `${text}, with ${takeover}` : text;
 }

@@ -6,12 +6,13 @@ import {
   LAYOUTS,
   type PlannedStep,
   POLICIES,
+  TAKEOVERS,
   WORKLOADS,
 } from './plan.js';
 import type { PlanResult } from './run-plan.js';
 
-const FEATURES = [...WORKLOADS, ...POLICIES, ...LAYOUTS, ...INTERFACES, 'secure', 'temporary'];
-const EVENTS = [...ACTIONS, ...FAULTS];
+const FEATURES = [...WORKLOADS, ...POLICIES, ...LAYOUTS, ...INTERFACES, 'shared', 'secure', 'temporary'];
+const EVENTS = [...ACTIONS, ...FAULTS, ...TAKEOVERS];
 const MAX_EXAMPLES = 2;
 const MAX_HISTORY_LINES = 30;
 const MAX_LINE_LENGTH = 400;

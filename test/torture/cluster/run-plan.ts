@@ -17,6 +17,7 @@ import * as bucketActions from './steps/bucket-actions.js';
 import { BEGIN_FAULT } from './steps/faults.js';
 import type { OperatorAction, StepContext, TakenBackup } from './steps/operator.js';
 import * as peerActions from './steps/peer-actions.js';
+import { prepareTakeover, runTakeover } from './steps/takeovers.js';
 import { Deployment } from './testbed/deployment.js';
 import { TestApplication } from './work/application.js';
 
@@ -80,6 +81,7 @@ async function runStep(context: StepContext, step: PlannedStep): Promise<void> {
   const { recorder } = deployment;
   recorder.steps++;
   recorder.log(`# ${describeStep(step)}`);
+  if (step.takeover) await prepareTakeover(context);
   await workWhileHealthy(context);
 
   const action = await PREPARE_ACTION[step.action](context);
@@ -97,8 +99,14 @@ async function runStep(context: StepContext, step: PlannedStep): Promise<void> {
       });
     }
   }
+  let takenOver: Promise<void> | undefined;
+  // During a rebuild, no process runs the shared peer.
+  if (step.takeover && deployment.sharedPeer) {
+    events.push(step.takeover);
+    takenOver = runTakeover(context, step.takeover);
+  }
   // The fault must end even if the action fails, or it would restart a peer after the seed has ended.
-  const outcomes = await Promise.allSettled([action?.run(), faultEnded]);
+  const outcomes = await Promise.allSettled([action?.run(), faultEnded, takenOver]);
   const rejection = outcomes.find((outcome) => outcome.status === 'rejected');
   if (rejection) throw rejection.reason;
   await action?.finish?.();

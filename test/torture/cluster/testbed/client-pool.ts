@@ -6,6 +6,8 @@ import { describeError, type HistoryRecorder } from '../recorder.js';
 import { type DataCalls, HttpDataClient } from './http-data-client.js';
 import type { OperatedPeer } from './operated-peer.js';
 
+const CLOSED_WITH_PEER: readonly InterfaceName[] = ['embedded', 'shared'];
+
 export interface PooledClient<Calls = DataCalls> {
   readonly name: string;
   readonly kind: InterfaceName;
@@ -44,6 +46,7 @@ export class ClientPool {
       const describe = (kind: InterfaceName) => ({ name: `${kind}@${peer.name}`, kind, peer });
       if (needsOneUrl) this.library.push({ ...describe('one-url'), db: await this.connectTo(peer) });
       if (peer.embedded) this.library.push({ ...describe('embedded'), db: peer.embedded });
+      if (peer.shared?.db) this.library.push({ ...describe('shared'), db: peer.shared.db });
       if (interfaces.includes('http')) {
         this.#http.push({ ...describe('http'), db: new HttpDataClient(peer.url, this.#token) });
       }
@@ -54,6 +57,11 @@ export class ClientPool {
     const balance = choose.chance(0.5) ? 'round-robin' : undefined;
     const db = await connect({ endpoints, balance, token: this.#token, onWarning: this.#onWarning });
     this.library.push({ name: kind, kind, db });
+  }
+
+  /** Call it when the test process has opened the shared peer again. */
+  replaceShared(db: Database): void {
+    this.library = this.library.map((client) => (client.kind === 'shared' ? { ...client, db } : client));
   }
 
   /** Returns a new client, which the caller must close. */
@@ -71,7 +79,9 @@ export class ClientPool {
   }
 
   async #close(isSelected: (client: PooledClient) => boolean): Promise<void> {
-    const remote = this.library.filter((client) => isSelected(client) && client.kind !== 'embedded');
+    const remote = this.library.filter(
+      (client) => isSelected(client) && !CLOSED_WITH_PEER.includes(client.kind),
+    );
     this.library = this.library.filter((client) => !isSelected(client));
     this.#http = this.#http.filter((client) => !isSelected(client));
     await Promise.all(remote.map(({ db }) => db.close()));

@@ -47,6 +47,10 @@ export class Deployment {
     return this.peers.filter((peer) => !peer.isTemporary);
   }
 
+  get sharedPeer(): OperatedPeer | undefined {
+    return this.peers.find((peer) => peer.shared);
+  }
+
   get freeHosts(): number {
     return MAX_HOSTS - this.#nextHost;
   }

@@ -1,22 +1,17 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { closeSync, existsSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ConfigInput, Peer } from '../../../../src/index.js';
 import { CLI, cli, type CliResult } from '../../../tools/peer-process.js';
+import type { ClusterPlan } from '../plan.js';
 import type { HistoryRecorder } from '../recorder.js';
 import { HttpDataClient } from './http-data-client.js';
 import { APPLICATION_HOST, type RoutedNetwork } from './routed-network.js';
-import { PEER_HOST, ROUTES_VARIABLE } from './routes.js';
-
-const ROUTES_MODULE = new URL('./routes.js', import.meta.url).href;
-
-const children = new Set<ChildProcess>();
-process.on('exit', () => {
-  for (const child of children) child.kill('SIGKILL');
-});
+import { RoutedProcess, type RoutedProcessOptions } from './routed-process.js';
+import { PEER_HOST } from './routes.js';
+import { SharingProcesses } from './sharing-processes.js';
 
 interface Surroundings {
+  readonly plan: ClusterPlan;
   readonly folder: string;
   readonly network: RoutedNetwork;
   readonly recorder: HistoryRecorder;
@@ -31,9 +26,11 @@ export class OperatedPeer {
   config: ConfigInput;
   /** Set while this peer runs inside the test process. */
   embedded: Peer | undefined;
+  /** Set while the test process shares this peer with its workers. */
+  shared: SharingProcesses | undefined;
   readonly #surroundings: Surroundings;
   readonly #path: string;
-  #child: ChildProcess | undefined;
+  #process: RoutedProcess | undefined;
 
   constructor(surroundings: Surroundings, host: number, config: Partial<ConfigInput>) {
     const port = surroundings.network.getPort(host);
@@ -69,35 +66,38 @@ export class OperatedPeer {
     const { network, recorder } = this.#surroundings;
     recorder.log(`# start ${this.name}`);
     writeFileSync(`${this.#path}.json`, JSON.stringify(this.config));
+    const routes = network.getRoutes(this.host);
+    const options = { name: this.name, logFile: `${this.#path}.log`, routes, recorder };
     if (!this.isProcess) {
-      this.embedded = await Peer.open({ ...this.config, log: { level: 'silent' } }, { restoreFrom });
+      await this.#openInApplication(options, restoreFrom);
       return;
     }
-    const args = ['--import', ROUTES_MODULE, CLI, `${this.#path}.json`, 'start'];
+    const args = [CLI, `${this.#path}.json`, 'start'];
     if (restoreFrom) args.push('--restore-from', restoreFrom);
-    const env = { [ROUTES_VARIABLE]: JSON.stringify(network.getRoutes(this.host)) };
-    const log = openSync(`${this.#path}.log`, 'a');
-    const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', log] });
-    closeSync(log);
-    children.add(child);
-    this.#child = child;
-    await new Promise((resolve, reject) => {
-      child.stdout?.on('data', resolve);
-      child.once('exit', (code) => {
-        children.delete(child);
-        reject(new Error(`${this.name} did not start: exit code ${String(code)}`));
-      });
-    });
-    child.once('exit', (code) => {
-      if (this.#child === child) recorder.fail(`crash: ${this.name} exited with ${String(code)}`);
-    });
+    this.#process = new RoutedProcess(args, options);
+    await this.#process.started;
+  }
+
+  async #openInApplication(options: RoutedProcessOptions, restoreFrom?: string): Promise<void> {
+    const config: ConfigInput = { ...this.config, log: { level: 'silent' } };
+    if (!this.#surroundings.plan.isShared) {
+      this.embedded = await Peer.open(config, { restoreFrom });
+      return;
+    }
+    // `openShared` takes no backup, so a single process rebuilds the data directory first.
+    if (restoreFrom) {
+      this.embedded = await Peer.open(config, { restoreFrom });
+      await this.stop('SIGTERM');
+    }
+    this.shared = new SharingProcesses(config, options);
+    await this.shared.start();
   }
 
   async stop(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
-    this.signal(signal);
-    const child = this.#child;
-    this.#child = undefined;
-    if (child && children.has(child)) await once(child, 'exit');
+    this.#surroundings.recorder.log(`# ${signal} ${this.name}`);
+    await this.#process?.stop(signal);
+    await this.shared?.stop(signal);
+    this.shared = undefined;
     // A temporary peer reports the writes that it could not hand over, and closes anyway.
     await this.embedded?.close().catch((error: unknown) => this.#surroundings.recorder.log(String(error)));
     this.embedded = undefined;
@@ -105,7 +105,7 @@ export class OperatedPeer {
 
   signal(signal: NodeJS.Signals): void {
     this.#surroundings.recorder.log(`# ${signal} ${this.name}`);
-    this.#child?.kill(signal);
+    this.#process?.child.kill(signal);
   }
 
   wipe(): void {

@@ -2,7 +2,7 @@ import { findFreePorts } from '../../../tools/ports.js';
 import { Proxy } from '../../../tools/proxy.js';
 import { PEER_HOST, PROXY_HOST, type ProxyRoutes, setRoutes } from './routes.js';
 
-/** The host of the test process, which runs the clients and the embedded peer. */
+/** The host of the test process, which runs the clients and the embedded or shared peer. */
 export const APPLICATION_HOST = 0;
 /** Each peer gets a host that no earlier peer has used. */
 export const MAX_HOSTS = 10;

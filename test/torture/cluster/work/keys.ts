@@ -250,6 +250,15 @@ async function increment(round: Round): Promise<void> {
   round.bucket.model.counter(key).add(amount, status);
 }
 
+/** A client may send this write again after a failover or a takeover. It must still count once. */
+async function incrementWithKey(round: Round): Promise<void> {
+  const { key, value, options } = round;
+  const db = round.useLibraryClient();
+  const send = () => db.incr(key, 1, { ...options, idempotencyKey: value });
+  const { status } = await round.call(`incr 1 with the key ${value}`, send);
+  round.bucket.model.counter(key).add(1, status);
+}
+
 /** Writes in a session, and continues that session through another client. */
 async function continueSession(round: Round): Promise<void> {
   round.useNewKey();
@@ -266,6 +275,7 @@ type Operations = Partial<Record<PlannedBucket['policy'], ((round: Round) => Pro
 const READS = [get, getMany, scan];
 const VALUES = [...READS, set, set, set, batch, remove, remove, clear, setIfAbsent, load];
 const TTLS = [get, set, setWithTtl, setWithTtl, setWithTtl, touch];
+const COUNTERS = [increment, increment, incrementWithKey];
 const TAGS = [get, setWithTag, setWithTag, invalidate];
 
 /** The operations of each workload, by policy. An operation that is listed twice is twice as frequent. */
@@ -280,7 +290,7 @@ const OPERATIONS = {
   ttls: { lww: TTLS, leader: TTLS },
   tags: { lww: TAGS, leader: TAGS },
   ephemeral: { lww: [setEphemeral, setEphemeral, setEphemeral, remove, remove, setEphemeralAndClose] },
-  counters: { counter: [increment], leader: [increment] },
+  counters: { counter: COUNTERS, leader: COUNTERS },
   sessions: {
     lww: [continueSession],
     fww: [continueSession],
