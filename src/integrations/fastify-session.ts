@@ -1,10 +1,9 @@
 /**
  * `rumeur/fastify-session`: a store for `@fastify/session` in which a concurrent request cannot undo a logout.
- * `stores/session-generations.ts` explains the keys of a session.
+ * `stores/session-generations.ts` explains the keys of a session, and `stores/session-revisions.ts` its id.
  *
  * @packageDocumentation
  */
-import { RumeurError } from '../model/base/errors.js';
 import { type BucketSource, rejectUnknownOptions, toBucket } from './arguments.js';
 import { settle, type StoreCallback } from './stores/conversions.js';
 import { type SessionGeneration, SessionGenerations } from './stores/session-generations.js';
@@ -15,15 +14,24 @@ import {
   toRecord,
   type WebSession,
 } from './stores/session-records.js';
+import {
+  checkPluginVersion,
+  getNextRevision,
+  parseStoreId,
+  setCookieRevision,
+} from './stores/session-revisions.js';
 
 export type { SessionStoreOptions };
 
 interface FastifySession extends WebSession {
-  readonly sessionId?: string;
-  /** Added by version 11.2. */
   readonly __fastifySessionMetadata?: { readonly generation: string };
   /** Fastify copies the fields of what `get` returns, so only a field can identify a loaded session. */
   readonly __rumeur?: object;
+}
+
+/** In the database, the field `__rumeur` holds the revision. */
+interface RevisedRecord extends WebSession {
+  readonly __rumeur?: number;
 }
 
 /** What the store knows about a session object that it has loaded or saved. */
@@ -31,6 +39,7 @@ interface StoredState {
   readonly id: string;
   /** Whether this object has started its generation. */
   readonly isLogin: boolean;
+  revision: number;
   /** The result of `describeContent` at the last load or save. */
   content?: string;
 }
@@ -43,7 +52,7 @@ class LoadMarker {
 }
 
 /**
- * Stores the sessions of `@fastify/session` 11 in a bucket with the policy `lww` or `leader`. Each session
+ * Stores the sessions of `@fastify/session` 11.2 in a bucket with the policy `lww` or `leader`. Each session
  * expires with its cookie.
  *
  * ```ts
@@ -74,7 +83,7 @@ export class RumeurSessionStore {
 
   /**
    * Saves a session. Does nothing if the session was loaded from this store and has ended since. Fails with
-   * `ARGUMENT_INVALID` if a version before 11.2 regenerates a session and keeps some of its fields.
+   * `ARGUMENT_INVALID` if the version of `@fastify/session` is not supported.
    */
   set(id: string, session: object, callback: StoreCallback): void {
     settle(this.#save(id, session), callback);
@@ -90,77 +99,81 @@ export class RumeurSessionStore {
 
   /** Ends a session, whatever its generation. */
   destroy(id: string, callback: StoreCallback): void {
-    settle(this.#generations.end(id), callback);
+    settle(this.#end(id), callback);
   }
 
-  async #load(id: string): Promise<FastifySession | null> {
-    const record = await this.#generations.load(id);
+  async #load(storeId: string): Promise<FastifySession | null> {
+    const { id, revision } = parseStoreId(storeId);
+    const record = await this.#records.load(storeId, async () => {
+      const entry = await this.#generations.read(id);
+      // An earlier revision means that the login is still replicating.
+      return entry && getRevision(entry.value as RevisedRecord) >= revision ? entry : undefined;
+    });
     // Fastify would regenerate an expired session, and fail the request if the keys expire meanwhile.
     if (!record || this.#records.getTtl(record) === 0) return null;
     const marker = new LoadMarker();
-    this.#states.set(marker, { id, isLogin: false, content: describeContent(record) });
+    this.#states.set(marker, {
+      id,
+      isLogin: false,
+      revision: getRevision(record),
+      content: describeContent(record),
+    });
     return { ...record, __rumeur: marker };
   }
 
-  async #save(id: string, session: FastifySession): Promise<void> {
+  async #save(storeId: string, session: FastifySession): Promise<void> {
+    checkPluginVersion(session);
+    const { id, revision } = parseStoreId(storeId);
     if (this.#findState(id, session)) {
-      await this.#update(id, getGeneration(id, session), session);
+      await this.#update(storeId, getGeneration(id, session), session);
       return;
     }
-    const request = findLegacyRequest(session);
-    // After a logout, `reload` yields an empty session that has the old id.
-    if (request && this.#records.isMissing(id)) return;
-    if (request && request.session !== session) await this.#regenerateLegacy(id, session, request.session);
-    const next = this.#toGeneration(id, session);
-    if (next.ttlMs === 0) return this.#generations.end(id);
+    const next = this.#toGeneration(id, session, revision);
+    if (next.ttlMs === 0) return this.#end(storeId);
     await this.#generations.create(next);
-    this.#states.set(session, { id, isLogin: true, content: describeContent(next.record) });
-  }
-
-  /** Before version 11.2, `regenerate` starts an unrelated session, which a concurrent logout cannot end. */
-  async #regenerateLegacy(
-    id: string,
-    session: FastifySession,
-    previous?: FastifySession | null,
-  ): Promise<void> {
-    const keepsFields = hasData(toRecord(session));
-    // Fastify saves the new session again after an error. As an update, that save does nothing.
-    if (keepsFields) this.#states.set(session, { id, isLogin: false });
-    // Version 11.1.1 does not destroy the previous session.
-    if (previous?.sessionId !== undefined) await this.#generations.end(previous.sessionId);
-    if (!keepsFields) return;
-    const message = 'before @fastify/session 11.2, regenerate(fields) can undo a concurrent logout';
-    const hint = 'upgrade @fastify/session, or call regenerate() without fields';
-    throw new RumeurError('ARGUMENT_INVALID', message, { hint });
+    this.#states.set(session, { id, isLogin: true, revision, content: describeContent(next.record) });
+    setCookieRevision(session, id, revision);
   }
 
   /** @returns false if the generation `expected` has ended */
-  async #update(id: string, expected: string, session: FastifySession): Promise<boolean> {
-    const next = this.#toGeneration(id, session);
-    if (next.ttlMs === 0) return this.#expire(id, expected);
-    const isRegenerated = next.generation !== expected;
-    const state = this.#findState(id, session) ?? { id, isLogin: isRegenerated };
+  async #update(storeId: string, expected: string, session: FastifySession): Promise<boolean> {
+    checkPluginVersion(session);
+    const { id, revision: cookieRevision } = parseStoreId(storeId);
+    const isRegenerated = getGeneration(id, session) !== expected;
+    const state = this.#findState(id, session) ?? { id, isLogin: isRegenerated, revision: cookieRevision };
+    let { revision } = state;
+    if (isRegenerated) revision += 1;
+    else if (state.isLogin) revision = getNextRevision(session, revision);
+    const next = this.#toGeneration(id, session, revision);
+    if (next.ttlMs === 0) return this.#expire(storeId, expected);
     const content = describeContent(next.record);
     const isUnchanged = content === state.content;
     // A write that fails may still be applied, so the stored content is unknown until it succeeds.
     delete state.content;
     let isSaved: boolean;
-    // A generation without data is not a login. The next save, which adds the user, waits for replication.
-    if (isRegenerated) isSaved = await this.#generations.replace(expected, next, hasData(next.record));
+    if (isRegenerated) isSaved = await this.#generations.replace(expected, next);
     // With `rolling`, every request saves. A renewal does not overwrite the change of a concurrent request.
     else if (isUnchanged) isSaved = await this.#generations.renew(next);
-    else isSaved = await this.#generations.update(next, state.isLogin);
+    else isSaved = await this.#generations.update(next);
     state.content = content;
+    state.revision = revision;
+    if (state.isLogin) setCookieRevision(session, id, revision);
     this.#states.set(session, state);
     return isSaved;
   }
 
   /** Ends a session whose cookie has a past date, unless it has a later generation. */
-  async #expire(id: string, expected: string): Promise<boolean> {
-    const current = await this.#generations.load(id);
-    if (!current || getGeneration(id, current) !== expected) return false;
-    await this.#generations.end(id);
+  async #expire(storeId: string, expected: string): Promise<boolean> {
+    const { id } = parseStoreId(storeId);
+    const current = await this.#generations.read(id);
+    if (!current || getGeneration(id, current.value as WebSession) !== expected) return false;
+    await this.#end(storeId);
     return true;
+  }
+
+  async #end(storeId: string): Promise<void> {
+    this.#records.rememberMissing(storeId);
+    await this.#generations.end(parseStoreId(storeId).id);
   }
 
   #findState(id: string, session: FastifySession): StoredState | undefined {
@@ -169,10 +182,8 @@ export class RumeurSessionStore {
     return state?.id === id ? state : undefined;
   }
 
-  #toGeneration(id: string, session: FastifySession): SessionGeneration {
-    const record = toRecord(session);
-    // A deep copy of the marker has lost its `toJSON`.
-    Reflect.deleteProperty(record, '__rumeur');
+  #toGeneration(id: string, session: FastifySession, revision: number): SessionGeneration {
+    const record: RevisedRecord = { ...toRecord(session), __rumeur: revision };
     return { id, generation: getGeneration(id, session), record, ttlMs: this.#records.getTtl(session) };
   }
 }
@@ -180,21 +191,10 @@ export class RumeurSessionStore {
 const getGeneration = (id: string, session: FastifySession): string =>
   session.__fastifySessionMetadata?.generation ?? id;
 
-const hasData = (record: WebSession): boolean =>
-  Object.keys(record).some((name) => name !== 'cookie' && name !== '__fastifySessionMetadata');
+const getRevision = (record: RevisedRecord): number => record.__rumeur ?? 0;
 
 /** Returns a session as text, without the dates that Fastify moves in each request. */
 function describeContent(record: WebSession): string {
   const expires = hasMaxAge(record) ? undefined : record.cookie?.expires;
   return JSON.stringify({ ...record, cookie: { ...record.cookie, expires, originalExpires: undefined } });
-}
-
-/**
- * Returns the request of a session of a version before 11.2. Those versions pass a store nothing else that
- * identifies a regeneration. The symbol is private to them, but later versions do not take this path.
- */
-function findLegacyRequest(session: FastifySession): { session?: FastifySession | null } | undefined {
-  if (session.__fastifySessionMetadata) return undefined;
-  const symbol = Object.getOwnPropertySymbols(session).find(({ description }) => description === 'request');
-  return symbol && (Reflect.get(session, symbol) as object);
 }

@@ -8,7 +8,7 @@
  */
 import type { Bucket } from '../../contract/database.js';
 import { MAX_LIST } from '../../contract/limits.js';
-import type { CommitOptions, KeyChange, KeyValue } from '../../contract/types/options.js';
+import type { KeyChange, KeyValue } from '../../contract/types/options.js';
 import { encodeId, toTtl } from './conversions.js';
 import { hasCode } from './has-code.js';
 import { type SessionRecords, toDelete, type WebSession } from './session-records.js';
@@ -41,16 +41,15 @@ export class SessionGenerations {
     this.#prefix = prefix;
   }
 
-  load(id: string): Promise<WebSession | null> {
+  /** Returns the data entry of a valid session. */
+  async read(id: string): Promise<KeyValue<unknown> | undefined> {
     const keys = this.#getKeys(id);
-    return this.#records.load(id, async () => {
-      const entries = await this.#scan(id);
-      if (!entries.some(({ key }) => key === keys.active)) return undefined;
-      const [current, concurrent] = entries.filter(({ key }) => key.startsWith(keys.generationPrefix));
-      if (!current || concurrent) return undefined;
-      const dataKey = keys.data(current.value as string);
-      return entries.find(({ key }) => key === dataKey);
-    });
+    const entries = await this.#scan(id);
+    if (!entries.some(({ key }) => key === keys.active)) return undefined;
+    const [current, concurrent] = entries.filter(({ key }) => key.startsWith(keys.generationPrefix));
+    if (!current || concurrent) return undefined;
+    const dataKey = keys.data(current.value as string);
+    return entries.find(({ key }) => key === dataKey);
   }
 
   /** Starts a session, and replaces any that has the same id. */
@@ -60,23 +59,22 @@ export class SessionGenerations {
     await this.#bucket.batch([active, ...this.#listWrites(next)]);
   }
 
-  /** Ends the generation `previous`, and starts the next one. For `isLogin`, see `update`. */
-  async replace(previous: string, next: SessionGeneration, isLogin: boolean): Promise<boolean> {
+  /** Ends the generation `previous`, and starts the next one. */
+  async replace(previous: string, next: SessionGeneration): Promise<boolean> {
     const keys = this.#getKeys(next.id);
     const changes = [
       { ...toDelete(keys.data(previous)), ifVersion: '*' },
       toDelete(keys.generation(previous)),
       ...this.#listWrites(next),
     ];
-    const isReplaced = await this.#records.update(changes, this.#getCommitOptions(isLogin));
+    const isReplaced = await this.#records.update(changes);
     return isReplaced && this.#records.renew(keys.active, next.ttlMs);
   }
 
-  /** @param isLogin whether the next request of the browser must see this write, at any peer */
-  async update(next: SessionGeneration, isLogin: boolean): Promise<boolean> {
+  async update(next: SessionGeneration): Promise<boolean> {
     const { id, generation, record, ttlMs } = next;
     const change = { key: this.#getKeys(id).data(generation), value: record, ttlMs, ifVersion: '*' };
-    const isUpdated = await this.#records.update([change], this.#getCommitOptions(isLogin));
+    const isUpdated = await this.#records.update([change]);
     return isUpdated && this.#renewActiveKeys(next);
   }
 
@@ -111,16 +109,6 @@ export class SessionGenerations {
       { key: keys.generation(generation), value: generation, ttlMs: toGenerationTtl(ttlMs) },
       { key: keys.data(generation), value: record, ttlMs },
     ];
-  }
-
-  /**
-   * A read cannot wait for a new generation, because Fastify does not pass it the generation of the cookie.
-   * So the write waits for the other peers, unless reads are linearizable.
-   */
-  #getCommitOptions(isLogin: boolean): CommitOptions | undefined {
-    const { waitMs } = this.#records;
-    if (!isLogin || this.#mayBeLeaderBucket || waitMs === 0) return undefined;
-    return { acks: 'all', timeoutMs: waitMs };
   }
 
   async #scan(id: string): Promise<KeyValue<unknown>[]> {

@@ -12,7 +12,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Bucket } from '../../contract/database.js';
 import { MAX_TTL_MS } from '../../contract/limits.js';
-import type { CommitOptions, KeyChange, KeyValue } from '../../contract/types/options.js';
+import type { KeyChange, KeyValue } from '../../contract/types/options.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { checkInteger } from '../arguments.js';
 import { toTtl } from './conversions.js';
@@ -48,7 +48,7 @@ export interface WebSession {
 }
 
 export class SessionRecords {
-  readonly waitMs: number;
+  readonly #waitMs: number;
   readonly #bucket: Bucket<unknown>;
   readonly #defaultTtlMs: number;
   /** The ids that a read must not wait for, oldest first. */
@@ -61,7 +61,7 @@ export class SessionRecords {
   ) {
     this.#bucket = bucket;
     this.#defaultTtlMs = checkInteger('ttlMs', ttlMs, 1, MAX_TTL_MS);
-    this.waitMs = checkInteger('waitMs', waitMs, 0, MAX_WAIT_MS);
+    this.#waitMs = checkInteger('waitMs', waitMs, 0, MAX_WAIT_MS);
   }
 
   /** Returns the TTL that the cookie asks for, or 0 if its date is past or invalid. */
@@ -80,12 +80,12 @@ export class SessionRecords {
         this.#missingIds.delete(id);
         return fromRecord(entry);
       }
-      if (waitedMs >= this.waitMs || this.isMissing(id)) break;
-      const delayMs = Math.min(waitedMs + FIRST_DELAY_MS, this.waitMs - waitedMs);
+      if (waitedMs >= this.#waitMs || this.#missingIds.has(id)) break;
+      const delayMs = Math.min(waitedMs + FIRST_DELAY_MS, this.#waitMs - waitedMs);
       await sleep(delayMs);
       waitedMs += delayMs;
     }
-    this.#rememberMissing(id);
+    this.rememberMissing(id);
     return null;
   }
 
@@ -93,14 +93,12 @@ export class SessionRecords {
    * Applies a batch. One change must have `ifVersion: '*'`, so that the batch fails after a logout.
    * @returns false if the session has ended, and nothing was written
    */
-  async update(changes: KeyChange[], options?: CommitOptions): Promise<boolean> {
+  async update(changes: KeyChange[]): Promise<boolean> {
     try {
-      await this.#bucket.batch(changes, options);
+      await this.#bucket.batch(changes);
       return true;
     } catch (error) {
       if (hasCode(error, 'PRECONDITION_FAILED')) return false;
-      // The write is stored. A peer that is down must not prevent logins.
-      if (hasCode(error, 'QUORUM_NOT_REACHED')) return true;
       throw error;
     }
   }
@@ -112,16 +110,12 @@ export class SessionRecords {
   }
 
   async end(id: string, keys: readonly string[]): Promise<void> {
-    this.#rememberMissing(id);
+    this.rememberMissing(id);
     await this.#bucket.batch(keys.map(toDelete));
   }
 
-  /** Returns whether this store has recently ended the session, or failed to find it. */
-  isMissing(id: string): boolean {
-    return this.#missingIds.has(id);
-  }
-
-  #rememberMissing(id: string): void {
+  /** Stops later reads from waiting for this id. */
+  rememberMissing(id: string): void {
     const ids = this.#missingIds.add(id);
     if (ids.size > MAX_MISSING_IDS) ids.delete(ids.values().next().value as string);
   }

@@ -11,8 +11,6 @@ declare module 'fastify' {
 }
 
 const require = createRequire(import.meta.url);
-/** 11.1.1 keeps the previous session when it regenerates, 11.1.3 destroys it, and 11.2 has generations. */
-export const VERSIONS = ['11.1.1', '11.1.3', '11.2'] as const;
 export const HOUR_MS = 3_600_000;
 
 export type RequestAction = (request: FastifyRequest) => unknown;
@@ -29,7 +27,7 @@ interface Visit {
 export type SessionApp = (cookie: string, action?: RequestAction) => Promise<Visit>;
 
 export async function createApp(
-  version: (typeof VERSIONS)[number],
+  version: '11.1.1' | '11.1.3' | '11.2',
   options: Omit<FastifySessionOptions, 'secret'>,
 ): Promise<SessionApp> {
   const plugin =
@@ -76,6 +74,7 @@ export const LATE_ACTIONS: Readonly<Record<string, RequestAction>> = {
   save: (request) => request.session.save(),
   'new cookie options': (request) => request.session.options({ maxAge: 2 * HOUR_MS }),
   'regenerate with the user': (request) => request.session.regenerate(['user']),
+  'regenerate, and then assign the user': logIn,
   async 'reload, and a save of the earlier object'(request) {
     const earlier = request.session;
     await earlier.reload();

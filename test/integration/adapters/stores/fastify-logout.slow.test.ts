@@ -5,7 +5,7 @@ import type { BucketSource } from '../../../../src/integrations/arguments.js';
 import { RumeurSessionStore } from '../../../../src/integrations/fastify-session.js';
 import { openVoters } from '../../../tools/voters.js';
 import { openPair } from '../peer-pair.js';
-import { createApp, LATE_ACTIONS, logIn, LOGOUTS, type SessionApp, VERSIONS } from './fastify-app.js';
+import { createApp, LATE_ACTIONS, logIn, LOGOUTS, type SessionApp } from './fastify-app.js';
 import { openSharedTwice } from './shared-peer.js';
 
 /** The databases of two servers. */
@@ -56,14 +56,13 @@ describe.each(Object.entries(DEPLOYMENTS))('%s', (_name, open) => {
   });
   afterAll(() => deployment.close());
 
-  const settings = VERSIONS.flatMap((version) => [true, false].map((rolling) => ({ version, rolling })));
-  describe.each(settings)('version $version, rolling: $rolling', ({ version, rolling }) => {
+  describe.each([true, false])('rolling: %s', (rolling) => {
     let a: SessionApp;
     let b: SessionApp;
     beforeAll(async () => {
       const { first, second } = deployment;
       const serve = (source: BucketSource) =>
-        createApp(version, { rolling, store: new RumeurSessionStore(source, { waitMs: 1 }) });
+        createApp('11.2', { rolling, store: new RumeurSessionStore(source, { waitMs: 1 }) });
       a = await serve(first);
       b = second === first ? a : await serve(second);
     });

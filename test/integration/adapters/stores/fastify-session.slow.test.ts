@@ -1,13 +1,9 @@
 import { afterAll, afterEach, describe, expect, test } from '@jest/globals';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { Peer } from '../../../../src/index.js';
 import { RumeurStore } from '../../../../src/integrations/express-session.js';
 import { RumeurSessionStore } from '../../../../src/integrations/fastify-session.js';
-import { eventually } from '../../../tools/eventually.js';
 import { openPair } from '../peer-pair.js';
-import { createApp, HOUR_MS, logIn, type RequestAction, VERSIONS } from './fastify-app.js';
+import { createApp, HOUR_MS, logIn, type RequestAction } from './fastify-app.js';
 import { useMovableClock } from './movable-clock.js';
 
 const clock = useMovableClock();
@@ -27,9 +23,9 @@ afterAll(() => peer.close());
 const addBook: RequestAction = (request) => request.session.set('cart', 'a book');
 const rotate: RequestAction = (request) => request.session.regenerate(['user']);
 
-describe.each(VERSIONS)('version %s', (version) => {
+describe('at one peer', () => {
   test('a rolling session expires an hour after its last request', async () => {
-    const app = await createApp(version, { store });
+    const app = await createApp('11.2', { store });
     const { cookie } = await app('', logIn);
     const users = [];
     for (const hours of [0.8, 0.8, 0.8, 1.1]) {
@@ -40,14 +36,14 @@ describe.each(VERSIONS)('version %s', (version) => {
   });
 
   test('a request that changes nothing keeps a concurrent change', async () => {
-    const app = await createApp(version, { store });
+    const app = await createApp('11.2', { store });
     const { cookie } = await app('', logIn);
     await app(cookie, () => app(cookie, (request) => delete request.session.user));
     expect((await app(cookie)).body).toBe('anonymous');
   });
 
   test('a request can save a change and then revert it', async () => {
-    const app = await createApp(version, { store });
+    const app = await createApp('11.2', { store });
     const { cookie } = await app('', logIn);
     await app(cookie, async ({ session }) => {
       session.user = 'bob';
@@ -58,7 +54,7 @@ describe.each(VERSIONS)('version %s', (version) => {
   });
 
   test('a request from before a login does not undo it', async () => {
-    const app = await createApp(version, { store });
+    const app = await createApp('11.2', { store });
     const guest = await app('', addBook);
     let cookie = '';
     await app(guest.cookie, async (request) => {
@@ -69,46 +65,18 @@ describe.each(VERSIONS)('version %s', (version) => {
   });
 
   test('a past date ends the session, and leaves no key', async () => {
-    const app = await createApp(version, { store });
+    const app = await createApp('11.2', { store });
     const { cookie } = await app('', logIn);
     await app(cookie, (request) => (request.session.cookie.expires = new Date(0)));
     expect(await peer.keys().toArray()).toEqual([]);
   });
 
-  test('a session survives an upgrade to 11.2', async () => {
-    const before = await createApp(version, { store });
-    const after = await createApp('11.2', { store });
-    const { cookie } = await before('', logIn);
-    const rotated = await after(cookie, rotate);
-    expect((await after(rotated.cookie)).body).toBe('ada');
-    expect((await after(cookie)).body).toBe('anonymous');
-  });
-
-  test('a login responds once it has reached the other peer, or after waitMs', async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'rumeur-fastify-'));
-    const pair = await openPair({}, directory);
-    const serve = (db: Peer, waitMs: number) =>
-      createApp(version, { store: new RumeurSessionStore(db, { waitMs }) });
-    try {
-      const [first, second] = pair.peers;
-      const patient = await serve(first, 20_000);
-      const requestWithShortWait = await serve(first, 5);
-      const other = await serve(second, 0);
-      const guest = await patient('', addBook);
-      await pair.sync();
-      await eventually('both peers are holders', async () => {
-        const { ackedBy } = await first.set('probe', 1, { acks: 'all' });
-        return ackedBy?.length === 2;
-      });
-      pair.proxy.partition();
-      const followUp = patient(guest.cookie, logIn).then(({ cookie }) => other(cookie));
-      expect((await requestWithShortWait('', logIn)).body).toBe('ada');
-      pair.proxy.heal();
-      expect((await followUp).body).toBe('ada');
-    } finally {
-      await pair.close();
-      await rm(directory, { recursive: true });
-    }
+  test('a regeneration ends the earlier cookie', async () => {
+    const app = await createApp('11.2', { store });
+    const { cookie } = await app('', logIn);
+    const rotated = await app(cookie, rotate);
+    expect((await app(rotated.cookie)).body).toBe('ada');
+    expect((await app(cookie)).body).toBe('anonymous');
   });
 });
 
@@ -147,10 +115,10 @@ test('a concurrent generation stays invalid after the generation of the logout h
 });
 
 describe('refuses by name', () => {
-  test.each(['11.1.1', '11.1.3'] as const)('regenerate with fields in %s', async (version) => {
+  test.each(['11.1.1', '11.1.3'] as const)('version %s', async (version) => {
     const app = await createApp(version, { store });
-    const { cookie } = await app('', logIn);
-    expect((await app(cookie, rotate)).body).toMatch(/ARGUMENT_INVALID.*11\.2/);
+    expect((await app('', logIn)).body).toMatch(/ARGUMENT_INVALID.*11\.2/);
+    expect(await peer.keys().toArray()).toEqual([]);
   });
 
   test.each(['11.1.1', '11.1.3'] as const)('the Express store in %s', async (version) => {
