@@ -4,6 +4,9 @@
  * The record of a tag expires, but a prerendered page can be of any age. Each revalidation is therefore also
  * recorded permanently in one of a fixed number of hash slots, and old entries are checked against the slots.
  * A collision can cause an extra render, but it cannot hide a revalidation.
+ *
+ * Of two concurrent writes at different peers, only the later survives. A record therefore holds only a time,
+ * and its key holds the effect: `expired`, `stale` or `deadline/<time>`. The later write then covers the earlier.
  */
 import { hash } from 'node:crypto';
 import type { Bucket } from '../../contract/database.js';
@@ -13,16 +16,12 @@ import { hasCode } from '../stores/has-code.js';
 /** Next.js serves a `stale` entry while it renders a new one. It never serves an `expired` entry. */
 export type Freshness = 'fresh' | 'stale' | 'expired';
 
-/** An entry whose render started at or before `at` is stale, and expires at `deadline` (wall-clock times). */
+/** Applies to the entries whose render started at or before the wall-clock time `at`. */
 interface Revalidation {
   readonly at: number;
-  readonly deadline: number;
-  /** An earlier deadline has already expired the entries whose render started at or before this time. */
-  readonly expiredUpTo?: number;
 }
 
-/** Each kind has its own key, so that a concurrent write of a milder kind at another peer cannot replace it. */
-const RECORD_KINDS = ['expired', 'expiring', 'stale'] as const;
+const RECORD_KINDS = ['expired', 'stale'] as const;
 
 export const DAY_MS = 86_400_000;
 /** Older entries are checked against the slots. */
@@ -33,7 +32,10 @@ const TAG_TTL_MS = MAX_RECENT_AGE_MS + 3_600_000;
 const SLOT_DIGITS = 4;
 /** The grace period of the Next.js profile `max`. */
 const MAX_GRACE_MS = 365 * DAY_MS;
-/** Each tag has two records, so this is 10,000 tags. */
+/** Deadlines are rounded down to a step, so that frequent revalidations of a tag share their records. */
+const STEPS_PER_GRACE = 4;
+const MIN_STEP_MS = 1000;
+/** A revalidation of a tag has two or three records. */
 const MAX_UNSENT_RECORDS = 20_000;
 const MAX_CONCURRENT_WRITES = 100;
 /** Every entry has this tag. */
@@ -60,20 +62,10 @@ export class Revalidations {
       this.#unsent.clear();
       return this.add([ALL_ENTRIES_TAG], 0);
     }
-    // Another tag of the slot could overwrite a near deadline, so the slot expires at once instead.
-    const slotGraceMs = graceMs < MAX_GRACE_MS ? 0 : MAX_GRACE_MS;
-    return tags.flatMap((tag) => [
-      this.#addRecord(toTagKey(tag), Math.min(graceMs, MAX_GRACE_MS)),
-      this.#addRecord(toSlotKey(tag), slotGraceMs),
-    ]);
-  }
-
-  #addRecord(base: string, graceMs: number): string {
     const at = Date.now();
-    const key = `${base}/${toRecordKind(graceMs)}`;
-    const record = { at, deadline: graceMs > 0 ? at + graceMs : 0 };
-    this.#unsent.set(key, merge(record, this.#unsent.get(key)));
-    return key;
+    const keys = tags.flatMap((tag) => listRecordKeys(tag, at, graceMs));
+    for (const key of keys) this.#unsent.set(key, { at: Math.max(at, this.#unsent.get(key)?.at ?? 0) });
+    return keys;
   }
 
   /** Stores the unsent records with these keys. Default: all. After a failure, call it again. */
@@ -87,7 +79,7 @@ export class Revalidations {
     const record = this.#unsent.get(key);
     if (record === undefined) return;
     const ttlMs = key.startsWith('tag/') ? TAG_TTL_MS : undefined;
-    await storeMerged(bucket, this.#prefix + key, record, ttlMs);
+    await storeLatest(bucket, this.#prefix + key, record, ttlMs);
     if (this.#unsent.get(key) === record) this.#unsent.delete(key);
   }
 
@@ -97,42 +89,59 @@ export class Revalidations {
     const toKey = now - startedAt < MAX_RECENT_AGE_MS ? toTagKey : toSlotKey;
     const bases = [...new Set([ALL_ENTRIES_TAG, ...tags])].map(toKey);
     const keys = bases.flatMap((base) => RECORD_KINDS.map((kind) => `${base}/${kind}`));
-    const records = keys.map((key) => this.#unsent.get(key));
+    const applied = await this.#filterApplied(bucket, keys, startedAt);
+    if (applied.size === 0) return 'fresh';
+    if (bases.some((base) => applied.has(`${base}/expired`))) return 'expired';
+    // The profile `max` stores no deadline. Counted from the render, its grace period cannot end late.
+    if (now - startedAt >= MAX_GRACE_MS) return 'expired';
+    for (const base of bases) {
+      if (!applied.has(`${base}/stale`)) continue;
+      if (await this.#isPastDeadline(bucket, base, startedAt)) return 'expired';
+    }
+    return 'stale';
+  }
+
+  /** Returns the keys whose record, stored or unsent, applies to a render that started at `startedAt`. */
+  async #filterApplied(bucket: Bucket<unknown>, keys: string[], startedAt: number): Promise<Set<string>> {
+    const applied = new Set(keys.filter((key) => applies(this.#unsent.get(key), startedAt)));
     for (const group of split(keys, MAX_LIST)) {
       const stored = await bucket.getMany(group.map((key) => this.#prefix + key));
-      records.push(...(stored as (Revalidation | undefined)[]));
+      for (const [index, key] of group.entries()) if (applies(stored[index], startedAt)) applied.add(key);
     }
-    const later = records.filter((record) => record !== undefined).filter(({ at }) => at >= startedAt);
-    if (later.length === 0) return 'fresh';
-    return later.some((record) => findExpiredUpTo(record, now) >= startedAt) ? 'expired' : 'stale';
+    return applied;
+  }
+
+  async #isPastDeadline(bucket: Bucket<unknown>, base: string, startedAt: number): Promise<boolean> {
+    const first = toDeadlineKey(base, startedAt);
+    const end = toDeadlineKey(base, Date.now() + 1);
+    for (const [key, record] of this.#unsent)
+      if (key >= first && key < end && applies(record, startedAt)) return true;
+    const range = { prefix: this.#prefix + base, from: this.#prefix + first, to: this.#prefix + end };
+    for await (const { value } of bucket.entries(range)) if (applies(value, startedAt)) return true;
+    return false;
   }
 }
 
-function toRecordKind(graceMs: number): (typeof RECORD_KINDS)[number] {
-  if (graceMs >= MAX_GRACE_MS) return 'stale';
-  return graceMs > 0 ? 'expiring' : 'expired';
+const applies = (record: unknown, startedAt: number): boolean =>
+  record !== undefined && (record as Revalidation).at >= startedAt;
+
+/** ISO dates sort by time. */
+const toDeadlineKey = (base: string, time: number): string =>
+  `${base}/deadline/${new Date(time).toISOString()}`;
+
+function listRecordKeys(tag: string, at: number, graceMs: number): string[] {
+  const tagKey = toTagKey(tag);
+  const slotKey = toSlotKey(tag);
+  if (graceMs >= MAX_GRACE_MS) return [`${tagKey}/stale`, `${slotKey}/stale`];
+  const stepMs = Math.max(MIN_STEP_MS, Math.floor(graceMs / STEPS_PER_GRACE));
+  const deadline = Math.floor((at + graceMs) / stepMs) * stepMs;
+  // Slots are permanent and would collect deadlines without bound, so the slot expires at once.
+  if (deadline > at) return [toDeadlineKey(tagKey, deadline), `${tagKey}/stale`, `${slotKey}/expired`];
+  return [`${tagKey}/expired`, `${slotKey}/expired`];
 }
-
-const findExpiredUpTo = (record: Revalidation, now: number): number =>
-  record.deadline <= now ? record.at : (record.expiredUpTo ?? 0);
-
-/** Of two pending deadlines, the earlier applies. An entry can therefore expire early, but never late. */
-function merge(a: Revalidation, b: Revalidation | undefined): Revalidation {
-  if (b === undefined) return a;
-  const now = Date.now();
-  const pending = [a.deadline, b.deadline].filter((deadline) => deadline > now);
-  return {
-    at: Math.max(a.at, b.at),
-    deadline: pending.length > 0 ? Math.min(...pending) : 0,
-    expiredUpTo: Math.max(findExpiredUpTo(a, now), findExpiredUpTo(b, now)),
-  };
-}
-
-const supersedes = (a: Revalidation, b: Revalidation): boolean =>
-  a.at > b.at && a.deadline <= b.deadline && (a.expiredUpTo ?? 0) >= (b.expiredUpTo ?? 0);
 
 /** The condition keeps concurrent writers from moving the time of a record backwards. */
-async function storeMerged(
+async function storeLatest(
   bucket: Bucket<unknown>,
   key: string,
   record: Revalidation,
@@ -141,11 +150,11 @@ async function storeMerged(
   for (;;) {
     const stored = await bucket.entry(key);
     const previous = stored?.value as Revalidation | undefined;
-    if (previous && supersedes(previous, record)) return;
+    if (previous && previous.at > record.at) return;
     // A delayed write replaces newer ones that its peer has not received yet, so it must cover their times.
-    const current = { ...record, at: Math.max(record.at, Date.now()) };
+    const current = { at: Math.max(record.at, Date.now()) };
     try {
-      await bucket.set(key, merge(current, previous), { ttlMs, ifVersion: stored?.version ?? null });
+      await bucket.set(key, current, { ttlMs, ifVersion: stored?.version ?? null });
       return;
     } catch (error) {
       if (!hasCode(error, 'PRECONDITION_FAILED')) throw error;

@@ -132,6 +132,28 @@ test.each([3600, Infinity])('a grace period of %d s applies only to unexpired en
   expect(await one.get('new', [])).toMatchObject({ revalidate: -1 });
 });
 
+test.each([60, 3600])('a concurrent grace period of %d s keeps an earlier deadline', async (expire) => {
+  const remote = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+  const readClock = Date.now;
+  let elapsedMs = 0;
+  const clock = jest.spyOn(Date, 'now').mockImplementation(() => readClock() + elapsedMs);
+  try {
+    await one.set('k', render());
+    await one.updateTags(['a'], { expire: 60 });
+    elapsedMs = 30_000;
+    await createUseCacheHandler(() => remote, { timeoutMs: 20_000 }).updateTags(['a'], { expire });
+    // The later writes win, as they do when a partition heals.
+    for await (const { key, value } of remote.entries()) await peer.set(key, value);
+    expect(await one.get('k', [])).toMatchObject({ revalidate: -1 });
+    elapsedMs = 60_000;
+    expect(await one.get('k', [])).toBeUndefined();
+    expect(errors).toEqual([]);
+  } finally {
+    clock.mockRestore();
+    await remote.close();
+  }
+});
+
 test('an old entry stays expired after the record of its tag is gone', async () => {
   const timestamp = readNextClock() - 2 * DAY_MS;
   await one.set('expired', render({ timestamp }));
@@ -233,6 +255,7 @@ test('a token for the prefix is enough', async () => {
     });
     const handler = createUseCacheHandler(() => db, { timeoutMs: 20_000 });
     await handler.set('k', render());
+    await handler.updateTags(['a'], { expire: 3600 });
     expect(await handler.get('k', []).finally(() => db.close())).toBeDefined();
   } finally {
     await peers.close();
