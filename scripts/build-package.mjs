@@ -1,6 +1,7 @@
 // Builds the library that users import: dist/lib (ES modules), dist/*.cjs (CommonJS) and dist/types.
 // The entry points come from "exports" in package.json: ./dist/types/x.d.ts is the export of src/x.ts.
 // To add one, copy an entry of "exports" and its line in "typesVersions". Use only named exports.
+// If it needs Node.js, keep its "edge-light" condition, and add its exports to edge-runtime.mjs.
 import { copyFileSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -18,6 +19,7 @@ const ENTRIES = Object.values(JSON.parse(readFileSync(join(ROOT, 'package.json')
   }));
 /** The `node` condition of "./client". It has the same types, and adds code that browsers must not load. */
 const NODE_CLIENT = { source: 'client/connect-node', name: 'client-node' };
+const EDGE_ENTRY_POINT = { in: 'scripts/edge-runtime.mjs', out: 'edge-runtime' };
 const ERRORS = { source: 'model/base/errors', name: 'errors' };
 
 /**
@@ -51,7 +53,7 @@ export async function bundleModules(external) {
   mkdirSync(LIB, { recursive: true });
   const { metafile } = await build({
     absWorkingDir: ROOT,
-    entryPoints: [...ENTRIES, NODE_CLIENT].map(toEntryPoint),
+    entryPoints: [...ENTRIES, NODE_CLIENT].map(toEntryPoint).concat(EDGE_ENTRY_POINT),
     outdir: LIB,
     bundle: true,
     splitting: true,

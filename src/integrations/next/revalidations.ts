@@ -106,7 +106,9 @@ export class Revalidations {
     const applied = new Set(keys.filter((key) => applies(this.#unsent.get(key), startedAt)));
     for (const group of split(keys, MAX_LIST)) {
       const stored = await bucket.getMany(group.map((key) => this.#prefix + key));
-      for (const [index, key] of group.entries()) if (applies(stored[index], startedAt)) applied.add(key);
+      for (const [index, key] of group.entries()) {
+        if (applies(stored[index], startedAt)) applied.add(key);
+      }
     }
     return applied;
   }
@@ -114,10 +116,13 @@ export class Revalidations {
   async #isPastDeadline(bucket: Bucket<unknown>, base: string, startedAt: number): Promise<boolean> {
     const first = toDeadlineKey(base, startedAt);
     const end = toDeadlineKey(base, Date.now() + 1);
-    for (const [key, record] of this.#unsent)
+    for (const [key, record] of this.#unsent) {
       if (key >= first && key < end && applies(record, startedAt)) return true;
+    }
     const range = { prefix: this.#prefix + base, from: this.#prefix + first, to: this.#prefix + end };
-    for await (const { value } of bucket.entries(range)) if (applies(value, startedAt)) return true;
+    for await (const { value } of bucket.entries(range)) {
+      if (applies(value, startedAt)) return true;
+    }
     return false;
   }
 }

@@ -1,7 +1,9 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { appendFile, readFile, writeFile } from 'node:fs/promises';
+import { appendFile, cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
+import { ROOT } from '../../tools/markdown.js';
 import { INSTALL_TIMEOUT_MS } from '../../tools/user-project.js';
 import { COMPILE_TIMEOUT_MS, NEXT_CLI, NextApp, request } from './next-app.js';
 
@@ -28,6 +30,23 @@ test(
     await request(server, '/api/city', 'Nice');
     expect(await request(server, '/city')).toBe('Bonjour Nice');
     expect(server.output).not.toMatch(/Error|rumeur\/| 500 in /);
+  },
+  COMPILE_TIMEOUT_MS,
+);
+
+test(
+  'the Edge runtime runs the client, and refuses a peer by name',
+  async () => {
+    await cp(`${ROOT}test/system/stacks/next-edge`, join(app.project.directory, 'edge'), { recursive: true });
+    const server = await app.serve('edge', [NEXT_CLI, 'dev', 'edge', '--hostname', '127.0.0.1']);
+    expect(await request(server, '/open')).toMatch(/^INVALID_STATE: .*openShared .*Edge runtime.*proxy\.js/);
+    const peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+    try {
+      await peer.set('city', 'Lyon');
+      expect(await request(server, '/client', `127.0.0.1:${peer.port}`)).toBe('Lyon');
+    } finally {
+      await peer.close();
+    }
   },
   COMPILE_TIMEOUT_MS,
 );
