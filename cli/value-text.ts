@@ -1,5 +1,5 @@
 import { RumeurError } from '../src/model/base/errors.js';
-import { compactIfLossless, scanJson } from './lossless-json.js';
+import { compactIfLossless, validateAndCompact } from '../src/contract/json-text.js';
 
 /** How to interpret a value's text. `auto` means JSON if it parses losslessly, and otherwise a string. */
 export type ValueMode = 'auto' | 'string' | 'json';
@@ -16,7 +16,7 @@ export function toJsonText(input: string, mode: ValueMode): string {
 
 function scanValue(input: string): string {
   try {
-    return scanJson(input).compact;
+    return validateAndCompact(input);
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
     throw new RumeurError('VALUE_INVALID', `the value is not JSON: ${reason}`, {

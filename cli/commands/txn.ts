@@ -4,7 +4,7 @@ import { isRecord } from '../../src/client/connection-errors.js';
 import type { TransactionResult } from '../../src/contract/types/transactions.js';
 import { type CommandModule, COMMIT_FLAGS, getArgument, parseCommitFlags, usageError } from '../command.js';
 import { EXIT } from '../exit-codes.js';
-import { scanJson, splitJsonArray } from '../lossless-json.js';
+import { getMemberText, splitJson, validateAndCompact } from '../../src/contract/json-text.js';
 import { formatName, print, printDiagnostic } from '../output.js';
 
 export const command: CommandModule = {
@@ -39,14 +39,15 @@ async function readItems(file: string): Promise<unknown[]> {
   let json: string;
   try {
     const bytes = await (file === '-' ? buffer(process.stdin) : readFile(file));
-    json = scanJson(new TextDecoder('utf-8', { fatal: true }).decode(bytes)).compact;
+    json = validateAndCompact(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
   } catch (error) {
     throw usageError('txn', `cannot read the transaction: ${(error as Error).message}`);
   }
   if (!json.startsWith('[')) throw usageError('txn', 'the transaction must be a JSON array');
-  return splitJsonArray(json).map((text) => {
+  return splitJson(json).map((text) => {
     const item: unknown = JSON.parse(text);
-    const value = scanJson(text).members?.findLast(([name]) => name === 'value')?.[1];
-    return isRecord(item) && value !== undefined ? { ...item, value } : item;
+    if (!isRecord(item)) return item;
+    const value = getMemberText(text, 'value');
+    return value === undefined ? item : { ...item, value };
   });
 }

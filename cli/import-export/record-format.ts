@@ -3,7 +3,13 @@ import { isRecord } from '../../src/client/connection-errors.js';
 import type { OptionalFields } from '../../src/contract/shared-arguments.js';
 import { checkKey, encodeRaw, type ValueLimits } from '../../src/contract/key-value-validation.js';
 import { toRumeurError } from '../../src/model/base/errors.js';
-import { roundTrip, scanJson } from '../lossless-json.js';
+import {
+  compactJson,
+  findDuplicateName,
+  listMembers,
+  stringifiesTo,
+  validateAndCompact,
+} from '../../src/contract/json-text.js';
 
 /** One key to write. `number` is its line number in the input, and `value` is JSON text or bytes. */
 export interface ImportRecord {
@@ -104,14 +110,16 @@ function parseFields(text: string): Members {
 function extractValue(text: string, fields: object, parsedValue: unknown): string | Uint8Array {
   // Fast path for lines in the layout that `export` writes, where the value comes last.
   const prefix = `${JSON.stringify(fields).slice(0, -1)},"value":`;
-  const value = text.startsWith(prefix) && text.endsWith('}') ? text.slice(prefix.length, -1) : undefined;
-  // If the extracted text is valid JSON by itself, the value really is the last field of the line.
-  if (value !== undefined && (roundTrip(parsedValue) === value || isJson(value))) return value;
-  const { members, duplicate } = scanJson(text);
+  if (text.startsWith(prefix) && text.endsWith('}')) {
+    const rest = text.slice(prefix.length, -1);
+    // If the rest is valid JSON by itself, the value really is the last field of the line.
+    if (stringifiesTo(parsedValue, rest) || isJson(rest)) return rest;
+  }
+  const duplicate = findDuplicateName(text);
   if (duplicate !== undefined) throw new Error(`the field ${JSON.stringify(duplicate)} occurs twice`);
-  const named = new Map(members);
-  const base64 = named.get('base64');
-  return base64 === undefined ? (named.get('value') as string) : decodeBytes(base64);
+  const members = new Map(listMembers(compactJson(text)));
+  const base64 = members.get('base64');
+  return base64 === undefined ? (members.get('value') as string) : decodeBytes(base64);
 }
 
 /** @throws Error if `json` is not a base64 string */
@@ -124,13 +132,13 @@ function decodeBytes(json: string): Uint8Array {
 
 /** Parses a JSON object that maps keys to values. @throws Error if the text is not a JSON object */
 export function parseObject(text: string, limits: ValueLimits): ParsedRecord[] {
-  const { members } = scanJson(text);
-  if (members === undefined) throw new Error('the top-level value must be an object');
+  const json = validateAndCompact(text);
+  if (!json.startsWith('{')) throw new Error('the top-level value must be an object');
   const seen = new Set<string>();
-  return members.map(([key, value], index) => {
+  return listMembers(json).map(([key, value], index) => {
     const number = index + 1;
-    const isDuplicate = seen.size === seen.add(key).size;
-    if (isDuplicate) return { number, problem: `the key ${JSON.stringify(key)} occurs twice` };
+    if (seen.has(key)) return { number, problem: `the key ${JSON.stringify(key)} occurs twice` };
+    seen.add(key);
     return validateRecord({ number, key, value }, limits);
   });
 }

@@ -1,6 +1,7 @@
 import { isJson } from '../../src/model/base/is-json.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { compactJson, indentJson, mergeJsonLists, toPlainText } from './json-format.js';
+import { compactJson } from '../../src/contract/json-text.js';
+import { indentJson, mergeJsonLists, toPlainText } from './json-format.js';
 import type { DataRouteState } from './route-state.js';
 import { buildWriteCondition, type KeyState, fetchFullValue, type KeyWrite } from './key-state.js';
 

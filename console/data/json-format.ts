@@ -1,14 +1,11 @@
-import { splitJson } from '../../src/contract/raw-json-members.js';
+import { compactJson, splitJson } from '../../src/contract/json-text.js';
 
 /* These helpers work on JSON text, because parsing would round numbers. The input must be valid JSON. */
 
-const STRING_OR_SPACE = /("[^"\\]*(?:\\.[^"\\]*)*")|\s+/g;
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\[\]|\{\}|[[\]{},:]/g;
 const ONE_LINE = 48;
 /** The maximum indentation depth. Deeper levels are not indented any further. */
 const MAX_DEPTH = 8;
-
-export const compactJson = (json: string): string => json.replace(STRING_OR_SPACE, '$1');
 
 export function indentJson(json: string): string {
   if (json.length <= ONE_LINE) return json;

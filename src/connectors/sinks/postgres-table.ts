@@ -1,6 +1,6 @@
 /** The tables of the PostgreSQL sink: their shape, the statements for them, and the row of a record. */
 import { isByteArray } from '../../contract/bytes-value.js';
-import { getMemberText } from '../../contract/raw-json-members.js';
+import { getMemberText } from '../../contract/json-text.js';
 import { toHex } from '../../model/base/bytes.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { stringifyWith } from '../exact-values.js';

@@ -1,6 +1,6 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { RumeurError } from '../../model/base/errors.js';
-import { getMemberText, splitJson } from '../../contract/raw-json-members.js';
+import { getMemberText, splitJson } from '../../contract/json-text.js';
 import { MAX_TTL_MS } from '../../contract/limits.js';
 import type { OperationSpec } from '../../contract/operation.js';
 import { getBucket, type OptionName, type Options } from '../../contract/shared-options.js';

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { getMemberText, splitJson } from '../../../src/contract/raw-json-members.js';
+import { getMemberText, splitJson } from '../../../src/contract/json-text.js';
 
 const anyJson = fc.json({ maxDepth: 4 }).map((text) => text.replace(/([,:])/g, '$1 '));
 

@@ -1,56 +1,61 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
-import { compactIfLossless, scanJson } from '../../../cli/lossless-json.js';
+import {
+  compactIfLossless,
+  compactJson,
+  findDuplicateName,
+  findInexactNumber,
+  listMembers,
+  validateAndCompact,
+} from '../../../src/contract/json-text.js';
 
-describe('scanJson', () => {
+describe('scanning JSON text', () => {
   test('removes white space only between tokens', () => {
-    expect(scanJson(' { "a b" : [ 1 , "c  d" ] ,\n"e":\t{ } }\r\n').compact).toBe(
-      '{"a b":[1,"c  d"],"e":{}}',
-    );
+    expect(compactJson(' { "a b" : [ 1 , "c  d" ] ,\n"e":\t{ } }\r\n')).toBe('{"a b":[1,"c  d"],"e":{}}');
   });
 
   test('keeps digits and escapes as written', () => {
     const text = '[1.10,123456789012345678901,1e400,-0,"\\u0041\\/"]';
-    expect(scanJson(text)).toMatchObject({ compact: text, inexact: '1.10' });
+    expect(compactJson(text)).toBe(text);
+    expect(findInexactNumber(text)).toBe('1.10');
   });
 
   test('reads the members of a large object in linear time', () => {
     const rows = Array.from({ length: 50_000 }, (_, i) => [`key ${i}`, { i, text: 'x'.repeat(50) }] as const);
-    const { members } = scanJson(JSON.stringify(Object.fromEntries(rows), null, 1));
+    const members = listMembers(compactJson(JSON.stringify(Object.fromEntries(rows), null, 1)));
     expect(members).toHaveLength(rows.length);
-    expect(members?.at(-1)).toEqual(['key 49999', JSON.stringify(rows.at(-1)?.[1])]);
+    expect(members.at(-1)).toEqual(['key 49999', JSON.stringify(rows.at(-1)?.[1])]);
   });
 
   test.each(['{"a":1,"a":1}', '{"a":1,"b":{"c":1,"c":2}}', '[{"":1,"":2}]', '{"a":1,"\\u0061":2}'])(
     'finds a duplicate member in %s',
-    (text) => expect(scanJson(text).duplicate).toBeDefined(),
+    (text) => expect(findDuplicateName(text)).toBeDefined(),
   );
 
   test.each(['{"a":{"a":1}}', '[{"a":1},{"a":1}]', '{"a":"a","b":"a"}', '{"__proto__":1,"constructor":2}'])(
     'finds no duplicate member in %s',
-    (text) => expect(scanJson(text).duplicate).toBeUndefined(),
+    (text) => expect(findDuplicateName(text)).toBeUndefined(),
   );
 
   test('returns the members of an object, including __proto__ and duplicates', () => {
-    const { members } = scanJson('{ "__proto__": { "x": [1, 2] }, "a": 1.10, "a": "\\"}" }');
+    const members = listMembers(compactJson('{ "__proto__": { "x": [1, 2] }, "a": 1.10, "a": "\\"}" }'));
     expect(members).toEqual([
       ['__proto__', '{"x":[1,2]}'],
       ['a', '1.10'],
       ['a', '"\\"}"'],
     ]);
-    expect(scanJson('{}').members).toEqual([]);
-    expect(scanJson('[{"a":1}]').members).toBeUndefined();
-    expect(scanJson('"{"').members).toBeUndefined();
+    expect(listMembers('{}')).toEqual([]);
   });
 
   test('handles any nesting depth', () => {
     const text = `${'['.repeat(100_000)}1.0${']'.repeat(100_000)}`;
-    expect(scanJson(text)).toMatchObject({ compact: text, inexact: '1.0' });
+    expect(compactJson(text)).toBe(text);
+    expect(findInexactNumber(text)).toBe('1.0');
   });
 
   test('rejects invalid JSON', () => {
     for (const text of ['', '{', '{a:1}', "'a'", 'NaN', '01', '1.', '[1,]', 'undefined']) {
-      expect(() => scanJson(text)).toThrow(SyntaxError);
+      expect(() => validateAndCompact(text)).toThrow(SyntaxError);
     }
   });
 
@@ -59,10 +64,9 @@ describe('scanJson', () => {
       fc.property(fc.json(), fc.constantFrom(0, 1, '\t'), (text, space) => {
         const value: unknown = JSON.parse(text);
         const spaced = JSON.stringify(value, null, space);
-        const scanned = scanJson(spaced);
-        expect(scanned.compact).toBe(JSON.stringify(value));
-        expect(scanned.inexact).toBeUndefined();
-        expect(scanned.duplicate).toBeUndefined();
+        expect(compactJson(spaced)).toBe(JSON.stringify(value));
+        expect(findInexactNumber(spaced)).toBeUndefined();
+        expect(findDuplicateName(spaced)).toBeUndefined();
       }),
     );
   });

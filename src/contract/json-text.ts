@@ -1,0 +1,153 @@
+/**
+ * Reads JSON as text, because `JSON.parse` rounds numbers, reorders members and drops duplicate members.
+ *
+ * A parameter named `json` must be valid JSON, which the caller checks first. No scan recurses, so deep
+ * nesting cannot overflow the stack.
+ */
+
+/** The name of an object's member, and the JSON text of its value. */
+export type JsonMember = readonly [name: string, value: string];
+
+/** Splits an array into the texts of its items, or an object into the texts of its members. */
+export function splitJson(json: string): string[] {
+  const parts: string[] = [];
+  let depth = 0;
+  let begin = 0;
+  for (let i = 0; i < json.length; i++) {
+    const char = json[i];
+    if (char === '"') {
+      i = findClosingQuote(json, i);
+    } else if (char === '[' || char === '{') {
+      depth++;
+      if (depth === 1) begin = i + 1;
+    } else if (char === ']' || char === '}') {
+      if (depth === 1) parts.push(json.slice(begin, i));
+      depth--;
+    } else if (char === ',' && depth === 1) {
+      parts.push(json.slice(begin, i));
+      begin = i + 1;
+    }
+  }
+  const isEmpty = parts.length === 1 && parts[0]?.trim() === '';
+  return isEmpty ? [] : parts;
+}
+
+/** Returns the members of an object in order, including duplicates. */
+export const listMembers = (json: string): JsonMember[] =>
+  splitJson(json).map((member) => [readName(member), readValue(member)]);
+
+/** Returns the JSON text of an object's member. If several members have the name, the last one wins. */
+export function getMemberText(json: string, name: string): string | undefined {
+  for (const member of splitJson(json).reverse()) {
+    if (readName(member) === name) return readValue(member);
+  }
+  return undefined;
+}
+
+const readName = (member: string): string => readString(member, member.indexOf('"'));
+
+function readValue(member: string): string {
+  const nameEnd = findClosingQuote(member, member.indexOf('"'));
+  const colon = member.indexOf(':', nameEnd);
+  return member.slice(colon + 1);
+}
+
+/** Removes the white space between tokens. */
+export function compactJson(json: string): string {
+  let compact = '';
+  let copiedUpTo = 0;
+  for (let i = 0; i < json.length; i++) {
+    const char = json[i];
+    if (char === '"') {
+      i = findClosingQuote(json, i);
+    } else if (char === ' ' || char === '\n' || char === '\r' || char === '\t') {
+      compact += json.slice(copiedUpTo, i);
+      copiedUpTo = i + 1;
+    }
+  }
+  return compact + json.slice(copiedUpTo);
+}
+
+/** Like `compactJson`, for unchecked input. @throws SyntaxError if `text` is not JSON */
+export function validateAndCompact(text: string): string {
+  JSON.parse(text);
+  return compactJson(text);
+}
+
+/** Returns the first name that occurs twice in one object, at any depth. */
+export function findDuplicateName(json: string): string | undefined {
+  const namesOfOpenObjects: Set<string>[] = [];
+  let lastStringBegin = 0;
+  for (let i = 0; i < json.length; i++) {
+    const char = json[i];
+    if (char === '"') {
+      lastStringBegin = i;
+      i = findClosingQuote(json, i);
+    } else if (char === '{') {
+      namesOfOpenObjects.push(new Set());
+    } else if (char === '}') {
+      namesOfOpenObjects.pop();
+    } else if (char === ':') {
+      const name = readString(json, lastStringBegin);
+      const names = namesOfOpenObjects.at(-1);
+      if (names?.has(name)) return name;
+      names?.add(name);
+    }
+  }
+  return undefined;
+}
+
+/** Returns the first number that JavaScript would print differently, such as `1.10` or `1e5`. */
+export function findInexactNumber(json: string): string | undefined {
+  const quoteOrNumber = /"|-?\d[\d.eE+-]*/g;
+  for (let match = quoteOrNumber.exec(json); match; match = quoteOrNumber.exec(json)) {
+    const [token] = match;
+    if (token === '"') quoteOrNumber.lastIndex = findClosingQuote(json, match.index) + 1;
+    else if (String(Number(token)) !== token) return token;
+  }
+  return undefined;
+}
+
+/** Like `compactJson`, but returns `undefined` unless `JSON.parse` reads `text` without loss. */
+export function compactIfLossless(text: string): string | undefined {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+  // Most input needs no scan.
+  if (stringifiesTo(value, text)) return text;
+  if (findInexactNumber(text) !== undefined) return undefined;
+  if (findDuplicateName(text) !== undefined) return undefined;
+  return compactJson(text);
+}
+
+/** Whether `JSON.stringify` returns exactly `text`. It does not if deep nesting overflows its stack. */
+export function stringifiesTo(value: unknown, text: string): boolean {
+  try {
+    return JSON.stringify(value) === text;
+  } catch {
+    return false;
+  }
+}
+
+function readString(json: string, openingQuote: number): string {
+  const closingQuote = findClosingQuote(json, openingQuote);
+  const content = json.slice(openingQuote + 1, closingQuote);
+  const hasEscapes = content.includes('\\');
+  return hasEscapes ? (JSON.parse(`"${content}"`) as string) : content;
+}
+
+/** Returns the length of the text if the string is not closed, so that every scan ends. */
+function findClosingQuote(json: string, openingQuote: number): number {
+  let quote = json.indexOf('"', openingQuote + 1);
+  while (quote >= 0 && isEscaped(json, quote)) quote = json.indexOf('"', quote + 1);
+  return quote < 0 ? json.length : quote;
+}
+
+function isEscaped(json: string, index: number): boolean {
+  let backslashes = 0;
+  while (json[index - 1 - backslashes] === '\\') backslashes++;
+  return backslashes % 2 === 1;
+}
