@@ -8,7 +8,8 @@ import { buildMeta } from '../../model/entry-metadata.js';
 import type { LocalOp } from '../../model/write-op.js';
 import type { WriteContent } from '../../model/policies/policy.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import { createResultRowsSchema } from '../../protocol/forwarded-command-codec.js';
+import type { TransactionVerdict } from '../../model/transactions/transaction-types.js';
+import { createResultRowsSchema, createVerdictSchema } from '../../protocol/forwarded-command-codec.js';
 
 /**
  * The error codes that are caused by the request itself or by the stored data, and are therefore recorded.
@@ -33,6 +34,8 @@ export interface IdempotencyRecord {
   /** See `fingerprintRequest`. */
   readonly fingerprint: string;
   readonly outcome: RecordedOutcome;
+  /** Present if the request was a transaction. `outcome` is then empty. */
+  readonly transaction?: { readonly id: string; readonly verdict: TransactionVerdict } | undefined;
 }
 
 /**
@@ -70,11 +73,14 @@ function encodeField(_name: string, value: unknown): unknown {
  * @param now the wall-clock time, corrected for this peer's offset from the cluster, in milliseconds since
  *   1970
  */
-export function encodeRecord({ fingerprint, outcome }: IdempotencyRecord, now: number): WriteContent {
+export function encodeRecord(
+  { fingerprint, outcome, transaction }: IdempotencyRecord,
+  now: number,
+): WriteContent {
   const stored =
     outcome instanceof RumeurError
       ? { fingerprint, error: { code: outcome.code, message: outcome.message, hint: outcome.hint } }
-      : { fingerprint, rows: outcome };
+      : { fingerprint, rows: outcome, transaction };
   return { value: JSON.stringify(stored), meta: buildMeta(now + RECORD_TTL_MS) };
 }
 
@@ -84,8 +90,9 @@ const schema = z.lazy(() => {
     message: z.string(),
     hint: z.string().exactOptional(),
   });
+  const transaction = z.object({ id: z.string(), verdict: createVerdictSchema() }).optional();
   return z.union([
-    z.object({ fingerprint: z.string(), rows: createResultRowsSchema() }),
+    z.object({ fingerprint: z.string(), rows: createResultRowsSchema(), transaction }),
     z.object({ fingerprint: z.string(), error }),
   ]);
 });
@@ -97,7 +104,9 @@ const schema = z.lazy(() => {
 export function decodeRecord(entry: Entry | undefined): IdempotencyRecord | undefined {
   const stored = schema.safeParse(JSON.parse(entry?.value ?? 'null')).data;
   if (!stored) return undefined;
-  if ('rows' in stored) return { fingerprint: stored.fingerprint, outcome: stored.rows };
+  if ('rows' in stored) {
+    return { fingerprint: stored.fingerprint, outcome: stored.rows, transaction: stored.transaction };
+  }
   const { code, message } = stored.error;
   return { fingerprint: stored.fingerprint, outcome: new RumeurError(code, message, stored.error) };
 }

@@ -11,15 +11,13 @@ import { type WallClock, hasValue, filterVisible } from '../../../model/ttl.js';
 import { FIRST_USER_KEY, parseSetMembers, toIndexStamp } from '../../../model/policies/leader.js';
 import { stampToText } from '../../../model/timestamp.js';
 import {
-  createKeyReusedError,
-  decodeRecord,
-  encodeRecord,
   fingerprintRequest,
   isFinalRejection,
   type RecordedOutcome,
 } from '../../state/idempotency-record.js';
 import type { IdempotencyTable } from '../../state/idempotency-table.js';
 import type { Turn } from '../../core/turn-context.js';
+import { checkRecordable, findRecord, withRecord } from './leader-idempotency.js';
 import type { PendingState } from './uncommitted-view.js';
 import { MAX_TRANSACTION_BYTES, createTooLargeError } from '../limits.js';
 
@@ -51,18 +49,12 @@ export function executeTransaction(
   }
   const key = toRecordId(idempotencyKey);
   const fingerprint = fingerprintRequest(ops);
-  const recorded = decodeRecord(pending.get(turn, key)[0]);
-  if (recorded && recorded.fingerprint !== fingerprint) throw createKeyReusedError();
+  const recorded = findRecord(turn, pending, key, fingerprint);
   if (recorded?.outcome instanceof RumeurError) throw recorded.outcome;
   if (recorded) return recorded.outcome;
-  pending.locks.checkWritable(key);
-  const rejection = table.checkCapacity(key);
-  if (rejection) throw rejection;
+  checkRecordable(pending, table, key);
   const commit = (entries: readonly Entry[], outcome: RecordedOutcome): void =>
-    pending.appendTransaction([
-      ...entries,
-      pending.createEntry(entries.length, key, encodeRecord({ fingerprint, outcome }, now())),
-    ]);
+    pending.appendTransaction(withRecord(pending, entries, key, { fingerprint, outcome }, now()));
   try {
     const { entries, rowsUpTo } = dryRun(turn, pending, ops, now);
     const rows = rowsUpTo(Infinity);

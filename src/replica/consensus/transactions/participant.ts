@@ -1,7 +1,7 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Entry } from '../../../model/entry.js';
 import { buildMeta } from '../../../model/entry-metadata.js';
-import { RECORD_TTL_MS, toRecordId } from '../../../model/idempotency-record-keys.js';
+import { toRecordId } from '../../../model/idempotency-record-keys.js';
 import { toUserName } from '../../../model/placement/stored-names.js';
 import type {
   StepResult,
@@ -15,6 +15,7 @@ import { getClockOffset } from '../../core/clock-offset.js';
 import type { Turn } from '../../core/turn-context.js';
 import { createKeyReusedError } from '../../state/idempotency-record.js';
 import type { GroupContext } from '../group-context.js';
+import { checkRecordable, findRecord, withRecord } from '../proposals/leader-idempotency.js';
 import type { PendingProposal } from '../proposals/proposal-queue.js';
 import { checkAndWeigh, type PendingState } from '../proposals/uncommitted-view.js';
 import { evaluatePart } from './evaluate-part.js';
@@ -25,10 +26,8 @@ import {
   FENCE_KEY,
   isFenced,
   parseFence,
-  parseReceipt,
   SEAL_KEY,
   type TransactionFence,
-  type TransactionReceipt,
   type TransactionRecord,
 } from './records.js';
 import { WaitingWriters } from './waiting-writers.js';
@@ -65,7 +64,7 @@ export class Participant {
       if (command.do !== 'decide' || !this.records.get(command.id)) {
         const key = toRecordId(command.idempotency.key);
         if (this.records.defer(proposal, [key])) return undefined;
-        this.#checkRecordable(key);
+        checkRecordable(this.#pending, this.#context.core.idempotency, key);
       }
     }
     switch (command.do) {
@@ -230,17 +229,11 @@ export class Participant {
 
   /** Rule "recorded outcome". @throws RumeurError `ARGUMENT_INVALID` */
   #findOutcome(turn: Turn, { key, fingerprint }: TransactionIdempotency): StepResult | undefined {
-    const receipt = parseReceipt(this.#pending.get(turn, toRecordId(key))[0]);
-    if (!receipt) return undefined;
-    if (receipt.fingerprint !== fingerprint || !receipt.transaction) throw createKeyReusedError();
-    return { verdict: receipt.transaction.verdict, replayOf: receipt.transaction.id };
-  }
-
-  /** Rule "one attempt". @throws RumeurError `KEY_LOCKED`, `IDEMPOTENCY_LIMIT` */
-  #checkRecordable(recordId: string): void {
-    this.#pending.locks.checkWritable(recordId);
-    const rejection = this.#context.core.idempotency.checkCapacity(recordId);
-    if (rejection) throw rejection;
+    const record = findRecord(turn, this.#pending, toRecordId(key), fingerprint);
+    if (!record) return undefined;
+    // The record belongs to a plain write.
+    if (!record.transaction) throw createKeyReusedError();
+    return { verdict: record.transaction.verdict, replayOf: record.transaction.id };
   }
 
   /** Returns the entries, followed by the idempotency record if there is an idempotency key. */
@@ -255,12 +248,8 @@ export class Participant {
   ): readonly Entry[] {
     if (!idempotency) return entries;
     const { key, fingerprint } = idempotency;
-    const receipt: TransactionReceipt = { fingerprint, rows: [], transaction: { id, verdict } };
-    const content = {
-      value: JSON.stringify(receipt),
-      meta: buildMeta(this.#readClock(turn) + RECORD_TTL_MS),
-    };
-    return [...entries, this.#pending.createEntry(entries.length, toRecordId(key), content)];
+    const record = { fingerprint, outcome: [], transaction: { id, verdict } };
+    return withRecord(this.#pending, entries, toRecordId(key), record, this.#readClock(turn));
   }
 
   #createEntries({ writes }: TransactionRecord): Entry[] {

@@ -6,13 +6,11 @@ import {
   MAX_TRANSACTION_ITEMS,
   type PendingTransaction,
   type TransactionHeader,
-  type TransactionVerdict,
 } from '../../../model/transactions/transaction-types.js';
 import {
   boundedList,
   createHeaderSchema,
   createStoredValueSchema,
-  createVerdictSchema,
 } from '../../../protocol/forwarded-command-codec.js';
 import type { GroupContext } from '../group-context.js';
 import { createParser } from '../system-keys.js';
@@ -114,19 +112,3 @@ export function extendFence(fence: TransactionFence, { id, startedAt }: FencedAt
   const dropped = attempts.length > MAX_FENCED_IDS ? attempts.shift() : undefined;
   return dropped ? { attempts, watermark: dropped.startedAt } : { ...fence, attempts };
 }
-
-/** The idempotency record of a transaction. */
-export interface TransactionReceipt {
-  readonly fingerprint: string;
-  /** Always empty. A plain write needs this field to parse the record and detect a reused idempotency key. */
-  readonly rows?: readonly never[];
-  /** Absent if the record belongs to a plain write. */
-  readonly transaction?: { readonly id: string; readonly verdict: TransactionVerdict };
-}
-
-export const parseReceipt = createParser<TransactionReceipt>(() =>
-  z.object({
-    fingerprint: z.string(),
-    transaction: z.object({ id: z.string(), verdict: createVerdictSchema() }).exactOptional(),
-  }),
-);
