@@ -18,7 +18,13 @@ const PACKAGES = Object.keys({ ...dependencies, ...peerDependencies });
  */
 const EXTERNAL_PACKAGES = PACKAGES.filter((name) => name !== 'zod');
 /** ESM-only dependencies, which `require` cannot load in every environment. */
-const ESM_ONLY_PACKAGES = ['nanoid', '@peculiar/asn1-schema', '@peculiar/asn1-x509'];
+const ESM_ONLY_PACKAGES = [
+  'nanoid',
+  'quick-lru',
+  'tinyqueue',
+  '@peculiar/asn1-schema',
+  '@peculiar/asn1-x509',
+];
 /** The compiler does not copy this CommonJS file to dist/. */
 const COMMONJS_CLIENT = 'src/net/socket-io-client.cjs';
 

@@ -1,4 +1,4 @@
-import { Heap } from '../src/model/base/binary-heap.js';
+import TinyQueue from 'tinyqueue';
 
 interface ScheduledEvent {
   /** Milliseconds of virtual time. */
@@ -15,10 +15,10 @@ interface ScheduledEvent {
  */
 export class EventQueue {
   /** The events of the current millisecond, sorted by time. */
-  readonly #present = new Heap<ScheduledEvent>((a, b) => a.at < b.at || (a.at === b.at && a.order < b.order));
+  readonly #present = new TinyQueue<ScheduledEvent>([], (a, b) => a.at - b.at || a.order - b.order);
   readonly #later = new Map<number, ScheduledEvent[]>();
   /** The keys of `#later`. */
-  readonly #millis = new Heap<number>((a, b) => a < b);
+  readonly #millis = new TinyQueue<number>([], (a, b) => a - b);
   /** The latest millisecond whose events have been moved from `#later` to `#present`. */
   #opened = -1;
   #order = 0;
@@ -38,7 +38,7 @@ export class EventQueue {
 
   /** Removes and returns the next event, unless it is due after `until`. */
   takeUntil(until: number): ScheduledEvent | undefined {
-    if (this.#present.size === 0) this.#open();
+    if (this.#present.length === 0) this.#open();
     const next = this.#present.peek();
     return next && next.at <= until ? this.#present.pop() : undefined;
   }

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { appendFileSync, closeSync, openSync, readSync, unlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Heap } from '../../src/model/base/binary-heap.js';
+import TinyQueue from 'tinyqueue';
 import { compareUtf8 } from '../../src/model/base/bytes.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 
@@ -63,8 +63,8 @@ export class KeySorter {
 
   /** Yields all keys in order. It can be called once. */
   *sorted(): Generator<string, undefined> {
-    const heads = new Heap<{ key: string; run: Iterator<string, void> }>(
-      (a, b) => compareUtf8(a.key, b.key) < 0,
+    const heads = new TinyQueue<{ key: string; run: Iterator<string, void> }>([], (a, b) =>
+      compareUtf8(a.key, b.key),
     );
     const advance = (run: Iterator<string, void>): void => {
       const { done, value } = run.next();

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
+import QuickLRU from 'quick-lru';
 import { digest128, utf8, toHex } from './base/bytes.js';
 import type { WriterId } from './base/ids.js';
-import { LruMap } from './base/lru-map.js';
 
 /*
  * The hash of a bucket is the sum of the hashes of its entries. An entry hash consists of four 32-bit words.
@@ -21,7 +21,7 @@ const scratch: [number, number, number, number] = [0, 0, 0, 0];
  */
 const MAX_CACHED_SEEDS = 1024;
 
-const seeds = new LruMap<WriterId, Hash128>(MAX_CACHED_SEEDS);
+const seeds = new QuickLRU<WriterId, Hash128>({ maxSize: MAX_CACHED_SEEDS });
 /**
  * Caches the hash seeds of the most recently used writer id, because consecutive writes usually have the same
  * writer id.

@@ -1,3 +1,4 @@
+import type QuickLRU from 'quick-lru';
 import {
   type BucketName,
   CATALOG_BUCKET,
@@ -6,7 +7,6 @@ import {
   TRUST_BUCKET,
 } from '../model/base/ids.js';
 import { Random } from '../model/base/random.js';
-import type { LruMap } from '../model/base/lru-map.js';
 import { findLargest, TableRegistry } from '../model/base/table-size-metrics.js';
 import type { ConfigBucket } from '../model/placement/config-buckets.js';
 import { AddressBook } from '../protocol/address-book.js';
@@ -150,7 +150,7 @@ export class Replica {
   }
 
   /** The sync state of each recent neighbour at the time its last link closed. */
-  get lastSeen(): Pick<LruMap<PeerId, LastSeenState>, 'get'> {
+  get lastSeen(): Pick<QuickLRU<PeerId, LastSeenState>, 'get'> {
     return this.#overlay.lastSeen;
   }
 

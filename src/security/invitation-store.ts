@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { LruMap } from '../model/base/lru-map.js';
+import QuickLRU from 'quick-lru';
 import { computeDigest } from '../model/security/key-fingerprint.js';
 import type { PeerAccess } from '../model/security/role.js';
 import type { InvitationRedeemer } from '../protocol/peer-authentication.js';
@@ -20,7 +20,7 @@ interface IssuedInvitation {
  * enforce single use without consensus, and restoring a backup cannot revive an invitation.
  */
 export class Invitations {
-  readonly #issued = new LruMap<string, IssuedInvitation>(1024);
+  readonly #issued = new QuickLRU<string, IssuedInvitation>({ maxSize: 1024 });
   readonly #clock: () => number;
 
   constructor(clock: () => number) {

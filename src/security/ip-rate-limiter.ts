@@ -1,6 +1,6 @@
 import ip from 'ipaddr.js';
+import QuickLRU from 'quick-lru';
 import { TokenBucket } from '../model/base/token-bucket.js';
-import { LruMap } from '../model/base/lru-map.js';
 import type { Config } from '../config/config.js';
 import type { TableRegistry } from '../model/base/table-size-metrics.js';
 
@@ -43,7 +43,7 @@ type Limits = Pick<Config['limits'], 'connectionsPerAddress' | 'connectsPerSecon
  */
 export class IpRateLimiter {
   readonly #limits: Limits;
-  readonly #buckets = new LruMap<string, AddressBuckets>(MAX_TRACKED_ADDRESSES / 2);
+  readonly #buckets = new QuickLRU<string, AddressBuckets>({ maxSize: MAX_TRACKED_ADDRESSES / 2 });
   readonly #open = new Map<string, number>();
 
   constructor(limits: Limits) {
@@ -51,7 +51,8 @@ export class IpRateLimiter {
   }
 
   registerTables(tables: TableRegistry): void {
-    tables.register('client_addresses', MAX_TRACKED_ADDRESSES, () => this.#buckets.size);
+    // The map keeps up to twice its `maxSize`, but its `size` never reports more than `maxSize`.
+    tables.register('client_addresses', MAX_TRACKED_ADDRESSES, () => [...this.#buckets.keys()].length);
   }
 
   /**
@@ -107,12 +108,15 @@ export class IpRateLimiter {
 
   #getBuckets(key: string, now: number): AddressBuckets {
     const { connectsPerSecond, failuresPerSecond } = this.#limits;
-    const buckets = this.#buckets.get(key) ?? {
-      connects: new TokenBucket(now, { burst: 2 * connectsPerSecond, perMs: connectsPerSecond / 1000 }),
-      // The large burst lets all the peers of a cluster on one machine authenticate at the same time.
-      failures: new TokenBucket(now, { burst: 20 * failuresPerSecond, perMs: failuresPerSecond / 1000 }),
-    };
-    this.#buckets.set(key, buckets);
+    let buckets = this.#buckets.get(key);
+    if (buckets === undefined) {
+      buckets = {
+        connects: new TokenBucket(now, { burst: 2 * connectsPerSecond, perMs: connectsPerSecond / 1000 }),
+        // The large burst lets all the peers of a cluster on one machine authenticate at the same time.
+        failures: new TokenBucket(now, { burst: 20 * failuresPerSecond, perMs: failuresPerSecond / 1000 }),
+      };
+      this.#buckets.set(key, buckets);
+    }
     return buckets;
   }
 }

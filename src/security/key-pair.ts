@@ -6,7 +6,7 @@ import {
   sign,
   verify,
 } from 'node:crypto';
-import { LruMap } from '../model/base/lru-map.js';
+import QuickLRU from 'quick-lru';
 import { computeFingerprint, type Signer } from '../model/security/key-fingerprint.js';
 
 /**
@@ -25,7 +25,7 @@ export class KeyPair implements Signer {
   readonly publicKey: string;
   readonly #privateKey: KeyObject;
   /** Caches parsed public keys, because parsing a key costs more than verifying a signature. */
-  readonly #publicKeyCache = new LruMap<string, KeyObject>(512);
+  readonly #publicKeyCache = new QuickLRU<string, KeyObject>({ maxSize: 512 });
 
   /** @param pem a PKCS #8 private key @throws if it is not a P-256 key */
   constructor(pem: string = generateKey()) {

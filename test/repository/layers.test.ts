@@ -71,6 +71,9 @@ const PURE_PACKAGES = [
   '@msgpack/msgpack',
   'zod',
   'fastest-levenshtein',
+  // It reads the clock only with the option `maxAge`, which `IMPURE` forbids.
+  'quick-lru',
+  'tinyqueue',
 ];
 /**
  * Pure layers may import only the listed names from these packages, because the packages also export
@@ -82,7 +85,7 @@ const PURE_NAMES: Readonly<Record<string, readonly string[]>> = {
   'node:net': ['isIP', 'isIPv4', 'isIPv6'],
 };
 const IMPURE =
-  /^(Date|performance|process|setTimeout|setInterval|setImmediate|queueMicrotask|Promise|fetch|console|globalThis|crypto)$/;
+  /^(Date|performance|process|setTimeout|setInterval|setImmediate|queueMicrotask|Promise|fetch|console|globalThis|crypto|maxAge)$/;
 
 interface Import {
   readonly specifier: string;

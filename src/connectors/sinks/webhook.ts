@@ -7,9 +7,9 @@ import { setMaxListeners } from 'node:events';
 import { request as requestHttp, type IncomingMessage, type RequestOptions } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import QuickLRU from 'quick-lru';
 import { isByteArray } from '../../contract/bytes-value.js';
 import { assert, RumeurError } from '../../model/base/errors.js';
-import { LruMap } from '../../model/base/lru-map.js';
 import { stringifyWith } from '../exact-values.js';
 import { toKeyText } from '../records.js';
 import type { CopyMarker, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
@@ -62,7 +62,7 @@ export class WebhookSink implements Sink {
    * The id that the receiver last accepted for each recent key. After a failure, the runner repeats all
    * records since its checkpoint. A receiver that limits its rate would otherwise get the first ones forever.
    */
-  #accepted = new LruMap<string, string>(MAX_REMEMBERED_KEYS);
+  #accepted = new QuickLRU<string, string>({ maxSize: MAX_REMEMBERED_KEYS });
 
   constructor(options: WebhookSinkOptions) {
     this.#options = options;
@@ -81,7 +81,7 @@ export class WebhookSink implements Sink {
     setMaxListeners(0, session.signal);
     // Another runner may have sent other states of the keys in the meantime.
     if (session.fence?.token !== this.#endpoint?.session.fence?.token) {
-      this.#accepted = new LruMap(MAX_REMEMBERED_KEYS);
+      this.#accepted = new QuickLRU({ maxSize: MAX_REMEMBERED_KEYS });
     }
     this.#endpoint = { url, tls, keys, session };
   }

@@ -10,8 +10,8 @@
  * Two definitions of one name have different ids. Their writes, version vectors and cursors therefore never
  * mix.
  */
+import QuickLRU from 'quick-lru';
 import { type BucketName, CONNECTORS_BUCKET } from '../base/ids.js';
-import { LruMap } from '../base/lru-map.js';
 
 /** The id of an unsharded bucket that a config file declares. Its stored name has no suffix. */
 export const CONFIG_ID = 'config';
@@ -54,7 +54,7 @@ export const isStoredName = (text: unknown): text is BucketName =>
 type ParsedName = BucketRef & { readonly shard: number | undefined };
 
 /** A cache, because every push and every announcement looks up stored names. */
-const PARSED = /* @__PURE__ */ new LruMap<BucketName, ParsedName>(1024);
+const PARSED = /* @__PURE__ */ new QuickLRU<BucketName, ParsedName>({ maxSize: 1024 });
 
 export function parseStoredName(stored: BucketName): ParsedName {
   const known = PARSED.get(stored);

@@ -1,3 +1,4 @@
+import TinyQueue from 'tinyqueue';
 import type { WriterId } from '../../model/base/ids.js';
 import { type Entry, compareWrites } from '../../model/entry.js';
 import { createStamp, stampMillis } from '../../model/timestamp.js';
@@ -14,7 +15,6 @@ import type { BucketState } from '../core/bucket-state.js';
 import { findLink, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
 import { mergeRemoteVector, MAX_REMOTE_INTERVALS } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn-context.js';
-import { Heap } from '../../model/base/binary-heap.js';
 import { type Intervals, subtract, atLeast, atMost } from '../../model/base/intervals.js';
 import type { Policy } from '../../model/policies/policy.js';
 import type { DotOrder, StoreView } from '../state/store-interface.js';
@@ -280,8 +280,8 @@ export function* scanMissing(
   beyond: ReadonlyMap<WriterId, number>,
 ): Generator<Entry, void, undefined> {
   const isDescending = bucket.policy.superseder === 'newer';
-  const heap = new Heap<{ row: Entry; rest: Iterator<Entry> }>(
-    (a, b) => compareWrites(a.row, b.row) > 0 === isDescending,
+  const heap = new TinyQueue<{ row: Entry; rest: Iterator<Entry> }>([], (a, b) =>
+    isDescending ? compareWrites(b.row, a.row) : compareWrites(a.row, b.row),
   );
   const advance = (rest: Iterator<Entry>): void => {
     const step = rest.next();

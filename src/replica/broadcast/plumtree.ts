@@ -1,6 +1,6 @@
+import QuickLRU from 'quick-lru';
 import type { BucketName, LinkId, WriterId } from '../../model/base/ids.js';
 import { getOrCreate } from '../../model/base/collections.js';
-import { LruMap } from '../../model/base/lru-map.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
 
 export type TreeId = string;
@@ -82,7 +82,7 @@ const createTree = (lazy: Iterable<LinkId>, directLink: LinkId | undefined): Tre
  */
 export class Plumtree implements BroadcastStrategy {
   readonly #links = new Set<LinkId>();
-  readonly #trees = new LruMap<TreeId, Tree>(MIN_TRACKED_TREES);
+  readonly #trees = new QuickLRU<TreeId, Tree>({ maxSize: MIN_TRACKED_TREES });
   readonly #isFullMesh: () => boolean;
   readonly #pruneAfter: number;
 
@@ -117,8 +117,7 @@ export class Plumtree implements BroadcastStrategy {
   *targets(id: TreeId, from: LinkId | undefined, hops: number): Iterable<LinkId> {
     const known = this.#trees.get(id);
     const tree = known?.directLink !== undefined ? known : (this.#createStar(from, hops) ?? known);
-    // Refresh the tree's position in the LRU map.
-    if (tree) this.#trees.set(id, tree);
+    if (tree && tree !== known) this.#trees.set(id, tree);
     for (const link of this.#links) {
       if (link !== from && link !== tree?.directLink && tree?.lazy.has(link) !== true) yield link;
     }

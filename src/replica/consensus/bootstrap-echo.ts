@@ -1,5 +1,5 @@
+import QuickLRU from 'quick-lru';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
-import { LruMap } from '../../model/base/lru-map.js';
 import { MAX_BUCKETS, MAX_MEMBERS } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
 import type { BootstrapQuery, BootstrapReply, BootstrapPollResult } from '../../protocol/messages.js';
@@ -37,8 +37,8 @@ export class BootstrapEcho {
   readonly #core: ReplicaCore;
   readonly #answerLocally: (turn: Turn, query: BootstrapQuery) => string | undefined;
   /** Whether each recent poll has arrived along a chain of seeds. */
-  readonly #seen = new LruMap<string, boolean>(MIN_KEPT_VISITS);
-  #visits = new LruMap<number, PollVisit>(MIN_KEPT_VISITS);
+  readonly #seen = new QuickLRU<string, boolean>({ maxSize: MIN_KEPT_VISITS });
+  #visits = new QuickLRU<number, PollVisit>({ maxSize: MIN_KEPT_VISITS });
   #receivedIds = 0;
   #lastRound = 0;
   #lastRequest = 0;
@@ -106,7 +106,7 @@ export class BootstrapEcho {
     this.#receivedIds += reply.answered.length + reply.holders.length;
     if (this.#receivedIds <= MAX_RECEIVED_IDS) return;
     this.#receivedIds = 0;
-    this.#visits = new LruMap(MIN_KEPT_VISITS);
+    this.#visits = new QuickLRU({ maxSize: MIN_KEPT_VISITS });
   }
 
   onLinkDown(turn: Turn, link: Link): void {

@@ -1,5 +1,5 @@
+import QuickLRU from 'quick-lru';
 import type { PeerId } from '../../model/base/ids.js';
-import { LruMap } from '../../model/base/lru-map.js';
 import { MAX_VOTERS } from '../../protocol/limits.js';
 import type { ReplicaCore } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
@@ -68,7 +68,7 @@ export class GroupPeers {
    * The most recent peers that this process has seen as voters, including the current voters. The value is
    * `false` for a peer that left only because it was not assigned, and may therefore return.
    */
-  readonly pastVoters = new LruMap<PeerId, boolean>(4 * MAX_VOTERS);
+  readonly pastVoters = new QuickLRU<PeerId, boolean>({ maxSize: 4 * MAX_VOTERS });
   /** The peers that this peer has selected as initial voters. It needs links to them for the bootstrap. */
   selected: readonly VoterCandidate[] = [];
   readonly #core: ReplicaCore;

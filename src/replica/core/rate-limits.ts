@@ -1,7 +1,7 @@
+import QuickLRU from 'quick-lru';
 import type { TokenBucket } from '../../model/base/token-bucket.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { PeerMessage } from '../../protocol/messages.js';
-import { LruMap } from '../../model/base/lru-map.js';
 
 /** Small messages that are cheap to handle. They share one generous quota. */
 const CONTROL_MESSAGES: ReadonlySet<PeerMessage['type']> = new Set([
@@ -56,7 +56,7 @@ const MIN_TRACKED = 512;
 
 /** Lowers the level of repeated warnings, so that a peer that keeps reconnecting cannot flood the log. */
 export class LogThrottle {
-  readonly #loggedAt = new LruMap<string, number>(MIN_TRACKED);
+  readonly #loggedAt = new QuickLRU<string, number>({ maxSize: MIN_TRACKED });
 
   /**
    * Returns `warn` at most once in ten minutes for each combination of kind and subject, and `debug`

@@ -1,8 +1,8 @@
 import { Buffer } from 'node:buffer';
+import QuickLRU from 'quick-lru';
 import { TokenBucket } from '../../model/base/token-bucket.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { LinkId, SessionId } from '../../model/base/ids.js';
-import { LruMap } from '../../model/base/lru-map.js';
 import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS, MAX_MEMBERS, MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
@@ -27,9 +27,9 @@ export class ScatterGather implements Component {
   readonly name = 'scatter-gather';
   readonly #core: ReplicaCore;
   /** For each requester, the number of its latest request and the link on which that request arrived. */
-  readonly #requesters = new LruMap<SessionId, { readonly round: number; readonly from: LinkId }>(
-    MAX_MEMBERS,
-  );
+  readonly #requesters = new QuickLRU<SessionId, { readonly round: number; readonly from: LinkId }>({
+    maxSize: MAX_MEMBERS,
+  });
   readonly #budgets = new WeakMap<Link, TokenBucket>();
 
   readonly handlers: MessageHandlers = {

@@ -1,4 +1,4 @@
-import { LruMap } from '../../model/base/lru-map.js';
+import QuickLRU from 'quick-lru';
 import type { PeerId } from '../../model/base/ids.js';
 import { isLoopbackHost } from '../../model/base/address-checks.js';
 import type { AddressBook } from '../../protocol/address-book.js';
@@ -39,7 +39,7 @@ const MIN_TRACKED = 2_048;
  * a ban an abuser could reset its quotas by reconnecting.
  */
 export class BanList {
-  readonly #scores = new LruMap<string, Score>(MIN_TRACKED);
+  readonly #scores = new QuickLRU<string, Score>({ maxSize: MIN_TRACKED });
 
   /** Records that a link was closed for abuse. */
   recordOffence(link: Link, now: number): void {

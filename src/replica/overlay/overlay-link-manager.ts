@@ -1,7 +1,7 @@
+import QuickLRU from 'quick-lru';
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import { type LinkId, type PeerId, isId, type BucketName } from '../../model/base/ids.js';
 import { isCanonicalUrl } from '../../model/base/address-checks.js';
-import { LruMap } from '../../model/base/lru-map.js';
 import type { FailedLink, LinkFailure } from '../../model/links/link-failure.js';
 import { type Link, openLink, findDuplicateLinks } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
@@ -65,7 +65,7 @@ export class Overlay implements Component {
    * The last known sync state of the most recently disconnected neighbours. The map is small, because in a
    * larger cluster the members' announcements give enough information.
    */
-  readonly lastSeen = new LruMap<PeerId, LastSeenState>(32);
+  readonly lastSeen = new QuickLRU<PeerId, LastSeenState>({ maxSize: 32 });
   readonly #heartbeat: Heartbeat;
   readonly #shuffles: Shuffles;
   readonly #discovery: Discovery;

@@ -1,8 +1,8 @@
+import QuickLRU from 'quick-lru';
 import { TokenBucket } from '../../model/base/token-bucket.js';
 import { equalBytes } from '../../model/base/bytes.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { PeerId } from '../../model/base/ids.js';
-import { LruMap } from '../../model/base/lru-map.js';
 import { encodeMessage } from '../../protocol/codec.js';
 import { buildFrames } from '../../protocol/frame/frame-builder.js';
 import { PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
@@ -56,7 +56,7 @@ export class RepairResponder {
    * The work budgets. They are tracked per peer instead of per link, so that reconnecting does not reset
    * them.
    */
-  readonly #budgets = new LruMap<PeerId, TokenBucket>(MIN_TRACKED);
+  readonly #budgets = new QuickLRU<PeerId, TokenBucket>({ maxSize: MIN_TRACKED });
 
   constructor(core: ReplicaCore) {
     this.#core = core;

@@ -1,8 +1,8 @@
+import TinyQueue from 'tinyqueue';
 import { copyString } from '../../model/base/bytes.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
 import { getOrCreate } from '../../model/base/collections.js';
-import { Heap } from '../../model/base/binary-heap.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { isRuleKey, readCaller, readRecordId } from '../../model/idempotency-record-keys.js';
 
@@ -31,7 +31,7 @@ export class IdempotencyTable {
    * the same request concurrently.
    */
   readonly #records = new Map<BucketName, Map<string, readonly IndexedRecord[]>>();
-  readonly #deadlines = new Heap<IndexedRecord>((a, b) => a.deleteAt < b.deleteAt);
+  readonly #deadlines = new TinyQueue<IndexedRecord>([], (a, b) => a.deleteAt - b.deleteAt);
   readonly #shares: FairShare;
 
   constructor(maxBytes: number) {

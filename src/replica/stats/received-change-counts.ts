@@ -1,5 +1,5 @@
+import QuickLRU from 'quick-lru';
 import type { PeerId } from '../../model/base/ids.js';
-import { LruMap } from '../../model/base/lru-map.js';
 import type { Component } from '../core/component.js';
 import { FrameUpdate } from '../core/frame-update.js';
 import type { ChangeSource } from '../core/inputs-and-effects.js';
@@ -17,7 +17,7 @@ export type DeliveryCounts = Readonly<Record<ChangeSource['via'], number>>;
  */
 export class DeliveryStats implements Component {
   readonly name = 'stats';
-  readonly #counts = new LruMap<PeerId, Record<ChangeSource['via'], number>>(MIN_TRACKED);
+  readonly #counts = new QuickLRU<PeerId, Record<ChangeSource['via'], number>>({ maxSize: MIN_TRACKED });
 
   get(peer: PeerId): DeliveryCounts | undefined {
     return this.#counts.get(peer);

@@ -1,6 +1,6 @@
+import QuickLRU from 'quick-lru';
 import type { Link } from '../../protocol/link-state.js';
 import type { PeerId } from '../../model/base/ids.js';
-import { LruMap } from '../../model/base/lru-map.js';
 
 /**
  * A sync is never interrupted before it has run for this long, because even one large chunk can take a long
@@ -66,7 +66,7 @@ interface BackoffState {
  * excluded completely, because it may be the only source.
  */
 export class PeerBackoff {
-  readonly #byPeer = new LruMap<PeerId, BackoffState>(MIN_TRACKED);
+  readonly #byPeer = new QuickLRU<PeerId, BackoffState>({ maxSize: MIN_TRACKED });
 
   add({ hello }: Link, now: number): void {
     if (!hello) return;

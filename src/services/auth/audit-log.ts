@@ -1,6 +1,6 @@
 import { join } from 'node:path';
+import QuickLRU from 'quick-lru';
 import { TokenBucket } from '../../model/base/token-bucket.js';
-import { LruMap } from '../../model/base/lru-map.js';
 import type { Config } from '../../config/config.js';
 import type { SecurityHooks } from '../../security/credential-reloader.js';
 import { toAddressKey } from '../../security/ip-rate-limiter.js';
@@ -44,7 +44,9 @@ interface AuditRecord extends AuditEvent {
 /** Records the clients' actions at this peer, one JSON line each. */
 export class AuditLog {
   readonly #files = new Map<AuditCategory, AuditFile>();
-  readonly #rateLimits = new LruMap<string, { readonly lines: TokenBucket; skipped: number }>(16_384);
+  readonly #rateLimits = new QuickLRU<string, { readonly lines: TokenBucket; skipped: number }>({
+    maxSize: 16_384,
+  });
   readonly #clock: () => number;
 
   constructor({ audit, dataDir }: Config, { clock, onLog }: SecurityHooks) {
@@ -78,11 +80,14 @@ export class AuditLog {
   #applyRateLimit(category: AuditCategory, line: AuditRecord): AuditRecord | undefined {
     const now = performance.now();
     const caller = `${category === 'administration' ? line.act : category} ${line.id} ${toAddressKey(line.from)}`;
-    const rateLimit = this.#rateLimits.get(caller) ?? {
-      lines: new TokenBucket(now, BASE_CATEGORY_RATE),
-      skipped: 0,
-    };
-    this.#rateLimits.set(caller, rateLimit);
+    let rateLimit = this.#rateLimits.get(caller);
+    if (rateLimit === undefined) {
+      rateLimit = {
+        lines: new TokenBucket(now, BASE_CATEGORY_RATE),
+        skipped: 0,
+      };
+      this.#rateLimits.set(caller, rateLimit);
+    }
     const skipped = rateLimit.skipped++;
     if (rateLimit.lines.readyAt(now) > now) return undefined;
     rateLimit.lines.spend(now, 1);

@@ -1,4 +1,4 @@
-import { LruMap } from '../../model/base/lru-map.js';
+import QuickLRU from 'quick-lru';
 import { getOrCreate } from '../../model/base/collections.js';
 import { type Grant, parseGrant } from '../../model/security/grant.js';
 import { computeDigest } from '../../model/security/key-fingerprint.js';
@@ -42,7 +42,7 @@ export class PrincipalStore {
   readonly #adminDigest: string;
   readonly #anonymousGrants: readonly Grant[];
   readonly #byDigest = new Map<string, Principal>();
-  readonly #byAddress = new LruMap<string, Principal>(16_384);
+  readonly #byAddress = new QuickLRU<string, Principal>({ maxSize: 16_384 });
 
   constructor(keyring: Keyring) {
     this.#keyring = keyring;
@@ -63,12 +63,15 @@ export class PrincipalStore {
     const { config } = this.#keyring;
     if (allowsUnauthenticated(config)) return GUEST;
     const addressKey = toAddressKey(address);
-    const principal = this.#byAddress.get(addressKey) ?? {
-      identity: { name: null, grants: config.security.anonymousGrants, expiresAt: null },
-      grants: this.#anonymousGrants,
-      quota: new CallerQuota(config.limits.anonymous, 'anonymous'),
-    };
-    this.#byAddress.set(addressKey, principal);
+    let principal = this.#byAddress.get(addressKey);
+    if (principal === undefined) {
+      principal = {
+        identity: { name: null, grants: config.security.anonymousGrants, expiresAt: null },
+        grants: this.#anonymousGrants,
+        quota: new CallerQuota(config.limits.anonymous, 'anonymous'),
+      };
+      this.#byAddress.set(addressKey, principal);
+    }
     return principal;
   }
 

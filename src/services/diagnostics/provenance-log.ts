@@ -1,8 +1,8 @@
 import { Buffer } from 'node:buffer';
 import { StringDecoder } from 'node:string_decoder';
+import QuickLRU from 'quick-lru';
 import { copyString } from '../../model/base/bytes.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { LruMap } from '../../model/base/lru-map.js';
 import { type Cell, isLive, without } from '../../model/cell.js';
 import type { Dot } from '../../model/vector/dot.js';
 import type { Entry } from '../../model/entry.js';
@@ -88,7 +88,7 @@ const TOMBSTONE: Preview = { preview: null, bytes: 0 };
  */
 export class ProvenanceLog {
   #runs: Run[] = [];
-  readonly #replaced = new Map<string, LruMap<string, readonly StoredEntry[]>>();
+  readonly #replaced = new Map<string, QuickLRU<string, readonly StoredEntry[]>>();
 
   registerTables(tables: TableRegistry): void {
     tables.register('history_arrivals', 2 * MIN_RUNS, () => this.#runs.length);
@@ -128,7 +128,7 @@ export class ProvenanceLog {
   /** @param superseded newest first */
   #addReplaced(bucket: BucketName, key: string, superseded: Cell, isOverwrite: boolean, at: number): void {
     let byKey = this.#replaced.get(bucket);
-    if (!byKey) this.#replaced.set(bucket, (byKey = new LruMap(MIN_KEYS)));
+    if (!byKey) this.#replaced.set(bucket, (byKey = new QuickLRU({ maxSize: MIN_KEYS })));
     const replaced = superseded.map((old) => (isOverwrite ? retainValue(old, key, at) : omitValue(old, at)));
     const earlier = byKey.get(key);
     byKey.set(key, earlier ? replaced.concat(earlier).slice(0, MAX_REPLACED) : replaced);

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import TinyQueue from 'tinyqueue';
 import { withoutShadowed } from '../../model/renewals-and-invalidations.js';
-import { Heap } from '../../model/base/binary-heap.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { ShardedMap } from '../../model/base/sharded-map.js';
 import { copyString } from '../../model/base/bytes.js';
@@ -59,8 +59,8 @@ interface QueuedExpiry {
 
 type LoadListener = (bucket: BucketName, key: string, cell: Cell, startedAt: number) => void;
 
-const createHeap = (): Heap<QueuedExpiry> =>
-  new Heap<QueuedExpiry>((a, b) => a.at < b.at || (a.at === b.at && a.order < b.order));
+const createHeap = (): TinyQueue<QueuedExpiry> =>
+  new TinyQueue<QueuedExpiry>([], (a, b) => a.at - b.at || a.order - b.order);
 
 /**
  * Tracks the values that have a TTL, counts them, and reports each expiry. An expiry causes no write and no
@@ -154,7 +154,7 @@ export class ExpiryQueue {
   }
 
   #schedule(): void {
-    if (this.#queue.size > MAX_STALE_EXPIRIES && this.#queue.size > 2 * this.#size) this.#rebuildQueue();
+    if (this.#queue.length > MAX_STALE_EXPIRIES && this.#queue.length > 2 * this.#size) this.#rebuildQueue();
     this.#setTimer();
   }
 

@@ -1,6 +1,6 @@
+import QuickLRU from 'quick-lru';
 import type { BucketName } from '../../model/base/ids.js';
 import { highest } from '../../model/base/intervals.js';
-import { LruMap } from '../../model/base/lru-map.js';
 import {
   coversBucket,
   formatRow,
@@ -37,7 +37,7 @@ export class CoarseBarriers {
   readonly #engine: Engine;
   readonly #queryPeers: () => Promise<QueryResult>;
   readonly #wallClock: () => number;
-  readonly #barriers = new LruMap<string, Barrier>(MAX_BARRIERS);
+  readonly #barriers = new QuickLRU<string, Barrier>({ maxSize: MAX_BARRIERS });
   readonly #evidence = new WeakMap<QueryResult, RowEvidence>();
 
   constructor(engine: Engine, queryPeers: () => Promise<QueryResult>, wallClock: () => number) {
@@ -80,8 +80,11 @@ export class CoarseBarriers {
 
   #getBarrier(row: SessionRow): Barrier {
     const key = formatRow(row);
-    const barrier = this.#barriers.get(key) ?? { passed: new WeakSet(), repeatAt: 0 };
-    this.#barriers.set(key, barrier);
+    let barrier = this.#barriers.get(key);
+    if (barrier === undefined) {
+      barrier = { passed: new WeakSet(), repeatAt: 0 };
+      this.#barriers.set(key, barrier);
+    }
     return barrier;
   }
 
@@ -119,8 +122,11 @@ export class CoarseBarriers {
   async #query(row: SessionRow, barrier: Barrier): Promise<void> {
     const askedAt = this.#wallClock();
     const result = await this.#queryPeers();
-    const evidence = this.#evidence.get(result) ?? new RowEvidence(this.#engine, result);
-    this.#evidence.set(result, evidence);
+    let evidence = this.#evidence.get(result);
+    if (evidence === undefined) {
+      evidence = new RowEvidence(this.#engine, result);
+      this.#evidence.set(result, evidence);
+    }
     barrier.found = { vectors: evidence.vectors, covers: evidence.createCheck(row, askedAt) };
   }
 }

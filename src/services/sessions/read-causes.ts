@@ -1,9 +1,9 @@
 import { Buffer } from 'node:buffer';
+import QuickLRU from 'quick-lru';
 import { addDependencies, type CausalMeta } from '../../model/causal-dependencies.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { highest, pairs, prefix } from '../../model/base/intervals.js';
-import { LruMap } from '../../model/base/lru-map.js';
 import type { Dependencies } from '../../model/entry-metadata.js';
 import type { Dot } from '../../model/vector/dot.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
@@ -37,7 +37,7 @@ export class ReadCauses {
   readonly #engine: Engine;
   /** The writes that arrived before their dependencies. Each bucket has at most one row for each writer. */
   readonly #early = new Map<BucketName, Map<WriterId, EarlyWrites>>();
-  readonly #firstMisses = new LruMap<string, FirstMiss>(128);
+  readonly #firstMisses = new QuickLRU<string, FirstMiss>({ maxSize: 128 });
   /** The copies whose stored writes `#early` includes. */
   readonly #loaded = new WeakSet<BucketState>();
 
@@ -171,8 +171,11 @@ export class ReadCauses {
 
   #recordMiss({ name }: BucketState, { writerId, seq }: Dot, missing: VersionVector): FirstMiss {
     const id = `${name}.${Buffer.from(missing.hash()).toString('base64')}`;
-    const first = this.#firstMisses.get(id) ?? { at: performance.now(), write: { writerId, seq } };
-    this.#firstMisses.set(id, first);
+    let first = this.#firstMisses.get(id);
+    if (first === undefined) {
+      first = { at: performance.now(), write: { writerId, seq } };
+      this.#firstMisses.set(id, first);
+    }
     return first;
   }
 }

@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto';
+import QuickLRU from 'quick-lru';
 import { waitAtMost } from '../../contract/abort.js';
 import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
 import type { OperationSpec, Reply } from '../../contract/operation.js';
@@ -6,7 +7,6 @@ import { getBucket, type Options } from '../../contract/shared-options.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { RumeurError } from '../../model/base/errors.js';
 import { type BucketName, isSystemBucket } from '../../model/base/ids.js';
-import { LruMap } from '../../model/base/lru-map.js';
 import type { TableRegistry } from '../../model/base/table-size-metrics.js';
 import type { Cell } from '../../model/cell.js';
 import { type Access, type Keys, SOME_KEY } from '../../model/security/grant.js';
@@ -99,9 +99,9 @@ export class SessionService implements EngineListener {
   readonly #waiters: SessionWaiters;
   readonly #readCauses: ReadCauses;
   readonly #writeCauses: WriteCauses;
-  readonly #parsed = new LruMap<string, SessionRequest>(MAX_CACHED_TOKENS);
+  readonly #parsed = new QuickLRU<string, SessionRequest>({ maxSize: MAX_CACHED_TOKENS });
   /** A long token is needed again only by the other shards of its call. */
-  readonly #parsedLong = new LruMap<string, SessionRequest>(1);
+  readonly #parsedLong = new QuickLRU<string, SessionRequest>({ maxSize: 1 });
   /** For each bucket, the writes that a new write need not record as its causes. */
   readonly #stable = new Map<string, { readonly dots: VersionVector; refreshAt: number }>();
   readonly #stableWrites: StableWrites;

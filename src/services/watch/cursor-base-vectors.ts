@@ -10,10 +10,10 @@
  * A cursor sent by a client never causes a table to be created.
  */
 import { Buffer } from 'node:buffer';
+import QuickLRU from 'quick-lru';
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { isId, type WriterId, WRITERS_BUCKET } from '../../model/base/ids.js';
-import { LruMap } from '../../model/base/lru-map.js';
 import { hasLive, getCellKey } from '../../model/cell.js';
 import { type Intervals, isIntervals } from '../../model/base/intervals.js';
 import type { PutOp } from '../../model/write-op.js';
@@ -70,7 +70,7 @@ interface StoredTable {
 export class WriterTables {
   readonly #store: TableStore;
   /** The decoded tables, keyed by `bucket/name`. */
-  #cache = new LruMap<string, WriterTable>(CACHED_TABLES);
+  #cache = new QuickLRU<string, WriterTable>({ maxSize: CACHED_TABLES });
   /** The table that new cursors use, by bucket. */
   readonly #current = new Map<string, WriterTable>();
   readonly #updates = new Map<string, TokenBucket>();
@@ -138,7 +138,7 @@ export class WriterTables {
 
   /** Forgets a dropped copy. Other holders use the stored tables until the bucket is deleted. */
   forget(bucket: string, isDeleted: boolean): void {
-    this.#cache = new LruMap(CACHED_TABLES);
+    this.#cache = new QuickLRU({ maxSize: CACHED_TABLES });
     this.#current.delete(bucket);
     this.#updates.delete(bucket);
     const deletes = isDeleted ? this.#listDeletes({ prefix: `${bucket}/` }) : [];
@@ -219,7 +219,7 @@ export class WriterTables {
    */
   #discard(table: WriterTable): void {
     table.isLost = true;
-    this.#cache = new LruMap(CACHED_TABLES);
+    this.#cache = new QuickLRU({ maxSize: CACHED_TABLES });
     this.#current.clear();
     this.#retryAt = this.#store.now() + RETRY_MS;
   }

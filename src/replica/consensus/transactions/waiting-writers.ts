@@ -1,5 +1,5 @@
+import QuickLRU from 'quick-lru';
 import { RumeurError } from '../../../model/base/errors.js';
-import { LruMap } from '../../../model/base/lru-map.js';
 import { MAX_TRANSACTION_ITEMS } from '../../../model/transactions/transaction-types.js';
 import type { Turn } from '../../core/turn-context.js';
 import type { PendingState } from '../proposals/uncommitted-view.js';
@@ -23,7 +23,7 @@ interface WaitingWriter {
  */
 export class WaitingWriters {
   readonly #pending: PendingState;
-  readonly #byKey = new LruMap<string, WaitingWriter>(MAX_TRANSACTION_ITEMS);
+  readonly #byKey = new QuickLRU<string, WaitingWriter>({ maxSize: MAX_TRANSACTION_ITEMS });
 
   constructor(pending: PendingState) {
     this.#pending = pending;

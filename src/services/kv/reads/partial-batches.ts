@@ -3,8 +3,8 @@
  * two of its effects can arrive earlier: a repair removes the values that it deleted, and a renewal carries a
  * copy of one of its values. A read of several keys must not show either without the batch.
  */
+import QuickLRU from 'quick-lru';
 import { RumeurError } from '../../../model/base/errors.js';
-import { LruMap } from '../../../model/base/lru-map.js';
 import type { Cell } from '../../../model/cell.js';
 import { toUserName } from '../../../model/placement/stored-names.js';
 import { getVersion } from '../../../model/renewals-and-invalidations.js';
@@ -26,7 +26,7 @@ export type RenewalCheck = (bucket: BucketState, cell: Cell, covered?: VersionVe
 
 export function createRenewalCheck(engine: Engine): RenewalCheck {
   // The delay counts from the first renewal of a version. Otherwise a busy key would extend it forever.
-  const firstRenewalTimes = new LruMap<string, number>(MIN_REMEMBERED_VERSIONS);
+  const firstRenewalTimes = new QuickLRU<string, number>({ maxSize: MIN_REMEMBERED_VERSIONS });
   return (bucket, cell, covered = bucket.vector) => {
     const entry = cell[0];
     if (!bucket.policy.hasAmendments || !entry?.meta?.renewsBatch) return;
@@ -34,8 +34,11 @@ export function createRenewalCheck(engine: Engine): RenewalCheck {
     if (covered.covers(version)) return;
     const source = engine.inspector.findPeerWith(bucket, VersionVector.fromDots([version]));
     const id = `${bucket.name} ${dotToText(version)}`;
-    const renewedAt = firstRenewalTimes.get(id) ?? stampMillis(entry.stamp);
-    firstRenewalTimes.set(id, renewedAt);
+    let renewedAt = firstRenewalTimes.get(id);
+    if (renewedAt === undefined) {
+      renewedAt = stampMillis(entry.stamp);
+      firstRenewalTimes.set(id, renewedAt);
+    }
     const isRecent = engine.now() - renewedAt < REPORT_DELAY_MS;
     const hasArrivedSince = bucket.vector.covers(version);
     if (source !== undefined || isRecent || hasArrivedSince) throw createPartialBatchError(bucket, source);

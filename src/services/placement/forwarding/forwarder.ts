@@ -1,11 +1,11 @@
 /** Forwards calls to holders, and serves the calls that other peers forward. It is loaded on first use. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import QuickLRU from 'quick-lru';
 import type { Reply } from '../../../contract/operation.js';
 import { getOrCreate } from '../../../model/base/collections.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { FairShare } from '../../../model/base/fair-share.js';
 import type { BucketName, LinkId } from '../../../model/base/ids.js';
-import { LruMap } from '../../../model/base/lru-map.js';
 import { createNotServingError } from '../../../model/placement/not-serving-error.js';
 import { parseStoredName } from '../../../model/placement/stored-names.js';
 import { MAX_BUCKETS } from '../../../protocol/limits.js';
@@ -30,7 +30,9 @@ export class Forwarder {
   /** The queues that have calls, by stored bucket and client connection. */
   readonly #queues = new Map<BucketName, Map<AbortSignal, CallQueue>>();
   /** The link in use for each stored bucket. All callers use it, so that they read their own writes. */
-  readonly #routes = new LruMap<BucketName, { readonly link: LinkId; isRefused: boolean }>(MAX_BUCKETS);
+  readonly #routes = new QuickLRU<BucketName, { readonly link: LinkId; isRefused: boolean }>({
+    maxSize: MAX_BUCKETS,
+  });
   readonly #share = new FairShare(MAX_PENDING_BYTES);
   /** Represents the connection of the embedded library, which never ends. */
   readonly #embedded = new AbortController().signal;
