@@ -3,6 +3,7 @@ import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { getOrCreate } from '../../src/model/base/collections.js';
 import type { Connection } from '../../src/client/connection.js';
 import { getArgument, getTextOption, type CommandContext, type CommandModule } from '../command.js';
+import { mayExceedBytes } from '../bulk-load/size-bounds.js';
 import { EXIT } from '../exit-codes.js';
 import { printDiagnostic, print } from '../output.js';
 import { checkRange } from '../restore/check-cluster.js';
@@ -26,10 +27,11 @@ import {
   isInvalidRecord,
   type ParsedRecord,
 } from '../import-export/record-format.js';
-import { BatchSender } from '../import-export/batch-sender.js';
-import { createBucketSink } from '../import-export/bucket-sink.js';
+import { BulkLoader } from '../bulk-load/bulk-loader.js';
+import type { CallPipeline } from '../bulk-load/call-pipeline.js';
+import { createImportPipeline, ImportWriter } from '../import-export/import-writer.js';
 import { readInput } from '../import-export/read-input.js';
-import { BucketMapper } from '../import-export/bucket-mapping.js';
+import { BucketMapper } from '../import-export/bucket-mapper.js';
 
 export const command: CommandModule = {
   usage: {
@@ -102,7 +104,8 @@ interface Routed {
 class Import {
   readonly #input: Input;
   readonly #to: Destination;
-  readonly #senders = new Map<string, BatchSender>();
+  readonly #pipeline: CallPipeline;
+  readonly #loaders = new Map<string, BulkLoader<ImportRecord>>();
   #invalidCount = 0;
   #expiredCount = 0;
   /** How far the cluster's clock is ahead of the local one. It is measured when a key first seems expired. */
@@ -111,6 +114,7 @@ class Import {
   private constructor(input: Input, to: Destination) {
     this.#input = input;
     this.#to = to;
+    this.#pipeline = createImportPipeline(to.session.options.timeoutMs);
   }
 
   /** @throws RumeurError `BUCKET_UNKNOWN`, and the errors of `Session.connect` */
@@ -210,11 +214,12 @@ class Import {
         const { expiresAt = Infinity } = routed.entry;
         const isExpired = expiresAt <= Date.now() && expiresAt <= (await this.#readClusterTime(routed));
         if (isExpired) this.#expiredCount++;
-        else await this.#getSender(routed, progress).add(routed.entry);
+        else await this.#getLoader(routed, progress).add([routed.entry]);
       }
       progress.update(position, this.#written);
     }
-    for (const sender of this.#senders.values()) await sender.finish();
+    for (const loader of this.#loaders.values()) await loader.flush();
+    await this.#pipeline.drain();
     inventory.checkComplete();
     // An input file that has no header is not checked before the import starts. For such input, a mistyped
     // `--from-bucket` can be detected only here.
@@ -239,27 +244,22 @@ class Import {
     if ('problem' in target) return target;
     // The value size limit does not apply to a record for a set bucket, because each member is written
     // separately.
-    const mayBeTooLarge = target.policy !== 'set' && entry.value.length > limits.valueBytes / 3;
+    const mayBeTooLarge = target.policy !== 'set' && mayExceedBytes(entry.value, limits.valueBytes);
     const checked = mayBeTooLarge ? validateRecord(entry, limits) : entry;
-    return isInvalidRecord(checked) ? checked : { entry, ...target };
+    return isInvalidRecord(checked) ? checked : { entry, bucket: target.bucket, policy: target.policy };
   }
 
-  #getSender({ bucket, policy }: Routed, progress: TransferProgress): BatchSender {
-    const { client, session } = this.#to;
-    return getOrCreate(
-      this.#senders,
-      bucket,
-      () =>
-        new BatchSender(createBucketSink(client, bucket, policy), {
-          onInvalid: ({ number }, { message, code }) =>
-            this.#report(progress, number, `${message} (${code})`),
-          retryTimeoutMs: session.options.timeoutMs,
-        }),
-    );
+  #getLoader({ bucket, policy }: Routed, progress: TransferProgress): BulkLoader<ImportRecord> {
+    return getOrCreate(this.#loaders, bucket, () => {
+      const writer = new ImportWriter(this.#to.client, bucket, policy);
+      return new BulkLoader<ImportRecord>(this.#pipeline, writer, (record, error) => {
+        this.#report(progress, record.number, `${error.message} (${error.code})`);
+      });
+    });
   }
 
   get #written(): number {
-    return [...this.#senders.values()].reduce((sum, { written }) => sum + written, 0);
+    return [...this.#loaders.values()].reduce((sum, { written }) => sum + written, 0);
   }
 
   #report(progress: TransferProgress, number: number, problem: string): void {

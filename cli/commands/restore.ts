@@ -14,7 +14,8 @@ import { EXIT } from '../exit-codes.js';
 import { formatSeconds } from '../import-export/progress.js';
 import { formatName, print, printDiagnostic, warnIfPattern } from '../output.js';
 import { checkBuckets, checkRange, findTarget, waitUntilCaughtUp } from '../restore/check-cluster.js';
-import { RestoreJob, type RestorePlan } from '../restore/restore-job.js';
+import { RestoreJob } from '../restore/restore-job.js';
+import type { RestorePlan } from '../restore/restore-plan.js';
 import { countOutcome, formatReports, summarize } from '../restore/summary.js';
 
 export const command: CommandModule = {

@@ -10,6 +10,7 @@ import {
   stringifiesTo,
   validateAndCompact,
 } from '../../src/contract/json-text.js';
+import { mayExceedValueLimits } from '../bulk-load/size-bounds.js';
 
 /** One key to write. `number` is its line number in the input, and `value` is JSON text or bytes. */
 export interface ImportRecord {
@@ -31,7 +32,7 @@ export interface ImportRecord {
 }
 
 /** A record that cannot be imported, with the reason. */
-export interface InvalidRecord {
+interface InvalidRecord {
   readonly number: number;
   readonly problem: string;
 }
@@ -50,41 +51,45 @@ export function parseLine(number: number, text: string, limits: ValueLimits): Pa
 }
 
 /** Checks a record against the limits. A string `value` must already be valid JSON. */
-export function validateRecord(entry: ImportRecord, limits: ValueLimits): ParsedRecord {
+export function validateRecord(record: ImportRecord, limits: ValueLimits): ParsedRecord {
   try {
-    checkKey(entry.key, limits);
-    // Skip the check for text that is too short to exceed the size or depth limit.
-    if (entry.value.length > Math.min(limits.valueDepth, limits.valueBytes / 3)) {
-      encodeRaw(entry.value, limits);
-    }
-    return entry;
+    checkKey(record.key, limits);
+    if (mayExceedValueLimits(record.value, limits)) encodeRaw(record.value, limits);
+    return record;
   } catch (thrown) {
-    return { number: entry.number, problem: toRumeurError(thrown).message };
+    return { number: record.number, problem: toRumeurError(thrown).message };
   }
 }
 
-type Members = Omit<ImportRecord, 'number'>;
+type RecordFields = Omit<ImportRecord, 'number'>;
 
 const isTrue = (given: unknown): boolean => given === true;
 const isString = (given: unknown): boolean => typeof given === 'string';
+const isStringArray = (given: unknown): boolean => Array.isArray(given) && given.every(isString);
 
 /** The fields of a record other than its value, each with a validator and an error message. */
-const FIELDS = new Map<string, readonly [isValid: (given: unknown) => boolean, problem: string]>([
-  ['bucket', [isString, 'must be a string']],
-  ['key', [isString, 'must be a string']],
-  ['beside', [isTrue, 'must be true']],
-  ['continued', [isTrue, 'must be true']],
-  ['expiresAt', [Number.isSafeInteger, 'must be a whole number of milliseconds']],
-  ['tags', [(given) => Array.isArray(given) && given.every(isString), 'must be an array of strings']],
+const FIELDS = new Map<string, { isValid: (given: unknown) => boolean; problem: string }>([
+  ['bucket', { isValid: isString, problem: 'must be a string' }],
+  ['key', { isValid: isString, problem: 'must be a string' }],
+  ['beside', { isValid: isTrue, problem: 'must be true' }],
+  ['continued', { isValid: isTrue, problem: 'must be true' }],
+  ['expiresAt', { isValid: Number.isSafeInteger, problem: 'must be a whole number of milliseconds' }],
+  ['tags', { isValid: isStringArray, problem: 'must be an array of strings' }],
 ]);
 
+/** Returns the JSON text of an object without its closing brace. */
+const formatOpenObject = (fields: object): string => JSON.stringify(fields).slice(0, -1);
+
 /** Formats one line of an export. The value comes last, so that `parseLine` can copy its text unchanged. */
-export function formatRecord({ value, ...fields }: OptionalFields<Members> & Pick<Members, 'value'>): string {
+export function formatRecord({
+  value,
+  ...fields
+}: OptionalFields<RecordFields> & Pick<RecordFields, 'value'>): string {
   const content =
     typeof value === 'string'
       ? `"value":${removeLineBreaks(value)}`
       : `"base64":"${Buffer.from(value).toString('base64')}"`;
-  return `${JSON.stringify(fields).slice(0, -1)},${content}}\n`;
+  return `${formatOpenObject(fields)},${content}}\n`;
 }
 
 /**
@@ -93,7 +98,7 @@ export function formatRecord({ value, ...fields }: OptionalFields<Members> & Pic
 export const removeLineBreaks = (json: string): string =>
   /[\r\n]/.test(json) ? json.replace(/[\r\n]/g, ' ') : json;
 
-function parseFields(text: string): Members {
+function parseFields(text: string): RecordFields {
   const parsed: unknown = JSON.parse(text);
   if (!isRecord(parsed)) throw new Error('not an object with "key" and "value"');
   const { value, base64, ...fields } = parsed;
@@ -102,14 +107,14 @@ function parseFields(text: string): Members {
   for (const name of Object.keys(fields)) {
     const field = FIELDS.get(name);
     if (!field) throw new Error(`unknown field ${JSON.stringify(name)}`);
-    if (!field[0](fields[name])) throw new Error(`"${name}" ${field[1]}`);
+    if (!field.isValid(fields[name])) throw new Error(`"${name}" ${field.problem}`);
   }
-  return { ...(fields as Omit<Members, 'value'>), value: extractValue(text, fields, value) };
+  return { ...(fields as Omit<RecordFields, 'value'>), value: extractValue(text, fields, value) };
 }
 
 function extractValue(text: string, fields: object, parsedValue: unknown): string | Uint8Array {
   // Fast path for lines in the layout that `export` writes, where the value comes last.
-  const prefix = `${JSON.stringify(fields).slice(0, -1)},"value":`;
+  const prefix = `${formatOpenObject(fields)},"value":`;
   if (text.startsWith(prefix) && text.endsWith('}')) {
     const rest = text.slice(prefix.length, -1);
     // If the rest is valid JSON by itself, the value really is the last field of the line.
@@ -126,6 +131,7 @@ function extractValue(text: string, fields: object, parsedValue: unknown): strin
 function decodeBytes(json: string): Uint8Array {
   const text = JSON.parse(json) as unknown;
   const bytes = Buffer.from(typeof text === 'string' ? text : '', 'base64');
+  // `Buffer.from` ignores invalid characters, so only a round trip detects them.
   if (bytes.toString('base64') === text) return bytes;
   throw new Error('"base64" must be a valid base64 string');
 }

@@ -7,7 +7,7 @@ import { parseStoredName, toQualifiedName, toUserName } from '../../src/model/pl
 import { isControlBucket } from '../../src/services/restore/control-state.js';
 import type { RestoreCheck } from '../../src/services/restore/restore-service.js';
 import { printDiagnostic } from '../output.js';
-import type { RestorePlan } from './restore-job.js';
+import type { RestorePlan } from './restore-plan.js';
 
 const POLL_MS = 200;
 

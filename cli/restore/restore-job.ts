@@ -6,17 +6,14 @@
  * the sorted keys of the backup, and the peer deletes the keys between them.
  */
 import { readBackup } from '../../src/backup/format/read-backup.js';
-import type { BackupBucket, BackupHeader } from '../../src/backup/format/header.js';
-import type { Source } from '../../src/backup/targets/locations.js';
-import type { Connection } from '../../src/client/connection.js';
+import type { BackupBucket } from '../../src/backup/format/header.js';
 import { compareUtf8 } from '../../src/model/base/bytes.js';
+import { getOrCreate } from '../../src/model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { type Cell, getCellKey } from '../../src/model/cell.js';
 import { isInternalRecordKey } from '../../src/model/idempotency-record-keys.js';
-import { findShard } from '../../src/model/base/find-shard.js';
 import type { Policy } from '../../src/model/policies/policy.js';
 import { getPolicy } from '../../src/model/policies/registry.js';
-import { splitMemberKey } from '../../src/model/policies/set.js';
 import { withoutShadowed } from '../../src/model/renewals-and-invalidations.js';
 import { filterVisible, hasValue } from '../../src/model/ttl.js';
 import { MAX_VALUE_BYTES } from '../../src/protocol/limits.js';
@@ -29,10 +26,13 @@ import {
   type RestoreReport,
 } from '../../src/services/restore/restore-types.js';
 import { parseKeyEntries, toRestoreEntries } from '../../src/services/restore/restore-entries.js';
-import type { RestoreCheck, RestoreResult } from '../../src/services/restore/restore-service.js';
+import type { RestoreResult } from '../../src/services/restore/restore-service.js';
 import { TransferProgress } from '../import-export/progress.js';
-import { CallPipeline, callWithRetries } from './call-pipeline.js';
-import { KeySorter } from './key-sorter.js';
+import { BulkLoader, type BulkWriter } from '../bulk-load/bulk-loader.js';
+import { CallPipeline } from '../bulk-load/call-pipeline.js';
+import { mayExceedBytes, mayExceedValueLimits } from '../bulk-load/size-bounds.js';
+import { KeptKeys, type KeptRange } from './kept-keys.js';
+import type { RestorePlan } from './restore-plan.js';
 
 /** One call is one commit, which delays the peer's other clients. It should take about a millisecond. */
 const MAX_CALL_ENTRIES = 200;
@@ -40,18 +40,15 @@ const MAX_CALL_BYTES = 128 * 2 ** 10;
 /** The largest JSON text of one total of a counter. */
 const TOTAL_BYTES = 90;
 
-export interface RestorePlan {
-  readonly client: Connection;
-  readonly source: Source;
-  readonly header: BackupHeader;
-  readonly peer: RestoreCheck;
-  /** Maps each selected stored bucket of the backup to one of `buckets`, which are buckets of the cluster. */
-  readonly targets: ReadonlyMap<string, string>;
-  readonly buckets: ReadonlyMap<string, RestoreCheck>;
-  readonly prefix: string | undefined;
-  readonly replace: boolean;
-  readonly dryRun: boolean;
-  readonly timeoutMs: number;
+/** A key with all its siblings, which must be written atomically. */
+interface RestoreRecord {
+  readonly key: string;
+  readonly entries: readonly RestoreEntry[];
+}
+
+interface SkippedKey {
+  readonly key: string;
+  readonly reason: RestoreOutcome;
 }
 
 /** The selected keys of one chunk of the backup. */
@@ -60,56 +57,44 @@ interface SelectedKeys {
   readonly source: string;
   readonly bucket: string;
   readonly policy: Policy;
-  /** The entries of each key that can be restored. */
-  readonly keys: readonly (readonly [RestoreEntry, ...RestoreEntry[]])[];
-  readonly skipped: readonly (readonly [reason: RestoreOutcome, key: string])[];
+  readonly records: readonly RestoreRecord[];
+  readonly skipped: readonly SkippedKey[];
 }
 
 export class RestoreJob {
   /** The outcomes so far, by bucket. */
-  readonly reports: ReadonlyMap<string, RestoreReport>;
+  readonly reports = new Map<string, RestoreReport>();
   readonly #plan: RestorePlan;
-  readonly #pipeline = new CallPipeline();
-  /** The keys that `replace` must keep. Each is prefixed with its index in `#shards`, as one character. */
-  readonly #sorter = new KeySorter();
-  /** The shards of all buckets. An unsharded bucket counts as one shard without a number. */
-  readonly #shards: readonly { readonly bucket: string; readonly shard: number | undefined }[];
-  #keyCount = 0;
+  readonly #pipeline: CallPipeline;
+  readonly #keptKeys: KeptKeys;
 
   constructor(plan: RestorePlan) {
     this.#plan = plan;
-    this.reports = new Map(Array.from(plan.buckets.keys(), (name) => [name, {}]));
-    this.#shards = [...plan.buckets].flatMap(([bucket, { shards }]) =>
-      Array.from({ length: shards ?? 1 }, (_, shard) => ({ bucket, shard: shards && shard })),
-    );
+    this.#pipeline = new CallPipeline({
+      maxCalls: 16,
+      retryTimeoutMs: plan.timeoutMs,
+      comparesWithStore: true,
+    });
+    this.#keptKeys = new KeptKeys(plan.buckets);
+    for (const bucket of plan.buckets.keys()) this.reports.set(bucket, {});
   }
 
   /** @throws RumeurError `BACKUP_INVALID`, or the error for a key that the peer would reject */
   async verify(): Promise<void> {
-    const { buckets, replace } = this.#plan;
-    for await (const { bucket, policy, keys, skipped } of this.#read('verify')) {
-      const first = this.#shards.findIndex((one) => one.bucket === bucket);
-      const shards = buckets.get(bucket)?.shards ?? 1;
-      for (const entries of keys) {
-        this.#checkLimits(bucket, policy, entries);
-        if (!replace) continue;
-        const [{ key }] = entries;
-        const shard = findShard(policy.features.has('sets') ? splitMemberKey(key).key : key, shards);
-        this.#sorter.add(String.fromCharCode(first + shard) + key);
-      }
-      for (const [reason, key] of skipped) addOutcome(this.reports.get(bucket) ?? {}, reason, [key]);
-      this.#keyCount += keys.length;
+    for await (const { bucket, policy, records, skipped } of this.#read('verify')) {
+      for (const record of records) this.#checkLimits(bucket, policy, record);
+      for (const { key, reason } of skipped) addOutcome(this.#getReport(bucket), reason, [key]);
+      if (this.#plan.replace) this.#keptKeys.add(bucket, policy, records);
     }
   }
 
-  #checkLimits(bucket: string, policy: Policy, entries: SelectedKeys['keys'][number]): void {
+  #checkLimits(bucket: string, policy: Policy, { key, entries }: RestoreRecord): void {
     const { limits } = this.#plan.peer;
-    const [{ key, value }] = entries;
-    // The reader has validated the syntax, so a short entry cannot exceed a limit. One UTF-16 code unit takes
-    // at most 3 bytes in UTF-8.
-    const isShort =
-      3 * key.length <= limits.keyBytes && value.length <= Math.min(limits.valueBytes / 3, limits.valueDepth);
-    if (isShort && entries.length === 1 && !policy.aggregate) return;
+    const firstValue = entries[0]?.value ?? '';
+    const isPlainValue = entries.length === 1 && !policy.aggregate;
+    const isShort = !mayExceedBytes(key, limits.keyBytes) && !mayExceedValueLimits(firstValue, limits);
+    // The reader has already validated the syntax.
+    if (isPlainValue && isShort) return;
     try {
       parseKeyEntries(policy, limits, entries);
       const max = Math.min(maxMessageBytes(limits) - MAX_CALL_BYTES, MAX_VALUE_BYTES);
@@ -127,49 +112,41 @@ export class RestoreJob {
 
   async write(): Promise<void> {
     const { replace, dryRun } = this.#plan;
-    for await (const { source, bucket, keys } of this.#read(dryRun ? 'compare' : 'restore')) {
-      for (const { entries, bytes } of splitIntoCalls(keys)) {
-        await this.#pipeline.add(bytes, async () => {
-          await this.#call('restore', bucket, entries, { replace, source });
-        });
-      }
+    for await (const selected of this.#read(dryRun ? 'compare' : 'restore')) {
+      const loader = new BulkLoader(this.#pipeline, this.#createWriter(selected));
+      await loader.add(selected.records);
+      await loader.flush();
     }
     await this.#pipeline.drain();
     if (replace) await this.#prune();
   }
 
-  async #prune(): Promise<void> {
-    const progress = new TransferProgress({ label: 'prune', total: this.#keyCount });
-    const sorted = this.#sorter.sorted();
-    let next = sorted.next().value;
-    let done = 0;
-    const pruneRange = async (index: number, keys: string[], start?: string, through?: string) => {
-      const { bucket = '', shard } = this.#shards[index] ?? {};
-      let after = start;
-      do {
-        const kept = keys.filter((key) => compareUtf8(key, after ?? '') > 0);
-        ({ after } = await this.#call('prune', bucket, kept, { shard, after, through, all: true }));
-        progress.update(done, done);
-      } while (after !== undefined);
-      done += keys.length;
+  #createWriter({ source, bucket }: SelectedKeys): BulkWriter<RestoreRecord> {
+    const { client, prefix, replace, dryRun } = this.#plan;
+    return {
+      maxBatchValues: MAX_CALL_ENTRIES,
+      maxBatchBytes: MAX_CALL_BYTES,
+      countValues: ({ entries }) => entries.length,
+      estimateBytes,
+      write: async (records) => {
+        const entries = records.flatMap((record) => record.entries);
+        const reply = await client.call('restore', entries, { bucket, prefix, source, replace, dryRun });
+        const result = reply.value as RestoreResult;
+        addOutcomes(this.#getReport(bucket), result.outcomes);
+      },
     };
+  }
+
+  async #prune(): Promise<void> {
+    const progress = new TransferProgress({ label: 'prune', total: this.#keptKeys.count });
+    let finishedKeys = 0;
+    const showProgress = (): void => progress.update(finishedKeys, finishedKeys);
     try {
-      for (const index of this.#shards.keys()) {
-        let through: string | undefined;
-        do {
-          const keys: string[] = [];
-          const after: string | undefined = through;
-          for (
-            ;
-            next?.charCodeAt(0) === index && keys.length < MAX_CALL_ENTRIES;
-            next = sorted.next().value
-          ) {
-            keys.push(next.slice(1));
-          }
-          // The last range of a shard has no upper bound.
-          const end = (through = next?.charCodeAt(0) === index ? keys.at(-1) : undefined);
-          await this.#pipeline.add(0, () => pruneRange(index, keys, after, end));
-        } while (through !== undefined);
+      for (const range of this.#keptKeys.ranges(MAX_CALL_ENTRIES)) {
+        await this.#pipeline.add(0, async () => {
+          await this.#pruneRange(range, showProgress);
+          finishedKeys += range.keys.length;
+        });
       }
       await this.#pipeline.drain();
     } finally {
@@ -177,13 +154,24 @@ export class RestoreJob {
     }
   }
 
-  async #call(event: string, bucket: string, list: readonly unknown[], more: object): Promise<RestoreResult> {
-    const { client, prefix, dryRun, timeoutMs } = this.#plan;
-    const options = { bucket, prefix, dryRun, ...more };
-    const reply = await callWithRetries(timeoutMs, () => client.call(event, list, options));
-    const result = reply.value as RestoreResult;
-    addOutcomes(this.reports.get(bucket) ?? {}, result.outcomes);
-    return result;
+  /** One call visits a limited number of stored keys, and returns the key after which to continue. */
+  async #pruneRange(range: KeptRange, onReply: () => void): Promise<void> {
+    const { client, prefix, dryRun } = this.#plan;
+    const { bucket, shard, through } = range;
+    let { after } = range;
+    do {
+      const kept = range.keys.filter((key) => compareUtf8(key, after ?? '') > 0);
+      const options = { bucket, prefix, dryRun, shard, after, through, all: true };
+      const reply = await this.#pipeline.withRetries(() => client.call('prune', kept, options));
+      const result = reply.value as RestoreResult;
+      addOutcomes(this.#getReport(bucket), result.outcomes);
+      after = result.after;
+      onReply();
+    } while (after !== undefined);
+  }
+
+  #getReport(bucket: string): RestoreReport {
+    return getOrCreate(this.reports, bucket, () => ({}));
   }
 
   /** Reads the whole backup and shows the progress. Every read selects the same keys. */
@@ -203,7 +191,8 @@ export class RestoreJob {
       for await (const { bucket, cells } of chunks) {
         const target = targets.get(bucket.name);
         if (target !== undefined) yield this.#select(target, bucket, cells);
-        progress.update(position, (count += cells.length));
+        count += cells.length;
+        progress.update(position, count);
       }
     } finally {
       progress.end();
@@ -213,41 +202,32 @@ export class RestoreJob {
   #select(bucket: string, source: BackupBucket, cells: readonly Cell[]): SelectedKeys {
     const policy = getPolicy(source.policy);
     const { prefix = '', peer } = this.#plan;
-    const keys: SelectedKeys['keys'][number][] = [];
-    const skipped: SelectedKeys['skipped'][number][] = [];
+    const records: RestoreRecord[] = [];
+    const skipped: SkippedKey[] = [];
     const now = (): number => peer.now;
     for (const cell of cells) {
       const key = getCellKey(cell);
-      if (!key.startsWith(prefix) || key < policy.firstKey || isInternalRecordKey(key)) continue;
+      const isReserved = key < policy.firstKey || isInternalRecordKey(key);
+      if (isReserved || !key.startsWith(prefix)) continue;
       const visible = filterVisible(cell, now);
-      if (visible[0]?.meta?.owner) skipped.push(['ephemeral', key]);
-      else if (visible.length > 0) keys.push(toRestoreEntries(policy, visible) as [RestoreEntry]);
-      else if (withoutShadowed(cell).some(hasValue)) skipped.push(['expired', key]);
+      if (visible[0]?.meta?.owner) skipped.push({ key, reason: 'ephemeral' });
+      else if (visible.length > 0) records.push({ key, entries: toRestoreEntries(policy, visible) });
+      else if (withoutShadowed(cell).some(hasValue)) skipped.push({ key, reason: 'expired' });
     }
-    return { source: source.name, bucket, policy, keys, skipped };
+    return { source: source.name, bucket, policy, records, skipped };
   }
 
   close(): void {
-    this.#sorter.close();
+    this.#keptKeys.close();
   }
 }
 
-/** Groups keys into calls. The siblings of a key stay in one call, so that they are written atomically. */
-function* splitIntoCalls(keys: SelectedKeys['keys']): Generator<{ entries: RestoreEntry[]; bytes: number }> {
-  let call = { entries: new Array<RestoreEntry>(), bytes: 0 };
-  for (const entries of keys) {
-    let bytes = 0;
-    for (const { key, value, tags, totals = [] } of entries) {
-      bytes += key.length + value.length + (tags?.join().length ?? 0) + totals.length * TOTAL_BYTES;
-    }
-    const isFull =
-      call.entries.length + entries.length > MAX_CALL_ENTRIES || call.bytes + bytes > MAX_CALL_BYTES;
-    if (isFull && call.bytes > 0) {
-      yield call;
-      call = { entries: [], bytes: 0 };
-    }
-    call.entries.push(...entries);
-    call.bytes += bytes;
+function estimateBytes({ entries }: RestoreRecord): number {
+  let bytes = 0;
+  for (const { key, value, tags, totals } of entries) {
+    bytes += key.length + value.length;
+    if (tags) bytes += tags.join().length;
+    if (totals) bytes += totals.length * TOTAL_BYTES;
   }
-  if (call.bytes > 0) yield call;
+  return bytes;
 }

@@ -4,8 +4,9 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import { openConnection } from '../../connection.js';
 import { pc } from '../../format/colors.js';
-import { BatchSender, type ImportSink } from '../../import-export/batch-sender.js';
-import type { ImportRecord } from '../../import-export/record-format.js';
+import { BulkLoader } from '../../bulk-load/bulk-loader.js';
+import { createImportPipeline, ImportWriter } from '../../import-export/import-writer.js';
+import { DEFAULT_BUCKET } from '../../../src/model/base/ids.js';
 import { formatError } from '../../output.js';
 import { FORCED_EXIT_CODE } from '../../shutdown.js';
 import type { DemoCluster } from '../cluster.js';
@@ -171,25 +172,15 @@ class RecoveryScenario {
   }
 
   async #import({ name, client }: ConnectedPeer, onProgress: (written: number) => void): Promise<void> {
-    const sink: ImportSink = {
-      async setMany(entries) {
-        const pairs = entries.map(({ key, value }) => [key, value]);
-        await client.call('setMany', pairs, { raw: true });
-      },
-      async set({ key, value }) {
-        await client.call('set', key, value, { raw: true });
-      },
-    };
-    const onBad = ({ key }: ImportRecord, error: Error): void => {
-      throw new Error(`${name} rejected ${key}`, { cause: error });
-    };
-    const sender = new BatchSender(sink, { onInvalid: onBad, retryTimeoutMs: TIMEOUT_MS });
+    const pipeline = createImportPipeline(TIMEOUT_MS);
+    const loader = new BulkLoader(pipeline, new ImportWriter(client, DEFAULT_BUCKET, 'lww'));
     for (const entry of this.#data.entries) {
-      await sender.add(entry);
-      onProgress(sender.written);
+      await loader.add([entry]);
+      onProgress(loader.written);
     }
-    await sender.finish();
-    onProgress(sender.written);
+    await loader.flush();
+    await pipeline.drain();
+    onProgress(loader.written);
     this.#display.log(`all cities are written and on ${name}'s disk`);
   }
 

@@ -4,10 +4,9 @@ import { printDiagnostic } from '../output.js';
 import type { BucketSummaries } from './list-buckets.js';
 import type { CompletenessCheck } from './completeness-check.js';
 import type { ImportRecord } from './record-format.js';
-import { findUnsupported } from './bucket-sink.js';
 
 /** The `--from-bucket` and `--bucket` options of an import. */
-export interface BucketMapping {
+interface BucketMapping {
   readonly from: string | undefined;
   readonly to: string | undefined;
 }
@@ -16,11 +15,8 @@ export interface BucketMapping {
 export class BucketMapper {
   readonly #buckets: BucketSummaries;
   readonly #mapping: BucketMapping;
-  /**
-   * The source bucket of the first record, tracked only if `--bucket` is given. Records from any other source
-   * bucket are rejected, so that two buckets are not merged by accident.
-   */
-  #source: string | undefined;
+  /** The source bucket of the first selected record. */
+  #firstSource: string | undefined;
 
   constructor(buckets: BucketSummaries, mapping: BucketMapping) {
     this.#buckets = buckets;
@@ -29,14 +25,17 @@ export class BucketMapper {
 
   /** Whether `--from-bucket` selects the record. */
   isSelected({ bucket = DEFAULT_BUCKET }: Pick<ImportRecord, 'bucket'>): boolean {
-    return bucket === (this.#mapping.from ?? bucket);
+    const { from } = this.#mapping;
+    return from === undefined || from === bucket;
   }
 
   /** Returns the target bucket of a selected record, or the reason why the record cannot be stored. */
-  resolve(entry: ImportRecord): { bucket: string; policy: string } | { problem: string } {
+  resolve(record: ImportRecord): { bucket: string; policy: string } | { problem: string } {
     const { to } = this.#mapping;
-    const source = entry.bucket ?? DEFAULT_BUCKET;
-    if (to !== undefined && source !== (this.#source ??= source)) {
+    const source = record.bucket ?? DEFAULT_BUCKET;
+    this.#firstSource ??= source;
+    // `--bucket` must not merge two buckets by accident.
+    if (to !== undefined && source !== this.#firstSource) {
       return {
         problem: `the record is from a second bucket, ${JSON.stringify(source)} (choose one bucket with --from-bucket)`,
       };
@@ -44,7 +43,7 @@ export class BucketMapper {
     const bucket = to ?? source;
     const policy = this.#buckets.get(bucket)?.policy;
     if (policy === undefined) return { problem: `the peer has no bucket ${JSON.stringify(bucket)}` };
-    const unsupported = findUnsupported(entry, policy);
+    const unsupported = findUnsupported(record, policy);
     if (unsupported === undefined) return { bucket, policy };
     return { problem: `the bucket ${bucket} has the policy "${policy}", which cannot store ${unsupported}` };
   }
@@ -56,31 +55,28 @@ export class BucketMapper {
    * @returns the buckets of the peer that will be written to
    * @throws RumeurError `ARGUMENT_INVALID`, `BUCKET_UNKNOWN`, `UNSUPPORTED_BY_POLICY`
    */
-  check({ policies, nonEmptyBuckets: filled }: CompletenessCheck): string[] {
+  check({ policies, nonEmptyBuckets }: CompletenessCheck): string[] {
     const { from, to } = this.#mapping;
-    const all = [...new Set([...policies.keys(), ...filled])];
+    const all = [...new Set([...policies.keys(), ...nonEmptyBuckets])];
     if (from !== undefined && !all.includes(from)) {
       throw new RumeurError('ARGUMENT_INVALID', `the file has no bucket ${JSON.stringify(from)}`, {
         hint: `the file contains ${all.join(', ')}`,
       });
     }
     const selected = all.filter((bucket) => this.isSelected({ bucket }));
-    const sources = selected.filter((name) => filled.has(name));
+    const sources = selected.filter((name) => nonEmptyBuckets.has(name));
     if (to !== undefined && sources.length > 1) {
       throw new RumeurError('ARGUMENT_INVALID', `the file has several buckets: ${sources.join(', ')}`, {
         hint: 'choose one with --from-bucket. To import all of them, omit --bucket',
       });
     }
-    const differing = (to === undefined ? selected : sources).filter((name) => {
-      const policy = this.#buckets.get(to ?? name)?.policy;
-      return policy === undefined || policy !== (policies.get(name) ?? policy);
-    });
+    const compared = to === undefined ? selected : sources;
+    const differing = compared.filter((name) => !this.#matchesTarget(name, policies.get(name)));
     const describe = (name: string): string => this.#describeDifference(name, policies.get(name));
-    const fatal = to === undefined ? differing.filter((name) => filled.has(name)) : [];
+    const fatal = to === undefined ? differing.filter((name) => nonEmptyBuckets.has(name)) : [];
     if (fatal.length > 0) {
-      const code = fatal.every((name) => this.#buckets.has(name))
-        ? 'UNSUPPORTED_BY_POLICY'
-        : 'BUCKET_UNKNOWN';
+      const allExist = fatal.every((name) => this.#buckets.has(name));
+      const code = allExist ? 'UNSUPPORTED_BY_POLICY' : 'BUCKET_UNKNOWN';
       throw new RumeurError(code, `nothing was written: ${fatal.map(describe).join('; ')}`, {
         hint: 'create the buckets with `bucket create`, or choose a target with --from-bucket <name> --bucket <target>',
       });
@@ -89,11 +85,30 @@ export class BucketMapper {
     return sources.map((name) => to ?? name);
   }
 
-  #describeDifference(name: string, exported: string | undefined): string {
+  #matchesTarget(name: string, exportedPolicy: string | undefined): boolean {
+    const target = this.#buckets.get(this.#mapping.to ?? name);
+    if (!target) return false;
+    // A file without a header declares no policies.
+    return exportedPolicy === undefined || exportedPolicy === target.policy;
+  }
+
+  #describeDifference(name: string, exportedPolicy: string | undefined): string {
     const target = this.#mapping.to ?? name;
     const policy = this.#buckets.get(target)?.policy;
-    const source = `the bucket ${name}${exported === undefined ? '' : ` with the policy "${exported}"`}`;
+    let source = `the bucket ${name}`;
+    if (exportedPolicy !== undefined) source += ` with the policy "${exportedPolicy}"`;
     if (policy === undefined) return `${source} is missing at the peer, or the token has no grant for it`;
     return `${source} differs from ${target} at the peer, which has the policy "${policy}"`;
   }
+}
+
+/** Describes the part of a record that a bucket with this policy cannot store, if there is one. */
+function findUnsupported(record: ImportRecord, policy: string): string | undefined {
+  const supportsTags = policy === 'lww' || policy === 'leader';
+  const supportsExpiry = supportsTags || policy === 'counter';
+  if (record.tags !== undefined && !supportsTags) return 'tags';
+  if (record.expiresAt !== undefined && !supportsExpiry) return 'an expiry time';
+  if (record.beside && policy !== 'siblings') return 'a second value under one key';
+  if (record.continued && policy !== 'set') return 'further members of a set';
+  return undefined;
 }

@@ -1,0 +1,106 @@
+import { setTimeout as pause } from 'node:timers/promises';
+import { type ErrorCode, type RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+
+const MAX_PENDING_BYTES = 4 * 2 ** 20;
+const MAX_PAUSE_MS = 500;
+
+/** The peer has not executed the call, and may accept it later. */
+const TEMPORARY_REFUSALS: ReadonlySet<ErrorCode> = new Set([
+  'KEY_LOCKED',
+  'OVERLOADED',
+  'RATE_LIMITED',
+  'NOT_LEADER',
+  'CATCHING_UP',
+  'BUCKET_UNAVAILABLE',
+]);
+
+export interface PipelineOptions {
+  /** The number of calls in flight. It should keep the peer busy while earlier commits wait for the disk. */
+  readonly maxCalls: number;
+  /** How long to repeat a call after its first temporary error, in milliseconds. */
+  readonly retryTimeoutMs: number;
+  /** True if the peer compares each call with its store, and writes only the difference. */
+  readonly comparesWithStore: boolean;
+}
+
+interface PendingCall {
+  readonly bytes: number;
+  /** Resolves when the call has succeeded or failed. */
+  readonly settled: Promise<void>;
+}
+
+/**
+ * Keeps a bounded number of calls in flight. Pass each call to `add`, and finally call `drain`. After a call
+ * has failed, every method throws its error.
+ */
+export class CallPipeline {
+  readonly #options: PipelineOptions;
+  /** Oldest first. */
+  readonly #pending: PendingCall[] = [];
+  #pendingBytes = 0;
+  #failure: RumeurError | undefined;
+
+  constructor(options: PipelineOptions) {
+    this.#options = options;
+  }
+
+  /** Starts a call, and resolves when there is room for the next one. */
+  async add(bytes: number, call: () => Promise<void>): Promise<void> {
+    this.#throwIfFailed();
+    const settled = call().catch((thrown: unknown) => {
+      this.#failure ??= toRumeurError(thrown);
+    });
+    this.#pending.push({ bytes, settled });
+    this.#pendingBytes += bytes;
+    while (this.#isFull()) await this.#awaitOldest();
+    this.#throwIfFailed();
+  }
+
+  /** Resolves when all calls have succeeded. */
+  async drain(): Promise<void> {
+    while (this.#pending.length > 0) await this.#awaitOldest();
+    this.#throwIfFailed();
+  }
+
+  /** Sends a request, and repeats it after temporary errors. */
+  async withRetries<Result>(send: () => Promise<Result>): Promise<Result> {
+    let deadline: number | undefined;
+    for (let pauseMs = 5; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+      this.#throwIfFailed();
+      try {
+        return await send();
+      } catch (thrown) {
+        if (!this.#canRetry(toRumeurError(thrown))) throw thrown;
+        deadline ??= performance.now() + this.#options.retryTimeoutMs;
+        if (performance.now() > deadline) throw thrown;
+      }
+      await pause(pauseMs);
+    }
+  }
+
+  #canRetry({ code }: RumeurError): boolean {
+    const { comparesWithStore } = this.#options;
+    // Another client has written a key since the comparison.
+    if (code === 'PRECONDITION_FAILED') return comparesWithStore;
+    // The peer may have lost writes that its neighbours have, so it must catch up before it compares again.
+    if (code === 'DISK_FULL' || code === 'DISK_FAILED') return !comparesWithStore;
+    // The first attempt may still take effect. A plain write could then count twice, or undo a later one.
+    if (code === 'TIMEOUT' || code === 'OUTCOME_UNKNOWN') return comparesWithStore;
+    return TEMPORARY_REFUSALS.has(code);
+  }
+
+  #isFull(): boolean {
+    return this.#pending.length >= this.#options.maxCalls || this.#pendingBytes > MAX_PENDING_BYTES;
+  }
+
+  async #awaitOldest(): Promise<void> {
+    const oldest = this.#pending.shift();
+    if (!oldest) return;
+    await oldest.settled;
+    this.#pendingBytes -= oldest.bytes;
+  }
+
+  #throwIfFailed(): void {
+    if (this.#failure) throw this.#failure;
+  }
+}

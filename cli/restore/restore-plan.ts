@@ -1,0 +1,19 @@
+import type { BackupHeader } from '../../src/backup/format/header.js';
+import type { Source } from '../../src/backup/targets/locations.js';
+import type { Connection } from '../../src/client/connection.js';
+import type { RestoreCheck } from '../../src/services/restore/restore-service.js';
+
+/** The options of a restore, and the results of its checks. */
+export interface RestorePlan {
+  readonly client: Connection;
+  readonly source: Source;
+  readonly header: BackupHeader;
+  readonly peer: RestoreCheck;
+  /** Maps each selected stored bucket of the backup to one of `buckets`, which are buckets of the cluster. */
+  readonly targets: ReadonlyMap<string, string>;
+  readonly buckets: ReadonlyMap<string, RestoreCheck>;
+  readonly prefix: string | undefined;
+  readonly replace: boolean;
+  readonly dryRun: boolean;
+  readonly timeoutMs: number;
+}

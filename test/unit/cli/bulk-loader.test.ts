@@ -1,0 +1,149 @@
+import { describe, expect, test } from '@jest/globals';
+import type { Connection } from '../../../src/client/connection.js';
+import { CallPipeline } from '../../../cli/bulk-load/call-pipeline.js';
+import { createImportPipeline, ImportWriter } from '../../../cli/import-export/import-writer.js';
+import { BulkLoader } from '../../../cli/bulk-load/bulk-loader.js';
+import type { ImportRecord } from '../../../cli/import-export/record-format.js';
+import { RumeurError, type ErrorCode } from '../../../src/model/base/errors.js';
+
+const entry = (number: number, key = `k${number}`, value = String(number)): ImportRecord => ({
+  number,
+  key,
+  value,
+});
+
+/** A writer that stores records immediately and in order, unless a failure is injected. */
+class FakeWriter extends ImportWriter {
+  readonly data = new Map<string, ImportRecord['value']>();
+  readonly batches: number[] = [];
+  /** Keys that the writer rejects with the given error code, whether they are sent alone or in a batch. */
+  readonly refused = new Map<string, ErrorCode>();
+  /** Errors with which the next batches fail, one per batch, regardless of their content. */
+  readonly next: (ErrorCode | undefined)[] = [];
+  inFlight = 0;
+  maxInFlight = 0;
+
+  constructor() {
+    super({} as Connection, 'default', 'lww');
+  }
+
+  override async write(entries: readonly ImportRecord[]): Promise<void> {
+    this.maxInFlight = Math.max(this.maxInFlight, ++this.inFlight);
+    const failure = this.next.shift() ?? entries.map(({ key }) => this.refused.get(key)).find((code) => code);
+    if (failure === undefined) {
+      this.batches.push(entries.length);
+      for (const { key, value } of entries) this.data.set(key, value);
+    }
+    await new Promise(setImmediate);
+    this.inFlight--;
+    if (failure !== undefined) throw new RumeurError(failure, 'refused');
+  }
+}
+
+function createLoader(writer: FakeWriter, pipeline = createImportPipeline(5000)) {
+  const bad: number[] = [];
+  const loader = new BulkLoader<ImportRecord>(pipeline, writer, ({ number }) => bad.push(number));
+  const finish = async (): Promise<void> => {
+    await loader.flush();
+    await pipeline.drain();
+  };
+  return { loader, finish, bad };
+}
+
+describe('BulkLoader', () => {
+  test('writes all records in pipelined batches of at most 1,000', async () => {
+    const writer = new FakeWriter();
+    const { loader, finish } = createLoader(writer);
+    for (let i = 0; i < 10_500; i++) await loader.add([entry(i)]);
+    await finish();
+    expect(writer.data.size).toBe(10_500);
+    expect(Math.max(...writer.batches)).toBe(1000);
+    expect(writer.maxInFlight).toBeGreaterThan(1);
+    expect(writer.maxInFlight).toBeLessThanOrEqual(4);
+    expect(loader.written).toBe(10_500);
+  });
+
+  test('sends smaller batches for large values', async () => {
+    const writer = new FakeWriter();
+    const { loader, finish } = createLoader(writer);
+    for (let i = 0; i < 10; i++) await loader.add([entry(i, `k${i}`, `"${'x'.repeat(100_000)}"`)]);
+    await finish();
+    expect(writer.batches).toEqual([2, 2, 2, 2, 2]);
+  });
+
+  test('reports the invalid record of a rejected batch and writes the others', async () => {
+    const writer = new FakeWriter();
+    writer.refused.set('k5', 'KEY_TOO_LONG').set('k1500', 'VALUE_TOO_LARGE');
+    const { loader, finish, bad } = createLoader(writer);
+    for (let i = 0; i < 3000; i++) await loader.add([entry(i)]);
+    await finish();
+    expect(bad.sort((a, b) => a - b)).toEqual([5, 1500]);
+    expect(writer.data.size).toBe(2998);
+    expect(loader.written).toBe(2998);
+  });
+
+  test.each([
+    ['a busy peer', 'OVERLOADED'],
+    ['a peer with a failed disk', 'DISK_FAILED'],
+  ] as const)('retries on %s, and never overwrites a newer value with an older one', async (_name, code) => {
+    const writer = new FakeWriter();
+    writer.next.push(code);
+    const { loader, finish } = createLoader(writer);
+    for (let i = 0; i < 1000; i++) await loader.add([entry(i, `k${i}`, '"old"')]);
+    for (let i = 0; i < 1000; i++) await loader.add([entry(1000 + i, `k${i + 500}`, '"new"')]);
+    await finish();
+    expect(writer.data.get('k499')).toBe('"old"');
+    expect(writer.data.get('k500')).toBe('"new"');
+    expect(writer.data.size).toBe(1500);
+  });
+
+  test('aborts the transfer on any other error', async () => {
+    const writer = new FakeWriter();
+    writer.next.push(undefined, 'READ_ONLY');
+    const { loader, finish } = createLoader(writer);
+    const all = async (): Promise<void> => {
+      for (let i = 0; i < 100_000; i++) await loader.add([entry(i)]);
+      await finish();
+    };
+    await expect(all()).rejects.toMatchObject({ code: 'READ_ONLY' });
+    expect(loader.written).toBeGreaterThanOrEqual(1000);
+    expect(writer.batches.length).toBeLessThan(10);
+  });
+});
+
+test('retries a failed batch in full before a later batch with the same key', async () => {
+  const writer = new FakeWriter();
+  writer.next.push('OVERLOADED');
+  const { loader, finish } = createLoader(writer);
+  for (let i = 0; i < 1001; i++) await loader.add([entry(i, 'set')]);
+  await finish();
+  expect(writer.batches).toEqual([1000, 1]);
+});
+
+test.each([
+  ['KEY_LOCKED', true, true],
+  ['NOT_LEADER', true, true],
+  ['CATCHING_UP', true, true],
+  ['RATE_LIMITED', true, true],
+  ['BUCKET_UNAVAILABLE', true, true],
+  ['DISK_FULL', true, false],
+  ['TIMEOUT', false, true],
+  ['OUTCOME_UNKNOWN', false, true],
+  ['PRECONDITION_FAILED', false, true],
+  ['PEER_UNREACHABLE', false, false],
+] as const)(
+  'after %s, an import retries: %s, and a restore retries: %s',
+  async (code, byImport, byRestore) => {
+    async function isRetried(comparesWithStore: boolean): Promise<boolean> {
+      const writer = new FakeWriter();
+      writer.next.push(code);
+      const pipeline = new CallPipeline({ maxCalls: 4, retryTimeoutMs: 5000, comparesWithStore });
+      const { loader, finish } = createLoader(writer, pipeline);
+      await loader.add([entry(1)]);
+      await finish().catch(() => undefined);
+      return loader.written === 1;
+    }
+    expect(await isRetried(false)).toBe(byImport);
+    expect(await isRetried(true)).toBe(byRestore);
+  },
+);
