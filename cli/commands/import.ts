@@ -1,12 +1,11 @@
 import type { ValueLimits } from '../../src/contract/key-value-validation.js';
-import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+import { RumeurError } from '../../src/model/base/errors.js';
 import { getOrCreate } from '../../src/model/base/collections.js';
 import type { Connection } from '../../src/client/connection.js';
 import { getArgument, getTextOption, type CommandContext, type CommandModule } from '../command.js';
 import { mayExceedBytes } from '../bulk-load/size-bounds.js';
 import { EXIT } from '../exit-codes.js';
 import { printDiagnostic, print } from '../output.js';
-import { checkRange } from '../restore/check-cluster.js';
 import type { CliSession } from '../session.js';
 import { listBuckets, requireBucket } from '../import-export/list-buckets.js';
 import {
@@ -93,6 +92,7 @@ interface Destination {
   readonly client: Connection;
   readonly targets: BucketMapper;
   readonly limits: ValueLimits;
+  readonly clusterClock: () => number;
 }
 
 interface Routed {
@@ -108,8 +108,6 @@ class Import {
   readonly #loaders = new Map<string, BulkLoader<ImportRecord>>();
   #invalidCount = 0;
   #expiredCount = 0;
-  /** How far the cluster's clock is ahead of the local one. It is measured when a key first seems expired. */
-  #clockOffsetMs: number | undefined;
 
   private constructor(input: Input, to: Destination) {
     this.#input = input;
@@ -125,7 +123,9 @@ class Import {
     const to = session.options.bucket;
     if (to !== undefined) buckets.set(to, requireBucket(buckets, to));
     const targets = new BucketMapper(buckets, { from: getTextOption(context, 'fromBucket'), to });
-    return new Import(input, { session, client, targets, limits: (await session.target()).limits });
+    const { limits } = await session.target();
+    const clusterClock = await createClusterClock(client);
+    return new Import(input, { session, client, targets, limits, clusterClock });
   }
 
   /**
@@ -191,17 +191,8 @@ class Import {
     return readInput(file, format, { ...this.#to.limits, valueBytes: Infinity }, chunks);
   }
 
-  /** A local clock that is ahead must not drop live keys. */
-  async #readClusterTime({ bucket, entry }: Routed): Promise<number> {
-    this.#clockOffsetMs ??= await checkRange(this.#to.client, { bucket, prefix: entry.key }).then(
-      ({ now }) => now - Date.now(),
-      (thrown: unknown) => {
-        // A write-only or single-key token may not make this call, but may still import.
-        if (toRumeurError(thrown).code === 'FORBIDDEN') return 0;
-        throw thrown;
-      },
-    );
-    return Date.now() + this.#clockOffsetMs;
+  #isExpired({ expiresAt }: ImportRecord): boolean {
+    return expiresAt !== undefined && expiresAt <= this.#to.clusterClock();
   }
 
   async #sendAll(progress: TransferProgress, chunks: AsyncIterable<Uint8Array> | undefined): Promise<void> {
@@ -211,9 +202,7 @@ class Import {
         inventory.add(line);
         const routed = isManifest(line) ? undefined : this.#route(line, progress);
         if (!routed) continue;
-        const { expiresAt = Infinity } = routed.entry;
-        const isExpired = expiresAt <= Date.now() && expiresAt <= (await this.#readClusterTime(routed));
-        if (isExpired) this.#expiredCount++;
+        if (this.#isExpired(routed.entry)) this.#expiredCount++;
         else await this.#getLoader(routed, progress).add([routed.entry]);
       }
       progress.update(position, this.#written);
@@ -283,6 +272,14 @@ class Import {
       `${formatCount(this.#written, 'key')} written in ${formatSeconds(seconds)}${expired}${bad}`,
     );
   }
+}
+
+/** Keys expire by the time of the cluster, and the local clock may be wrong. Every token may call `whoami`. */
+async function createClusterClock(client: Connection): Promise<() => number> {
+  const { value } = await client.call('whoami', {});
+  const { now } = value as { now: number };
+  const offsetMs = now - performance.now();
+  return () => performance.now() + offsetMs;
 }
 
 const formatCount = (number: number, unit: string): string =>

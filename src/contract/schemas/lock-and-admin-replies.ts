@@ -38,7 +38,7 @@ export const identity = z.strictObject({
   grants: z.array(z.string()),
   expiresAt: z.number().nullable(),
 });
-/** The result of `whoami`. @interface */
+/** The caller, as `whoami` describes it. @interface */
 export type Identity = Infer<typeof identity>;
 
 export const tokenInfo = z.strictObject({

@@ -49,11 +49,14 @@ export const AUTH_OPERATIONS: readonly Operation[] = [
   }),
   defineOperation({
     name: 'whoami',
-    summary: 'returns the token name and the grants of the caller',
-    output: ({ reply, identity }) => reply(identity),
+    summary: 'returns the token name and the grants of the caller, and the time of the cluster',
+    output: ({ reply, identity }) => {
+      const now = z.number().describe('the time by which tokens and keys expire, in milliseconds since 1970');
+      return reply(identity.extend({ now }));
+    },
     access: 'read',
     resource: 'own',
     http: { method: 'GET', path: '/whoami' },
-    handler: ({ auth }) => ({ value: auth.identity }),
+    handler: ({ auth, service }) => ({ value: { ...auth.identity, now: service.ephemeral.clock() } }),
   }),
 ];

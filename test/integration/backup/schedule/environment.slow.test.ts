@@ -5,12 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { listBackups } from '../../../../src/backup/targets/locations.js';
 import { type ConfigInput, parseConfig } from '../../../../src/config/config.js';
-import { RumeurError } from '../../../../src/model/base/errors.js';
 import { PeerNode } from '../../../../src/node/composition-root.js';
-import { RestoreService } from '../../../../src/services/restore/restore-service.js';
 import { eventually } from '../../../tools/eventually.js';
 import { cli } from '../../../tools/peer-process.js';
 
+const HOUR_MS = 3_600_000;
 const YEAR_MS = 365 * 86_400_000;
 const PATIENCE = { withinMs: 40_000, everyMs: 100 };
 jest.setTimeout(90_000);
@@ -22,7 +21,6 @@ let folder: string;
 let node: PeerNode | undefined;
 beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), 'rumeur-schedule-'))));
 afterEach(async () => {
-  jest.restoreAllMocks();
   await node?.close();
   node = undefined;
   rmSync(folder, { recursive: true });
@@ -73,20 +71,22 @@ test('an import keeps a key that has expired only on the clock of the command', 
   expect(JSON.parse(stdout)).toMatchObject({ written: 1, expired: 0 });
 });
 
-async function importWithoutClusterTime(error: RumeurError) {
-  const service = await open({}, Date.now);
-  jest.spyOn(RestoreService.prototype, 'check').mockRejectedValue(error);
-  const input = `${JSON.stringify({ key: 'city', value: 'Lyon', expiresAt: Date.now() - 1 })}\n`;
-  return cli(['--url', service.status().url, 'import', '-', '--json'], { input });
-}
-
-test('an import fails if the request for the time of the cluster fails', async () => {
-  const { code, stdout, stderr } = await importWithoutClusterTime(new RumeurError('TIMEOUT', 'no reply'));
-  expect(code).not.toBe(0);
-  expect(stdout + stderr).toContain('TIMEOUT');
+test('an import skips a key that has expired only on the clock of the cluster', async () => {
+  const service = await open({}, () => Date.now() + YEAR_MS);
+  const input = JSON.stringify({ key: 'city', value: 'Lyon', expiresAt: Date.now() + YEAR_MS / 2 });
+  const { stdout } = await cli(['--url', service.status().url, 'import', '-', '--json'], { input });
+  expect(JSON.parse(stdout)).toMatchObject({ written: 0, expired: 1 });
 });
 
-test('an import uses its own clock if its token may not read the time of the cluster', async () => {
-  const { stdout } = await importWithoutClusterTime(new RumeurError('FORBIDDEN', 'write-only token'));
-  expect(JSON.parse(stdout)).toMatchObject({ written: 0, expired: 1 });
+test('an import with a write-only grant uses the clock of the cluster', async () => {
+  const clock = (): number => Date.now() - HOUR_MS;
+  const service = await open(
+    { security: { mode: 'required', anonymousGrants: ['write default:city'] } },
+    clock,
+  );
+  const { url, fingerprint } = service.status();
+  const target = ['--url', url, '--fingerprint', String(fingerprint)];
+  const input = JSON.stringify({ key: 'city', value: 'Lyon', expiresAt: Date.now() - 1 });
+  const { stdout } = await cli([...target, 'import', '-', '--json'], { input });
+  expect(JSON.parse(stdout)).toMatchObject({ written: 1, expired: 0 });
 });
