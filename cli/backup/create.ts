@@ -14,6 +14,8 @@ import type { CliSession } from '../session.js';
 import { FORCED_EXIT_CODE, handleInterrupts } from '../shutdown.js';
 import { printSummary, showProgress } from './summary.js';
 
+type PrivateKey = Parameters<typeof addPrivateKey>[1];
+
 /** Downloads a backup and verifies it on the way, so that only a valid backup gets its final name. */
 export async function createBackup(session: CliSession, to: string, options: BackupOptions): Promise<void> {
   const { withKeys = false } = options;
@@ -30,6 +32,7 @@ export async function createBackup(session: CliSession, to: string, options: Bac
   };
   handleInterrupts({ onStop, onForce: () => process.exit(FORCED_EXIT_CODE) });
   const bytes = showProgress('backup', download(client, id));
+  // `verify` sets it when the destination has read the last byte.
   let summary!: BackupSummary;
   async function* verify(): AsyncIterable<Uint8Array> {
     summary = yield* passVerified(key ? addPrivateKey(bytes, key) : bytes);
@@ -52,7 +55,8 @@ async function* download(client: Connection, id: string): AsyncIterable<Uint8Arr
     page.catch(() => undefined);
     return page;
   };
-  for (let next: Promise<BackupPage> | undefined = request(); next;) {
+  let next: Promise<BackupPage> | undefined = request();
+  while (next) {
     const { data, done }: BackupPage = await next;
     next = done ? undefined : request();
     yield Buffer.from(data, 'base64');
@@ -60,8 +64,12 @@ async function* download(client: Connection, id: string): AsyncIterable<Uint8Arr
 }
 
 /** Returns the key in the data directory, if the command names a peer by its config. */
-async function readPrivateKey(session: CliSession): Promise<Parameters<typeof addPrivateKey>[1] | undefined> {
-  if (!(await session.target()).isFromConfig) return undefined;
-  const pem = await readIfExists(getKeyFilePaths((await session.config()).dataDir).key);
-  return pem === undefined ? undefined : { pem, fingerprint: computeFingerprint(new KeyPair(pem).publicKey) };
+async function readPrivateKey(session: CliSession): Promise<PrivateKey | undefined> {
+  const { isFromConfig } = await session.target();
+  if (!isFromConfig) return undefined;
+  const { dataDir } = await session.config();
+  const pem = await readIfExists(getKeyFilePaths(dataDir).key);
+  if (pem === undefined) return undefined;
+  const { publicKey } = new KeyPair(pem);
+  return { pem, fingerprint: computeFingerprint(publicKey) };
 }

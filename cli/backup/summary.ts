@@ -1,4 +1,4 @@
-import { INCONSISTENT_WARNING, listMissing } from '../../src/backup/format/header.js';
+import { type BackupHeader, INCONSISTENT_WARNING, listMissing } from '../../src/backup/format/header.js';
 import { PRIVATE_KEY_SECTION } from '../../src/backup/format/key-sections.js';
 import type { BackupSummary } from '../../src/backup/format/read-backup.js';
 import { formatTable } from '../format/table.js';
@@ -65,6 +65,12 @@ export async function printSummary(
   const origin = `cluster ${cluster}, peer ${peer.name}, ${new Date(createdAt).toISOString()}`;
   const text = escapeControlCharacters(`${location}: verified, ${formatSize(bytes)}\n${origin}\n`);
   await print(json ? `${JSON.stringify(result)}\n` : text + formatTable(['bucket', 'policy', 'keys'], rows));
+  warnAboutContent(header);
+}
+
+function warnAboutContent(header: BackupHeader): void {
+  const { unreachable, unconfirmed } = header;
+  const missing = listMissing(header);
   const warn = (warning: string): void => printDiagnostic(escapeControlCharacters(`warning: ${warning}`));
   if (unreachable.length > 0) {
     warn(`the backup may lack the latest writes of these unreachable peers: ${unreachable.join(', ')}`);
@@ -79,7 +85,7 @@ export async function printSummary(
     );
   }
   if (header.inconsistent) warn(INCONSISTENT_WARNING);
-  if (sections.includes(PRIVATE_KEY_SECTION)) {
+  if (PRIVATE_KEY_SECTION in header.sections) {
     warn('the backup contains the private key of a member: anyone who can read it can join the cluster');
   }
 }

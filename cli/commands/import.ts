@@ -66,14 +66,18 @@ export const command: CommandModule = {
     }
     const isStrict = context.options['strict'] === true;
     const isChecked = isStrict || (format === 'ndjson' && startsWithHeader(head));
-    if (!isChecked) return (await Import.open(context, { file: path, format, size })).send(chunks);
+    if (!isChecked) {
+      const job = await Import.open(context, { file: path, format, size });
+      return job.send(chunks);
+    }
     // The input is read twice, once to check it and once to import it. A pipe can be read only once, so it is
     // copied to a temporary file first.
     const spool = size === undefined ? await spoolToFile(chunks) : undefined;
     try {
       const file = spool?.file ?? path;
       const job = await Import.open(context, { file, format, size: await getFileSize(file) });
-      return (await job.check(isStrict)) ? await job.send() : EXIT.refused;
+      const isValid = await job.check(isStrict);
+      return isValid ? await job.send() : EXIT.refused;
     } finally {
       await spool?.remove();
     }
@@ -96,7 +100,7 @@ interface Destination {
 }
 
 interface Routed {
-  readonly entry: ImportRecord;
+  readonly record: ImportRecord;
   readonly bucket: string;
   readonly policy: string;
 }
@@ -155,7 +159,7 @@ class Import {
     // Check the token's write permission on each bucket by sending an empty batch, which writes nothing.
     for (const bucket of targets.check(inventory)) await client.call('setMany', [], { bucket });
     if (this.#invalidCount === 0) return true;
-    printDiagnostic(`nothing was written: ${formatCount(this.#invalidCount, `bad ${this.#unit}`)}`);
+    printDiagnostic(`nothing was written: ${this.#formatInvalidCount()}`);
     if (session.json) await print(`${JSON.stringify({ written: 0, bad: this.#invalidCount })}\n`);
     return false;
   }
@@ -202,8 +206,8 @@ class Import {
         inventory.add(line);
         const routed = isManifest(line) ? undefined : this.#route(line, progress);
         if (!routed) continue;
-        if (this.#isExpired(routed.entry)) this.#expiredCount++;
-        else await this.#getLoader(routed, progress).add([routed.entry]);
+        if (this.#isExpired(routed.record)) this.#expiredCount++;
+        else await this.#getLoader(routed, progress).add([routed.record]);
       }
       progress.update(position, this.#written);
     }
@@ -227,15 +231,15 @@ class Import {
     return undefined;
   }
 
-  #findTarget(entry: ImportRecord): Routed | { readonly problem: string } {
+  #findTarget(record: ImportRecord): Routed | { readonly problem: string } {
     const { targets, limits } = this.#to;
-    const target = targets.resolve(entry);
+    const target = targets.resolve(record);
     if ('problem' in target) return target;
     // The value size limit does not apply to a record for a set bucket, because each member is written
     // separately.
-    const mayBeTooLarge = target.policy !== 'set' && mayExceedBytes(entry.value, limits.valueBytes);
-    const checked = mayBeTooLarge ? validateRecord(entry, limits) : entry;
-    return isInvalidRecord(checked) ? checked : { entry, bucket: target.bucket, policy: target.policy };
+    const mayBeTooLarge = target.policy !== 'set' && mayExceedBytes(record.value, limits.valueBytes);
+    const checked = mayBeTooLarge ? validateRecord(record, limits) : record;
+    return isInvalidRecord(checked) ? checked : { record, bucket: target.bucket, policy: target.policy };
   }
 
   #getLoader({ bucket, policy }: Routed, progress: TransferProgress): BulkLoader<ImportRecord> {
@@ -264,13 +268,14 @@ class Import {
   }
 
   #summarize(seconds: number): void {
-    const expired =
-      this.#expiredCount === 0 ? '' : `, ${formatCount(this.#expiredCount, 'expired key')} skipped`;
-    const bad =
-      this.#invalidCount === 0 ? '' : `, ${formatCount(this.#invalidCount, `bad ${this.#unit}`)} skipped`;
-    printDiagnostic(
-      `${formatCount(this.#written, 'key')} written in ${formatSeconds(seconds)}${expired}${bad}`,
-    );
+    const parts = [`${formatCount(this.#written, 'key')} written in ${formatSeconds(seconds)}`];
+    if (this.#expiredCount > 0) parts.push(`${formatCount(this.#expiredCount, 'expired key')} skipped`);
+    if (this.#invalidCount > 0) parts.push(`${this.#formatInvalidCount()} skipped`);
+    printDiagnostic(parts.join(', '));
+  }
+
+  #formatInvalidCount(): string {
+    return formatCount(this.#invalidCount, `bad ${this.#unit}`);
   }
 }
 

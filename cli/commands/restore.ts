@@ -87,7 +87,8 @@ export const command: CommandModule = {
 /** Checks the options, and compares the header of the backup with the cluster. */
 async function prepare(context: CommandContext): Promise<RestorePlan> {
   const { session, options } = context;
-  const [mode = 'missing', prefix] = [getTextOption(context, 'mode'), getTextOption(context, 'prefix')];
+  const mode = getTextOption(context, 'mode') ?? 'missing';
+  const prefix = getTextOption(context, 'prefix');
   if (mode !== 'missing' && mode !== 'replace') {
     throw usageError('restore', `--mode must be missing or replace, got ${JSON.stringify(mode)}`);
   }
@@ -107,7 +108,8 @@ async function prepare(context: CommandContext): Promise<RestorePlan> {
     );
   }
   const { targets, buckets } = await checkBuckets(client, header, { bucket, prefix }, target);
-  const partial = listMissing(header).find((name) => [...targets.keys()].map(toUserName).includes(name));
+  const selectedNames = [...targets.keys()].map(toUserName);
+  const partial = listMissing(header).find((name) => selectedNames.includes(name));
   if (mode === 'replace' && partial !== undefined) {
     throw new RumeurError('BACKUP_INVALID', `the backup lacks shards of the bucket '${partial}'`, {
       hint: 'nothing was written, because --mode replace would delete the keys of those shards. Use --mode missing, or another backup',

@@ -23,20 +23,29 @@ export class CompletenessCheck {
 
   /** @throws RumeurError `VALUE_INVALID` if lines are missing */
   add(line: ParsedRecord | ExportManifest): void {
-    if (!isManifest(line)) {
-      if (this.#records !== undefined) this.#records++;
-      if (!isInvalidRecord(line)) this.nonEmptyBuckets.add(line.bucket ?? DEFAULT_BUCKET);
-    } else if (line.kind === 'header') {
-      this.checkComplete();
-      for (const [name, policy] of line.policies) this.#policies.set(name, policy);
-      this.#records = 0;
-    } else if (this.#records === undefined) {
-      throw createIncompleteError('its header is missing or not readable');
-    } else if (this.#records !== line.records) {
-      throw createIncompleteError(`it has ${this.#records} records, but its trailer expects ${line.records}`);
-    } else {
-      this.#records = undefined;
+    if (!isManifest(line)) this.#addRecord(line);
+    else if (line.kind === 'header') this.#addHeader(line.policies);
+    else this.#addTrailer(line.records);
+  }
+
+  #addRecord(record: ParsedRecord): void {
+    if (this.#records !== undefined) this.#records++;
+    if (!isInvalidRecord(record)) this.nonEmptyBuckets.add(record.bucket ?? DEFAULT_BUCKET);
+  }
+
+  #addHeader(policies: BucketPolicies): void {
+    // An earlier export in the same file must have ended.
+    this.checkComplete();
+    for (const [name, policy] of policies) this.#policies.set(name, policy);
+    this.#records = 0;
+  }
+
+  #addTrailer(expected: number): void {
+    if (this.#records === undefined) throw createIncompleteError('its header is missing or not readable');
+    if (this.#records !== expected) {
+      throw createIncompleteError(`it has ${this.#records} records, but its trailer expects ${expected}`);
     }
+    this.#records = undefined;
   }
 
   /** @throws RumeurError `VALUE_INVALID` if a header has no trailer */

@@ -30,8 +30,13 @@ interface EntryRow {
   readonly ephemeral?: true;
 }
 
+/** The reply of the `entry` operation, which also returns binary values. */
+interface FullEntry extends Omit<EntryRow, 'value'> {
+  readonly value: string | Uint8Array;
+}
+
 /** An export omits ephemeral keys, because an import would make them permanent. */
-const isExported = ({ ephemeral }: EntryRow): boolean => ephemeral !== true;
+const isExported = ({ ephemeral }: EntryRow | FullEntry): boolean => ephemeral !== true;
 
 interface Source {
   readonly client: Connection;
@@ -52,7 +57,8 @@ export async function* readNdjsonPages(
   for (const [name, policy] of policies) {
     const options = { bucket: name, ...readOptions(name) };
     const source = { client, options, bucket: name === DEFAULT_BUCKET ? undefined : name };
-    for await (const { keys, lines } of (policy === 'set' ? readSets : readValues)(source, prefix)) {
+    const pages = policy === 'set' ? readSets(source, prefix) : readValues(source, prefix);
+    for await (const { keys, lines } of pages) {
       records += lines.length;
       yield { keys, text: lines.join('') };
     }
@@ -63,13 +69,12 @@ export async function* readNdjsonPages(
 type Records = AsyncGenerator<{ readonly keys: number; readonly lines: readonly string[] }>;
 
 async function* readValues(source: Source, prefix: string): Records {
-  for await (const rows of source.client.pages<EntryRow>('entries', [], {
-    ...source.options,
-    raw: true,
-    prefix,
-  })) {
-    const lines = await Promise.all(rows.filter(isExported).map((row) => formatRow(source, row)));
-    yield { keys: lines.filter(({ length }) => length > 0).length, lines: lines.flat() };
+  const options = { ...source.options, raw: true, prefix };
+  for await (const page of source.client.pages<EntryRow>('entries', [], options)) {
+    const rows = page.filter(isExported);
+    const linesByKey = await Promise.all(rows.map((row) => formatRow(source, row)));
+    const keys = linesByKey.filter((lines) => lines.length > 0).length;
+    yield { keys, lines: linesByKey.flat() };
   }
 }
 
@@ -100,13 +105,16 @@ async function formatRow({ client, options, bucket }: Source, row: EntryRow): Pr
   if (row.siblings !== undefined) {
     const { value: values } = await client.call('get', key, { ...options, raw: true, siblings: true });
     return (values as (string | Uint8Array)[]).map((value, i) =>
-      formatRecord({ bucket, key, beside: i > 0 || undefined, value }),
+      formatRecord({ bucket, key, beside: i === 0 ? undefined : true, value }),
     );
   }
-  const full: unknown =
-    row.value === undefined ? (await client.call('entry', key, { ...options, raw: true })).value : row;
-  if (full === null || !isExported(full as EntryRow)) return [];
-  const { expiresAt, tags, value } = full as Omit<EntryRow, 'value'> & { value: string | Uint8Array };
+  if (row.value !== undefined) {
+    return [formatRecord({ bucket, key, expiresAt: row.expiresAt, tags: row.tags, value: row.value })];
+  }
+  const reply = await client.call('entry', key, { ...options, raw: true });
+  const entry = reply.value as FullEntry | null;
+  if (entry === null || !isExported(entry)) return [];
+  const { expiresAt, tags, value } = entry;
   return [formatRecord({ bucket, key, expiresAt, tags, value })];
 }
 
@@ -127,27 +135,24 @@ export async function* readJsonPages(
   warn: (text: string) => void,
 ): AsyncGenerator<ExportPage> {
   const [bucket = DEFAULT_BUCKET] = policies.keys();
-  const unreported = new Set(DROPPED_BY_JSON);
-  let separator = '\n';
+  const unreported = new Map(DROPPED_BY_JSON);
+  const options = { bucket, ...readOptions(bucket), raw: true, prefix };
+  let isEmpty = true;
   yield { keys: 0, text: '{' };
-  for await (const page of client.pages<EntryRow>('entries', [], {
-    bucket,
-    ...readOptions(bucket),
-    raw: true,
-    prefix,
-  })) {
+  for await (const page of client.pages<EntryRow>('entries', [], options)) {
     const rows = page.filter(isExported);
     if (rows.length === 0) continue;
-    for (const dropped of unreported) {
-      const row = rows.find((one) => one[dropped[0]] !== undefined);
+    for (const [field, description] of unreported) {
+      const row = rows.find((one) => one[field] !== undefined);
       if (!row) continue;
-      warn(`the JSON format drops ${dropped[1]} of keys such as ${JSON.stringify(row.key)}`);
-      unreported.delete(dropped);
+      warn(`the JSON format drops ${description} of keys such as ${JSON.stringify(row.key)}`);
+      unreported.delete(field);
     }
+    const separator = isEmpty ? '\n' : ',\n';
     yield { keys: rows.length, text: separator + rows.map(formatMember).join(',\n') };
-    separator = ',\n';
+    isEmpty = false;
   }
-  yield { keys: 0, text: separator === '\n' ? '}\n' : '\n}\n' };
+  yield { keys: 0, text: isEmpty ? '}\n' : '\n}\n' };
 }
 
 function formatMember({ key, value }: EntryRow): string {

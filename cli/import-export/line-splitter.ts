@@ -36,6 +36,7 @@ export class LineSplitter {
       this.#keep(chunk);
       return [];
     }
+    // The chunk has three parts: the end of the buffered line, whole lines, and the start of the next line.
     this.#keep(chunk.subarray(0, first));
     const lines = this.end();
     const last = chunk.lastIndexOf(NEWLINE);
@@ -49,7 +50,7 @@ export class LineSplitter {
     const lines: InputLine[] = [];
     if (this.#partialBytes > this.#maxBytes) {
       const problem = `longer than ${this.#maxBytes} bytes`;
-      lines.push({ number: ++this.#number, text: undefined, problem });
+      this.#addUnreadable(problem, lines);
     } else {
       this.#decode(Buffer.concat(this.#partial), lines);
     }
@@ -75,19 +76,28 @@ export class LineSplitter {
       for (const text of buffer.toString('utf8').split('\n')) this.#add(text, into);
       return;
     }
-    for (let from = 0; from <= buffer.length;) {
+    let from = 0;
+    while (from <= buffer.length) {
       const found = buffer.indexOf(NEWLINE, from);
       const to = found < 0 ? buffer.length : found;
       const line = buffer.subarray(from, to);
       if (isUtf8(line)) this.#add(line.toString('utf8'), into);
-      else into.push({ number: ++this.#number, text: undefined, problem: 'not UTF-8' });
+      else this.#addUnreadable('not UTF-8', into);
       from = to + 1;
     }
   }
 
   #add(raw: string, into: InputLine[]): void {
-    const number = ++this.#number;
-    const text = number === 1 && raw.startsWith(BYTE_ORDER_MARK) ? raw.slice(1) : raw;
-    if (!/^\s*$/.test(text)) into.push({ number, text: text.endsWith('\r') ? text.slice(0, -1) : text });
+    this.#number++;
+    let text = raw;
+    if (this.#number === 1 && text.startsWith(BYTE_ORDER_MARK)) text = text.slice(1);
+    if (text.endsWith('\r')) text = text.slice(0, -1);
+    const isBlank = /^\s*$/.test(text);
+    if (!isBlank) into.push({ number: this.#number, text });
+  }
+
+  #addUnreadable(problem: string, into: InputLine[]): void {
+    this.#number++;
+    into.push({ number: this.#number, text: undefined, problem });
   }
 }

@@ -33,12 +33,11 @@ export async function listBuckets(client: Connection): Promise<BucketSummaries> 
 export function requireBucket(buckets: BucketSummaries, name: string): BucketListing {
   const found = buckets.get(name) ?? buckets.get(toUserName(name));
   if (found) return found;
-  const definitions = [...buckets.keys()].filter((other) => toUserName(other) === name);
-  if (definitions.length > 1) {
-    throw createConflictError(
-      name,
-      definitions.map((other) => ({ name, id: other.slice(name.length + 1) })),
-    );
+  const qualifiedNames = [...buckets.keys()].filter((other) => toUserName(other) === name);
+  if (qualifiedNames.length > 1) {
+    const idOffset = `${name}@`.length;
+    const definitions = qualifiedNames.map((qualified) => ({ name, id: qualified.slice(idOffset) }));
+    throw createConflictError(name, definitions);
   }
   throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket ${JSON.stringify(name)}`, {
     hint: `the available buckets are ${[...buckets.keys()].join(', ')}`,

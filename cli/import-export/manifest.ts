@@ -46,18 +46,17 @@ export const createIncompleteError = (cause: string): RumeurError =>
 export function parseManifestLine(number: number, text: string): ExportManifest | undefined {
   const isHeader = text.startsWith(HEADER_START);
   if (!isHeader && !text.startsWith(TRAILER_START)) return undefined;
-  const { rumeurExport, buckets, records } = (isJson(text) ? JSON.parse(text) : {}) as Record<
-    string,
-    unknown
-  >;
+  const fields: unknown = isJson(text) ? JSON.parse(text) : {};
+  const { rumeurExport, buckets, records } = fields as Record<string, unknown>;
   if (!isHeader && typeof records === 'number') return { kind: 'trailer', records };
   if (rumeurExport !== FORMAT_VERSION || !isRecord(buckets)) {
     throw createIncompleteError(
       `line ${number} is not a valid header or trailer for export format ${FORMAT_VERSION}`,
     );
   }
-  const policies = Object.entries(buckets).map(
-    ([name, info]) => [name, isRecord(info) ? String(info['policy']) : ''] as const,
-  );
-  return { kind: 'header', policies: new Map(policies) };
+  const policies = new Map<string, string>();
+  for (const [name, info] of Object.entries(buckets)) {
+    policies.set(name, isRecord(info) ? String(info['policy']) : '');
+  }
+  return { kind: 'header', policies };
 }

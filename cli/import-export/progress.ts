@@ -15,6 +15,10 @@ export interface ProgressOptions {
  */
 const LINE_EVERY_MS = 5000;
 const REDRAW_EVERY_MS = 200;
+/** A rate over a shorter time is mostly noise. */
+const MIN_RATE_SECONDS = 0.2;
+/** Moves the cursor to the start of the line, and erases the line. */
+const CLEAR_LINE = '\r\u001b[K';
 
 /** Shows progress, rate and remaining time on stderr: a bar on a terminal, otherwise a periodic line. */
 export class TransferProgress {
@@ -48,24 +52,30 @@ export class TransferProgress {
   update(position: number, keys: number): void {
     if (this.#bar === undefined && performance.now() - this.#lastLineAt < LINE_EVERY_MS) return;
     const seconds = this.seconds;
-    const rate = seconds < 0.2 ? 0 : Math.round(keys / seconds);
+    const rate = seconds < MIN_RATE_SECONDS ? 0 : Math.round(keys / seconds);
     const { label, total, unit = 'keys' } = this.#options;
-    const left =
-      total === undefined || position === 0
-        ? ''
-        : `${formatSeconds((seconds * (total - position)) / position)} left`;
+    const left = this.#formatTimeLeft(position);
     if (this.#bar !== undefined) {
       this.#bar.update(total === undefined ? 0 : Math.min(position, total), { keys, rate, left });
       return;
     }
     this.#lastLineAt = performance.now();
-    const percent = total === undefined || total === 0 ? '' : `${Math.floor((100 * position) / total)}%, `;
-    process.stderr.write(`${label}: ${percent}${keys} ${unit}, ${rate}/s${left === '' ? '' : `, ${left}`}\n`);
+    const parts = [`${keys} ${unit}`, `${rate}/s`];
+    if (total !== undefined && total > 0) parts.unshift(`${Math.floor((100 * position) / total)}%`);
+    if (left !== '') parts.push(left);
+    process.stderr.write(`${label}: ${parts.join(', ')}\n`);
+  }
+
+  #formatTimeLeft(position: number): string {
+    const { total } = this.#options;
+    if (total === undefined || position === 0) return '';
+    const secondsLeft = (this.seconds * (total - position)) / position;
+    return `${formatSeconds(secondsLeft)} left`;
   }
 
   /** Prints a line above the bar. */
   log(text: string): void {
-    process.stderr.write(this.#bar === undefined ? `${text}\n` : `\r\u001b[K${text}\n`);
+    process.stderr.write(this.#bar === undefined ? `${text}\n` : `${CLEAR_LINE}${text}\n`);
   }
 
   get seconds(): number {
@@ -92,14 +102,17 @@ export class TerminalLine {
     const { isTTY, columns } = process.stderr;
     this.#nextAt = now + (isTTY ? REDRAW_EVERY_MS : LINE_EVERY_MS);
     const line = `${this.#label}: ${text()}`;
+    if (!isTTY) {
+      process.stderr.write(`${line}\n`);
+      return;
+    }
     // Truncate the line, because a wrapped line cannot be redrawn.
-    process.stderr.write(
-      isTTY ? `\r\u001b[K${line.slice(0, columns > 1 ? columns - 1 : undefined)}` : `${line}\n`,
-    );
+    const width = columns > 1 ? columns - 1 : line.length;
+    process.stderr.write(CLEAR_LINE + line.slice(0, width));
   }
 
   end(): void {
-    if (process.stderr.isTTY) process.stderr.write('\r\u001b[K');
+    if (process.stderr.isTTY) process.stderr.write(CLEAR_LINE);
   }
 }
 
@@ -107,6 +120,8 @@ export class TerminalLine {
 export function formatSeconds(seconds: number): string {
   const whole = Math.ceil(seconds);
   if (whole < 60) return `${whole} s`;
-  if (whole < 3600) return `${Math.floor(whole / 60)} min ${whole % 60} s`;
-  return `${Math.floor(whole / 3600)} h ${Math.floor((whole % 3600) / 60)} min`;
+  const minutes = Math.floor(whole / 60);
+  if (minutes < 60) return `${minutes} min ${whole % 60} s`;
+  const hours = Math.floor(minutes / 60);
+  return `${hours} h ${minutes % 60} min`;
 }

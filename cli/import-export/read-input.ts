@@ -1,4 +1,4 @@
-import { Buffer } from 'node:buffer';
+import { buffer } from 'node:stream/consumers';
 import type { ValueLimits } from '../../src/contract/key-value-validation.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { readChunks, type FileFormat } from './files.js';
@@ -23,7 +23,7 @@ export async function* readInput(
   chunks: AsyncIterable<Uint8Array> = readChunks(file),
 ): AsyncGenerator<InputChunk> {
   if (format === 'json') {
-    const bytes = await readAll(chunks);
+    const bytes = await buffer(chunks);
     yield { entries: parseJsonObject(file, bytes, limits), position: bytes.length };
     return;
   }
@@ -44,12 +44,6 @@ function* parseLines(
     if (text === undefined) yield { number, problem: problem ?? 'unreadable' };
     else yield parseManifestLine(number, text) ?? parseLine(number, text, limits);
   }
-}
-
-async function readAll(source: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of source) chunks.push(chunk);
-  return Buffer.concat(chunks);
 }
 
 function parseJsonObject(file: string, bytes: Uint8Array, limits: ValueLimits): ParsedRecord[] {

@@ -3,6 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { type BackupHeader, getDisplayName, listMissing } from '../../src/backup/format/header.js';
 import type { Connection } from '../../src/client/connection.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+import type { BucketName } from '../../src/model/base/ids.js';
 import { parseStoredName, toQualifiedName, toUserName } from '../../src/model/placement/stored-names.js';
 import { isControlBucket } from '../../src/services/restore/control-state.js';
 import type { RestoreCheck } from '../../src/services/restore/restore-service.js';
@@ -12,14 +13,23 @@ import type { RestorePlan } from './restore-plan.js';
 const POLL_MS = 200;
 
 /** The keys that the user has selected. Without a bucket, these are all buckets of the backup. */
-export interface Selection {
+interface Selection {
   readonly bucket: string | undefined;
   readonly prefix: string | undefined;
 }
 
+/** A bucket or shard of the backup. */
+interface SourceBucket {
+  readonly storedName: BucketName;
+  readonly displayName: string;
+  readonly policy: string;
+}
+
 /** @throws RumeurError `FORBIDDEN`, `BUCKET_UNKNOWN` */
-export const checkRange = async (client: Connection, selection: Selection): Promise<RestoreCheck> =>
-  (await client.call('checkRestore', selection)).value as RestoreCheck;
+export async function checkRange(client: Connection, selection: Selection): Promise<RestoreCheck> {
+  const { value } = await client.call('checkRestore', selection);
+  return value as RestoreCheck;
+}
 
 /**
  * Returns the bucket of the cluster that receives the keys of `--bucket`. If the user has deleted one of two
@@ -29,9 +39,15 @@ export async function findTarget(
   client: Connection,
   { bucket, prefix }: Selection,
 ): Promise<string | undefined> {
-  if (bucket?.includes('@') !== true) return bucket;
-  const error = await checkRange(client, { bucket, prefix }).then(() => undefined, toRumeurError);
-  return error?.code === 'BUCKET_UNKNOWN' ? toUserName(bucket) : bucket;
+  // Only a qualified name, `name@id`, refers to one definition.
+  if (!bucket?.includes('@')) return bucket;
+  try {
+    await checkRange(client, { bucket, prefix });
+  } catch (thrown) {
+    // The caller's next check reports every other error.
+    if (toRumeurError(thrown).code === 'BUCKET_UNKNOWN') return toUserName(bucket);
+  }
+  return bucket;
 }
 
 /**
@@ -45,52 +61,67 @@ export async function checkBuckets(
   { bucket, prefix }: Selection,
   target: string | undefined,
 ): Promise<Pick<RestorePlan, 'targets' | 'buckets'>> {
-  const all = header.buckets
-    .filter(({ name, policy }) => !isControlBucket(name, policy))
-    .map(({ name, policy }) => ({
-      name,
-      policy,
-      displayName: getDisplayName(header, name),
-    }));
-  const selected = all.filter(
-    ({ name, displayName }) =>
-      bucket === undefined ||
-      bucket === toQualifiedName(parseStoredName(name)) ||
-      displayName === (bucket === target ? toUserName(bucket) : bucket),
-  );
-  if (bucket !== undefined && listMissing(header).includes(toUserName(bucket)) && selected.length === 0) {
-    throw new RumeurError(
-      'BUCKET_UNKNOWN',
-      `the backup has the definition of '${bucket}', but not its data`,
-      {
-        hint: 'no holder was reachable during the backup: use another backup',
-      },
-    );
-  }
-  if (selected.length === 0) {
-    throw new RumeurError('BUCKET_UNKNOWN', `the backup has no bucket '${bucket}'`, {
-      hint: `its buckets are ${[...new Set(all.map(({ displayName }) => displayName))].join(', ')}`,
-    });
+  const targets = new Map<string, string>();
+  const policies = new Map<string, string>();
+  for (const source of selectSources(header, bucket, target)) {
+    const name = target ?? source.displayName;
+    targets.set(source.storedName, name);
+    policies.set(name, source.policy);
   }
   const buckets = new Map<string, RestoreCheck>();
-  for (const [name, policy] of new Map(
-    selected.map(({ displayName, policy }) => [target ?? displayName, policy]),
-  )) {
-    const actual = await checkRange(client, { bucket: name, prefix }).catch((cause: unknown) => {
-      const { code, message } = toRumeurError(cause);
-      if (code !== 'BUCKET_UNKNOWN') throw cause;
-      const hint = `create it with \`bucket create ${toUserName(name)} --policy ${policy}\`, or select a bucket with --bucket`;
-      throw new RumeurError(code, message, { hint, cause });
-    });
-    buckets.set(name, actual);
-    if (actual.policy === policy) continue;
-    const message = `the bucket '${name}' has the policy "${policy}" in the backup, but "${actual.policy}" in the cluster`;
-    throw new RumeurError('UNSUPPORTED_BY_POLICY', message, { hint: 'select another bucket with --bucket' });
+  for (const [name, policy] of policies) buckets.set(name, await checkTarget(client, name, prefix, policy));
+  return { buckets, targets };
+}
+
+/** @throws RumeurError `BUCKET_UNKNOWN` if the backup has no data of the selected bucket */
+function selectSources(
+  header: BackupHeader,
+  bucket: string | undefined,
+  target: string | undefined,
+): SourceBucket[] {
+  const all = header.buckets
+    .filter(({ name, policy }) => !isControlBucket(name, policy))
+    .map(({ name, policy }) => ({ storedName: name, displayName: getDisplayName(header, name), policy }));
+  const selected = bucket === undefined ? all : all.filter((source) => isSelected(source, bucket, target));
+  if (selected.length > 0) return selected;
+  if (bucket !== undefined && listMissing(header).includes(toUserName(bucket))) {
+    const message = `the backup has the definition of '${bucket}', but not its data`;
+    const hint = 'no holder was reachable during the backup: use another backup';
+    throw new RumeurError('BUCKET_UNKNOWN', message, { hint });
   }
-  return {
-    buckets,
-    targets: new Map(selected.map(({ name, displayName }) => [name, target ?? displayName])),
-  };
+  const names = new Set(all.map(({ displayName }) => displayName));
+  throw new RumeurError('BUCKET_UNKNOWN', `the backup has no bucket '${bucket}'`, {
+    hint: `its buckets are ${[...names].join(', ')}`,
+  });
+}
+
+function isSelected(source: SourceBucket, bucket: string, target: string | undefined): boolean {
+  if (bucket === toQualifiedName(parseStoredName(source.storedName))) return true;
+  // An id that exists in the cluster only chooses the target. The backup's bucket may have another id.
+  const existsInCluster = bucket === target;
+  const wantedName = existsInCluster ? toUserName(bucket) : bucket;
+  return source.displayName === wantedName;
+}
+
+/** Checks that a bucket of the cluster exists, and has the policy that it had in the backup. */
+async function checkTarget(
+  client: Connection,
+  name: string,
+  prefix: string | undefined,
+  policy: string,
+): Promise<RestoreCheck> {
+  let actual: RestoreCheck;
+  try {
+    actual = await checkRange(client, { bucket: name, prefix });
+  } catch (cause) {
+    const { code, message } = toRumeurError(cause);
+    if (code !== 'BUCKET_UNKNOWN') throw cause;
+    const hint = `create it with \`bucket create ${toUserName(name)} --policy ${policy}\`, or select a bucket with --bucket`;
+    throw new RumeurError(code, message, { hint, cause });
+  }
+  if (actual.policy === policy) return actual;
+  const message = `the bucket '${name}' has the policy "${policy}" in the backup, but "${actual.policy}" in the cluster`;
+  throw new RumeurError('UNSUPPORTED_BY_POLICY', message, { hint: 'select another bucket with --bucket' });
 }
 
 /**
@@ -104,7 +135,8 @@ export async function waitUntilCaughtUp(
   prefix: string | undefined,
   timeoutMs: number,
 ): Promise<void> {
-  for (const deadline = performance.now() + timeoutMs; performance.now() < deadline;) {
+  const deadline = performance.now() + timeoutMs;
+  while (performance.now() < deadline) {
     const checks = await Promise.all(buckets.map((bucket) => checkRange(client, { bucket, prefix })));
     const unreachable = Math.max(...checks.map((check) => check.unreachable));
     if (!checks.every(({ isCaughtUp }) => isCaughtUp)) {

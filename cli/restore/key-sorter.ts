@@ -10,6 +10,7 @@ const MAX_RUN_BYTES = 16 * 2 ** 20;
 /** The estimated heap bytes of a key, apart from its characters. */
 const KEY_OVERHEAD_BYTES = 48;
 const KEYS_PER_PAGE = 1000;
+const PRIVATE_FILE_MODE = 0o600;
 
 /**
  * Sorts keys by their UTF-8 bytes with an external merge sort. Sorted runs go to a temporary file, which is
@@ -30,7 +31,8 @@ export class KeySorter {
   /** @throws RumeurError `DISK_FAILED` */
   add(key: string): void {
     this.#keys.push(key);
-    if ((this.#bytes += key.length + KEY_OVERHEAD_BYTES) < this.#maxRunBytes) return;
+    this.#bytes += key.length + KEY_OVERHEAD_BYTES;
+    if (this.#bytes < this.#maxRunBytes) return;
     try {
       this.#writeRun(this.#keys.sort(compareUtf8));
     } catch (cause) {
@@ -47,7 +49,7 @@ export class KeySorter {
   #writeRun(keys: readonly string[]): void {
     if (this.#file === undefined) {
       const path = join(tmpdir(), `rumeur-restore-${randomUUID()}`);
-      this.#file = openSync(path, 'ax+', 0o600);
+      this.#file = openSync(path, 'ax+', PRIVATE_FILE_MODE);
       unlinkSync(path);
     }
     const start: number = this.#fileBytes;

@@ -14,8 +14,11 @@ const LABELS: Readonly<Partial<Record<RestoreOutcome, string>>> = {
   immutable: 'skipped (first writer wins)',
 };
 
-export const countOutcome = (reports: Reports, outcome: RestoreOutcome): number =>
-  [...reports.values()].reduce((sum, report) => sum + (report[outcome]?.count ?? 0), 0);
+export function countOutcome(reports: Reports, outcome: RestoreOutcome): number {
+  let total = 0;
+  for (const report of reports.values()) total += report[outcome]?.count ?? 0;
+  return total;
+}
 
 /** Builds the totals and the outcomes of each bucket, for `--json`. */
 export function summarize(reports: Reports): object {
@@ -26,14 +29,16 @@ export function summarize(reports: Reports): object {
 
 /** Formats one line for each bucket and outcome, such as `default: 5 created: a, b, c, ...`. */
 export function formatReports(reports: Reports): string {
-  const lines = [...reports].flatMap(([bucket, report]) =>
-    RESTORE_OUTCOMES.flatMap((outcome) => {
-      const { count = 0, examples = [] } = report[outcome] ?? {};
-      const keys = [...examples.map(formatName), ...(count > examples.length ? ['...'] : [])].join(', ');
-      return count === 0
-        ? []
-        : `${bucket}: ${count.toLocaleString('en-US')} ${LABELS[outcome] ?? outcome}: ${keys}\n`;
-    }),
-  );
+  const lines: string[] = [];
+  for (const [bucket, report] of reports) {
+    for (const outcome of RESTORE_OUTCOMES) {
+      const row = report[outcome];
+      if (!row) continue;
+      const keys = row.examples.map(formatName);
+      if (row.count > keys.length) keys.push('...');
+      const label = LABELS[outcome] ?? outcome;
+      lines.push(`${bucket}: ${row.count.toLocaleString('en-US')} ${label}: ${keys.join(', ')}\n`);
+    }
+  }
   return lines.join('') || 'no key matches\n';
 }

@@ -85,9 +85,10 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
     resource: 'rangeContent',
     http: { method: 'POST', path: '/restore/check' },
     route: routeCheck,
-    handler: async ({ service }, _args, options) => ({
-      value: await (await service.restore()).check(getBucket(options)),
-    }),
+    handler: async ({ service }, _args, options) => {
+      const restore = await service.restore();
+      return { value: await restore.check(getBucket(options)) };
+    },
   }),
   defineOperation({
     name: 'restore',

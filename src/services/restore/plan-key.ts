@@ -28,22 +28,29 @@ export function planKey(
   wanted: readonly RestoreEntry[],
   replace: boolean,
 ): KeyPlan | undefined {
+  // An ephemeral key belongs to a live client, so a restore neither replaces nor deletes it.
   if (visible[0]?.meta?.owner) return wanted.length > 0 ? { outcome: 'ephemeral' } : undefined;
   const current = toRestoreEntries(policy, visible);
-  const [present] = current;
-  const [first] = wanted;
-  if (!present) return first && { outcome: 'created', ops: toOps(policy, wanted, { ifVersion: null }) };
-  if (current.length === wanted.length && current.every((entry, i) => isEqual(entry, wanted[i]))) {
-    return { outcome: 'unchanged' };
+  const [firstCurrent] = current;
+  const [firstWanted] = wanted;
+  if (!firstCurrent) {
+    if (!firstWanted) return undefined;
+    // The condition protects a value that another client writes before the commit.
+    return { outcome: 'created', ops: toOps(policy, wanted, { ifVersion: null }) };
   }
+  const isUnchanged =
+    current.length === wanted.length && current.every((entry, i) => isEqual(entry, wanted[i]));
+  if (isUnchanged) return { outcome: 'unchanged' };
   if (!replace) return { outcome: 'exists' };
+  // If the first write wins, no later write can change the key.
   if (policy.superseder === 'older') return { outcome: 'immutable' };
-  const remove = { key: present.key, value: null };
-  if (!first) return { outcome: 'deleted', ops: [remove] };
+  const remove = { key: firstCurrent.key, value: null };
+  if (!firstWanted) return { outcome: 'deleted', ops: [remove] };
   if (!policy.aggregate) return { outcome: 'replaced', ops: toOps(policy, wanted) };
   // Avoid deleting a counter, because a concurrent increment at another peer would bring back that peer's
   // whole total. However, only a delete changes the expiry of all totals, and removes any number of them.
-  const needsDelete = first.expiresAt !== present.expiresAt || listTotals(visible).length > MAX_RESET_TOTALS;
+  const needsDelete =
+    firstWanted.expiresAt !== firstCurrent.expiresAt || listTotals(visible).length > MAX_RESET_TOTALS;
   const ops = toOps(policy, wanted);
   return { outcome: 'replaced', ops: needsDelete ? [remove, ...ops] : ops };
 }
@@ -51,16 +58,18 @@ export function planKey(
 const isEqual = (a: RestoreEntry, b: RestoreEntry | undefined): boolean =>
   a.value === b?.value && a.expiresAt === b.expiresAt && JSON.stringify(a.tags) === JSON.stringify(b.tags);
 
-const toOps = (
-  policy: Policy,
-  entries: readonly RestoreEntry[],
-  condition?: { ifVersion: null },
-): LocalOp[] =>
-  entries.map(({ key, value, expiresAt, tags, totals = [] }, i) => ({
-    key,
-    ...(policy.aggregate ? { increment: Number(value), resets: totals } : { value }),
-    ...(i === 0 ? condition : { context: EMPTY_CONTEXT }),
-    ...(policy.keepsSiblings && { fromBackup: true }),
-    ...(expiresAt !== undefined && { expiresAt }),
-    ...(tags && { tags }),
-  }));
+function toOps(policy: Policy, entries: readonly RestoreEntry[], condition?: { ifVersion: null }): LocalOp[] {
+  return entries.map(({ key, value, expiresAt, tags, totals = [] }, index) => {
+    const content = policy.aggregate ? { increment: Number(value), resets: totals } : { value };
+    // The first write replaces the current values, and the others become its siblings.
+    const causality = index === 0 ? condition : { context: EMPTY_CONTEXT };
+    return {
+      key,
+      ...content,
+      ...causality,
+      ...(policy.keepsSiblings && { fromBackup: true }),
+      ...(expiresAt !== undefined && { expiresAt }),
+      ...(tags && { tags }),
+    };
+  });
+}

@@ -17,20 +17,21 @@ export interface RestoreLimits extends ValueLimits {
 /** Converts the visible writes of a key to what a reader sees: each sibling, or the sum of a counter. */
 export function toRestoreEntries({ aggregate, keepsSiblings }: Policy, visible: Cell): RestoreEntry[] {
   const [first] = visible;
-  // A member of a set has one write for each peer that has added it concurrently.
-  const values = keepsSiblings ? withoutRestoredCopies(visible) : visible.slice(-1);
-  if (!aggregate || !first) {
-    return values.map(({ key, value, meta }) => ({
-      key,
-      value: value as string,
-      expiresAt: meta?.expiresAt,
-      tags: meta?.tags,
-    }));
+  if (!first) return [];
+  if (aggregate) {
+    const expiry = findLastExpiry(visible);
+    const expiresAt = expiry < Infinity ? expiry : undefined;
+    const totals = listTotals(visible).slice(-MAX_RESET_TOTALS);
+    return [{ key: first.key, value: aggregate.combine(visible), expiresAt, totals }];
   }
-  const expiry = findLastExpiry(visible);
-  const expiresAt = expiry < Infinity ? expiry : undefined;
-  const totals = listTotals(visible).slice(-MAX_RESET_TOTALS);
-  return [{ key: first.key, value: aggregate.combine(visible), expiresAt, totals }];
+  // A member of a set has one write for each peer that has added it concurrently. One of them is enough.
+  const writes = keepsSiblings ? withoutRestoredCopies(visible) : visible.slice(-1);
+  return writes.map(({ key, value, meta }) => ({
+    key,
+    value: value as string,
+    expiresAt: meta?.expiresAt,
+    tags: meta?.tags,
+  }));
 }
 
 /**
@@ -51,7 +52,9 @@ export function parseKeyEntries(
   }
   return entries.map(({ key, value, expiresAt, tags, totals }) => {
     checkKey(key, limits);
-    if ((expiresAt !== undefined && !policy.canExpire) || (tags && !policy.features.has('metadata'))) {
+    const hasUnsupportedTtl = expiresAt !== undefined && !policy.canExpire;
+    const hasUnsupportedTags = tags !== undefined && !policy.features.has('metadata');
+    if (hasUnsupportedTtl || hasUnsupportedTags) {
       throw invalidArgument(`the policy "${policy.name}" does not support the TTL or the tags of an entry`);
     }
     const text = STORED_CODEC.encode(value, limits, {});

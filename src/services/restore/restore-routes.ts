@@ -11,12 +11,10 @@ import type { RestoreCheck, RestoreResult } from './restore-service.js';
 /** Asks a holder of every shard, so that a restore starts only if it can reach them all. */
 export const routeCheck: Router['route'] = async (operation, caller, args, options, name) => {
   const { stored, definition } = caller.service.placement.resolve(name);
-  const [replies] = await gather(
-    caller,
-    options,
-    false,
-    stored.map((bucket) => () => caller.router.run(operation, caller, args, { ...options, bucket })),
-  );
+  const calls = stored.map((bucket) => {
+    return () => caller.router.run(operation, caller, args, { ...options, bucket });
+  });
+  const [replies] = await gather(caller, options, false, calls);
   const checks = replies.map(({ value }) => value as RestoreCheck);
   const value = {
     ...checks[0],
@@ -32,21 +30,15 @@ export const routeEntries: Router['route'] = async (operation, caller, args, opt
   const { stored, policy } = caller.service.placement.resolve(name);
   if (stored.length === 1) return routeByKey(operation, caller, args, options, name);
   const groups = new Map<BucketName, RestoreEntry[]>();
-  for (const entry of operation.args[0]?.parse(args[0], caller, options) as RestoreEntry[]) {
+  const entries = operation.args[0]?.parse(args[0], caller, options) as RestoreEntry[];
+  for (const entry of entries) {
     const key = policy.features.has('sets') ? splitMemberKey(entry.key).key : entry.key;
     getOrCreate(groups, pickShard(stored, key), () => []).push(entry);
   }
-  const [replies] = await gather(
-    caller,
-    options,
-    false,
-    Array.from(
-      groups,
-      ([bucket, group]) =>
-        () =>
-          caller.router.run(operation, caller, [group], { ...options, bucket }),
-    ),
-  );
+  const calls = [...groups].map(([bucket, group]) => {
+    return () => caller.router.run(operation, caller, [group], { ...options, bucket });
+  });
+  const [replies] = await gather(caller, options, false, calls);
   const outcomes: RestoreReport = {};
   for (const { value } of replies) addOutcomes(outcomes, (value as RestoreResult).outcomes);
   return { value: { outcomes } };
@@ -55,9 +47,10 @@ export const routeEntries: Router['route'] = async (operation, caller, args, opt
 /** Each shard has its own position in the range, so the caller prunes one shard at a time. */
 export const routePrune: Router['route'] = (operation, caller, args, options, name) => {
   const { stored } = caller.service.placement.resolve(name);
-  const { shard = stored.length === 1 ? 0 : -1 } = options as { readonly shard?: number };
-  const bucket = stored[shard];
-  if (bucket === undefined) {
+  const { shard } = options as { readonly shard?: number };
+  const isAmbiguous = shard === undefined && stored.length > 1;
+  const bucket = stored[shard ?? 0];
+  if (isAmbiguous || bucket === undefined) {
     throw invalidArgument(`the option shard must be from 0 to ${stored.length - 1} for the bucket '${name}'`);
   }
   return caller.router.run(operation, caller, args, { ...options, bucket });

@@ -4,6 +4,7 @@ import { invalidArgument } from '../../contract/parameter-builders.js';
 import { getBucket } from '../../contract/shared-options.js';
 import { compareUtf8 } from '../../model/base/bytes.js';
 import { getOrCreate } from '../../model/base/collections.js';
+import type { BucketName } from '../../model/base/ids.js';
 import { getCellKey } from '../../model/cell.js';
 import type { LeaderOp } from '../../model/consensus/leader-command-types.js';
 import { excludeIdempotencyRecords } from '../../model/idempotency-record-keys.js';
@@ -87,19 +88,23 @@ export class RestoreService {
     const { keyBytes, valueBytes, valueDepth, siblings } = config.limits;
     const { policy, name: stored } = this.#getTarget(name);
     const { timedOut = 0 } = await engine.request({ kind: 'compare' });
-    const { placement } = engine;
-    const holders = placement.isPlaced(stored) ? placement.listCopies(stored) : undefined;
-    const peers = engine.inspector
-      .peers()
-      .filter(({ id }) => holders?.some(({ peer }) => peer === id) ?? true);
     return {
       cluster: config.cluster.name,
       policy: policy.name,
       limits: { keyBytes, valueBytes, valueDepth, siblings },
       now: engine.now(),
       isCaughtUp: timedOut === 0 && engine.inspector.isCaughtUp(),
-      unreachable: peers.filter(({ state }) => state !== 'connected' && state !== 'alive').length,
+      unreachable: this.#countUnreachableHolders(stored),
     };
+  }
+
+  #countUnreachableHolders(bucket: BucketName): number {
+    const { inspector, placement } = this.#peer.engine;
+    const unreachable = inspector.peers().filter(({ state }) => state !== 'connected' && state !== 'alive');
+    // Every peer holds a bucket that is not placed.
+    if (!placement.isPlaced(bucket)) return unreachable.length;
+    const holders = new Set(placement.listCopies(bucket).map(({ peer }) => peer));
+    return unreachable.filter(({ id }) => id !== null && holders.has(id)).length;
   }
 
   /**
@@ -112,8 +117,8 @@ export class RestoreService {
     return this.#apply(bucket, options, () => {
       const wanted = new Map<string, RestoreEntry[]>();
       // In another bucket, the versions of the backup name other writes.
-      const usable =
-        options.source === bucket.name ? entries : entries.map((entry) => ({ ...entry, totals: [] }));
+      const isSameBucket = options.source === bucket.name;
+      const usable = isSameBucket ? entries : entries.map((entry) => ({ ...entry, totals: [] }));
       for (const entry of usable) getOrCreate(wanted, entry.key, () => []).push(entry);
       for (const [key, group] of wanted) {
         // The authorizer has checked only the prefix.
@@ -140,7 +145,8 @@ export class RestoreService {
         const key = getCellKey(cell);
         if (through !== undefined && compareUtf8(key, through) > 0) break;
         if (!kept.has(key)) wanted.set(key, []);
-        if (++scanned === MAX_SCANNED_KEYS) return { wanted, after: key };
+        scanned++;
+        if (scanned === MAX_SCANNED_KEYS) return { wanted, after: key };
       }
       return { wanted };
     });
@@ -166,7 +172,8 @@ export class RestoreService {
       const outcomes: RestoreReport = {};
       const groups: (readonly LocalOp[])[] = [];
       for (const [key, entries] of wanted) {
-        const plan = planKey(policy, filterVisible(view.get(name, key), ephemeral.clock), entries, replace);
+        const visible = filterVisible(view.get(name, key), ephemeral.clock);
+        const plan = planKey(policy, visible, entries, replace);
         if (plan) addOutcome(outcomes, plan.outcome, [key]);
         if (plan?.ops) groups.push(plan.ops);
       }
@@ -177,13 +184,15 @@ export class RestoreService {
     // Run one call per event-loop turn, so that other clients wait for one short commit at a time. Each call
     // also sees the writes of the previous one, so a repeated call writes nothing.
     const run = (): Promise<Submitted> => nextTurn().then(() => kv.whenReadable(bucket, submit));
-    const submitted = (this.#lastCalls.get(name) ?? Promise.resolve()).then(run, run);
+    const previousCall = this.#lastCalls.get(name) ?? Promise.resolve();
+    const submitted = previousCall.then(run, run);
     this.#lastCalls.set(name, submitted);
     const { result, written } = await submitted;
     await written;
     return result;
   }
 
+  /** Returns an empty list, because `writeInParts` expects results and a restore needs none. */
   async #commit({ name, policy }: BucketState, ops: readonly LocalOp[]): Promise<never[]> {
     const { engine, consensus } = this.#peer;
     // An empty write waits for the disk too. An interrupted restore may have left its writes unflushed.

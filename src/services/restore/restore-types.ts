@@ -33,7 +33,8 @@ export function addOutcome(
   keys: readonly string[],
   count = keys.length,
 ): void {
-  const row = (report[outcome] ??= { count: 0, examples: [] });
+  report[outcome] ??= { count: 0, examples: [] };
+  const row = report[outcome];
   row.count += count;
   if (row.examples.length < MAX_EXAMPLES) row.examples = [...row.examples, ...keys].slice(0, MAX_EXAMPLES);
 }

@@ -87,6 +87,7 @@ test('an import with a write-only grant uses the clock of the cluster', async ()
   const { url, fingerprint } = service.status();
   const target = ['--url', url, '--fingerprint', String(fingerprint)];
   const input = JSON.stringify({ key: 'city', value: 'Lyon', expiresAt: Date.now() - 1 });
-  const { stdout } = await cli([...target, 'import', '-', '--json'], { input });
+  const { stdout, stderr } = await cli([...target, 'import', '-', '--json'], { input });
+  expect(stderr).toContain('1 key written');
   expect(JSON.parse(stdout)).toMatchObject({ written: 1, expired: 0 });
 });
