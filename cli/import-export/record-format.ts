@@ -44,7 +44,7 @@ export const isInvalidRecord = (parsed: ParsedRecord): parsed is InvalidRecord =
 /** Parses a line `{"key": ..., "value": ...}`, keeping the full precision of numbers. */
 export function parseLine(number: number, text: string, limits: ValueLimits): ParsedRecord {
   try {
-    return validateRecord({ number, ...parseFields(text) }, limits);
+    return validateRecord(parseRecord(number, text), limits);
   } catch (thrown) {
     return { number, problem: toRumeurError(thrown).message };
   }
@@ -98,7 +98,7 @@ export function formatRecord({
 export const removeLineBreaks = (json: string): string =>
   /[\r\n]/.test(json) ? json.replace(/[\r\n]/g, ' ') : json;
 
-function parseFields(text: string): RecordFields {
+function parseRecord(number: number, text: string): ImportRecord {
   const parsed: unknown = JSON.parse(text);
   if (!isRecord(parsed)) throw new Error('not an object with "key" and "value"');
   const { value, base64, ...fields } = parsed;
@@ -109,7 +109,9 @@ function parseFields(text: string): RecordFields {
     if (!field) throw new Error(`unknown field ${JSON.stringify(name)}`);
     if (!field.isValid(fields[name])) throw new Error(`"${name}" ${field.problem}`);
   }
-  return { ...(fields as Omit<RecordFields, 'value'>), value: extractValue(text, fields, value) };
+  const record = { number, value: extractValue(text, fields, value) };
+  // Spreading is slower, and this runs for every line.
+  return Object.assign(record, fields as Omit<RecordFields, 'value'>);
 }
 
 function extractValue(text: string, fields: object, parsedValue: unknown): string | Uint8Array {

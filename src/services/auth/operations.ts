@@ -49,7 +49,7 @@ export const AUTH_OPERATIONS: readonly Operation[] = [
   }),
   defineOperation({
     name: 'whoami',
-    summary: 'returns the token name and the grants of the caller, and the time of the cluster',
+    summary: 'returns the token name and the grants of the caller',
     output: ({ reply, identity }) => {
       const now = z.number().describe('the time by which tokens and keys expire, in milliseconds since 1970');
       return reply(identity.extend({ now }));
