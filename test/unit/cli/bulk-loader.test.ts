@@ -111,6 +111,24 @@ describe('BulkLoader', () => {
   });
 });
 
+test('a retry keeps a valid record if the peer rejects a later record with the same key', async () => {
+  class StrictWriter extends FakeWriter {
+    override async write(records: readonly ImportRecord[]): Promise<void> {
+      if (records.some(({ value }) => value === '"large"'))
+        throw new RumeurError('VALUE_TOO_LARGE', 'refused');
+      await super.write(records);
+    }
+  }
+  const writer = new StrictWriter();
+  writer.next.push('OVERLOADED');
+  const { loader, finish, bad } = createLoader(writer);
+  for (let i = 0; i < 1000; i++) await loader.add([entry(i)]);
+  await loader.add([entry(1000, 'k5', '"large"')]);
+  await finish();
+  expect(bad).toEqual([1000]);
+  expect(writer.data.get('k5')).toBe('5');
+});
+
 test('retries a failed batch in full before a later batch with the same key', async () => {
   const writer = new FakeWriter();
   writer.next.push('OVERLOADED');
