@@ -114,8 +114,9 @@ describe('BulkLoader', () => {
 test('a retry keeps a valid record if the peer rejects a later record with the same key', async () => {
   class StrictWriter extends FakeWriter {
     override async write(records: readonly ImportRecord[]): Promise<void> {
-      if (records.some(({ value }) => value === '"large"'))
+      if (records.some(({ value }) => value === '"large"')) {
         throw new RumeurError('VALUE_TOO_LARGE', 'refused');
+      }
       await super.write(records);
     }
   }
