@@ -2,8 +2,8 @@ import { type Field, uint, MalformedMessage } from './codec/fields.js';
 import { pack, unpackList } from './codec/msgpack.js';
 import { Frame } from './frame/write-frame.js';
 import { FRAME_KIND, HOPS_OFFSET } from './frame/layout.js';
-import { MAX_HOPS, MAX_MESSAGE_BYTES } from './limits.js';
-import { type PeerMessage, type PackedMessage, MESSAGE_TABLE } from './messages.js';
+import { MAX_HOPS, MAX_MESSAGE_BYTES, PROTOCOL_MAX, PROTOCOL_MIN } from './limits.js';
+import { type PeerMessage, type PackedMessage, MESSAGE_TABLE, protocolRange } from './messages.js';
 import { decodePush, encodePush, listFrames } from './push-message-codec.js';
 
 /**
@@ -37,5 +37,22 @@ export function decodeMessage(
   const number = uint.read(reader);
   const type = TYPES.get(number);
   if (type === undefined) throw new MalformedMessage(`unknown message type ${number}`);
-  return { type, ...MESSAGE_TABLE[type][1].read(reader) } as PeerMessage;
+  try {
+    return { type, ...MESSAGE_TABLE[type][1].read(reader) } as PeerMessage;
+  } catch (error) {
+    // A `hello` of another protocol version may have other fields. The version is then the real cause.
+    if (type === 'hello') rejectOtherVersion(bytes);
+    throw error;
+  }
+}
+
+function rejectOtherVersion(hello: Uint8Array): void {
+  const reader = unpackList(hello);
+  // Skip the type number.
+  uint.read(reader);
+  const [lowest, highest] = protocolRange.read(reader);
+  if (lowest <= PROTOCOL_MAX && highest >= PROTOCOL_MIN) return;
+  throw new MalformedMessage(
+    `the sender supports protocol versions ${lowest} to ${highest}, but the receiver supports ${PROTOCOL_MIN} to ${PROTOCOL_MAX}`,
+  );
 }

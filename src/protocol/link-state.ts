@@ -5,7 +5,7 @@ import type { VersionVector } from '../model/vector/version-vector.js';
 import { MAX_ADDRESSES, MAX_BUCKETS, MAX_WRITER_IDS, PUSH_WINDOW_BYTES } from './limits.js';
 import type { Hello } from './messages.js';
 import type { PeerIdentity } from './authenticated-peer-identity.js';
-import type { LinkPatches } from './vector-patches.js';
+import { LinkPatches } from './vector-patches.js';
 
 /** The state of one connection to another peer. */
 export interface Link {
@@ -47,11 +47,8 @@ export interface Link {
   relayedBytes: number;
   /** The versions that the remote peer is known to have, per bucket. */
   readonly vectors: Map<BucketName, VersionVector>;
-  /**
-   * The state for sending version vectors as patches. It is created when the first large version vector is
-   * sent or received on this link.
-   */
-  patches: LinkPatches | undefined;
+  /** The state for sending version vectors as patches. */
+  readonly patches: LinkPatches;
   /** The buckets for which `vectors` holds the remote peer's whole version vector. */
   readonly completeVectors: Set<BucketName>;
   /** The code with which either side closed the link. */
@@ -243,7 +240,7 @@ export function openLink(
     traffic: { pushesSent: 0, pushesReceived: 0, deltasSent: 0, deltasReceived: 0, rounds: 0 },
     relayedBytes: 0,
     vectors: new Map(),
-    patches: undefined,
+    patches: new LinkPatches(),
     completeVectors: new Set(),
     goodbye: undefined,
     differsSince: new Map(),

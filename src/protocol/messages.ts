@@ -186,6 +186,9 @@ const statusText = checked(content, (json) => {
   if (Buffer.byteLength(json) > MAX_SUMMARY_BYTES) throw new MalformedMessage('status response is too large');
 });
 
+/** The lowest and highest version that a peer supports. It is the first field of `hello` in every version. */
+export const protocolRange = inList(pair(uint, uint));
+
 /**
  * The type number and the ordered fields of every message except `push`. docs/internals/protocol.md describes
  * the messages. Never reuse a type number. Number 3 was used by a removed message.
@@ -195,7 +198,7 @@ export const MESSAGE_TABLE = {
     1,
     withOptional(
       record({
-        protocol: inList(pair(uint, uint)),
+        protocol: protocolRange,
         cluster: text,
         peer,
         session,
@@ -204,10 +207,8 @@ export const MESSAGE_TABLE = {
         clock: uint,
         version: text,
         buckets: eachBucket(record({ bucket, policy: text, vectorHash: hash, stateHash: orNull(hash) })),
-        // These fields are optional so that a protocol version 2 `hello` can still be decoded, and then
-        // rejected with a protocol mismatch error.
-        links: orElse(uint, 0),
-        partialViewPeers: orElse(uint, 0),
+        links: uint,
+        partialViewPeers: uint,
       }),
       {
         large: uniqueList(bucket, MAX_BUCKETS, 'a bucket', (name) => name),
@@ -228,16 +229,7 @@ export const MESSAGE_TABLE = {
     }),
   ],
   same: [5, record({ round: uint })],
-  vectors: [
-    6,
-    withPatches(
-      record<{ reply: boolean; buckets: FieldValue<typeof vectors>; changes?: boolean }>({
-        reply: flag,
-        buckets: vectors,
-        changes: orElse(flag, undefined),
-      }),
-    ),
-  ],
+  vectors: [6, withPatches(record({ reply: flag, buckets: vectors }))],
   deltaRequest: [
     7,
     withPatches(record({ request: uint, bucket, vector, gcWatermark: vector, horizon: uint, credit: uint })),

@@ -1,10 +1,10 @@
 /*
- * Sends each large version vector as a patch against the previous vector sent on the same link.
+ * Sends a version vector as a patch against the previous vector sent on the same link.
  *
- * For each bucket and direction, both peers remember the last large vector from a `vectors`, `deltaRequest`
- * or `members` message. This vector is the base for the next patch. Links are ordered and lossless, so both
- * peers have the same base. The sender must pass every such message through `compress`, and the receiver
- * through `expand`, in the order in which the messages are sent.
+ * For each bucket and direction, both peers remember the last vector that `usesBase` accepts. This vector is
+ * the base for the next patch. Links are ordered and lossless, so both peers have the same base. The sender
+ * must pass every message that `isPatchable` accepts through `compress`, and the receiver through `expand`,
+ * in the order in which the messages are sent.
  */
 import { equalBytes } from '../model/base/bytes.js';
 import type { BucketName } from '../model/base/ids.js';
@@ -15,20 +15,22 @@ import type { DeltaRequest, MembersMessage, PeerMessage, PatchRef, Vectors } fro
 
 export type VectorMessage = Vectors | DeltaRequest | MembersMessage;
 
-/** The previous large vector of each bucket, in one direction of a link. */
+/** The previous vector of each bucket, in one direction of a link. */
 export type PatchBases = Map<BucketName, VersionVector>;
 
 /**
- * Whether the message contains a large version vector or a patch. A message that lists only the changed rows
- * of a vector does not count.
+ * Whether a vector may be sent as a patch, and becomes the next base. Every anti-entropy round repeats the
+ * `vectors` message. In other messages, only a large vector is worth the cost of copying and hashing it.
  */
-export function hasLargeVector(message: PeerMessage): message is VectorMessage {
-  if (message.type !== 'deltaRequest' && message.type !== 'vectors' && message.type !== 'members') {
-    return false;
-  }
+const usesBase = (message: VectorMessage, vector: VersionVector): boolean =>
+  message.type === 'vectors' || vector.isLarge;
+
+/** Whether the message contains a patch, or a vector that `usesBase` accepts. */
+export function isPatchable(message: PeerMessage): message is VectorMessage {
+  if (message.type === 'vectors') return true;
+  if (message.type !== 'deltaRequest' && message.type !== 'members') return false;
   if (message.patches) return true;
   if (message.type === 'deltaRequest') return message.vector.isLarge;
-  if (message.type === 'vectors') return message.changes !== true && message.buckets.some(isLarge);
   return message.records.some(({ vectors }) => vectors.some(isLarge));
 }
 
@@ -46,8 +48,7 @@ export function mapVectors(
     case 'deltaRequest':
       return { ...message, vector: replace(message.bucket, message.vector, 0) };
     case 'vectors':
-      // Always set `changes`. It is encoded before `patches`, so it cannot be omitted if patches are sent.
-      return { ...message, buckets: mapAll(message.buckets), changes: message.changes ?? false };
+      return { ...message, buckets: mapAll(message.buckets) };
     case 'members':
       return {
         ...message,
@@ -57,7 +58,7 @@ export function mapVectors(
 }
 
 /**
- * Replaces large vectors with patches.
+ * Replaces each vector with a patch, if the patch is shorter.
  * @param receiverHas returns whether the receiver has a bucket. Patches are used only for those buckets,
  *   because the receiver keeps no base vector for others.
  */
@@ -68,12 +69,15 @@ export function compress(
 ): VectorMessage {
   const patches: PatchRef[] = [];
   const compressed = mapVectors(message, (bucket, vector, index) => {
-    if (!vector.isLarge || !receiverHas(bucket)) return vector;
+    if (!usesBase(message, vector) || !receiverHas(bucket)) return vector;
     const base = bases.get(bucket);
-    const patch = base && vector.compactDiff(base);
-    if (patch) patches.push({ index, base: base.hash(), removed: patch.removed });
     bases.set(bucket, vector.clone());
-    return patch?.rows ?? vector;
+    if (!base) return vector;
+    const { rows, removed } = vector.diff(base);
+    // The hash of the base is almost as long as a row, so a patch must save at least one row.
+    if (rows.size + removed.length >= vector.size) return vector;
+    patches.push({ index, base: base.hash(), removed });
+    return rows;
   });
   return patches.length === 0 ? message : { ...compressed, patches };
 }
@@ -92,19 +96,23 @@ export function expand(
   let intervals = 0;
   return mapVectors(message, (bucket, rows, index) => {
     const patch = patches.get(index);
-    const base = bases.get(bucket);
-    if (patch && !(base && equalBytes(base.hash(), patch.base))) {
-      throw new MalformedMessage('the base vector of a patch is unknown');
-    }
-    const vector = patch && base ? base.patched({ rows, removed: patch.removed }) : rows;
+    const vector = patch ? applyPatch(bases.get(bucket), patch, rows) : rows;
     intervals += vector.intervalCount();
     if (intervals > 2 * MAX_ELEMENTS) throw new MalformedMessage('patches expand to too many intervals');
-    if (vector.isLarge && has(bucket)) bases.set(bucket, vector.clone());
+    if (usesBase(message, vector) && has(bucket)) bases.set(bucket, vector.clone());
     return vector;
   });
 }
 
-/** The patch state of a link. It is created with the first large vector. */
+function applyPatch(base: VersionVector | undefined, patch: PatchRef, rows: VersionVector): VersionVector {
+  // With another base, this peer could believe that the sender has a write that it lacks.
+  if (!base || !equalBytes(base.hash(), patch.base)) {
+    throw new MalformedMessage('the base vector of a patch is unknown');
+  }
+  return base.patched({ rows, removed: patch.removed });
+}
+
+/** The patch state of a link. */
 export class LinkPatches {
   readonly sent: PatchBases = new Map();
   readonly received: PatchBases = new Map();
@@ -114,8 +122,8 @@ export class LinkPatches {
    */
   readonly pending = new Map<BucketName, VersionVector>();
   /**
-   * Outgoing messages that wait until `pending` is empty. Queueing starts at the first message with a large
-   * vector, and includes all later messages to keep their order.
+   * Outgoing messages that wait until `pending` is empty. Queueing starts at the first patchable message,
+   * and includes all later messages to keep their order.
    */
   queue: (VectorMessage | Uint8Array)[] | undefined;
   queuedBytes = 0;

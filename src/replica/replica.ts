@@ -36,7 +36,7 @@ import { ComponentHost } from './core/component.js';
 import { BucketSharing } from './sync/bucket-sharing.js';
 import { MessageReceiver } from './sync/message-receiver.js';
 import { Repair } from './repair/repair.js';
-import { PastWriters } from './past-writers/writer-table-negotiation.js';
+import { WriterTableNegotiation } from './past-writers/writer-table-negotiation.js';
 import type { ReplicaInput, Now, Effects } from './core/inputs-and-effects.js';
 import { DeliveryStats } from './stats/received-change-counts.js';
 import { Turn } from './core/turn-context.js';
@@ -117,7 +117,7 @@ export class Replica {
       // Copies open and close at the end of a turn, which must precede the `end` of the other components.
       ...placementComponents,
       new BucketSharing(core),
-      new PastWriters(core),
+      new WriterTableNegotiation(core),
       // The consensus component must come before every component that sends writes, so that a newly connected
       // peer receives the bootstrap config before any write.
       consensus,

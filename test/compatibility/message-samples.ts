@@ -96,7 +96,7 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
     { bootstrapConfig: null, awaitsSeed: true },
   ],
   digest: [{ ttl: { cutoff: 29_000_000, hashes: [{ bucket: 'default', hash: HASH }] } }],
-  vectors: [{ changes: true, patches }],
+  vectors: [{ patches }],
   prune: [{ bucket: 'orders@k3x9ab12' }],
   chunk: [{ history }],
   deltaRequest: [{ patches }],

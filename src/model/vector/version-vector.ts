@@ -119,14 +119,6 @@ export class VersionVector {
     return copy;
   }
 
-  /**
-   * Returns the rows that changed since `former`, an earlier copy. Returns `undefined` if a row was removed.
-   */
-  changedSince(former: VersionVector): VersionVector | undefined {
-    const { rows, removed } = this.diff(former);
-    return removed.length === 0 ? rows : undefined;
-  }
-
   /** Replaces this vector's row for each writer id in `rows`, even if the new row contains fewer versions. */
   replaceRows(rows: VersionVector): void {
     for (const [writerId, set] of rows.entries()) this.#set(writerId, set);

@@ -52,7 +52,6 @@ export class AntiEntropy implements Component {
       shared: (turn, { link, bucket }) => digests.onShared(turn, link, bucket),
       copyChanged: (turn, { bucket }) => core.links.forEach((link) => digests.sendVector(turn, link, bucket)),
       unshared: (turn, { link, bucket }) => {
-        digests.onUnshared(link, bucket);
         source.stop(link, bucket);
         pull.onUnshared(turn, link, bucket);
       },

@@ -9,11 +9,10 @@ import { type Frame, FrameEntry } from '../../protocol/frame/write-frame.js';
 import { collectDots, buildFrames } from '../../protocol/frame/frame-builder.js';
 import { DELTA_WINDOW_CHUNKS, MAX_OPERATIONS } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
-import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { Chunk, DeltaRequest } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { findLink, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
-import { mergeRemoteVector, MAX_REMOTE_INTERVALS } from '../sync/remote-vectors.js';
+import { checkRemoteVector, mergeRemoteVector } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn-context.js';
 import { type Intervals, subtract, atLeast, atMost } from '../../model/base/intervals.js';
 import type { Policy } from '../../model/policies/policy.js';
@@ -71,9 +70,7 @@ export class DeltaSource {
     }
     // Limit the number of intervals in the requester's version vector, because each gap between two intervals
     // costs a store lookup.
-    if (request.vector.intervalCount() > MAX_REMOTE_INTERVALS) {
-      throw new MalformedMessage('version vector has too many intervals');
-    }
+    checkRemoteVector(request.vector);
     mergeRemoteVector(link, bucket.name, request.vector);
     if (lacksRequiredLog(bucket, request)) return refuseOutdated(turn, link, request);
     this.stop(link, bucket);

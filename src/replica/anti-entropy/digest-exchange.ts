@@ -1,21 +1,30 @@
 import { equalBytes } from '../../model/base/bytes.js';
 import type { BucketName } from '../../model/base/ids.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import { type Rate, TokenBucket } from '../../model/base/token-bucket.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
 import { PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketDigest, Digest, SameMessage, Vectors } from '../../protocol/messages.js';
 import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.js';
 import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
-import { findMissingDots } from '../sync/remote-vectors.js';
+import { checkRemoteVector, findMissingDots } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn-context.js';
 import type { PullScheduler } from './pull-scheduler.js';
 import type { DigestRounds } from './digest-round-tracker.js';
 import { differsInTtlValues } from './ttl-digest.js';
-import { VectorExchange } from './incremental-vector-exchange.js';
 
 /**
  * How long to wait before requesting missing writes in a delta. They may already be on their way in a push.
  */
 const GRACE_MS = 50;
+
+/**
+ * The per-link rate limit on version vector rows compared. It is needed because even a tiny request triggers
+ * a walk over both vectors. With 1,000 writer ids, the rate allows 60 comparisons per second. With the
+ * maximum number of writer ids, it allows one comparison per second, which uses 6% of a CPU core.
+ */
+const COMPARISON_RATE: Rate = { burst: 2 ** 21, perMs: 128 };
 
 /**
  * Compares version vectors with the neighbours, on each new link and then periodically, to find missing
@@ -25,7 +34,7 @@ export class DigestExchange {
   readonly #core: ReplicaCore;
   readonly #scheduler: PullScheduler;
   readonly #rounds: DigestRounds;
-  readonly #exchange = new VectorExchange();
+  readonly #comparisonBudgets = new WeakMap<Link, TokenBucket>();
   #nextRoundAt = 0;
   #intervalMs: number;
 
@@ -51,10 +60,6 @@ export class DigestExchange {
     markDiffering(turn, link, bucket);
     this.sendVector(turn, link, bucket);
     this.#speedUp(turn.now);
-  }
-
-  onUnshared(link: Link, { name }: BucketState): void {
-    this.#exchange.forget(link, name);
   }
 
   /** Sends the version vector of a shared bucket. Beyond the rate limit, the next digest does so instead. */
@@ -126,20 +131,26 @@ export class DigestExchange {
   }
 
   #sendVectors(turn: Turn, link: Link, buckets: readonly BucketState[], reply: boolean): void {
-    turn.send(link, this.#exchange.buildMessage(link, buckets, reply));
+    const vectors = buckets.map(({ name, vector }) => [name, vector] as const);
+    turn.send(link, { type: 'vectors', reply, buckets: vectors });
   }
 
   onVectors(turn: Turn, link: Link, message: Vectors): void {
-    const isShared = (name: BucketName): boolean => link.shared.has(name);
-    const common = this.#listSharedBuckets(link, this.#exchange.receive(link, message, isShared));
-    // Skipping a rate-limited comparison loses nothing. The vectors are stored, so the next comparison sees
-    // the same changes.
-    const compared = this.#chargeComparison(turn, link, common) ? common : undefined;
-    for (const bucket of compared ?? []) this.#applyVector(turn, link, bucket);
+    for (const [, vector] of message.buckets) checkRemoteVector(vector);
+    const names = message.buckets.map(([name]) => name);
+    const common = this.#listSharedBuckets(link, names);
+    // Skipping a rate-limited comparison loses nothing, because the next one sees the same differences.
+    if (!this.#chargeComparison(turn, link, common)) {
+      if (message.reply) this.#rounds.onVectorsResponse(turn, link, false);
+      return;
+    }
+    for (const [name, vector] of message.buckets) {
+      const bucket = getSharedBucket(this.#core, link, name);
+      if (bucket) this.#applyVector(turn, link, bucket, vector);
+    }
     // Only a `vectors` message with `reply` set answers a digest. Peers also send their vectors unprompted on
     // a new link.
-    if (message.reply) this.#rounds.onVectorsResponse(turn, link, areEqual(link, compared ?? []));
-    if (!compared) return;
+    if (message.reply) this.#rounds.onVectorsResponse(turn, link, areEqual(link, common));
     if (message.reply && common.length > 0) this.#sendVectors(turn, link, common, false);
     // Under write load the vectors always differ, so a difference alone is no reason to compare more often.
     // The interval between comparisons is shortened only when a delta actually starts.
@@ -150,9 +161,8 @@ export class DigestExchange {
   }
 
   /** Replaces the local copy of the remote peer's version vector with the vector that has just arrived. */
-  #applyVector(turn: Turn, link: Link, bucket: BucketState): void {
+  #applyVector(turn: Turn, link: Link, bucket: BucketState, vector: VersionVector): void {
     const { name } = bucket;
-    const vector = this.#exchange.getReceived(link, name);
     if (vector.equals(bucket.vector)) link.differsSince.delete(name);
     else markDiffering(turn, link, bucket);
     link.vectors.set(name, vector);
@@ -169,9 +179,12 @@ export class DigestExchange {
    * allowed.
    */
   #chargeComparison({ now }: Turn, link: Link, buckets: readonly BucketState[]): boolean {
+    const budget = getOrCreate(this.#comparisonBudgets, link, () => new TokenBucket(0, COMPARISON_RATE));
+    if (budget.readyAt(now) > now) return false;
     let rows = 0;
     for (const { name, vector } of buckets) rows += vector.size + (link.vectors.get(name)?.size ?? 0);
-    return this.#exchange.chargeComparison(link, now, rows);
+    budget.spend(now, rows);
+    return true;
   }
 
   #slowDown(): void {

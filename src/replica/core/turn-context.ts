@@ -14,7 +14,7 @@ import { PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
 import type { PeerMessage } from '../../protocol/messages.js';
-import { compress, hasLargeVector, LinkPatches, mapVectors } from '../../protocol/vector-patches.js';
+import { compress, isPatchable, mapVectors } from '../../protocol/vector-patches.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
 import type { Stamp } from '../../model/timestamp.js';
 import {
@@ -415,17 +415,18 @@ export class Turn {
   send(link: Link, message: PeerMessage): void {
     if (message.type === 'pastWriters' || message.type === 'goodbye') {
       this.#transmit(link, encodeMessage(message));
-    } else if (!hasLargeVector(message)) {
+    } else if (!isPatchable(message)) {
       this.sendBytes(link, encodeMessage(message));
     } else {
-      const patches = (link.patches ??= new LinkPatches());
-      (patches.queue ??= []).push(mapVectors(message, (_, vector) => vector.clone()));
+      // A queued message must not see later changes to the vectors.
+      link.patches.queue ??= [];
+      link.patches.queue.push(mapVectors(message, (_, vector) => vector.clone()));
       this.releaseQueue(link);
     }
   }
 
   sendBytes(link: Link, bytes: Uint8Array): void {
-    if (!link.patches?.queue) return this.#transmit(link, bytes);
+    if (!link.patches.queue) return this.#transmit(link, bytes);
     link.patches.queue.push(bytes);
     link.patches.queuedBytes += bytes.length;
     this.releaseQueue(link);
@@ -437,7 +438,7 @@ export class Turn {
    */
   releaseQueue(link: Link): void {
     const { patches, remoteBuckets } = link;
-    if (!patches?.queue) return;
+    if (!patches.queue) return;
     const { queue, pending, queuedBytes, sent } = patches;
     if (pending.size > 0 && queue.length < MAX_QUEUED && queuedBytes < PUSH_WINDOW_BYTES) return;
     patches.queue = undefined;

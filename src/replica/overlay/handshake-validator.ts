@@ -2,7 +2,6 @@ import { RumeurError } from '../../model/base/errors.js';
 import { isTrusted } from '../../protocol/authenticated-peer-identity.js';
 import { checkHello, type Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
-import { LinkPatches } from '../../protocol/vector-patches.js';
 import { LogThrottle } from '../core/rate-limits.js';
 import { activeLinks, type ReplicaCore, buildDigest } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
@@ -64,7 +63,7 @@ export class HelloValidator {
     const copies = [...link.announced].filter(([, copy]) => copy !== 'serving');
     const large = buckets.filter(({ vector }) => vector.isLarge);
     for (const { name, vector } of large) {
-      (link.patches ??= new LinkPatches()).pending.set(name, vector.clone());
+      link.patches.pending.set(name, vector.clone());
     }
     const zone = (link.zone = this.#core.placement.getLabels(self.peer)['zone']);
     const emptyAt = findEmptyAt(this.#core);

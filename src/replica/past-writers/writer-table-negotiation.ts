@@ -32,7 +32,7 @@ interface Negotiation {
   expects: 'writers' | 'hash';
 }
 
-export class PastWriters implements Component {
+export class WriterTableNegotiation implements Component {
   readonly name = 'past-writers';
   readonly #core: ReplicaCore;
   /**
@@ -52,7 +52,7 @@ export class PastWriters implements Component {
   }
 
   #startNegotiations(turn: Turn, link: Link, { buckets, large = [] }: Hello): void {
-    for (const [name, table] of link.patches?.pending ?? []) {
+    for (const [name, table] of link.patches.pending) {
       const remote = large.includes(name) ? buckets.find(({ bucket }) => bucket === name) : undefined;
       if (remote) this.#compare(turn, link, name, table, remote.vectorHash);
       else finish(turn, link, name, undefined);
@@ -60,9 +60,10 @@ export class PastWriters implements Component {
   }
 
   #receive(turn: Turn, link: Link, { bucket, hash, except }: PastWritersMessage): void {
-    const table = link.patches?.pending.get(bucket);
+    const table = link.patches.pending.get(bucket);
     const negotiation = table && this.#negotiations.get(table);
-    if (!table || negotiation?.expects !== (hash ? 'hash' : 'writers')) {
+    const received = hash ? 'hash' : 'writers';
+    if (!table || negotiation?.expects !== received) {
       throw new MalformedMessage('pastWriters message out of order');
     }
     if (hash) return this.#compare(turn, link, bucket, table, hash);
@@ -97,7 +98,6 @@ function exclude(table: VersionVector, writers: readonly WriterId[]): void {
 }
 
 function finish(turn: Turn, link: Link, bucket: BucketName, table: VersionVector | undefined): void {
-  if (!link.patches) return;
   const { pending, sent, received } = link.patches;
   pending.delete(bucket);
   // If the send queue filled up during the negotiation, a full version vector may have been sent already.

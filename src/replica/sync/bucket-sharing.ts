@@ -122,7 +122,7 @@ export class BucketSharing implements Component {
     if (before && before.policy !== policy) throw new MalformedMessage('the policy of a bucket has changed');
     if (!before && link.remoteBuckets.size >= MAX_BUCKETS) throw new MalformedMessage('too many buckets');
     // The negotiation of past writers may have left a base that the remote peer has since discarded.
-    if (!before) link.patches?.sent.delete(name);
+    if (!before) link.patches.sent.delete(name);
     // The vector of an incomplete copy must not be mistaken for that of a complete copy.
     if (before?.copy === 'joining') link.completeVectors.delete(name);
     link.remoteBuckets.set(name, { policy, copy });
@@ -134,7 +134,7 @@ export class BucketSharing implements Component {
   #onClosed(turn: Turn, link: Link, name: BucketName): 'unsolicited' | undefined {
     if (!link.remoteBuckets.delete(name)) return 'unsolicited';
     chargeQuota(turn, link);
-    link.patches?.sent.delete(name);
+    link.patches.sent.delete(name);
     const bucket = this.#core.buckets.get(name);
     if (bucket) unshare(turn, link, bucket);
     turn.send(link, { type: 'bucketClosed', bucket: name, isAck: true });
@@ -143,7 +143,7 @@ export class BucketSharing implements Component {
 
   #onCloseAck(turn: Turn, link: Link, name: BucketName): 'unsolicited' | undefined {
     if (!link.withdrawn.delete(name)) return 'unsolicited';
-    link.patches?.received.delete(name);
+    link.patches.received.delete(name);
     const bucket = this.#core.buckets.get(name);
     if (bucket) this.#offer(turn, link, bucket);
     return undefined;

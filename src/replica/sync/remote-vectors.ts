@@ -2,6 +2,7 @@ import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
+import { MalformedMessage } from '../../protocol/codec/fields.js';
 import { MAX_EXACT_INTERVALS, MAX_WRITER_IDS } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
@@ -9,7 +10,7 @@ import { findOverWriterLimit } from '../state/vector-limits.js';
 import type { ReplicaCore } from '../core/shared-state.js';
 
 /** The maximum number of intervals that an honest peer's version vector can have. */
-export const MAX_REMOTE_INTERVALS = MAX_WRITER_IDS + 2 * MAX_EXACT_INTERVALS;
+const MAX_REMOTE_INTERVALS = MAX_WRITER_IDS + 2 * MAX_EXACT_INTERVALS;
 /**
  * The maximum number of gaps between the sequence number ranges in a remote peer's version vector. Gaps are
  * expensive, because a writer's list of ranges is copied on every change.
@@ -17,6 +18,13 @@ export const MAX_REMOTE_INTERVALS = MAX_WRITER_IDS + 2 * MAX_EXACT_INTERVALS;
 const MAX_REMOTE_GAPS = 4 * MAX_EXACT_INTERVALS;
 
 const newVector = (): VersionVector => new VersionVector();
+
+/** @throws MalformedMessage if a received vector is larger than that of any honest peer */
+export function checkRemoteVector(vector: VersionVector): void {
+  if (vector.intervalCount() > MAX_REMOTE_INTERVALS) {
+    throw new MalformedMessage('version vector has too many intervals');
+  }
+}
 
 export const hasTooManyGaps = (vector: VersionVector): boolean =>
   vector.intervalCount() - vector.size > MAX_REMOTE_GAPS;

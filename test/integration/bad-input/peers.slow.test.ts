@@ -117,10 +117,10 @@ describe('addPeer and removePeer', () => {
 
 describe('a peer with another protocol version', () => {
   test('is rejected with a reason when it dials', async () => {
-    const raw = await RawPeer.join(peer.url, { protocol: [13, 13] });
+    const raw = await RawPeer.join(peer.url, { protocol: [14, 14] });
     expect(await raw.waitFor('goodbye')).toMatchObject({
       code: 'PROTOCOL_MISMATCH',
-      reason: expect.stringMatching(/13 to 13.*12 to 12/),
+      reason: expect.stringMatching(/14 to 14.*13 to 13/),
     });
     await raw.waitForClose();
     await eventually('the mismatch is logged', () => peer.log.includes('PROTOCOL_MISMATCH'));
@@ -139,7 +139,7 @@ describe('a peer with another protocol version', () => {
   });
 
   test('is accepted if the version ranges overlap', async () => {
-    const raw = await RawPeer.join(peer.url, { protocol: [1, 13] });
+    const raw = await RawPeer.join(peer.url, { protocol: [1, 14] });
     await peer.connected(1);
     raw.destroy();
   });
@@ -170,7 +170,7 @@ class FuturePeer {
   }
 
   static async listen(): Promise<FuturePeer> {
-    const future = new FuturePeer(encodeMessage(RawPeer.buildHello({ protocol: [13, 13] })));
+    const future = new FuturePeer(encodeMessage(RawPeer.buildHello({ protocol: [14, 14] })));
     await future.#server.listen('127.0.0.1', 0);
     return future;
   }

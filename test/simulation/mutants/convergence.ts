@@ -1,9 +1,12 @@
 import { isLive } from '../../../src/model/cell.js';
 import type { Policy } from '../../../src/model/policies/policy.js';
-import { VersionVector } from '../../../src/model/vector/version-vector.js';
+import { getOrCreate } from '../../../src/model/base/collections.js';
+import type { Link } from '../../../src/protocol/link-state.js';
+import type { Vectors } from '../../../src/protocol/messages.js';
 import type { BucketState } from '../../../src/replica/core/bucket-state.js';
 import { buildDigest } from '../../../src/replica/core/shared-state.js';
 import { override, getOnlyBucket, patchBuckets, rewriteMessages, type Mutant, scriptPlan } from './mutant.js';
+import { linkFrom } from './past-writers.js';
 
 /**
  * Makes the bucket discard a write if its key has no stored entries and the write is older than the newest
@@ -63,11 +66,17 @@ export const CONVERGENCE_MUTANTS: readonly Mutant[] = [
     name: 'anti-entropy: incremental vectors omit their changes',
     faults: MEMBER_FAULTS,
     draw: { setup: { lostPushes: 0.2 } },
-    inject: rewriteMessages((message) =>
-      message.type === 'vectors' && message.changes
-        ? { ...message, buckets: message.buckets.map(([name]) => [name, new VersionVector()] as const) }
-        : message,
-    ),
+    inject: (world) => {
+      // Without the changes, the receiver keeps the first vector of the link.
+      const firstVectors = new WeakMap<Link, Vectors['buckets']>();
+      rewriteMessages((message, from, to) => {
+        if (message.type !== 'vectors' || message.buckets.length === 0) return message;
+        const link = from.running && to.running && linkFrom(to, from);
+        if (!link) return message;
+        const buckets = getOrCreate(firstVectors, link, () => message.buckets);
+        return { type: 'vectors', reply: message.reply, buckets };
+      })(world);
+    },
     expected: /^(unequal|rounds): /,
   },
   {

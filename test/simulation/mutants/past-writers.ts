@@ -42,7 +42,7 @@ function keepRemovedRows(message: PeerMessage, from: SimPeer): PeerMessage {
   return isRemoving ? { type: 'members', records } : message;
 }
 
-const linkFrom = (from: SimPeer, to: SimPeer): Link | undefined =>
+export const linkFrom = (from: SimPeer, to: SimPeer): Link | undefined =>
   [...to.replica.core.links.values()].findLast(({ hello }) => hello?.peer === from.replica.peerId);
 
 /**
@@ -52,7 +52,7 @@ const linkFrom = (from: SimPeer, to: SimPeer): Link | undefined =>
 function assumeEqualTables(message: PeerMessage, from: SimPeer, to: SimPeer): PeerMessage {
   if (message.type !== 'deltaRequest' || !message.patches || !to.running) return message;
   const own = to.getBucket(BUCKET).vector.clone();
-  linkFrom(from, to)?.patches?.received.set(BUCKET, own);
+  linkFrom(from, to)?.patches.received.set(BUCKET, own);
   return { ...message, patches: message.patches.map((patch) => ({ ...patch, base: own.hash() })) };
 }
 

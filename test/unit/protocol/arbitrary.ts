@@ -211,7 +211,6 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
   vectors: of('vectors', {
     reply: fc.boolean(),
     buckets: rows(vector),
-    changes: fc.constant(true),
   }),
   deltaRequest: of('deltaRequest', {
     request: count,

@@ -203,3 +203,8 @@ describe('hostile bytes', () => {
     expect(performance.now() - started).toBeLessThan(3000);
   });
 });
+
+test.each([2, 99])('names the versions if a hello of protocol %i has other fields', (version) => {
+  const hello = packList([1, [version, version], 'rumeur']);
+  expect(() => decodeMessage(hello)).toThrow(`supports protocol versions ${version} to ${version}`);
+});

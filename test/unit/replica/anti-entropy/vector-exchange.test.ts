@@ -3,23 +3,24 @@ import fc from '../../../tools/properties.js';
 import type { BucketName, LinkId } from '../../../../src/model/base/ids.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../../src/protocol/codec.js';
-import { type Link, openLink } from '../../../../src/protocol/link-state.js';
 import type { PeerMessage, Vectors } from '../../../../src/protocol/messages.js';
-import { openBucket } from '../../../../src/replica/core/bucket-state.js';
-import { VectorExchange } from '../../../../src/replica/anti-entropy/incremental-vector-exchange.js';
+import { compress, expand, LinkPatches } from '../../../../src/protocol/vector-patches.js';
 import { BUCKET, op, writerId, push, formatVector, TestReplica, vector } from '../builders.js';
 
-const newLink = (): Link => openLink(1 as LinkId, 'in', 'remote', undefined, 0);
-const LINK = newLink();
 const onWire = (message: PeerMessage): Vectors => decodeMessage(encodeMessage(message)) as Vectors;
 const formatRows = ({ buckets }: Vectors): string =>
   buckets.map(([, rows]) => formatVector(rows)).join(' | ');
-const buildChanges = (rows: string): Vectors => ({
+const buildVectors = (rows: VersionVector): Vectors => ({
   type: 'vectors',
   reply: false,
-  buckets: [[BUCKET, vector(rows)]],
-  changes: true,
+  buckets: [[BUCKET, rows]],
 });
+
+/** Sends changed rows to the replica, as a patch of the last vector on the link. */
+function sendPatch(subject: TestReplica, link: LinkId, rows: VersionVector): void {
+  const base = subject.replica.core.links.get(link)?.patches.received.get(BUCKET) ?? vector('');
+  subject.receive(link, { ...buildVectors(rows), patches: [{ index: 0, base: base.hash(), removed: [] }] });
+}
 
 /** Creates the sending and the receiving side of a link. */
 function createExchange(covered: string): {
@@ -27,48 +28,42 @@ function createExchange(covered: string): {
   send: () => Vectors;
   receive: (m: Vectors) => string;
 } {
-  const sender = new VectorExchange();
-  const receiver = new VectorExchange();
-  const bucket = openBucket(BUCKET, 'lww', undefined);
-  bucket.vector.merge(vector(covered));
+  const { sent, received } = new LinkPatches();
+  const own = vector(covered);
   return {
-    own: bucket.vector,
-    send: () => sender.buildMessage(LINK, [bucket], false),
-    receive: (message) =>
-      receiver
-        .receive(LINK, onWire(message), () => true)
-        .map((name) => formatVector(receiver.getReceived(LINK, name)))
-        .join(''),
+    own,
+    send: () => onWire(compress(buildVectors(own), sent, () => true)),
+    receive: (message) => formatRows(expand(message, received, () => true) as Vectors),
   };
 }
 
-describe('VectorExchange', () => {
-  test('sends the full vector first, then only the rows that grew or shrank', () => {
+describe('vector patches', () => {
+  test('send the full vector first, then only the rows that grew or shrank', () => {
     const { own, send, receive } = createExchange('a:1-3 b:1-5 c:1-1');
     const full = send();
-    expect(full.changes).toBeUndefined();
+    expect(full.patches).toBeUndefined();
     expect(formatRows(full)).toEqual(formatVector(own));
     expect(receive(full)).toEqual(formatVector(own));
     own.add(writerId('b'), 7, 9);
     own.add(writerId('d'), 1, 1);
     own.removeAll(writerId('a'), [2, 2]);
     const changes = send();
-    expect(changes.changes).toBe(true);
+    expect(changes.patches).toHaveLength(1);
     expect(formatRows(changes)).toBe('a:1-1,3-3 b:1-5,7-9 d:1-1');
     expect(receive(changes)).toBe(formatVector(own));
     expect(formatRows(send())).toBe('');
   });
 
-  test('sends the full vector again after a row is removed', () => {
+  test('send the full vector if a patch would not be shorter', () => {
     const { own, send, receive } = createExchange('a:1-3 b:1-5');
     receive(send());
     own.removeAll(writerId('a'), [1, 3]);
     const message = send();
-    expect(message.changes).toBeUndefined();
+    expect(message.patches).toBeUndefined();
     expect(receive(message)).toBe('b:1-5');
   });
 
-  test('always reconstructs the vector of the sender, after any changes', () => {
+  test('always reconstruct the vector of the sender, after any changes', () => {
     const act = fc.tuple(fc.constantFrom('a', 'b', 'c'), fc.integer({ min: 1, max: 9 }), fc.boolean());
     fc.assert(
       fc.property(fc.array(fc.array(act, { maxLength: 4 }), { maxLength: 6 }), (rounds) => {
@@ -83,26 +78,6 @@ describe('VectorExchange', () => {
       }),
     );
   });
-
-  test('sends and requires a full vector on a new link', () => {
-    const side = new VectorExchange();
-    const bucket = openBucket(BUCKET, 'lww', undefined);
-    side.buildMessage(LINK, [bucket], false);
-    side.receive(LINK, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-1')]] }, () => true);
-    const next = newLink();
-    expect(side.buildMessage(next, [bucket], false).changes).toBeUndefined();
-    expect(() => side.receive(next, buildChanges('a:1-2'), () => true)).toThrow('without a base vector');
-  });
-
-  test('returns a copy, so that the caller cannot modify the received vector', () => {
-    const receiver = new VectorExchange();
-    const receiveVector = (message: Vectors): VersionVector => {
-      receiver.receive(LINK, message, () => true);
-      return receiver.getReceived(LINK, BUCKET);
-    };
-    receiveVector({ ...buildChanges('a:1-3'), changes: undefined } as never).add(writerId('z'), 1, 9);
-    expect(formatVector(receiveVector(buildChanges('b:1-2')))).toBe('a:1-3 b:1-2');
-  });
 });
 
 describe('vector exchange in a replica', () => {
@@ -115,7 +90,7 @@ describe('vector exchange in a replica', () => {
     // The replica sends this write in a `push` message, but that message may be lost.
     subject.write(['k', 'v']);
     expect(known()).toBe('a:1-1 m:1-1');
-    subject.receive(link, buildChanges('b:1-1'));
+    sendPatch(subject, link, vector('b:1-1'));
     expect(known()).toBe('a:1-1 b:1-1');
   });
 
@@ -135,42 +110,34 @@ describe('vector exchange in a replica', () => {
   test('closes a link that sends changes before a full vector', () => {
     const subject = new TestReplica();
     const link = subject.connect('A');
-    subject.receive(link, buildChanges('a:1-1'));
+    sendPatch(subject, link, vector('a:1-1'));
     expect(subject.closes).toEqual([link]);
-    expect(subject.sent('goodbye', link)[0]?.reason).toContain('vector changes without a base vector');
+    expect(subject.sent('goodbye', link)[0]?.reason).toContain('the base vector of a patch is unknown');
   });
 
   test('limits how large the received vector can grow through successive changes', () => {
-    const receiver = new VectorExchange();
-    receiver.receive(LINK, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('')]] }, () => true);
-    receiver.receive(LINK, buildManyRows(0), () => true);
-    expect(() => receiver.receive(LINK, buildManyRows(40_000), () => true)).toThrow(
-      'version vector has too many intervals',
-    );
+    const subject = new TestReplica();
+    const link = subject.connect('A');
+    subject.receive(link, buildVectors(buildManyRows(0)));
+    sendPatch(subject, link, buildManyRows(40_000));
+    expect(subject.sent('goodbye', link)[0]?.reason).toContain('version vector has too many intervals');
   });
 
-  test('ignores vectors and changes of buckets that are not replicated on the link', () => {
-    const receiver = new VectorExchange();
-    const isReplicated = (name: BucketName): boolean => name === BUCKET;
-    const unknown = (i: number): BucketName => `unknown-${i}` as BucketName;
-    const row = vector('a:1-1');
-    for (let n = 0; n < 10; n++) {
-      const names = [...Array.from({ length: 100 }, (_, i) => unknown(100 * n + i)), BUCKET];
-      const buckets = names.map((name) => [name, row.clone()] as const);
-      expect(receiver.receive(LINK, { type: 'vectors', reply: false, buckets }, isReplicated)).toEqual([
-        BUCKET,
-      ]);
-      for (const name of names) expect(receiver.getReceived(LINK, name).size).toBe(name === BUCKET ? 1 : 0);
-    }
-    const changes: Vectors = { ...buildChanges(''), buckets: [[unknown(0), row]] };
-    expect(receiver.receive(LINK, changes, isReplicated)).toEqual([]);
+  test('keeps no vector of an unknown bucket', () => {
+    const subject = new TestReplica();
+    const link = subject.connect('A');
+    const unknown = 'unknown' as BucketName;
+    subject.receive(link, { type: 'vectors', reply: false, buckets: [[unknown, vector('a:1-1')]] });
+    const state = subject.replica.core.links.get(link);
+    expect(state?.patches.received.has(unknown)).toBe(false);
+    expect(state?.vectors.has(unknown)).toBe(false);
   });
 
   test('rate-limits the comparison of very large vectors, and resumes later', () => {
     const subject = new TestReplica({ pingTimeoutMs: 1e9, antiEntropyMs: [1e8, 1e8] });
     const link = subject.connect('A');
     subject.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-1')]] });
-    subject.receive(link, buildManyRows(0));
+    sendPatch(subject, link, buildManyRows(0));
     const known = (): string =>
       formatVector(
         new VersionVector([
@@ -182,7 +149,7 @@ describe('vector exchange in a replica', () => {
       );
     let seq = 1;
     const change = (): boolean => {
-      subject.receive(link, buildChanges(`a:1-${++seq}`));
+      sendPatch(subject, link, vector(`a:1-${++seq}`));
       return known() === `a:1-${seq}`;
     };
     expect(change()).toBe(true);
@@ -197,7 +164,7 @@ describe('vector exchange in a replica', () => {
   test('responds to every digest, with empty vectors when rate-limited', () => {
     const subject = new TestReplica({ pingTimeoutMs: 1e9, antiEntropyMs: [1e8, 1e8] });
     const link = subject.connect('A');
-    for (const [, rows] of buildManyRows(0).buckets) subject.bucket.vector.merge(rows);
+    subject.bucket.vector.merge(buildManyRows(0));
     subject.clear();
     const sendDigest = (round: number): void => {
       const buckets = [{ bucket: BUCKET, vectorHash: new Uint8Array(16), stateHash: new Uint8Array(16) }];
@@ -213,9 +180,9 @@ describe('vector exchange in a replica', () => {
   });
 });
 
-/** Builds a `vectors` message that adds 40,000 unknown writer ids, numbered from `first`. */
-function buildManyRows(first: number): Vectors {
+/** Builds a vector of 40,000 unknown writer ids, numbered from `first`. */
+function buildManyRows(first: number): VersionVector {
   const rows = vector('');
   for (let i = first; i < first + 40_000; i++) rows.add(`${i}`.padStart(21, 'x') as never, 1, 1);
-  return { ...buildChanges(''), buckets: [[BUCKET, rows]] };
+  return rows;
 }
