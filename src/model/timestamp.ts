@@ -7,6 +7,8 @@ export type Stamp = bigint & { readonly __brand: 'Stamp' };
 
 export const STAMP_ZERO = 0n as Stamp;
 const MAX_MILLIS = 2 ** 48 - 1;
+/** The highest logical counter, which fills the low 16 bits of a timestamp. */
+export const MAX_COUNTER = 0xffff;
 
 /** Builds a timestamp from milliseconds and a counter. Clamps `millis` to the valid range. */
 export function createStamp(millis: number, counter = 0): Stamp {

@@ -41,18 +41,18 @@ export function decodeMessage(
     return { type, ...MESSAGE_TABLE[type][1].read(reader) } as PeerMessage;
   } catch (error) {
     // A `hello` of another protocol version may have other fields. The version is then the real cause.
-    if (type === 'hello') rejectOtherVersion(bytes);
+    if (type === 'hello' && error instanceof MalformedMessage) rejectOtherVersion(bytes, error);
     throw error;
   }
 }
 
-function rejectOtherVersion(hello: Uint8Array): void {
+function rejectOtherVersion(hello: Uint8Array, cause: MalformedMessage): void {
   const reader = unpackList(hello);
   // Skip the type number.
   uint.read(reader);
   const [lowest, highest] = protocolRange.read(reader);
   if (lowest <= PROTOCOL_MAX && highest >= PROTOCOL_MIN) return;
   throw new MalformedMessage(
-    `the sender supports protocol versions ${lowest} to ${highest}, but the receiver supports ${PROTOCOL_MIN} to ${PROTOCOL_MAX}`,
+    `the sender supports protocol versions ${lowest} to ${highest}, but the receiver supports ${PROTOCOL_MIN} to ${PROTOCOL_MAX} (${cause.message})`,
   );
 }

@@ -4,7 +4,7 @@ import type { Turn } from '../core/turn-context.js';
 import { DigestExchange } from './digest-exchange.js';
 import { PullScheduler } from './pull-scheduler.js';
 import { DeltaPull } from './delta-pull.js';
-import { DigestRounds } from './digest-round-tracker.js';
+import { DigestRounds } from './digest-rounds.js';
 import { DeltaSource } from './delta-source.js';
 
 /**
@@ -81,7 +81,7 @@ export class AntiEntropy implements Component {
   }
 
   nextWakeAt(now: number): number {
-    if (this.#source.busy) return now;
+    if (this.#source.canSend) return now;
     return Math.min(this.#pull.nextWakeAt(now), this.#rounds.nextWakeAt(), this.#digests.nextWakeAt(now));
   }
 }

@@ -18,7 +18,7 @@ import { clearRemoteVector, findMissingDots } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
 import type { ActiveSync } from '../sync/sync-fairness.js';
 import type { Turn } from '../core/turn-context.js';
-import type { DigestRounds } from './digest-round-tracker.js';
+import type { DigestRounds } from './digest-rounds.js';
 import { clearReachedTarget, isOutdatedNeighbour } from '../sync/outdated-neighbours.js';
 
 /** A delta that delivers no chunk for this long is cancelled and requested from another neighbour. */
@@ -41,7 +41,7 @@ interface Pull extends ActiveSync {
    * the version vector, and the versions that the source reports as superseded (`claims`) are ignored (rule
    * "deferred writes").
    */
-  exact: boolean;
+  hasSkipped: boolean;
   /**
    * The earliest timestamp among the writes that were skipped for being too far in the future, in
    * milliseconds since 1970. `Infinity` if no write was skipped for that reason.
@@ -77,7 +77,8 @@ export class DeltaPull {
   constructor(core: ReplicaCore, rounds: DigestRounds) {
     this.#core = core;
     this.#rounds = rounds;
-    this.#firstRequest = this.#nextRequest = core.random.uint32();
+    this.#firstRequest = core.random.uint32();
+    this.#nextRequest = this.#firstRequest;
   }
 
   start(turn: Turn, link: Link, bucket: BucketState): void {
@@ -89,7 +90,7 @@ export class DeltaPull {
       wanted: findMissingDots(link, bucket),
       isRetry: this.#retries.delete(bucket),
       nextChunk: 0,
-      exact: false,
+      hasSkipped: false,
       deferredUntil: Infinity,
       entries: 0,
       hasNewDots: false,
@@ -126,12 +127,12 @@ export class DeltaPull {
    * session").
    */
   onChunk(turn: Turn, link: Link, chunk: Chunk, size: number): void {
-    const { clock } = this.#core;
     const { request } = chunk;
     const pull = this.#find(link, request);
     if (!pull) return;
     const { bucket } = pull;
-    if (chunk.n !== pull.nextChunk++) throw new MalformedMessage('delta chunk out of order');
+    if (chunk.n !== pull.nextChunk) throw new MalformedMessage('delta chunk out of order');
+    pull.nextChunk++;
     if (chunk.frames.length > 0 && isReplicationPaused(this.#core, bucket)) {
       return this.#cancel(turn, pull, 'out of memory');
     }
@@ -144,45 +145,65 @@ export class DeltaPull {
     const incoming = frameDots.clone();
     incoming.merge(chunk.claims);
     checkVectorGrowth(bucket.vector, incoming);
-    this.#count(link, chunk, size);
+    this.#countTraffic(link, chunk, size);
     if (needsPurge(pull, chunk.claims, frameDots)) return this.#purgeFirst(turn, pull);
+    // A purge no longer counts once a write that it did not check has arrived (rule "fresh purge").
     if (!bucket.lastPurge?.isFresh) bucket.lastPurge = undefined;
     pull.heardAt = turn.now;
     pull.hasNewDots ||= !incoming.within(bucket.vector);
     if (chunk.exact) markSkipped(pull, chunk.deferredUntil > 0 ? chunk.deferredUntil : Infinity);
     const overLimit = enforceWriterLimit(turn, link, bucket, incoming);
-    const acceptsAll =
-      !pull.exact &&
-      overLimit.size === 0 &&
-      frameDots.intersect(bucket.vector).size === 0 &&
-      !chunk.frames.some(({ maxStamp }) => clock.isBeyondHorizon(maxStamp, turn.wall));
-    if (acceptsAll) {
+    if (this.#acceptsAll(turn, pull, chunk, frameDots, overLimit)) {
       for (const frame of chunk.frames) this.#applyFrame(turn, pull, frame);
+      turn.coverAll(bucket, frameDots);
+    } else {
+      const appliedDots = this.#applyAccepted(turn, pull, chunk, overLimit);
+      turn.coverAll(bucket, appliedDots);
     }
-    turn.coverAll(bucket, acceptsAll ? frameDots : this.#applyAccepted(turn, pull, chunk, overLimit));
-    if (!pull.exact) {
-      // The chunk's `claims` list the versions of writes that the source does not send. These may include
-      // tombstones that the source has garbage-collected but that other peers still store. Advance the hybrid
-      // clock, so that those tombstones do not override later local writes.
-      if (!clock.isBeyondHorizon(chunk.seenUpTo, turn.wall)) clock.observe(chunk.seenUpTo);
-      const claims = overLimit.size === 0 ? chunk.claims : chunk.claims.minus(overLimit);
-      if (chunk.history) {
-        turn.editRemovals(bucket).adopt(chunk.history, claims.minus(bucket.vector), turn.wall);
-      }
-      turn.coverAll(bucket, claims);
-      link.vectors.get(bucket.name)?.merge(chunk.claims);
-    }
+    if (!pull.hasSkipped) this.#applyClaims(turn, pull, chunk, overLimit);
+    // The record of a purge is needed only until this peer covers its GC watermark.
     if (bucket.lastPurge && bucket.gcWatermark.within(bucket.vector)) bucket.lastPurge = undefined;
     bucket.lastPurge?.accept(link, link.vectors.get(bucket.name));
     clearReachedTarget(turn, bucket);
     if (chunk.last) {
       this.#finish(turn, pull);
-    } else if (pull.exact && isFragmented(bucket.vector)) {
+    } else if (pull.hasSkipped && isFragmented(bucket.vector)) {
       turn.send(link, { type: 'cancel', request, reason: 'too many gaps' });
       this.#finish(turn, pull);
     } else {
       turn.send(link, { type: 'credit', request, chunks: 1 });
     }
+  }
+
+  /** Whether the frames of a chunk can be applied whole, without a check of each entry. */
+  #acceptsAll(
+    turn: Turn,
+    pull: Pull,
+    { frames }: Chunk,
+    frameDots: VersionVector,
+    overLimit: VersionVector,
+  ): boolean {
+    // After a skipped entry, incomplete atomic batches must be left out.
+    if (pull.hasSkipped) return false;
+    // Some entries would exceed the limit on writer ids.
+    if (overLimit.size > 0) return false;
+    // Some entries have arrived by another path.
+    if (frameDots.intersect(pull.bucket.vector).size > 0) return false;
+    return !frames.some(({ maxStamp }) => this.#core.clock.isBeyondHorizon(maxStamp, turn.wall));
+  }
+
+  #applyClaims(turn: Turn, { bucket, link }: Pull, chunk: Chunk, overLimit: VersionVector): void {
+    const { clock } = this.#core;
+    // The chunk's `claims` list the versions of writes that the source does not send. These may include
+    // tombstones that the source has garbage-collected but that other peers still store. Advance the hybrid
+    // clock, so that those tombstones do not override later local writes.
+    if (!clock.isBeyondHorizon(chunk.seenUpTo, turn.wall)) clock.observe(chunk.seenUpTo);
+    const claims = overLimit.size === 0 ? chunk.claims : chunk.claims.minus(overLimit);
+    if (chunk.history) {
+      turn.editRemovals(bucket).adopt(chunk.history, claims.minus(bucket.vector), turn.wall);
+    }
+    turn.coverAll(bucket, claims);
+    link.vectors.get(bucket.name)?.merge(chunk.claims);
   }
 
   /** Replaces a delta with a repair. The source keeps its rank once, so that the next delta comes from it. */
@@ -193,7 +214,7 @@ export class DeltaPull {
     turn.emit({ kind: 'repairRequired', link, bucket });
   }
 
-  #count(link: Link, { frames }: Chunk, size: number): void {
+  #countTraffic(link: Link, { frames }: Chunk, size: number): void {
     const count = frames.reduce((sum, frame) => sum + frame.count, 0);
     this.#core.counters.deltaBytesReceived += size;
     this.#core.counters.deltaEntriesReceived += count;
@@ -220,7 +241,7 @@ export class DeltaPull {
     // If this delta has skipped any entries, do not apply an incomplete atomic batch. A batch is incomplete
     // when some of its writes have been overwritten, and the writes that overwrote them may be among the
     // skipped entries.
-    const offered = pull.exact ? VersionVector.fromDots(accepted.flat()) : undefined;
+    const offered = pull.hasSkipped ? VersionVector.fromDots(accepted.flat()) : undefined;
     for (const [i, frame] of frames.entries()) {
       const incoming = accepted[i] as Entry[];
       const applied = offered
@@ -242,22 +263,26 @@ export class DeltaPull {
   #accepts(turn: Turn, pull: Pull, entry: Entry, overLimit: VersionVector): boolean {
     if (overLimit.covers(entry)) {
       markSkipped(pull, Infinity);
-    } else if (this.#core.clock.isBeyondHorizon(entry.stamp, turn.wall)) {
-      markSkipped(pull, stampMillis(entry.stamp));
-    } else {
-      return true;
+      return false;
     }
-    return false;
+    if (this.#core.clock.isBeyondHorizon(entry.stamp, turn.wall)) {
+      markSkipped(pull, stampMillis(entry.stamp));
+      return false;
+    }
+    return true;
   }
 
   #finish(turn: Turn, pull: Pull): void {
     const { bucket, link, entries } = pull;
     this.#end(turn, pull);
-    if (pull.exact) this.#deferWrites(turn, pull);
-    // When it applies the last chunk, this peer adds the source's whole version vector to its own, so nothing
-    // should be missing now. If writes are still missing, the source advertised writes that it does not have.
-    else if (findMissingDots(link, bucket).size > 0) penalizeSource(turn, pull);
-    if (pull.exact && entries === 0) bucket.backoff.add(link, turn.now);
+    if (pull.hasSkipped) {
+      this.#deferWrites(turn, pull);
+      if (entries === 0) bucket.backoff.add(link, turn.now);
+    } else if (findMissingDots(link, bucket).size > 0) {
+      // The last chunk claims the source's whole version vector, so nothing should be missing now. The source
+      // has advertised writes that it does not have.
+      penalizeSource(turn, pull);
+    }
     if (entries === 0) return;
     turn.log('debug', 'delta', `pulled ${entries} entries of bucket '${bucket.name}'`, {
       peer: link.hello?.peer,
@@ -335,7 +360,8 @@ export class DeltaPull {
     this.#end(turn, pull);
     bucket.backoff.add(link, turn.now);
     if (wanted.within(bucket.vector)) return;
-    if (!pull.isRetry && wanted.intersect(bucket.vector).size > 0) this.#retries.add(bucket);
+    const isResponseOutdated = wanted.intersect(bucket.vector).size > 0;
+    if (isResponseOutdated && !pull.isRetry) this.#retries.add(bucket);
     else turn.emit({ kind: 'repairRequired', link, bucket });
   }
 
@@ -367,7 +393,8 @@ export class DeltaPull {
   nextWakeAt(now: number): number {
     let next = Infinity;
     for (const { link, mustYield, heardAt } of this.#pulls.values()) {
-      next = Math.min(next, link.closing || mustYield ? now : heardAt + STALL_MS);
+      const endsAt = link.closing || mustYield ? now : heardAt + STALL_MS;
+      next = Math.min(next, endsAt);
     }
     return next;
   }
@@ -375,11 +402,14 @@ export class DeltaPull {
 
 /**
  * Returns whether a chunk may claim a collected tombstone while this peer stores the deleted value (rule
- * "fresh purge"). A leader bucket that is behind its watermark accepts no writes from an outdated source.
+ * "fresh purge").
  */
 function needsPurge({ bucket, link }: Pull, claims: VersionVector, sent: VersionVector): boolean {
   const { policy, gcWatermark, vector, lastPurge } = bucket;
-  if (policy.usesConsensus || gcWatermark.within(vector)) return false;
+  // A leader bucket that is behind its watermark accepts no writes from an outdated source.
+  if (policy.usesConsensus) return false;
+  // This peer has already received every collected tombstone.
+  if (gcWatermark.within(vector)) return false;
   const absent = claims.intersect(gcWatermark).minus(vector).minus(sent);
   return absent.size > 0 && !lastPurge?.permits(link, absent);
 }
@@ -389,7 +419,7 @@ function needsPurge({ bucket, link }: Pull, claims: VersionVector, sent: Version
  * source reports as superseded (`claims`). They may include writes that only the skipped entry supersedes.
  */
 function markSkipped(pull: Pull, until: number): void {
-  pull.exact = true;
+  pull.hasSkipped = true;
   pull.deferredUntil = Math.min(pull.deferredUntil, until);
 }
 

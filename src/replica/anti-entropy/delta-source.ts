@@ -1,7 +1,7 @@
 import TinyQueue from 'tinyqueue';
 import type { WriterId } from '../../model/base/ids.js';
 import { type Entry, compareWrites } from '../../model/entry.js';
-import { createStamp, stampMillis } from '../../model/timestamp.js';
+import { createStamp, MAX_COUNTER, stampMillis } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { BatchCutter, estimateSize } from '../../protocol/atomic-batch-size.js';
 import { encodeMessage } from '../../protocol/codec.js';
@@ -38,9 +38,12 @@ interface OutgoingDelta {
    * later writes can be skipped as well.
    */
   readonly beyond: Map<WriterId, number>;
+  /** The number of chunks that the requester is ready to receive. */
   credit: number;
-  n: number;
-  exact: boolean;
+  nextChunk: number;
+  /** Set once an entry has been skipped. From then on, chunks carry no claims. */
+  hasSkipped: boolean;
+  /** The earliest timestamp of a skipped entry, in milliseconds since 1970, or 0 if there is none. */
   deferredUntil: number;
 }
 
@@ -81,8 +84,8 @@ export class DeltaSource {
       covered: request.vector.clone(),
       beyond: new Map(),
       credit: Math.min(request.credit, DELTA_WINDOW_CHUNKS),
-      n: 0,
-      exact: false,
+      nextChunk: 0,
+      hasSkipped: false,
       deferredUntil: 0,
     });
   }
@@ -102,7 +105,7 @@ export class DeltaSource {
   }
 
   /** Whether a chunk could be sent now. */
-  get busy(): boolean {
+  get canSend(): boolean {
     return this.#serving.some(({ link, credit }) => credit > 0 && !link.closing);
   }
 
@@ -112,14 +115,19 @@ export class DeltaSource {
    */
   serve(turn: Turn): void {
     if (this.#serving.length === 0) return;
-    this.#serving = this.#serving.filter(
-      (serving) => !serving.link.closing && (serving.credit <= 0 || this.#serveOne(turn, serving)),
-    );
+    const unfinished: OutgoingDelta[] = [];
+    for (const serving of this.#serving) {
+      if (serving.link.closing) continue;
+      const hasMore = serving.credit > 0 ? this.#serveOne(turn, serving) : true;
+      if (hasMore) unfinished.push(serving);
+    }
+    this.#serving = unfinished;
   }
 
   /** Sends the next chunk of a delta, and returns whether more chunks follow. */
   #serveOne(turn: Turn, serving: OutgoingDelta): boolean {
     const { link, bucket, request } = serving;
+    // An outdated requester would cover a tombstone and keep its value (rule "outdated neighbour").
     const current = findCurrentPeer(this.#core, link, bucket);
     if (current) {
       const isStalled = !bucket.activeSync && !findLink(this.#core, current.peer);
@@ -150,17 +158,19 @@ export class DeltaSource {
     const { entries, exhausted } = this.#scan(serving);
     const frames = buildFrames(bucket.name, entries);
     const sent = collectDots(frames);
-    const claims = serving.exact ? new VersionVector() : buildClaims(bucket, covered, entries, exhausted);
+    const claims = serving.hasSkipped
+      ? new VersionVector()
+      : buildClaims(bucket, covered, entries, exhausted);
     covered.merge(sent);
     covered.merge(claims);
     const history = bucket.removals.select(claims);
     return {
       type: 'chunk',
       request: request.request,
-      n: serving.n++,
+      n: serving.nextChunk++,
       frames,
       claims,
-      exact: serving.exact,
+      exact: serving.hasSkipped,
       last: exhausted,
       deferredUntil: serving.deferredUntil,
       seenUpTo: this.#core.clock.last,
@@ -177,18 +187,14 @@ export class DeltaSource {
     const { bucket, covered, beyond, request } = serving;
     const budget = new ChunkBudget(this.#core.options.deltaChunkBytes);
     const cutter = new BatchCutter();
-    const horizon = createStamp(request.horizon, 0xffff);
+    const horizon = createStamp(request.horizon, MAX_COUNTER);
     const entries: Entry[] = [];
     for (const entry of scanMissing(this.#core.view, bucket, covered, beyond)) {
-      if (cutter.endsBefore(entries.at(-1), entry, !budget.has(entry)) || entries.length === MAX_OPERATIONS) {
-        return { entries, exhausted: false };
-      }
+      const isFull = !budget.has(entry);
+      if (cutter.endsBefore(entries.at(-1), entry, isFull)) return { entries, exhausted: false };
+      if (entries.length === MAX_OPERATIONS) return { entries, exhausted: false };
       if (entry.stamp > horizon) {
-        const millis = stampMillis(entry.stamp);
-        beyond.set(entry.writerId, Math.min(beyond.get(entry.writerId) ?? Infinity, entry.seq));
-        serving.exact = true;
-        serving.deferredUntil =
-          serving.deferredUntil === 0 ? millis : Math.min(serving.deferredUntil, millis);
+        deferEntry(serving, entry);
         budget.skip();
       } else {
         entries.push(entry);
@@ -197,6 +203,15 @@ export class DeltaSource {
     }
     return { entries, exhausted: true };
   }
+}
+
+/** Records that an entry is too far in the future for the requester (rule "deferred writes"). */
+function deferEntry(serving: OutgoingDelta, { writerId, seq, stamp }: Entry): void {
+  const firstSkipped = serving.beyond.get(writerId) ?? Infinity;
+  serving.beyond.set(writerId, Math.min(firstSkipped, seq));
+  serving.hasSkipped = true;
+  const millis = stampMillis(stamp);
+  if (serving.deferredUntil === 0 || millis < serving.deferredUntil) serving.deferredUntil = millis;
 }
 
 /** Whether the requester has adopted a GC watermark of a leader bucket, with writes that this peer lacks too. */
@@ -219,13 +234,16 @@ class ChunkBudget {
   #frame: Frame | undefined;
 
   constructor(bytes: number) {
-    this.#size = this.#left = bytes;
+    this.#size = bytes;
+    this.#left = bytes;
   }
 
   has(entry: Entry): boolean {
     const frame = entry instanceof FrameEntry ? entry.frame : undefined;
     if (!frame || frame.length > this.#size) return this.#left > 0;
-    return frame === this.#frame || this.#left === this.#size || frame.length <= this.#left;
+    // The first entry of a frame has paid for the whole frame.
+    if (frame === this.#frame) return true;
+    return frame.length <= this.#left;
   }
 
   take(entry: Entry): void {

@@ -11,13 +11,22 @@ import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/shared-s
 import { checkRemoteVector, findMissingDots } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn-context.js';
 import type { PullScheduler } from './pull-scheduler.js';
-import type { DigestRounds } from './digest-round-tracker.js';
+import type { DigestRounds } from './digest-rounds.js';
 import { differsInTtlValues } from './ttl-digest.js';
 
 /**
  * How long to wait before requesting missing writes in a delta. They may already be on their way in a push.
  */
 const GRACE_MS = 50;
+
+/** The random part of the interval between rounds, so that peers do not send their digests in step. */
+const INTERVAL_JITTER = 0.5;
+
+/**
+ * The share of rounds that go to a neighbour whose vectors differed in the last comparison. The peers have
+ * usually converged since then, but it takes another digest exchange to confirm it.
+ */
+const RECHECK_PROBABILITY = 0.5;
 
 /**
  * The per-link rate limit on version vector rows compared. It is needed because even a tiny request triggers
@@ -114,20 +123,26 @@ export class DigestExchange {
         continue;
       }
       markEqual(link, bucket);
-      if (digest.stateHash === null || hasUncoveredDeletes(bucket)) continue;
-      const hasTtlDifference = message !== undefined && differsInTtlValues(turn, link, bucket, message);
-      if (!hasTtlDifference && equalBytes(digest.stateHash, bucket.stateHash.toBytes())) {
-        turn.emit({ kind: 'same', bucket });
-        continue;
-      }
-      turn.emit({ kind: 'remoteVector', link, bucket, covered: bucket.vector });
-      // A difference is expected here, because the local writes are about to be reissued under a new writer
-      // id.
-      if (this.#core.writerRetiredReason !== undefined) continue;
-      this.#core.counters.divergences++;
-      turn.emit({ kind: 'diverged', link, bucket, hasTtlDifference });
+      this.#compareData(turn, link, bucket, digest, message);
     }
     return different;
+  }
+
+  /** Checks that two peers with equal version vectors store the same data. */
+  #compareData(turn: Turn, link: Link, bucket: BucketState, digest: BucketDigest, message?: Digest): void {
+    // While either peer has applied deletes that its vector does not cover, equal vectors do not imply equal
+    // data. The remote peer then sends no state hash.
+    if (digest.stateHash === null || hasUncoveredDeletes(bucket)) return;
+    const hasTtlDifference = message !== undefined && differsInTtlValues(turn, link, bucket, message);
+    if (!hasTtlDifference && equalBytes(digest.stateHash, bucket.stateHash.toBytes())) {
+      turn.emit({ kind: 'same', bucket });
+      return;
+    }
+    turn.emit({ kind: 'remoteVector', link, bucket, covered: bucket.vector });
+    // A difference is expected if the local writes are about to be reissued under a new writer id.
+    if (this.#core.writerRetiredReason !== undefined) return;
+    this.#core.counters.divergences++;
+    turn.emit({ kind: 'diverged', link, bucket, hasTtlDifference });
   }
 
   #sendVectors(turn: Turn, link: Link, buckets: readonly BucketState[], reply: boolean): void {
@@ -155,7 +170,9 @@ export class DigestExchange {
     // Under write load the vectors always differ, so a difference alone is no reason to compare more often.
     // The interval between comparisons is shortened only when a delta actually starts.
     this.#slowDown();
-    if (!common.some((bucket) => findMissingDots(link, bucket).size > 0)) return;
+    const lacksWrites = common.some((bucket) => findMissingDots(link, bucket).size > 0);
+    if (!lacksWrites) return;
+    // A new link has no push in flight that is worth waiting for.
     const isNew = turn.now - link.openedAt < GRACE_MS;
     this.#scheduler.schedule(isNew ? turn.now : turn.now + GRACE_MS);
   }
@@ -197,9 +214,10 @@ export class DigestExchange {
   }
 
   wake(turn: Turn): void {
-    if (this.#scheduler.wake(turn)) this.#speedUp(turn.now);
+    const hasStartedDelta = this.#scheduler.wake(turn);
+    if (hasStartedDelta) this.#speedUp(turn.now);
     for (const link of this.#core.links.values()) {
-      if (!hasCaughtUp(link)) continue;
+      if (!hasDrained(link)) continue;
       link.flow.lagging = false;
       this.#rounds.sendDigest(turn, link);
     }
@@ -208,25 +226,33 @@ export class DigestExchange {
 
   #startRound(turn: Turn): void {
     const { random } = this.#core;
-    this.#nextRoundAt = turn.now + this.#intervalMs * (0.5 + random.float() / 2);
+    const intervalFactor = 1 - INTERVAL_JITTER + INTERVAL_JITTER * random.float();
+    this.#nextRoundAt = turn.now + this.#intervalMs * intervalFactor;
     const links = activeLinks(this.#core);
-    // Half of the time, pick a neighbour whose vectors differed in the last comparison. The peers have
-    // usually converged since then, but it takes another digest exchange to confirm it.
     const differing = links.filter(({ differsSince }) => differsSince.size > 0);
-    const link = random.pick(differing.length > 0 && random.float() < 0.5 ? differing : links);
+    const isRecheck = differing.length > 0 && random.float() < RECHECK_PROBABILITY;
+    const link = random.pick(isRecheck ? differing : links);
     if (!link) return;
     this.#rounds.sendDigest(turn, link);
     // Few neighbours may hold a placed bucket, so a random neighbour would rarely be one of them.
-    const { buckets, placement } = this.#core;
-    const skipped = [...buckets.keys()].filter((name) => !link.shared.has(name) && placement.isPlaced(name));
-    const name = skipped.length > 0 ? random.pick(skipped) : undefined;
-    const holder = name && random.pick(links.filter(({ shared }) => shared.has(name)));
+    const holder = this.#pickOtherHolder(link, links);
     if (holder) this.#rounds.sendDigest(turn, holder);
+  }
+
+  /** Picks a placed bucket that `compared` does not share, and returns a link that shares it. */
+  #pickOtherHolder(compared: Link, links: readonly Link[]): Link | undefined {
+    const { buckets, placement, random } = this.#core;
+    const skipped = [...buckets.keys()].filter(
+      (name) => !compared.shared.has(name) && placement.isPlaced(name),
+    );
+    if (skipped.length === 0) return undefined;
+    const name = random.pick(skipped) as BucketName;
+    return random.pick(links.filter(({ shared }) => shared.has(name)));
   }
 
   nextWakeAt(now: number): number {
     for (const link of this.#core.links.values()) {
-      if (hasCaughtUp(link)) return now;
+      if (hasDrained(link)) return now;
     }
     return Math.min(this.#nextRoundAt, this.#scheduler.nextWakeAt());
   }
@@ -243,7 +269,7 @@ const areEqual = ({ differsSince }: Link, compared: readonly BucketState[]): boo
  * Returns whether a congested link has drained. Push messages were skipped while it was congested, so the
  * remote peer should now be sent a digest.
  */
-const hasCaughtUp = ({ flow, closing }: Link): boolean =>
+const hasDrained = ({ flow, closing }: Link): boolean =>
   flow.lagging && !closing && flow.sent - flow.acknowledged <= PUSH_WINDOW_BYTES / 2;
 
 /** Records the time at which the two peers started to differ, for status reports. */

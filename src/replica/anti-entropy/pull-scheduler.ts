@@ -81,11 +81,16 @@ export class PullScheduler {
       if (activeSync) countPull(running, activeSync.link);
     }
     const from = this.#resumeAt;
-    const outcomes = buckets.map((_, i) =>
-      this.#start(turn, buckets[(from + i) % buckets.length] as BucketState, running),
-    );
-    this.#resumeAt = outcomes.includes('waiting') ? from + outcomes.indexOf('waiting') : 0;
-    return outcomes.includes('started');
+    let firstWaiting: number | undefined;
+    let hasStarted = false;
+    for (let position = from; position < from + buckets.length; position++) {
+      const bucket = buckets[position % buckets.length] as BucketState;
+      const outcome = this.#start(turn, bucket, running);
+      if (outcome === 'started') hasStarted = true;
+      if (outcome === 'waiting') firstWaiting ??= position;
+    }
+    this.#resumeAt = firstWaiting ?? 0;
+    return hasStarted;
   }
 
   #releaseDeferred(turn: Turn, { deferred }: BucketState): void {
@@ -96,22 +101,36 @@ export class PullScheduler {
   }
 
   /**
-   * Requests a delta from the neighbour that can supply the largest number of missing writes. Neighbours that
-   * failed recently are tried last. Without that rule, a faulty peer that advertises many writes would always
-   * be chosen first.
+   * Requests a delta if the bucket needs one. Returns `waiting` if the best link is busy.
+   * @param running the number of running syncs on each active link
    */
   #start(turn: Turn, bucket: BucketState, running: Map<Link, number>): 'started' | 'waiting' | undefined {
+    // Parallel deltas would deliver the same entries twice.
     if (bucket.activeSync) return undefined;
     const isPaused = isReplicationPaused(this.#core, bucket);
-    if (isPaused && turn.now < (this.#pausedRequestAt.get(bucket) ?? -Infinity) + PAUSED_REQUEST_MS) {
-      return undefined;
-    }
+    const requestedAt = this.#pausedRequestAt.get(bucket) ?? -Infinity;
+    if (isPaused && turn.now < requestedAt + PAUSED_REQUEST_MS) return undefined;
+    const source = this.#chooseSource(turn, bucket, running.keys());
+    if (!source) return undefined;
+    if ((running.get(source) ?? 0) >= MAX_PULLS_PER_LINK) return 'waiting';
+    if (isPaused) this.#pausedRequestAt.set(bucket, turn.now);
+    countPull(running, source);
+    this.#pull.start(turn, source, bucket);
+    return 'started';
+  }
+
+  /**
+   * Returns the neighbour that can supply the largest number of missing writes. Neighbours that failed
+   * recently come last. Otherwise a faulty peer that advertises many writes would always be chosen.
+   */
+  #chooseSource(turn: Turn, bucket: BucketState, links: Iterable<Link>): Link | undefined {
     let best: { link: Link; count: number; rank: number } | undefined;
     let awaited: AwaitedPeer | undefined;
-    for (const link of running.keys()) {
+    for (const link of links) {
       if (!link.shared.has(bucket.name)) continue;
       const count = weighSource(link, bucket);
       if (count === 0) continue;
+      // An outdated neighbour could send deleted values (rule "outdated neighbour").
       const current = findCurrentPeer(this.#core, link, bucket);
       if (current) {
         awaited = current;
@@ -122,12 +141,7 @@ export class PullScheduler {
       if (isBetter) best = { link, count, rank };
     }
     if (!best && awaited) logSyncWait(turn, this.#logThrottle, bucket, awaited);
-    if (!best) return undefined;
-    if ((running.get(best.link) ?? 0) >= MAX_PULLS_PER_LINK) return 'waiting';
-    if (isPaused) this.#pausedRequestAt.set(bucket, turn.now);
-    countPull(running, best.link);
-    this.#pull.start(turn, best.link, bucket);
-    return 'started';
+    return best?.link;
   }
 
   /**
@@ -140,9 +154,13 @@ export class PullScheduler {
     this.#fairnessCheckAt = turn.now + FAIRNESS_CHECK_MS;
     for (const bucket of this.#core.buckets.values()) {
       const { activeSync } = bucket;
-      if (activeSync && this.#hasCloserSource(turn, bucket, activeSync.link)) activeSync.mustYield = true;
-      const reason = activeSync && findYieldReason(activeSync, turn.now);
-      if (!reason || activeSync.mustYield || !this.#hasWaitingSource(turn, bucket, activeSync.link)) continue;
+      if (!activeSync) continue;
+      if (this.#hasCloserSource(turn, bucket, activeSync.link)) activeSync.mustYield = true;
+      if (activeSync.mustYield) continue;
+      const reason = findYieldReason(activeSync, turn.now);
+      if (!reason) continue;
+      // A slow source is better than no source.
+      if (!this.#hasWaitingSource(turn, bucket, activeSync.link)) continue;
       const { link, startedAt, receivedBytes } = activeSync;
       bucket.backoff.add(link, turn.now);
       activeSync.mustYield = true;
@@ -172,7 +190,8 @@ export class PullScheduler {
   #hasWaitingSource({ now }: Turn, bucket: BucketState, slow: Link): boolean {
     const rank = bucket.backoff.rank(slow, now);
     return activeLinks(this.#core).some((link) => {
-      if (link.hello?.peer === slow.hello?.peer || bucket.backoff.rank(link, now) > rank) return false;
+      if (link.hello?.peer === slow.hello?.peer) return false;
+      if (bucket.backoff.rank(link, now) > rank) return false;
       return findMissingDots(link, bucket).size > 0 && !isOutdatedNeighbour(this.#core, link, bucket);
     });
   }

@@ -11,8 +11,11 @@ import type { Turn } from '../core/turn-context.js';
 import { clearRemoteVector } from './remote-vectors.js';
 
 /** Whether this peer may announce a bucket on a link, and replicate it there. */
-export const mayShare = ({ placement }: ReplicaCore, { identity }: Link, { name }: BucketState): boolean =>
-  (name !== TRUST_BUCKET || identity !== undefined) && placement.mayHold(identity, name);
+export function mayShare({ placement }: ReplicaCore, { identity }: Link, { name }: BucketState): boolean {
+  // Only an authenticated peer may receive trust records.
+  if (name === TRUST_BUCKET && identity === undefined) return false;
+  return placement.mayHold(identity, name);
+}
 
 /**
  * Maintains `Link.shared`: a link replicates a bucket while both ends have announced it with the same policy.
@@ -87,9 +90,10 @@ export class BucketSharing implements Component {
   /** Announces a bucket or its new state, and shares the bucket if the remote peer holds it too. */
   #offer(turn: Turn, link: Link, bucket: BucketState): void {
     const { name, policy, copy } = bucket;
-    if (!link.hello || link.closing || link.withdrawn.has(name) || !mayShare(this.#core, link, bucket)) {
-      return;
-    }
+    if (!link.hello || link.closing) return;
+    // Messages about the old copy may arrive until the neighbour acknowledges the close.
+    if (link.withdrawn.has(name)) return;
+    if (!mayShare(this.#core, link, bucket)) return;
     if (link.announced.get(name) !== copy) {
       link.announced.set(name, copy);
       turn.send(link, { type: 'bucketHeld', bucket: name, policy: policy.name, copy });
@@ -100,20 +104,23 @@ export class BucketSharing implements Component {
   /** Returns whether this call has added the bucket to `link.shared`. */
   #tryShare(turn: Turn, link: Link, { name, policy }: BucketState): boolean {
     const remote = link.remoteBuckets.get(name);
-    if (!remote || !link.announced.has(name) || link.shared.has(name) || link.refused.has(name)) return false;
+    // Both ends must have announced the bucket.
+    if (!remote || !link.announced.has(name)) return false;
+    // An earlier call has already decided.
+    if (link.shared.has(name) || link.refused.has(name)) return false;
     const ours = policy.name;
     const theirs = remote.policy;
     const peer = link.hello?.peer;
     if (ours === theirs) {
       link.shared.set(name, remote.copy);
-    } else {
-      const reason = `its policy is ${theirs} on the remote peer and ${ours} on this peer`;
-      link.refused.set(name, reason);
-      const level = this.#logThrottle.level(peer ?? '', `policy of ${name}`, turn.now);
-      const message = `bucket '${name}' is not replicated with ${link.hello?.name}: ${reason}`;
-      turn.log(level, 'policy-mismatch', message, { peer, ours, theirs });
+      return true;
     }
-    return ours === theirs;
+    const reason = `its policy is ${theirs} on the remote peer and ${ours} on this peer`;
+    link.refused.set(name, reason);
+    const level = this.#logThrottle.level(peer ?? '', `policy of ${name}`, turn.now);
+    const message = `bucket '${name}' is not replicated with ${link.hello?.name}: ${reason}`;
+    turn.log(level, 'policy-mismatch', message, { peer, ours, theirs });
+    return false;
   }
 
   #onHeld(turn: Turn, link: Link, { bucket: name, policy, copy }: BucketHeld): void {

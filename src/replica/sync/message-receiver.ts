@@ -70,16 +70,19 @@ export class MessageReceiver {
     acknowledge(turn, link, size);
     if (!chargeMessageQuota(link, message, turn.now)) {
       turn.reportViolation(link, `too many ${type} messages`);
-    } else if (type === 'ack') {
-      link.flow.acknowledged = Math.max(link.flow.acknowledged, Math.min(message.bytes, link.flow.sent));
-    } else {
-      const via = DELIVERY_PATHS[type];
-      if (via && link.hello) turn.source = { peer: link.hello.peer, via };
-      // A response must match a request (rule "one session" in docs/internals/replication.md).
-      if (!this.#components.dispatchMessage(turn, link, message, size)) {
-        turn.reportViolation(link, `unsolicited ${type} message`);
-      }
+      return;
     }
+    if (type === 'ack') {
+      // A peer can neither acknowledge bytes that were never sent, nor take an acknowledgement back.
+      const bytes = Math.min(message.bytes, link.flow.sent);
+      link.flow.acknowledged = Math.max(link.flow.acknowledged, bytes);
+      return;
+    }
+    const via = DELIVERY_PATHS[type];
+    if (via && link.hello) turn.source = { peer: link.hello.peer, via };
+    const isExpected = this.#components.dispatchMessage(turn, link, message, size);
+    // A response must match a request (rule "one session" in docs/internals/replication.md).
+    if (!isExpected) turn.reportViolation(link, `unsolicited ${type} message`);
   }
 }
 

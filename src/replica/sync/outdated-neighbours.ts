@@ -49,7 +49,10 @@ export function findPeerWithWrites(
 function mayReturn({ self, members }: ReplicaCore, record: MemberRecord): boolean {
   if (record.peer === self.peer || isBanned(record)) return false;
   if (!isEvicted(record) || record.url === null) return true;
-  return !members.listActive().some(({ name, url }) => name === record.name && url === record.url);
+  const hasSuccessor = members
+    .listActive()
+    .some(({ name, url }) => name === record.name && url === record.url);
+  return !hasSuccessor;
 }
 
 /**
@@ -78,7 +81,9 @@ export function adoptWatermark(turn: Turn, bucket: BucketState, source: RepairSt
 
 /** Without limits, a dishonest source could grow the target with every purge. */
 function extendWithinLimits(vector: VersionVector, more: VersionVector): void {
-  if (!hasTooManyGaps(more)) vector.merge(more.minus(findOverWriterLimit(vector, more)));
+  if (hasTooManyGaps(more)) return;
+  const overLimit = findOverWriterLimit(vector, more);
+  vector.merge(more.minus(overLimit));
 }
 
 export function clearReachedTarget(turn: Turn, bucket: BucketState): void {
@@ -94,8 +99,10 @@ export function findCurrentPeer(core: ReplicaCore, link: Link, bucket: BucketSta
   const { collected, awaited } = bucket.syncTarget;
   const known = link.vectors.get(bucket.name) ?? new VersionVector();
   const lacking = collected.minus(known);
+  // The neighbour has received every collected delete, so it is not outdated.
   if (lacking.size === 0) return undefined;
   const missing = awaited.minus(bucket.vector);
+  // A current peer has every collected delete that the neighbour has, and every one that this peer lacks.
   const required = collected.intersect(known);
   required.merge(collected.minus(bucket.vector));
   return findPeerWithWrites(core, bucket, (vector) => {

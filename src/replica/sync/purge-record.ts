@@ -36,7 +36,9 @@ export class PurgeRecord {
 
   /** Returns whether this peer stores no value that a collected tombstone among `claims` has deleted. */
   permits(source: Link, claims: VersionVector): boolean {
-    return this.isFresh && claims.within(source.id === this.responder ? this.#unchecked : this.#transferable);
+    if (!this.isFresh) return false;
+    const claimable = source.id === this.responder ? this.#unchecked : this.#transferable;
+    return claims.within(claimable);
   }
 
   /**
@@ -44,7 +46,8 @@ export class PurgeRecord {
    * @param known the source's version vector
    */
   accept(source: Link, known: VersionVector | undefined): void {
-    if (source.id === this.responder || (known && this.#copy.gcWatermark.within(known))) {
+    const hasAllDeletes = known !== undefined && this.#copy.gcWatermark.within(known);
+    if (source.id === this.responder || hasAllDeletes) {
       this.#unchecked = this.#unchecked.minus(this.#copy.vector);
     }
   }

@@ -100,5 +100,8 @@ const isUnresponsive = ({ ping, heardAt }: Link): boolean =>
  * is responsive. It counts the writes since the last ping that the peer answered. Writes sent before that
  * ping must have arrived, because links deliver messages in order.
  */
-export const countUnconfirmed = (core: ReplicaCore, link: Link): number =>
-  isUnresponsive(link) ? Math.max(0, countWritesFromOthers(core, link) - (link.confirmedWrites ?? 0)) : 0;
+export function countUnconfirmed(core: ReplicaCore, link: Link): number {
+  if (!isUnresponsive(link)) return 0;
+  const confirmed = link.confirmedWrites ?? 0;
+  return Math.max(0, countWritesFromOthers(core, link) - confirmed);
+}

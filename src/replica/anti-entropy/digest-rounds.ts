@@ -1,6 +1,7 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketDigest } from '../../protocol/messages.js';
+import type { ReplicaReply } from '../core/inputs-and-effects.js';
 import { activeLinks, type ReplicaCore, buildDigest } from '../core/shared-state.js';
 import type { Turn } from '../core/turn-context.js';
 import { buildTtlDigest } from './ttl-digest.js';
@@ -27,6 +28,7 @@ interface SentDigests {
 /** A round in which every neighbour was sent a digest, and the callers that are waiting for it to end. */
 interface SharedRound {
   readonly requests: readonly number[];
+  /** The number of the digest that each link must answer. */
   readonly awaited: ReadonlyMap<Link, number>;
   readonly dueAt: number;
 }
@@ -50,7 +52,8 @@ export class DigestRounds {
     this.#core.counters.rounds++;
     const sent = getOrCreate(this.#sent, link, () => ({ round: 0, answered: 0, confirmed: 0, buckets: [] }));
     const shared = [...this.#core.buckets.values()].filter(({ name }) => link.shared.has(name));
-    const buckets = (sent.buckets = shared.map(buildDigest));
+    const buckets = shared.map(buildDigest);
+    sent.buckets = buckets;
     const round = ++sent.round;
     const membersHash = this.#core.members.hash();
     turn.send(link, { type: 'digest', round, buckets, membersHash, ...buildTtlDigest(turn, link, shared) });
@@ -85,37 +88,61 @@ export class DigestRounds {
    */
   onSameResponse(turn: Turn, link: Link, round: number): readonly BucketDigest[] {
     const sent = this.#sent.get(link);
+    // Ignore a response to a digest that was never sent.
+    if (!sent || round > sent.round) return [];
     // Ignore a repeated response, which would trigger another comparison.
-    if (!sent || round > sent.round || round <= sent.answered) return [];
-    sent.answered = sent.confirmed = round;
+    if (round <= sent.answered) return [];
+    sent.answered = round;
+    sent.confirmed = round;
     this.completeRounds(turn);
     return round === sent.round ? sent.buckets : [];
   }
 
   /** Replies to the callers whose round has ended. */
   completeRounds(turn: Turn): void {
-    this.#running = this.#running.filter(({ requests, awaited, dueAt }) => {
-      const silent = [...awaited].flatMap(([link, round]) =>
-        !link.closing && (this.#sent.get(link)?.answered ?? 0) < round ? link : [],
-      );
-      if (silent.length > 0 && turn.now < dueAt) return true;
-      // A temporary peer that does not respond counts as gone.
-      const timedOut = silent.filter(({ hello }) => !hello?.temporary).length;
-      const isUnconfirmed = activeLinks(this.#core).some(
-        (link) =>
-          !silent.includes(link) && (this.#sent.get(link)?.confirmed ?? 0) < (awaited.get(link) ?? Infinity),
-      );
-      const details = timedOut > 0 ? { timedOut } : isUnconfirmed && { isUnconfirmed };
-      for (const request of requests) turn.reply(request, { kind: 'done', ...details });
-      return false;
-    });
+    const unfinished: SharedRound[] = [];
+    for (const round of this.#running) {
+      const silent = this.#listSilentLinks(round);
+      if (silent.length > 0 && turn.now < round.dueAt) {
+        unfinished.push(round);
+        continue;
+      }
+      const outcome = this.#buildOutcome(round, silent);
+      for (const request of round.requests) turn.reply(request, outcome);
+    }
+    this.#running = unfinished;
+  }
+
+  /** Returns the open links that have not answered the digest of a round. */
+  #listSilentLinks({ awaited }: SharedRound): Link[] {
+    const silent: Link[] = [];
+    for (const [link, round] of awaited) {
+      const answered = this.#sent.get(link)?.answered ?? 0;
+      if (!link.closing && answered < round) silent.push(link);
+    }
+    return silent;
+  }
+
+  #buildOutcome({ awaited }: SharedRound, silent: readonly Link[]): ReplicaReply['outcome'] {
+    // A temporary peer that does not respond counts as gone.
+    const timedOut = silent.filter(({ hello }) => !hello?.temporary).length;
+    if (timedOut > 0) return { kind: 'done', timedOut };
+    for (const link of activeLinks(this.#core)) {
+      if (silent.includes(link)) continue;
+      // A link that opened during the round has not been compared.
+      const required = awaited.get(link) ?? Infinity;
+      const confirmed = this.#sent.get(link)?.confirmed ?? 0;
+      if (confirmed < required) return { kind: 'done', isUnconfirmed: true };
+    }
+    return { kind: 'done' };
   }
 
   wake(turn: Turn): void {
     if (turn.now >= this.#nextSharedRoundAt) {
       this.#nextSharedRoundAt = Infinity;
       this.#begunAt = turn.now;
-      const awaited = new Map(activeLinks(this.#core).map((link) => [link, this.sendDigest(turn, link)]));
+      const awaited = new Map<Link, number>();
+      for (const link of activeLinks(this.#core)) awaited.set(link, this.sendDigest(turn, link));
       const requests = this.#requests.splice(0);
       if (requests.length > 0) {
         this.#running.push({ requests, awaited, dueAt: turn.now + RESPONSE_TIMEOUT_MS });
