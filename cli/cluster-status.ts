@@ -14,14 +14,17 @@ import { LAG_THRESHOLD_MS } from '../src/contract/limits.js';
 import type { Connection } from '../src/client/connection.js';
 import { formatName } from './output.js';
 import { formatTable } from './format/table.js';
+import type { OptionsOf } from '../src/contract/operations/operation-map.js';
 
 /**
  * Fetches the status of all peers. If a peer is missing writes that may simply be in transit, waits one
  * second and fetches the status again.
  */
-export async function fetchClusterStatus(client: Connection, options: object = {}): Promise<ClusterStatus> {
-  const query = async (): Promise<ClusterStatus> =>
-    (await client.call('clusterStatus', options)).value as ClusterStatus;
+export async function fetchClusterStatus(
+  client: Connection,
+  options: OptionsOf<'clusterStatus'> = {},
+): Promise<ClusterStatus> {
+  const query = async (): Promise<ClusterStatus> => (await client.call('clusterStatus', options)).value;
   const first = await query();
   const isUnclear = listRespondingPeers(first).some(
     (peer) => countMissingWrites(peer) > 0 && !isBehind(peer),

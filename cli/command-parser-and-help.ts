@@ -4,6 +4,7 @@ import type { CommandModule, CommandUsage } from './command.js';
 import { listCommands, COMMAND_GROUPS, COMMANDS, STANDALONE, type CommandName } from './command-registry.js';
 import type { GlobalOptions } from './session.js';
 import { PROGRAM_NAME } from './program-name.js';
+import type { OptionsOf } from '../src/contract/operations/operation-map.js';
 
 const GLOBAL_OPTIONS: NonNullable<CommandUsage['options']> = [
   [
@@ -266,6 +267,8 @@ function parseGlobalOptions(options: Readonly<Record<string, unknown>>): GlobalO
     fingerprint: asString(fingerprint),
     caFile: asString(caFile),
     timeoutMs,
-    ...(typeof consistency === 'string' ? { consistency } : {}),
+    ...(typeof consistency === 'string'
+      ? { consistency: consistency as OptionsOf<'get'>['consistency'] }
+      : {}),
   };
 }

@@ -1,8 +1,8 @@
 /** Chooses among the endpoints of `--url`, and replaces a lost connection during a long-running command. */
+import assert from 'node:assert';
 import type { Connection } from '../src/client/connection.js';
 import { KnownCluster } from '../src/client/sessions/known-cluster.js';
 import { PROBE_EVENT } from '../src/contract/client-handshake.js';
-import type { PeerReport } from '../src/contract/types/peer-report.js';
 import { type ErrorCode, RumeurError, toRumeurError } from '../src/model/base/errors.js';
 import { createConnection, type CliEndpoint, isReadingPaused } from './connection.js';
 
@@ -104,7 +104,8 @@ export class Failover {
   /** The first peer that answers determines the cluster. */
   async #checkCluster(connection: Connection): Promise<void> {
     const { value } = await connection.call(PROBE_EVENT, true);
-    const { identity } = value as Required<PeerReport>;
+    const { identity } = value;
+    assert(identity, 'a report that lists the peers has an identity');
     try {
       this.#cluster.admit(connection.url, identity, true);
     } catch (thrown) {

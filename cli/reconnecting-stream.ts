@@ -4,19 +4,20 @@ import { isRecord } from '../src/client/connection-errors.js';
 import { pauseReading } from './connection.js';
 import { printDiagnostic } from './output.js';
 import type { CliSession } from './session.js';
+import type { ItemOf, StreamName } from '../src/contract/operations/operation-map.js';
 
 /**
  * The command stops reading from the peer when more than this many bytes are waiting to be written to stdout.
  */
 const MAX_BUFFERED_BYTES = 2 ** 20;
 
-export interface StreamOptions {
+export interface StreamOptions<N extends StreamName> {
   /** The name of the Socket.IO event to print. */
-  readonly event: string;
+  readonly event: { watch: 'change'; subscribe: 'message' }[N];
   /** Starts the subscription. Called again after each reconnection. */
   readonly subscribe: (client: Connection) => Promise<void>;
   /** Returns the text to print for one event. The text may be empty. */
-  readonly format: (body: unknown) => string;
+  readonly format: (body: ItemOf<N, 'raw'>) => string;
   /** Appended to the message that reports a reconnection. */
   readonly reconnectNote: string;
   /** Returns whether an error ends the stream. After a non-fatal error, the command subscribes again. */
@@ -27,7 +28,10 @@ export interface StreamOptions {
  * Prints a peer's events until the user interrupts the command, and reconnects to any endpoint if the
  * connection is lost. While stdout is backed up, the connection is paused and no new subscription is started.
  */
-export async function printStream(session: CliSession, options: StreamOptions): Promise<void> {
+export async function printStream<N extends StreamName>(
+  session: CliSession,
+  options: StreamOptions<N>,
+): Promise<void> {
   const { event, subscribe, format, reconnectNote } = options;
   let client = await session.connect();
   await new Promise<void>((resolve, reject) => {
@@ -35,7 +39,7 @@ export async function printStream(session: CliSession, options: StreamOptions): 
     process.once('SIGTERM', resolve);
     let resume: (() => void) | undefined;
     let isSubscribeDeferred = false;
-    const onEvent = (body: unknown): void => {
+    const onEvent = (body: ItemOf<N, 'raw'>): void => {
       try {
         const text = format(body);
         if (text !== '') process.stdout.write(text);
@@ -65,7 +69,7 @@ export async function printStream(session: CliSession, options: StreamOptions): 
       else reject(error);
     };
     const listen = (): void => {
-      client.socket.on(event, onEvent).on('failed', onFailed);
+      client.socket.on<string>(event, onEvent).on('failed', onFailed);
       trySubscribe();
     };
     session.keepConnected(client, {

@@ -4,7 +4,6 @@ import { RumeurError } from '../src/model/base/errors.js';
 import type { Config } from '../src/config/config.js';
 import type { Connection } from '../src/client/connection.js';
 import type { Database } from '../src/contract/database.js';
-import type { Reply } from '../src/contract/operation.js';
 import {
   findConfig,
   toTarget,
@@ -17,6 +16,9 @@ import type { Failover, ReconnectListener } from './failover.js';
 import { PROGRAM_NAME } from './program-name.js';
 import { needsTls, type CredentialOptions, resolveCredentials } from './security/credentials.js';
 import { hasDefaultPeer, DEFAULT_CONFIG_FILE, findDefaultConfig } from './find-default-config.js';
+import type { ArgsOf, OptionsOf, ReplyOf } from '../src/contract/operations/operation-map.js';
+import type { OptionalFields } from '../src/contract/shared-arguments.js';
+import type { Options } from '../src/contract/shared-options.js';
 
 /** Delay between attempts to reconnect. */
 const RECONNECT_DELAY_MS = 200;
@@ -32,7 +34,8 @@ export interface GlobalOptions extends CredentialOptions {
   /** One or more endpoints, separated by commas. */
   readonly url: string | undefined;
   /** Set only for read commands. */
-  readonly consistency?: string;
+  /** As the user typed it. The peer validates it. */
+  readonly consistency?: Options['consistency'];
 }
 
 /** Resolves the target peer of one command, and holds the connection to it. */
@@ -109,7 +112,7 @@ export class CliSession {
   }
 
   /** Builds the options of an operation on a bucket. */
-  eventOptions(more: Readonly<Record<string, unknown>> = {}): Record<string, unknown> {
+  eventOptions(more: OptionalFields<Options> = {}): OptionalFields<Options> {
     const { bucket, consistency } = this.options;
     return {
       ...(bucket === undefined ? {} : { bucket }),
@@ -119,8 +122,8 @@ export class CliSession {
   }
 
   /** Like `eventOptions`, but transfers values as JSON text, so that numbers keep their precision. */
-  rawOptions(more: Readonly<Record<string, unknown>> = {}): Record<string, unknown> {
-    return this.eventOptions({ raw: true, ...more });
+  rawOptions(more: OptionalFields<Options> = {}): OptionalFields<Options> & { raw: true } {
+    return { ...this.eventOptions(more), raw: true };
   }
 
   /**
@@ -190,7 +193,11 @@ export class CliSession {
    * idempotency key, so the operation is applied only once. They also use the same endpoint, because another
    * peer may not know the key.
    */
-  async callIdempotent(event: string, args: readonly unknown[], options: object): Promise<Reply> {
+  async callIdempotent<N extends 'incr' | 'decr'>(
+    event: N,
+    args: ArgsOf<N>,
+    options: OptionsOf<N>,
+  ): Promise<ReplyOf<N>> {
     const deadline = performance.now() + this.options.timeoutMs;
     const idempotencyKey = randomUUID();
     for (let client = await this.connect(); ; client = await this.#reconnect(client.url, deadline)) {

@@ -62,10 +62,7 @@ export function useClusterStatus(at: string | undefined): PollResult<PolledStatu
 async function fetchFromAnyPeer([url, ...others]: readonly string[]): Promise<PolledStatus> {
   const client = ConsoleClient.at(url as string);
   try {
-    const { value } = await client.requestWithin<ClusterStatus>(
-      others.length > 0 ? TIMEOUT_MS : undefined,
-      'clusterStatus',
-    );
+    const { value } = await client.requestWithin(others.length > 0 ? TIMEOUT_MS : undefined, 'clusterStatus');
     return { client, clusterStatus: value };
   } catch (error) {
     if (others.length === 0) throw error;

@@ -22,7 +22,7 @@ export async function createBackup(session: CliSession, to: string, options: Bac
   const client = await session.connect();
   const key = withKeys ? await readPrivateKey(session) : undefined;
   const { value } = await client.call('startBackup', options);
-  const { id, cluster, startedAt } = value as { id: string; cluster: string; startedAt: number };
+  const { id, cluster, startedAt } = value;
   const upload = new AbortController();
   const destination = await openDestination(to, cluster, upload.signal);
   // This fails the download and the upload, and the destination then removes its partial file.
@@ -50,7 +50,7 @@ export async function createBackup(session: CliSession, to: string, options: Bac
 /** Requests each page while the caller handles the previous one. */
 async function* download(client: Connection, id: string): AsyncIterable<Uint8Array> {
   const request = (): Promise<BackupPage> => {
-    const page = client.call('readBackup', id, {}).then(({ value }) => value as BackupPage);
+    const page = client.call('readBackup', id, {}).then(({ value }) => value);
     // The loop below gets the error, unless the caller has stopped reading.
     page.catch(() => undefined);
     return page;

@@ -1,4 +1,3 @@
-import { isRecord } from '../../src/client/connection-errors.js';
 import type { CommandContext } from '../command.js';
 import { printDiagnostic, print } from '../output.js';
 
@@ -18,7 +17,7 @@ export async function runBulkDelete(
   const given = Object.entries({ ...selectors, all, dryRun }).filter(([, value]) => value !== undefined);
   const client = await session.connect();
   const { value } = await client.call(event, session.eventOptions(Object.fromEntries(given)));
-  await print(`${session.json || !isRecord(value) ? JSON.stringify(value) : String(value['count'])}\n`);
+  await print(`${session.json ? JSON.stringify(value) : value.count}\n`);
   if (dryRun === true && !session.json) printDiagnostic('dry run: nothing was deleted');
   return undefined;
 }

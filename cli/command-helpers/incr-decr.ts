@@ -1,5 +1,4 @@
 import { RumeurError } from '../../src/model/base/errors.js';
-import { isRecord } from '../../src/client/connection-errors.js';
 import { type CommandContext, getArgument, parseCommitFlags, parseTtlOption } from '../command.js';
 import { print } from '../output.js';
 
@@ -18,8 +17,7 @@ export async function updateCounter(event: 'incr' | 'decr', context: CommandCont
   const by = parseStep(context.arguments[1] ?? '1');
   const options = session.eventOptions({ ...parseCommitFlags(context), ...parseTtlOption(context) });
   const { value } = await session.callIdempotent(event, [key, by], options);
-  const sum = isRecord(value) ? value['value'] : undefined;
-  await print(session.json ? `${JSON.stringify(value)}\n` : `${String(sum)}\n`);
+  await print(session.json ? `${JSON.stringify(value)}\n` : `${value.value}\n`);
   return undefined;
 }
 

@@ -1,4 +1,3 @@
-import { isRecord } from '../../src/client/connection-errors.js';
 import { getArgument, getRestArguments, type CommandContext } from '../command.js';
 import { print } from '../output.js';
 
@@ -11,7 +10,7 @@ export async function changeMembers(event: 'sadd' | 'srem', context: CommandCont
   const key = getArgument(context, 0);
   const client = await session.connect();
   const { value } = await client.call(event, key, getRestArguments(context, 1), session.eventOptions());
-  const changed = isRecord(value) ? (value['added'] ?? value['removed']) : undefined;
-  await print(session.json ? `${JSON.stringify(value)}\n` : `${String(changed)}\n`);
+  const changed = 'added' in value ? value.added : value.removed;
+  await print(session.json ? `${JSON.stringify(value)}\n` : `${changed}\n`);
   return undefined;
 }

@@ -1,6 +1,6 @@
+import assert from 'node:assert';
 import { parseAddedPeer } from '../../src/config/dns-peers.js';
 import { MAX_LINK_WAIT_MS } from '../../src/contract/limits.js';
-import type { LinkOutcome } from '../../src/contract/schemas/status.js';
 import { isRefusal } from '../../src/model/links/link-failure.js';
 import { getArgument, type CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';
@@ -21,7 +21,8 @@ export const command: CommandModule = {
     const url = parseAddedPeer(getArgument(context, 0));
     const client = await session.connect();
     const timeoutMs = session.options.timeoutMs + MAX_LINK_WAIT_MS;
-    const outcome = (await client.callWithin(timeoutMs, 'addPeer', url, { wait: true })).value as LinkOutcome;
+    const { value: outcome } = await client.callWithin(timeoutMs, 'addPeer', url, { wait: true });
+    assert(outcome, 'the option wait makes the peer report an outcome');
     const { connected, failure } = outcome;
     if (session.json) {
       await print(`${JSON.stringify({ url, ...outcome })}\n`);

@@ -1,5 +1,4 @@
 import type { Connection } from '../../src/client/connection.js';
-import type { BucketDetails, BucketIdentity } from '../../src/contract/schemas/buckets.js';
 import { toQualifiedName } from '../../src/model/placement/stored-names.js';
 import { type CommandContext, type CommandModule, getArgument, usageError } from '../command.js';
 import { EXIT } from '../exit-codes.js';
@@ -62,10 +61,13 @@ export const command: CommandModule = {
     const { session } = context;
     const action = getArgument(context, 0);
     const name = getArgument(context, 1);
+    if (!isAction(action)) {
+      throw usageError('bucket', 'expected create, show, update or delete, followed by a name');
+    }
     const options = parseOptions(context, action);
     const client = await session.connect();
     if (action === 'delete') return deleteBucket(context, client, name);
-    const details = (await client.call(`${action}Bucket`, name, options)).value as BucketDetails;
+    const { value: details } = await client.call(`${action}Bucket`, name, options);
     const text = action === 'show' ? formatBucketDetails(details) : 'OK\n';
     await print(session.json ? `${JSON.stringify(details)}\n` : text);
     if (!session.json) {
@@ -79,9 +81,10 @@ export const command: CommandModule = {
  * Rejects the options of other actions. If `delete --on shop=lyon` ignored `--on`, it would delete every
  * copy.
  */
+const isAction = (word: string): word is 'create' | 'show' | 'update' | 'delete' => OPTIONS.has(word);
+
 function parseOptions({ options }: CommandContext, action: string): Record<string, unknown> {
-  const allowed = OPTIONS.get(action);
-  if (!allowed) throw usageError('bucket', 'expected create, show, update or delete, followed by a name');
+  const allowed = OPTIONS.get(action) ?? [];
   // The parser sets `forward` to true unless `--no-forward` is given.
   const given = ALL_OPTIONS.filter((name) =>
     name === 'forward' ? options[name] === false : options[name] !== undefined,
@@ -104,11 +107,11 @@ async function deleteBucket(
   const force = options['force'] === true;
   if (options['acceptDataLoss'] !== true) {
     await client.call('deleteBucket', name, { dryRun: true, force });
-    const details = (await client.call('showBucket', name, {})).value as BucketDetails;
+    const { value: details } = await client.call('showBucket', name, {});
     await print(session.json ? `${JSON.stringify(details)}\n` : formatDeletePlan(name, details));
     return EXIT.refused;
   }
-  const deleted = (await client.call('deleteBucket', name, { force })).value as BucketIdentity;
+  const { value: deleted } = await client.call('deleteBucket', name, { force });
   await print(session.json ? `${JSON.stringify(deleted)}\n` : `deleted ${toQualifiedName(deleted)}\n`);
   return undefined;
 }

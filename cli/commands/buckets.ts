@@ -1,4 +1,3 @@
-import type { BucketInfo } from '../../src/contract/schemas/status.js';
 import type { CommandModule } from '../command.js';
 import { formatKeyCount } from '../format/units.js';
 import { print } from '../output.js';
@@ -16,11 +15,7 @@ export const command: CommandModule = {
   async run({ session }) {
     const client = await session.connect();
     const { value } = await client.call('buckets', {});
-    const rows = Object.entries(value as Record<string, BucketInfo>).map(([name, info]) => [
-      name,
-      info.policy,
-      formatKeyCount(info),
-    ]);
+    const rows = Object.entries(value).map(([name, info]) => [name, info.policy, formatKeyCount(info)]);
     await print(
       session.json ? `${JSON.stringify(value)}\n` : formatTable(['bucket', 'policy', 'keys'], rows),
     );

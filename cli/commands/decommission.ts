@@ -1,7 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Connection, isUnanswered } from '../../src/client/connection.js';
 import type { DecommissionProgress } from '../../src/contract/schemas/lock-and-admin-replies.js';
-import type { Status } from '../../src/contract/schemas/status.js';
 import { type ErrorCode, toRumeurError } from '../../src/model/base/errors.js';
 import { type CommandModule, getRestArguments } from '../command.js';
 import { print, printDiagnostic } from '../output.js';
@@ -33,7 +32,7 @@ export const command: CommandModule = {
   async run(context) {
     const { session, options } = context;
     const connection = await session.connect();
-    const [peer = ((await connection.call('status')).value as Status).id] = getRestArguments(context, 0);
+    const [peer = (await connection.call('status')).value.id] = getRestArguments(context, 0);
     const isDryRun = options['dryRun'] === true;
     const result = await retire(connection, peer, isDryRun).catch(async (error: unknown) => {
       const { url } = toRumeurError(error).details ?? {};
@@ -86,7 +85,7 @@ async function callUntilDone(
   for (;;) {
     try {
       const { value } = await connection.call('decommission', peer, options);
-      return value as DecommissionProgress;
+      return value;
     } catch (thrown) {
       if (isUnanswered(thrown)) throw thrown;
       const error = toRumeurError(thrown);

@@ -1,5 +1,4 @@
 import { RumeurError } from '../../src/model/base/errors.js';
-import { isRecord } from '../../src/client/connection-errors.js';
 import {
   parseConditionOptions,
   parseContextOption,
@@ -37,7 +36,7 @@ export const command: CommandModule = {
       }),
     );
     if (session.json) await print(`${JSON.stringify(value)}\n`);
-    if (!isRecord(value) || value['found'] !== true) {
+    if (!value.found) {
       throw new RumeurError('NOT_FOUND', `no such key: ${JSON.stringify(key)}`);
     }
     if (!session.json) await print('OK\n');

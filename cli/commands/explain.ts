@@ -1,23 +1,12 @@
 import { RumeurError } from '../../src/model/base/errors.js';
-import type { ExplainedWrite, ReplacedWrite } from '../../src/contract/schemas/kv-replies.js';
+import type { ExplainedWrite } from '../../src/contract/schemas/kv-replies.js';
 import type { PeerRef } from '../../src/contract/schemas/shared-reply-fields.js';
 import { CONSISTENCY, getArgument, type CommandModule } from '../command.js';
 import { print, formatName } from '../output.js';
+import type { ValueOf } from '../../src/contract/operations/operation-map.js';
 
 /** The result of `explain` when it is called with the `raw` option, which returns values as JSON text. */
-export interface RawExplanation {
-  readonly bucket: string;
-  readonly shard?: number;
-  readonly key: string;
-  readonly policy: string;
-  readonly writes: readonly (ExplainedWrite & {
-    readonly value?: string;
-    readonly bytes?: number;
-    readonly deleted?: true;
-  })[];
-  readonly replaced: readonly ReplacedWrite[];
-  readonly more: boolean;
-}
+export type RawExplanation = ValueOf<'explain', 'raw'>;
 
 export const command: CommandModule = {
   usage: {
@@ -32,8 +21,7 @@ export const command: CommandModule = {
     const { session } = context;
     const key = getArgument(context, 0);
     const client = await session.connect();
-    const { value } = await client.call('explain', key, session.rawOptions());
-    const explained = value as RawExplanation;
+    const { value: explained } = await client.call('explain', key, session.rawOptions());
     if (explained.writes.length === 0 && explained.replaced.length === 0) {
       throw new RumeurError('NOT_FOUND', `no writes found for key ${JSON.stringify(key)}`);
     }

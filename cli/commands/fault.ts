@@ -1,11 +1,12 @@
 import { MAX_DELAY_MS } from '../../src/contract/limits.js';
-import type { DemoTopology, DemoLink, ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
+import type { DemoTopology, DemoLink } from '../../src/contract/schemas/diagnostics.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
 import { type CommandModule, usageError, getArgument, getRestArguments, getTextOption } from '../command.js';
 import { parseDuration } from '../format/units.js';
 import { print } from '../output.js';
 import { LEADER_BUCKET } from '../demo/playground/topology.js';
+import type { Fault } from '../../src/contract/demo-fault.js';
 
 const LINK_FAULTS = ['cut', 'slow', 'heal'];
 const PEER_FAULTS = ['stop', 'kill', 'start', 'kill-in-commit'];
@@ -48,14 +49,15 @@ export const command: CommandModule = {
     const client = await context.session.connect();
     const [peer, other] = await Promise.all(words.map((word) => resolvePeerName(client, word)));
     const subject = isPeerFault ? { peer } : { links: await resolveLinks(client, peer, other) };
-    const demo = await injectFault(client, { do: verb, ...subject, ...delay });
+    // The peer validates the combination of fields.
+    const demo = await injectFault(client, { do: verb, ...subject, ...delay } as Fault);
     await print(`${context.session.json ? JSON.stringify(demo) : formatTopology(demo)}\n`);
     return undefined;
   },
 };
 
-const injectFault = async (client: Connection, fault: object): Promise<DemoTopology> =>
-  (await client.call('fault', fault, {})).value as DemoTopology;
+const injectFault = async (client: Connection, fault: Fault): Promise<DemoTopology> =>
+  (await client.call('fault', fault, {})).value;
 
 function parseDelay(verb: string, by: string | undefined): { delayMs?: number } {
   if (verb !== 'slow' && by !== undefined) {
@@ -77,7 +79,7 @@ function parseDelay(verb: string, by: string | undefined): { delayMs?: number } 
  */
 async function resolvePeerName(client: Connection, word: string): Promise<string> {
   if (word !== 'leader') return word;
-  const { peers, demo } = (await client.call('clusterStatus', {})).value as ClusterStatus;
+  const { peers, demo } = (await client.call('clusterStatus', {})).value;
   const leader = peers.find(({ status }) => status?.buckets[LEADER_BUCKET]?.leadership?.role === 'leader');
   if (leader || !demo) return leader?.name ?? word;
   throw new RumeurError('NOT_FOUND', `bucket ${LEADER_BUCKET} has no leader`, {

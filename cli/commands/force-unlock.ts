@@ -1,4 +1,3 @@
-import type { LockInfo } from '../../src/model/consensus/leader-command-types.js';
 import { type CommandModule, getArgument } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { printDiagnostic, print, formatName } from '../output.js';
@@ -18,7 +17,7 @@ export const command: CommandModule = {
     const name = getArgument(context, 0);
     const client = await session.connect();
     const { value } = await client.call('forceUnlock', name, session.eventOptions());
-    const { holders } = value as { holders: readonly LockInfo[] };
+    const { holders } = value;
     const lines = holders.map(
       ({ by, fencingToken }) => `released: token ${fencingToken}, held through ${formatName(by)}\n`,
     );

@@ -1,5 +1,4 @@
 import { formatLabels } from '../../src/model/placement/selectors.js';
-import type { PeerInfo } from '../../src/contract/schemas/status.js';
 import type { CommandModule } from '../command.js';
 import { formatName, print } from '../output.js';
 import { formatPeerState, formatTable } from '../format/table.js';
@@ -24,7 +23,7 @@ export const command: CommandModule = {
       await print(`${JSON.stringify(value)}\n`);
       return undefined;
     }
-    const peers = value as readonly PeerInfo[];
+    const peers = value;
     const hasKeys = client.url.startsWith('https:') || peers.some(({ fingerprint }) => fingerprint);
     const hasLabels = peers.some(({ labels }) => labels);
     const hasRoles = peers.some(({ peerRole }) => peerRole);

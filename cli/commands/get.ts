@@ -28,7 +28,7 @@ export const command: CommandModule = {
     if (context.options['siblings'] === true) return printSiblings(client, key, session);
     const { value, found } = await client.call('get', key, session.rawOptions());
     if (value instanceof Uint8Array) return printBytes(value, session.json);
-    if (found === false || typeof value !== 'string') {
+    if (!found) {
       throw new RumeurError('NOT_FOUND', `no such key: ${JSON.stringify(key)}`);
     }
     await print(`${session.json ? value : formatValue(value)}\n`);
@@ -55,10 +55,10 @@ const formatSibling = (value: unknown): string =>
 
 /** @throws RumeurError `NOT_FOUND` for a key without values */
 async function printSiblings(client: Connection, key: string, session: CliSession): Promise<undefined> {
-  const { value, context } = await client.call('get', key, session.rawOptions({ siblings: true }));
-  const values = Array.isArray(value) ? value.map(formatSibling) : [];
+  const { value, context } = await client.call('get', key, { ...session.rawOptions(), siblings: true });
+  const values = value.map(formatSibling);
   if (session.json) {
-    await print(`{"values":[${values.join(',')}],"context":${JSON.stringify(context ?? null)}}\n`);
+    await print(`{"values":[${values.join(',')}],"context":${JSON.stringify(context)}}\n`);
   } else {
     const lines = values.map((text) => `${text}\n`).join('');
     await print(values.length === 0 ? '' : `${lines}context ${String(context)}\n`);

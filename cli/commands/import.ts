@@ -282,7 +282,7 @@ class Import {
 /** Keys expire by the time of the cluster, and the local clock may be wrong. Every token may call `whoami`. */
 async function createClusterClock(client: Connection): Promise<() => number> {
   const { value } = await client.call('whoami', {});
-  const { now } = value as { now: number };
+  const { now } = value;
   const offsetMs = now - performance.now();
   return () => performance.now() + offsetMs;
 }

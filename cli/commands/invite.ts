@@ -1,9 +1,9 @@
-import type { InviteResult } from '../../src/contract/schemas/lock-and-admin-replies.js';
 import { type Labels, parseLabels } from '../../src/model/placement/selectors.js';
 import { type CommandModule, getTextOption, parseTtlOption, usageError } from '../command.js';
 import { formatDuration } from '../format/units.js';
 import { printDiagnostic, print } from '../output.js';
 import { isLoopbackUrl } from '../../src/model/base/address-checks.js';
+import type { OptionsOf } from '../../src/contract/operations/operation-map.js';
 
 export const command: CommandModule = {
   usage: {
@@ -35,11 +35,12 @@ export const command: CommandModule = {
     const { session } = context;
     const { ttlMs } = parseTtlOption(context, 'expires');
     const url = getTextOption(context, 'address');
-    const role = getTextOption(context, 'role');
+    // The peer rejects an unknown role.
+    const role = getTextOption(context, 'role') as OptionsOf<'invite'>['role'];
     const labels = parseLabelOptions(context.options['label'] as string[] | undefined);
     const client = await session.connect();
     const { value } = await client.call('invite', { ttlMs, url, role, labels });
-    const { invitation } = value as InviteResult;
+    const { invitation } = value;
     await print(`${session.json ? JSON.stringify(value) : invitation}\n`);
     printDiagnostic(`(single use, valid for ${ttlMs === undefined ? '10 minutes' : formatDuration(ttlMs)})`);
     if (isLoopbackUrl(invitation)) {

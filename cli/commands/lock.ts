@@ -1,5 +1,5 @@
 import { LockSession } from '../../src/client/locks/lock-session.js';
-import { createLockClient } from '../../src/client/locks/lock-client.js';
+import type { LockClient } from '../../src/client/locks/lock-client.js';
 import { LOCK_TTL_MS, lockedError } from '../../src/contract/lock-retry.js';
 import { type CommandModule, getArgument, getRestArguments, parseTtlOption } from '../command.js';
 import { getSignalExitCode, FORWARDED_SIGNALS, runWithLock } from '../lock/run-with-lock.js';
@@ -42,15 +42,21 @@ export const command: CommandModule = {
     const { ttlMs: timeoutMs } = parseTtlOption(context, 'wait');
     let client = await session.connect();
     const replyMs = session.options.timeoutMs;
-    const locks = createLockClient(replyMs, async (event, lockOptions) => {
-      const reply = await client.callWithin(
-        replyMs + (lockOptions.timeoutMs ?? 0),
-        event,
-        name,
-        session.eventOptions(lockOptions),
-      );
-      return reply.value;
-    });
+    const locks: LockClient = {
+      retryMs: replyMs,
+      async lock(request) {
+        const lockOptions = { ...session.eventOptions(), ...request };
+        const { value } = await client.callWithin(
+          replyMs + (lockOptions.timeoutMs ?? 0),
+          'lock',
+          name,
+          lockOptions,
+        );
+        return value.fencingToken;
+      },
+      renew: (id) => client.callWithin(replyMs, 'renewLock', name, { ...session.eventOptions(), id }),
+      unlock: (id) => client.callWithin(replyMs, 'unlock', name, { ...session.eventOptions(), id }),
+    };
     const holder = new LockSession(locks, name, {
       ttlMs,
       timeoutMs,

@@ -1,4 +1,3 @@
-import type { LockState } from '../../src/contract/types/locks.js';
 import type { CommandModule } from '../command.js';
 import { print } from '../output.js';
 import { formatTable } from '../format/table.js';
@@ -14,7 +13,7 @@ export const command: CommandModule = {
   async run({ session }) {
     const client = await session.connect();
     const { value } = await client.call('locks', session.eventOptions());
-    const { held, pending } = value as LockState;
+    const { held, pending } = value;
     const rows = [...held, ...pending].map(({ name, mode, by, fencingToken }) => [
       name,
       mode,

@@ -1,6 +1,5 @@
 import { getArgument, type CommandModule } from '../command.js';
 import { formatName, printDiagnostic, print } from '../output.js';
-import type { LastCopyWarning } from '../../src/contract/schemas/lock-and-admin-replies.js';
 import type { Config } from '../../src/config/config.js';
 
 export const command: CommandModule = {
@@ -22,8 +21,7 @@ export const command: CommandModule = {
     const peer = getArgument(context, 0);
     const client = await session.connect();
     const evict = context.options['evict'] === true;
-    const { value } = await client.call('removePeer', peer, evict ? { evict } : {});
-    const lastCopies = value as LastCopyWarning | null;
+    const { value: lastCopies } = await client.call('removePeer', peer, evict ? { evict } : {});
     const json = { removed: peer, ...(evict ? { evicted: true } : {}), ...lastCopies };
     await print(session.json ? `${JSON.stringify(json)}\n` : 'OK\n');
     if (lastCopies) printDiagnostic(formatName(`warning: ${lastCopies.warning}`));

@@ -45,9 +45,9 @@ export const command: CommandModule = {
       await print(session.json ? `${JSON.stringify(cluster)}\n` : formatClusterStatus(cluster));
       return undefined;
     }
-    const status = (await client.call('status', session.eventOptions())).value as Status;
+    const { value: status } = await client.call('status', session.eventOptions());
     const hasMembers = status.fingerprint !== undefined && !session.json;
-    const members = hasMembers ? ((await client.call('getPeers', {})).value as PeerInfo[]) : [];
+    const members = hasMembers ? (await client.call('getPeers', {})).value : [];
     await print(session.json ? `${JSON.stringify(status)}\n` : formatStatus(status, Date.now(), members));
     return undefined;
   },

@@ -1,4 +1,3 @@
-import { isRecord } from '../../src/client/connection-errors.js';
 import { getArgument, type CommandModule } from '../command.js';
 import { printStream } from '../reconnecting-stream.js';
 import { printDiagnostic, formatName } from '../output.js';
@@ -15,20 +14,18 @@ export const command: CommandModule = {
   async run(context) {
     const { session } = context;
     const pattern = getArgument(context, 0);
-    await printStream(session, {
+    await printStream<'subscribe'>(session, {
       event: 'message',
       reconnectNote: 'messages published while disconnected are not shown',
       async subscribe(client) {
         await client.call('subscribe', pattern, { raw: true });
         printDiagnostic(`listening to ${formatName(pattern)} at ${client.url}`);
       },
-      format(body) {
-        if (!isRecord(body)) return '';
-        const { topic, message, from } = body;
-        const text = message instanceof Uint8Array ? `{"bytes":${message.length}}` : String(message);
+      format({ topic, message, from }) {
+        const text = message instanceof Uint8Array ? `{"bytes":${message.length}}` : message;
         return session.json
           ? `{"topic":${JSON.stringify(topic)},"message":${text},"from":${JSON.stringify(from)}}\n`
-          : `${formatName(String(topic))} ${text}\n`;
+          : `${formatName(topic)} ${text}\n`;
       },
       isFatal({ code }) {
         if (code !== 'WATCH_OVERFLOW') return true;

@@ -59,12 +59,14 @@ export const command: CommandModule = {
 
 async function create(context: CommandContext, name: string): Promise<void> {
   const { session, options } = context;
-  const tokenOptions = { grants: options['grant'], ...parseTtlOption(context, 'expires') };
+  const tokenOptions = {
+    grants: options['grant'] as string[] | undefined,
+    ...parseTtlOption(context, 'expires'),
+  };
   const out = getTextOption(context, 'out');
   const client = await session.connect();
-  const buckets = Object.keys((await client.call('buckets', {})).value as object);
-  const issue = async (): Promise<NewToken> =>
-    (await client.call('createToken', name, tokenOptions)).value as NewToken;
+  const buckets = Object.keys((await client.call('buckets', {})).value);
+  const issue = async (): Promise<NewToken> => (await client.call('createToken', name, tokenOptions)).value;
   const created: TokenInfo & { token?: string } = await (out === undefined
     ? issue()
     : writeTokenFile(out, issue));
@@ -103,7 +105,7 @@ async function writeTokenFile(path: string, issue: () => Promise<NewToken>): Pro
 
 async function list({ session }: CommandContext): Promise<void> {
   const client = await session.connect();
-  const tokens = (await client.call('tokens', {})).value as TokenInfo[];
+  const { value: tokens } = await client.call('tokens', {});
   const rows = tokens.map(({ name, id, expiresAt, grants }) => [
     name,
     id,
@@ -117,6 +119,6 @@ async function list({ session }: CommandContext): Promise<void> {
 
 async function revoke({ session }: CommandContext, name: string): Promise<void> {
   const client = await session.connect();
-  const { count } = (await client.call('revokeToken', name, {})).value as { count: number };
+  const { count } = (await client.call('revokeToken', name, {})).value;
   await print(session.json ? `${JSON.stringify({ count })}\n` : `${count} revoked\n`);
 }

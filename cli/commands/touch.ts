@@ -1,5 +1,4 @@
 import { RumeurError } from '../../src/model/base/errors.js';
-import { isRecord } from '../../src/client/connection-errors.js';
 import { type CommandModule, getArgument, parseTtlOption, TTL_FLAG } from '../command.js';
 import { print } from '../output.js';
 
@@ -18,7 +17,7 @@ export const command: CommandModule = {
     const client = await session.connect();
     const { value } = await client.call('touch', key, session.eventOptions(ttl));
     if (session.json) await print(`${JSON.stringify(value)}\n`);
-    if (!isRecord(value) || value['found'] !== true) {
+    if (!value.found) {
       throw new RumeurError('NOT_FOUND', `no such key: ${JSON.stringify(key)}`);
     }
     if (!session.json) await print('OK\n');

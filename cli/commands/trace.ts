@@ -1,6 +1,5 @@
 import { isKnownTarget } from '../../console/network/bucket-checks.js';
 import { getNamesById } from '../../console/network/peer-conditions.js';
-import type { Explanation } from '../../src/contract/types/explain-key-result.js';
 import type { ClusterStatus, Trace } from '../../src/contract/schemas/diagnostics.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { type CommandModule, getArgument } from '../command.js';
@@ -19,8 +18,7 @@ export const command: CommandModule = {
     const { session } = context;
     const client = await session.connect();
     const key = getArgument(context, 0);
-    const { bucket, shard, writes } = (await client.call('explain', key, session.eventOptions()))
-      .value as Explanation;
+    const { bucket, shard, writes } = (await client.call('explain', key, session.eventOptions())).value;
     const last = writes.toSorted((a, b) => (a.timestamp < b.timestamp ? -1 : 1)).at(-1);
     if (!last) throw new RumeurError('NOT_FOUND', `this peer has no write for key ${JSON.stringify(key)}`);
     const [trace, clusterStatus] = await Promise.all([
@@ -28,9 +26,7 @@ export const command: CommandModule = {
       client.call('clusterStatus', {}),
     ]);
     await print(
-      session.json
-        ? `${JSON.stringify(trace.value)}\n`
-        : formatTrace(trace.value as Trace, clusterStatus.value as ClusterStatus),
+      session.json ? `${JSON.stringify(trace.value)}\n` : formatTrace(trace.value, clusterStatus.value),
     );
     return undefined;
   },

@@ -1,11 +1,11 @@
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { isRecord } from '../../src/client/connection-errors.js';
-import type { TransactionResult } from '../../src/contract/types/transactions.js';
 import { type CommandModule, COMMIT_FLAGS, getArgument, parseCommitFlags, usageError } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { getMemberText, splitJson, validateAndCompact } from '../../src/contract/json-text.js';
 import { formatName, print, printDiagnostic } from '../output.js';
+import type { TransactionItem } from '../../src/contract/types/transactions.js';
 
 export const command: CommandModule = {
   usage: {
@@ -21,10 +21,14 @@ export const command: CommandModule = {
 
   async run(context) {
     const { session } = context;
-    const items = await readItems(getArgument(context, 0));
+    // The peer validates the items.
+    const items = (await readItems(getArgument(context, 0))) as TransactionItem[];
     const client = await session.connect();
-    const { value } = await client.call('txn', items, session.rawOptions({ ...parseCommitFlags(context) }));
-    const result = value as TransactionResult;
+    const { value: result } = await client.call(
+      'txn',
+      items,
+      session.rawOptions({ ...parseCommitFlags(context) }),
+    );
     if (session.json) await print(`${JSON.stringify(result)}\n`);
     else if (result.ok) await print('OK\n');
     if (result.ok) return EXIT.done;

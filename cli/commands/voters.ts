@@ -1,5 +1,4 @@
 import { RumeurError } from '../../src/model/base/errors.js';
-import type { Leadership, QuorumRecoveryResult } from '../../src/model/consensus/leadership.js';
 import { type CommandModule, getRestArguments } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { formatRecoveryPlan, formatRecoveryResult, formatVoters } from '../format/leader-status.js';
@@ -44,17 +43,17 @@ export const command: CommandModule = {
       print(session.json ? `${JSON.stringify(value)}\n` : text);
     if (acceptDataLoss) {
       const { value } = await client.call('recoverQuorum', { bucket, acceptDataLoss });
-      await show(value, formatRecoveryResult(String(bucket), value as QuorumRecoveryResult));
+      await show(value, formatRecoveryResult(String(bucket), value));
       return undefined;
     }
     if (isRecovery) {
       const { value } = await client.call('recoverQuorum', { bucket, dryRun: true });
-      await show(value, formatRecoveryPlan(String(bucket), value as QuorumRecoveryResult));
+      await show(value, formatRecoveryPlan(String(bucket), value));
       return EXIT.refused;
     }
     const reply =
       peers.length > 0 ? client.call('setVoters', peers, { bucket }) : client.call('voters', { bucket });
-    const leadership = (await reply).value as Leadership;
+    const leadership = (await reply).value;
     await show(leadership, formatVoters(leadership));
     return undefined;
   },

@@ -61,15 +61,14 @@ async function checkSyncBefore(client: Connection, deadline: number): Promise<Sy
   try {
     const leftMs = Math.max(1, Math.ceil(deadline - performance.now()));
     const { value } = await client.callWithin(leftMs, 'checkSync', {});
-    return value as SyncCheck;
+    return value;
   } catch (error) {
     if (error instanceof RumeurError && error.code === 'TIMEOUT') return { inSync: false, timedOut: 1 };
     throw error;
   }
 }
 
-const fetchStatus = async (client: Connection): Promise<Status> =>
-  (await client.call('status', {})).value as Status;
+const fetchStatus = async (client: Connection): Promise<Status> => (await client.call('status', {})).value;
 
 async function buildTimeoutError(
   client: Connection,

@@ -1,7 +1,8 @@
 import { printStream } from '../reconnecting-stream.js';
-import { isRecord } from '../../src/client/connection-errors.js';
 import { getTextOption, type CommandModule } from '../command.js';
 import { printDiagnostic, warnIfPattern, formatName } from '../output.js';
+import { JsonText, renderJson } from '../../src/contract/value-codec.js';
+import type { ItemOf } from '../../src/contract/operations/operation-map.js';
 
 export const command: CommandModule = {
   usage: {
@@ -28,7 +29,7 @@ export const command: CommandModule = {
     // watch resumes from the last cursor received, and the peer resends all later changes. Without the
     // buffer, those changes would be printed twice.
     let pending = '';
-    await printStream(session, {
+    await printStream<'watch'>(session, {
       event: 'change',
       reconnectNote: 'resuming the watch',
       async subscribe(client) {
@@ -39,14 +40,13 @@ export const command: CommandModule = {
         );
       },
       format(change) {
-        const isUpToDateMarker = isRecord(change) && change['upToDate'] === true;
-        if (!isUpToDateMarker) {
+        if (!change.upToDate) {
           pending += `${session.json ? formatChangeJson(change) : formatChange(change)}\n`;
         }
-        const cursor = isRecord(change) && (change['cursor'] ?? change['partialCursor']);
-        if (typeof cursor !== 'string') return '';
+        const cursor = change.cursor ?? change.partialCursor;
+        if (cursor === undefined) return '';
         since = cursor;
-        if (isUpToDateMarker && session.json && given !== undefined) {
+        if (change.upToDate && session.json && given !== undefined) {
           pending += `${JSON.stringify({ upToDate: true, cursor: since })}\n`;
         }
         const text = pending;
@@ -72,68 +72,30 @@ export const command: CommandModule = {
   },
 };
 
-interface Change {
-  readonly bucket: string;
-  readonly key: string;
-  /**
-   * The value as JSON text, or the length of a binary value. It is `undefined` for a delete and for a change
-   * to a set.
-   */
-  readonly value: string | number | undefined;
-  readonly siblings: number | undefined;
-  /** For sets: the member that was added or removed. */
-  readonly member: { readonly name: string; readonly added: boolean } | undefined;
-  /**
-   * A JSON fragment with the `expiresAt` and `tags` fields, starting with a comma. Empty if the change has
-   * neither.
-   */
-  readonly metadata: string;
-  readonly version: string;
-  readonly timestamp: string;
-  readonly cursor: string | undefined;
-}
+type Change = Exclude<ItemOf<'watch', 'raw'>, { upToDate: true }>;
 
-function parseChange(message: unknown): Change {
-  if (!isRecord(message)) throw new TypeError('change must be an object');
-  const { bucket, key, value, siblings, member, added, version, timestamp, cursor } = message;
-  return {
-    bucket: String(bucket),
-    key: String(key),
-    value: value instanceof Uint8Array ? value.length : typeof value === 'string' ? value : undefined,
-    siblings: typeof siblings === 'number' ? siblings : undefined,
-    member: typeof member === 'string' ? { name: member, added: added === true } : undefined,
-    metadata: ['expiresAt', 'tags']
-      .map((name) => (message[name] === undefined ? '' : `,"${name}":${JSON.stringify(message[name])}`))
-      .join(''),
-    version: String(version),
-    timestamp: String(timestamp),
-    cursor: typeof cursor === 'string' ? cursor : undefined,
-  };
-}
-
-export function formatChange(message: unknown): string {
-  const { key, value, siblings, member } = parseChange(message);
-  if (member) return `${member.added ? 'add' : 'remove'} ${formatName(key)} ${formatName(member.name)}`;
-  if (value === undefined) return `delete ${formatName(key)}`;
-  const shown = typeof value === 'number' ? `(${value} bytes)` : value;
-  return `set ${formatName(key)} ${shown}${siblings === undefined ? '' : ` (+${siblings - 1})`}`;
+export function formatChange(change: Change): string {
+  const key = formatName(change.key);
+  if (change.member !== undefined) {
+    return `${change.added ? 'add' : 'remove'} ${key} ${formatName(change.member)}`;
+  }
+  if (change.deleted) return `delete ${key}`;
+  const { value, siblings } = change;
+  const shown = value instanceof Uint8Array ? `(${value.length} bytes)` : value;
+  const others = siblings === undefined ? '' : ` (+${siblings - 1})`;
+  return `set ${key} ${shown}${others}`;
 }
 
 /** Embeds the stored JSON text of the value unchanged, so that numbers keep their precision. */
-export function formatChangeJson(message: unknown): string {
-  const { bucket, key, version, timestamp, cursor, metadata, ...content } = parseChange(message);
-  const cursorField = cursor === undefined ? '' : `,"cursor":${JSON.stringify(cursor)}`;
-  const head = `"bucket":${JSON.stringify(bucket)},"key":${JSON.stringify(key)}`;
-  return `{${head},${formatContentJson(content)}${metadata},"version":${JSON.stringify(version)},"timestamp":${JSON.stringify(timestamp)}${cursorField}}`;
+export function formatChangeJson(change: Change): string {
+  const { bucket, key, version, timestamp, cursor } = change;
+  return renderJson({ bucket, key, ...toContentFields(change), version, timestamp, cursor });
 }
 
-function formatContentJson({
-  value,
-  siblings,
-  member,
-}: Pick<Change, 'value' | 'siblings' | 'member'>): string {
-  if (member) return `"member":${JSON.stringify(member.name)},"added":${member.added}`;
-  if (value === undefined) return '"deleted":true';
-  const valueField = typeof value === 'number' ? `"bytes":${value}` : `"value":${value}`;
-  return siblings === undefined ? valueField : `${valueField},"siblings":${siblings}`;
+function toContentFields(change: Change): object {
+  if (change.member !== undefined) return { member: change.member, added: change.added };
+  if (change.deleted) return { deleted: true };
+  const { value, siblings, expiresAt, tags } = change;
+  const content = value instanceof Uint8Array ? { bytes: value.length } : { value: new JsonText(value) };
+  return { ...content, siblings, expiresAt, tags };
 }

@@ -1,4 +1,3 @@
-import type { Identity } from '../../src/contract/schemas/lock-and-admin-replies.js';
 import type { CommandModule } from '../command.js';
 import { print, formatName } from '../output.js';
 import { formatExpiry } from '../format/security.js';
@@ -13,7 +12,7 @@ export const command: CommandModule = {
   async run({ session }) {
     const client = await session.connect();
     const { value } = await client.call('whoami', {});
-    const { name, grants, expiresAt } = value as Identity;
+    const { name, grants, expiresAt } = value;
     const identity = `${name ?? 'anonymous (no token)'}${expiresAt === null ? '' : `, ${formatExpiry(expiresAt)}`}`;
     await print(
       `${session.json ? JSON.stringify(value) : [identity, ...grants].map(formatName).join('\n  ')}\n`,

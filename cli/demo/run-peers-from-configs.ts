@@ -1,4 +1,3 @@
-import type { PeerInfo } from '../../src/contract/schemas/status.js';
 import { toRumeurError } from '../../src/model/base/errors.js';
 import { openConnection } from '../connection.js';
 import { pc } from '../format/colors.js';
@@ -48,7 +47,7 @@ async function waitForLinks(cluster: DemoCluster, url: string, ids: readonly str
   const client = await openConnection(url, 10_000);
   try {
     await cluster.waitUntil(async () => {
-      const known = (await client.call('getPeers', {})).value as readonly PeerInfo[];
+      const { value: known } = await client.call('getPeers', {});
       return ids.every((id) => known.some((peer) => peer.id === id && peer.state === 'connected'));
     });
   } finally {

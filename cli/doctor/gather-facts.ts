@@ -76,8 +76,8 @@ export async function gatherFacts(session: CliSession): Promise<Facts> {
   try {
     const client = await session.connect();
     const cluster = await fetchClusterStatus(client, { checkup: true });
-    const status = (await client.call('status', {})).value as Status;
-    const peers = (await client.call('getPeers', {})).value as PeerInfo[];
+    const { value: status } = await client.call('status', {});
+    const { value: peers } = await client.call('getPeers', {});
     return { ...base, ...(local && { local }), running: { status, cluster, peers } };
   } catch (thrown) {
     const statusError = toRumeurError(thrown);

@@ -3,13 +3,14 @@ import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
 import type { Connection } from '../../src/client/connection.js';
 import { formatHeader, formatTrailer, type BucketPolicies } from './manifest.js';
 import { formatRecord, removeLineBreaks } from './record-format.js';
+import type { ListedEntry, OptionsOf } from '../../src/contract/operations/operation-map.js';
 
 /** Selects the buckets and keys of an export. */
 export interface ExportSelection {
   readonly policies: BucketPolicies;
   readonly prefix: string;
   /** Returns the `consistency` option to use when reading a bucket. */
-  readonly readOptions: (bucket: string) => { readonly consistency?: string };
+  readonly readOptions: (bucket: string) => { readonly consistency?: OptionsOf<'get'>['consistency'] };
 }
 
 /** A chunk of export output, and the number of keys that the chunk adds to the export. */
@@ -19,29 +20,15 @@ export interface ExportPage {
 }
 
 /** One row returned by the `entries` operation. `value` is JSON text, and is absent for a binary value. */
-interface EntryRow {
-  readonly key: string;
-  readonly value?: string;
-  /** The number of siblings, if there are several. */
-  readonly siblings?: number;
-  /** The expiry time, if any, in milliseconds since the Unix epoch. */
-  readonly expiresAt?: number;
-  readonly tags?: readonly string[];
-  readonly ephemeral?: true;
-}
-
-/** The reply of the `entry` operation, which also returns binary values. */
-interface FullEntry extends Omit<EntryRow, 'value'> {
-  readonly value: string | Uint8Array;
-}
+type EntryRow = ListedEntry<'raw'>;
 
 /** An export omits ephemeral keys, because an import would make them permanent. */
-const isExported = ({ ephemeral }: EntryRow | FullEntry): boolean => ephemeral !== true;
+const isExported = ({ ephemeral }: Pick<EntryRow, 'ephemeral'>): boolean => ephemeral !== true;
 
 interface Source {
   readonly client: Connection;
   /** The options passed to every read. */
-  readonly options: { readonly bucket: string; readonly consistency?: string };
+  readonly options: { readonly bucket: string; readonly consistency?: OptionsOf<'get'>['consistency'] };
   /** The `bucket` field to write in each record, or `undefined` for the default bucket. */
   readonly bucket: string | undefined;
 }
@@ -69,8 +56,8 @@ export async function* readNdjsonPages(
 type Records = AsyncGenerator<{ readonly keys: number; readonly lines: readonly string[] }>;
 
 async function* readValues(source: Source, prefix: string): Records {
-  const options = { ...source.options, raw: true, prefix };
-  for await (const page of source.client.pages<EntryRow>('entries', [], options)) {
+  const options = { ...source.options, raw: true, prefix } as const;
+  for await (const page of source.client.pages('entries', [], options)) {
     const rows = page.filter(isExported);
     const linesByKey = await Promise.all(rows.map((row) => formatRow(source, row)));
     const keys = linesByKey.filter((lines) => lines.length > 0).length;
@@ -83,10 +70,10 @@ async function* readValues(source: Source, prefix: string): Records {
  * becomes one line.
  */
 async function* readSets({ client, options, bucket }: Source, prefix: string): Records {
-  for await (const keys of client.pages<string>('keys', [], { ...options, prefix })) {
+  for await (const keys of client.pages('keys', [], { ...options, prefix })) {
     for (const key of keys) {
       let continued: true | undefined;
-      for await (const members of client.pages<string>('smembers', [key], options)) {
+      for await (const members of client.pages('smembers', [key], options)) {
         if (members.length === 0) continue;
         const line = formatRecord({ bucket, key, continued, value: JSON.stringify(members) });
         yield { keys: continued ? 0 : 1, lines: [line] };
@@ -104,15 +91,12 @@ async function formatRow({ client, options, bucket }: Source, row: EntryRow): Pr
   const { key } = row;
   if (row.siblings !== undefined) {
     const { value: values } = await client.call('get', key, { ...options, raw: true, siblings: true });
-    return (values as (string | Uint8Array)[]).map((value, i) =>
-      formatRecord({ bucket, key, beside: i === 0 ? undefined : true, value }),
-    );
+    return values.map((value, i) => formatRecord({ bucket, key, beside: i === 0 ? undefined : true, value }));
   }
   if (row.value !== undefined) {
     return [formatRecord({ bucket, key, expiresAt: row.expiresAt, tags: row.tags, value: row.value })];
   }
-  const reply = await client.call('entry', key, { ...options, raw: true });
-  const entry = reply.value as FullEntry | null;
+  const { value: entry } = await client.call('entry', key, { ...options, raw: true });
   if (entry === null || !isExported(entry)) return [];
   const { expiresAt, tags, value } = entry;
   return [formatRecord({ bucket, key, expiresAt, tags, value })];
@@ -136,10 +120,10 @@ export async function* readJsonPages(
 ): AsyncGenerator<ExportPage> {
   const [bucket = DEFAULT_BUCKET] = policies.keys();
   const unreported = new Map(DROPPED_BY_JSON);
-  const options = { bucket, ...readOptions(bucket), raw: true, prefix };
+  const options = { bucket, ...readOptions(bucket), raw: true, prefix } as const;
   let isEmpty = true;
   yield { keys: 0, text: '{' };
-  for await (const page of client.pages<EntryRow>('entries', [], options)) {
+  for await (const page of client.pages('entries', [], options)) {
     const rows = page.filter(isExported);
     if (rows.length === 0) continue;
     for (const [field, description] of unreported) {

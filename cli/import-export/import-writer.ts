@@ -115,10 +115,9 @@ export class ImportWriter implements BulkWriter<ImportRecord> {
   async #setCounter({ key, value, expiresAt }: ImportRecord): Promise<void> {
     const bucket = this.#bucket;
     const wanted = parseCounter(value);
-    const reply = await this.#client.call('entry', key, { bucket });
-    const current = reply.value as { readonly value: number; readonly expiresAt?: number } | null;
+    const { value: current } = await this.#client.call('entry', key, { bucket });
     if (current && current.expiresAt === expiresAt) {
-      const difference = wanted - current.value;
+      const difference = wanted - Number(current.value);
       if (difference !== 0) await this.#client.call('incr', key, difference, { bucket });
       return;
     }

@@ -10,19 +10,14 @@ import {
   SOME_KEY,
 } from '../../src/model/security/grant.js';
 import type { Connection } from '../../src/client/connection.js';
-
-export interface BucketListing {
-  readonly policy: string;
-  /** The number of keys. Absent if the token does not have read access to the whole bucket. */
-  readonly keys?: number;
-}
+import type { BucketListing } from '../../src/contract/operations/operation-map.js';
 
 export type BucketSummaries = ReadonlyMap<string, BucketListing>;
 
 /** Returns the buckets that the caller's token has a grant for. */
 export async function listBuckets(client: Connection): Promise<BucketSummaries> {
   const { value } = await client.call('buckets', {});
-  return new Map(Object.entries(value as Record<string, BucketListing>));
+  return new Map(Object.entries(value));
 }
 
 /**
@@ -50,7 +45,7 @@ export function requireBucket(buckets: BucketSummaries, name: string): BucketLis
  */
 export async function canListAllBuckets(client: Connection): Promise<boolean> {
   const { value } = await client.call('whoami', {});
-  return (value as { grants: readonly string[] }).grants
+  return value.grants
     .flatMap((text) => parseGrant(text) ?? [])
     .some((grant) => covers(grant, 'read', CLUSTER, ALL_KEYS) || covers(grant, 'read', EVERYWHERE, SOME_KEY));
 }

@@ -6,9 +6,9 @@ import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import type { BucketName } from '../../src/model/base/ids.js';
 import { parseStoredName, toQualifiedName, toUserName } from '../../src/model/placement/stored-names.js';
 import { isControlBucket } from '../../src/services/restore/control-state.js';
-import type { RestoreCheck } from '../../src/services/restore/restore-service.js';
 import { printDiagnostic } from '../output.js';
 import type { RestorePlan } from './restore-plan.js';
+import type { RestoreCheck } from '../../src/contract/types/restore.js';
 
 const POLL_MS = 200;
 
@@ -28,7 +28,7 @@ interface SourceBucket {
 /** @throws RumeurError `FORBIDDEN`, `BUCKET_UNKNOWN` */
 export async function checkRange(client: Connection, selection: Selection): Promise<RestoreCheck> {
   const { value } = await client.call('checkRestore', selection);
-  return value as RestoreCheck;
+  return value;
 }
 
 /**

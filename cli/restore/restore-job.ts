@@ -24,9 +24,8 @@ import {
   type RestoreEntry,
   type RestoreOutcome,
   type RestoreReport,
-} from '../../src/services/restore/restore-types.js';
+} from '../../src/contract/types/restore.js';
 import { parseKeyEntries, toRestoreEntries } from '../../src/services/restore/restore-entries.js';
-import type { RestoreResult } from '../../src/services/restore/restore-service.js';
 import { TransferProgress } from '../import-export/progress.js';
 import { BulkLoader, type BulkWriter } from '../bulk-load/bulk-loader.js';
 import { CallPipeline } from '../bulk-load/call-pipeline.js';
@@ -130,8 +129,13 @@ export class RestoreJob {
       estimateBytes,
       write: async (records) => {
         const entries = records.flatMap((record) => record.entries);
-        const reply = await client.call('restore', entries, { bucket, prefix, source, replace, dryRun });
-        const result = reply.value as RestoreResult;
+        const { value: result } = await client.call('restore', entries, {
+          bucket,
+          prefix,
+          source,
+          replace,
+          dryRun,
+        });
         addOutcomes(this.#getReport(bucket), result.outcomes);
       },
     };
@@ -162,8 +166,7 @@ export class RestoreJob {
     do {
       const kept = range.keys.filter((key) => compareUtf8(key, after ?? '') > 0);
       const options = { bucket, prefix, dryRun, shard, after, through, all: true };
-      const reply = await this.#pipeline.withRetries(() => client.call('prune', kept, options));
-      const result = reply.value as RestoreResult;
+      const { value: result } = await this.#pipeline.withRetries(() => client.call('prune', kept, options));
       addOutcomes(this.#getReport(bucket), result.outcomes);
       after = result.after;
       onReply();

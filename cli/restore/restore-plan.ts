@@ -1,7 +1,7 @@
 import type { BackupHeader } from '../../src/backup/format/header.js';
 import type { Source } from '../../src/backup/targets/locations.js';
 import type { Connection } from '../../src/client/connection.js';
-import type { RestoreCheck } from '../../src/services/restore/restore-service.js';
+import type { RestoreCheck } from '../../src/contract/types/restore.js';
 
 /** The options of a restore, and the results of its checks. */
 export interface RestorePlan {

@@ -2,7 +2,7 @@ import {
   RESTORE_OUTCOMES,
   type RestoreOutcome,
   type RestoreReport,
-} from '../../src/services/restore/restore-types.js';
+} from '../../src/contract/types/restore.js';
 import { formatName } from '../output.js';
 
 type Reports = ReadonlyMap<string, RestoreReport>;

@@ -1,7 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import type { Connection } from '../../src/client/connection.js';
-import type { BucketDetails } from '../../src/contract/schemas/buckets.js';
 import { CONFIG_ID } from '../../src/model/placement/stored-names.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { type Config, type ConfigInput, parseConfig } from '../../src/config/config.js';
@@ -65,8 +64,7 @@ async function joinRunningPeer(session: CliSession, invitation: string): Promise
   const buckets = await listConfigBuckets(client);
   // Wait twice as long as usual, because the joining peer is itself waiting for the inviter. If the joining
   // peer's request to the inviter fails, the resulting error is more useful than a timeout in the CLI.
-  const joined = (await client.callWithin(2 * session.options.timeoutMs, 'join', invitation, {}))
-    .value as JoinResult;
+  const { value: joined } = await client.callWithin(2 * session.options.timeoutMs, 'join', invitation, {});
   return { joined, remarks: listConfigDifferences(buckets, joined) };
 }
 
@@ -74,7 +72,7 @@ async function joinRunningPeer(session: CliSession, invitation: string): Promise
 async function listConfigBuckets(client: Connection): Promise<Policies> {
   const buckets: Policies = {};
   for (const label of (await listBuckets(client)).keys()) {
-    const { id, name, policy } = (await client.call('showBucket', label, {})).value as BucketDetails;
+    const { id, name, policy } = (await client.call('showBucket', label, {})).value;
     if (id === CONFIG_ID) buckets[name] = { policy };
   }
   return buckets;

@@ -1,4 +1,4 @@
-import type { BucketComparison, DifferentWrite, PeerInfo } from '../../src/contract/schemas/status.js';
+import type { BucketComparison, DifferentWrite } from '../../src/contract/schemas/status.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
 import { pc } from '../format/colors.js';
@@ -36,7 +36,7 @@ export async function comparePeers(
       const options = peer === undefined ? { bucket } : { bucket, peer };
       try {
         const { value } = await client.callWithin(timeoutMs, 'verify', options);
-        comparisons.push(...(value as BucketComparison[]));
+        comparisons.push(...value);
       } catch (error) {
         const { code, message } = toRumeurError(error);
         if (buckets.length === 1 || code !== 'BUCKET_UNAVAILABLE') throw error;
@@ -57,7 +57,7 @@ export async function comparePeers(
 
 async function countLinked(client: Connection): Promise<number> {
   const { value } = await client.call('getPeers', {});
-  const linked = (value as PeerInfo[]).filter(({ state }) => state === 'connected').length;
+  const linked = value.filter(({ state }) => state === 'connected').length;
   if (linked > 0) return linked;
   throw new RumeurError('PEER_UNREACHABLE', 'no other peer is connected: nothing to compare with', {
     hint: 'run getPeers to list the known peers',
@@ -67,7 +67,7 @@ async function countLinked(client: Connection): Promise<number> {
 async function listBucketNames(client: Connection, bucket: string | undefined): Promise<string[]> {
   if (bucket !== undefined) return [bucket];
   const { value } = await client.call('buckets', {});
-  return Object.keys(value as object);
+  return Object.keys(value);
 }
 
 /** Formats a table of the comparisons, followed by the differing keys. */

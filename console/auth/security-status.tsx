@@ -1,5 +1,4 @@
 import type { VNode } from 'preact';
-import type { PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import type { ConsoleClient } from '../base/client.js';
 import { usePoll } from '../base/hooks.js';
 
@@ -7,7 +6,7 @@ import { usePoll } from '../base/hooks.js';
 const POLL_INTERVAL_MS = 10_000;
 
 export function InsecureWarning({ client }: { readonly client: ConsoleClient }): VNode | null {
-  const { value: status } = usePoll(() => client.call<Status>('status'), POLL_INTERVAL_MS, [client]);
+  const { value: status } = usePoll(() => client.call('status'), POLL_INTERVAL_MS, [client]);
   return status?.insecure ? (
     <p class="problem insecure" role="status">
       This peer is insecure: anyone who can reach its port can read and write all data.
@@ -22,9 +21,9 @@ export function InsecureWarning({ client }: { readonly client: ConsoleClient }):
  */
 export function useFingerprint(client: ConsoleClient, peer: string): string | undefined {
   const fetchFingerprint = async (): Promise<string | undefined> => {
-    const own = await client.call<Status>('status');
+    const own = await client.call('status');
     if (own.id === peer || own.fingerprint === undefined) return own.fingerprint;
-    const rows = await client.call<PeerInfo[]>('getPeers');
+    const rows = await client.call('getPeers');
     return rows.find(({ id }) => id === peer)?.fingerprint ?? 'unknown';
   };
   return usePoll(fetchFingerprint, POLL_INTERVAL_MS, [client, peer]).value;

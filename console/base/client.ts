@@ -4,13 +4,21 @@ import type { Reply } from '../../src/contract/operation.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { getOrCreate } from '../../src/model/base/collections.js';
 import { clearSessionProof, getSessionProof } from './login-session.js';
+import type {
+  EventArgs,
+  LookupName,
+  OperationName,
+  RawEventArgs,
+  ReplyOf,
+  SiblingsEventArgs,
+  SiblingsReplyOf,
+  ValueOf,
+} from '../../src/contract/operations/operation-map.js';
 
 const CONNECT_TIMEOUT_MS = 3_000;
 const REPLY_TIMEOUT_MS = 15_000;
 /** After a disconnect, the client waits this many milliseconds before it connects to the same peer again. */
 const REDIAL_DELAY_MS = 2_000;
-
-export type TypedReply<T> = Reply & { readonly value: T };
 
 /**
  * Drops packets once the WebSocket is no longer open, because the browser would log an error for each one.
@@ -49,22 +57,30 @@ export class ConsoleClient {
   }
 
   /** Returns the value of the reply. @throws RumeurError */
-  async call<T>(event: string, ...args: unknown[]): Promise<T> {
-    return (await this.request<T>(event, ...args)).value;
+  async call<N extends OperationName>(event: N, ...args: EventArgs<N>): Promise<ValueOf<N>> {
+    const reply: ReplyOf<N> = await this.request<N>(event, ...args);
+    return reply.value;
   }
 
   /** Returns the whole reply. @throws RumeurError */
-  request<T>(event: string, ...args: unknown[]): Promise<TypedReply<T>> {
+  request<N extends LookupName>(event: N, ...args: SiblingsEventArgs<N>): Promise<SiblingsReplyOf<N, 'raw'>>;
+  request<N extends OperationName>(event: N, ...args: RawEventArgs<N>): Promise<ReplyOf<N, 'raw'>>;
+  request<N extends OperationName>(event: N, ...args: EventArgs<N>): Promise<ReplyOf<N>>;
+  request<N extends OperationName>(event: N, ...args: EventArgs<N>): Promise<Reply> {
     return this.requestWithin(undefined, event, ...args);
   }
 
-  async requestWithin<T>(ms: number | undefined, event: string, ...args: unknown[]): Promise<TypedReply<T>> {
+  async requestWithin<N extends OperationName>(
+    ms: number | undefined,
+    event: N,
+    ...args: EventArgs<N>
+  ): Promise<ReplyOf<N>> {
     const message = `${new URL(this.url).host} is not responding`;
     if (!this.#connection.isOpen) await this.#open(message);
     return this.#connection.callWithin(ms ?? REPLY_TIMEOUT_MS, event, ...args).catch((error: unknown) => {
       const hint = 'the write may still be applied, so check before you retry';
       throw isUnanswered(error) ? new RumeurError('OUTCOME_UNKNOWN', message, { hint }) : error;
-    }) as Promise<TypedReply<T>>;
+    });
   }
 
   async #open(unreachableMessage: string): Promise<void> {

@@ -13,6 +13,7 @@ import { href, type PageProps } from '../base/route.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { Form, VERBATIM } from './form.js';
 import { REFRESH_INTERVAL_MS } from './route-state.js';
+import type { BucketPolicy } from '../../src/contract/types/bucket-policy.js';
 
 type Fields = Partial<Record<string, string>>;
 
@@ -43,7 +44,7 @@ export function CreateBucket({ client }: Pick<Props, 'client'>): VNode {
   const { run, isBusy, error } = useAction();
   const create = ({ name = '', policy, ...fields }: Fields): void =>
     run(async () => {
-      await client.call('createBucket', name, { policy, ...parsePlacement(fields) });
+      await client.call('createBucket', name, { policy: policy as BucketPolicy, ...parsePlacement(fields) });
       location.assign(href(['data', name], { view: 'placement' }));
     });
   return (

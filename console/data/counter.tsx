@@ -9,14 +9,13 @@ import { type KeyProps, formatWriter } from './key-state.js';
 export function CounterEditor({ client, bucket, name, keyState, isBusy, write }: KeyProps): VNode {
   // Fetch the counter's total instead of adding up the per-writer subtotals. One writer's subtotal may
   // already include the subtotals of other writers, so adding them up could count increments twice.
-  const { value: sum, error } = usePoll(
-    () => client.call<number | null>('get', name, { bucket }),
-    REFRESH_INTERVAL_MS,
-    [client, isBusy],
-  );
+  const { value: sum, error } = usePoll(() => client.call('get', name, { bucket }), REFRESH_INTERVAL_MS, [
+    client,
+    isBusy,
+  ]);
   return (
     <>
-      <p class="counted">{sum === undefined ? '…' : formatNumber(sum ?? 0)}</p>
+      <p class="counted">{sum === undefined ? '…' : formatNumber(Number(sum))}</p>
       <p class="soft">
         {keyState.values
           .map((part) => `${formatNumber(Number(part.value))} at ${formatWriter(part)}`)
@@ -24,7 +23,10 @@ export function CounterEditor({ client, bucket, name, keyState, isBusy, write }:
       </p>
       <Form
         class="one-line"
-        onSend={({ event = 'incr', by }) => write(() => client.call(event, name, Number(by), { bucket }))}
+        onSend={({ event, by }) => {
+          const operation = event === 'decr' ? 'decr' : 'incr';
+          write(() => client.call(operation, name, Number(by), { bucket }));
+        }}
       >
         <input name="by" type="number" aria-label="Amount" defaultValue="1" min="1" required />
         <button class="btn">Increment</button>

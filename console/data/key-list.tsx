@@ -1,18 +1,18 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
-import type { Row } from '../../src/contract/types/rows.js';
 import { ErrorMessage } from '../base/use-action.js';
 import { usePoll } from '../base/hooks.js';
 import { formatElapsed, escapeKey } from '../base/format.js';
 import { fetchNonEmptyPage } from './pagination.js';
 import { FIRST_PAGE, buildKeyLink, REFRESH_INTERVAL_MS, type DataRouteState } from './route-state.js';
-import { formatPreview, type ValueContent } from './key-state.js';
+import { formatPreview } from './key-state.js';
+import type { ListedEntry } from '../../src/contract/operations/operation-map.js';
 
 const ROWS = 25;
 /** For a value larger than this, the list shows only its size. */
 const LISTED_BYTES = 1_000;
 
-type ListedRow = Omit<Row, 'value'> & ValueContent & { readonly by?: string };
+type ListedRow = ListedEntry<'raw'>;
 
 interface KeyPage {
   readonly address: string;
@@ -34,9 +34,9 @@ async function fetchPage(routeState: DataRouteState): Promise<KeyPage> {
     limit: ROWS,
     raw: true,
     maxValueBytes: LISTED_BYTES,
-  };
+  } as const;
   const { value: rows, after: further } = await fetchNonEmptyPage(end ?? start, (after) =>
-    client.request<ListedRow[]>('entries', { ...options, after }),
+    client.request('entries', { ...options, after }),
   );
   const back = rows[0]?.key ?? '';
   return end

@@ -1,8 +1,14 @@
 import type { ExplainedWrite } from '../../src/contract/schemas/kv-replies.js';
-import type { Explanation } from '../../src/contract/types/explain-key-result.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { formatSize } from '../base/format.js';
 import type { DataRouteState } from './route-state.js';
+import type {
+  ExplainedValue,
+  EncodedValue,
+  ListedValue,
+  OptionsOf,
+  ValueOf,
+} from '../../src/contract/operations/operation-map.js';
 
 /** Values larger than this are left out of polls, and are fetched only when the user asks for them. */
 const MAX_POLLED_BYTES = 8_000;
@@ -12,14 +18,10 @@ const PREVIEW_LENGTH = 200;
  * The content of a value. At most one field is set: `value` is JSON text, `bytes` is the length of a binary
  * value, and `omitted` is the size of a large value that was not fetched.
  */
-export interface ValueContent {
-  readonly value?: string;
-  readonly bytes?: number;
-  readonly omitted?: number;
-}
+export type ValueContent = ListedValue<'raw'>;
 
-export type KeyWrite = ExplainedWrite & ValueContent & { readonly deleted?: true };
-type Explained = Omit<Explanation, 'writes'> & { readonly writes: readonly KeyWrite[] };
+export type KeyWrite = ExplainedValue<'raw'>;
+type Explained = ValueOf<'explain', 'raw'>;
 
 /** A snapshot of a key. Its values and its causal context come from the same response. */
 export interface KeyState extends Explained {
@@ -38,7 +40,7 @@ export interface KeyProps extends DataRouteState {
 }
 
 export async function fetchKeyState({ client, bucket, name }: DataRouteState): Promise<KeyState> {
-  const explained = await client.call<Explained>('explain', name, {
+  const { value: explained } = await client.request('explain', name, {
     bucket,
     raw: true,
     maxValueBytes: MAX_POLLED_BYTES,
@@ -55,7 +57,7 @@ export async function fetchKeyState({ client, bucket, name }: DataRouteState): P
 export const getStateVersion = ({ values }: KeyState): string => values.map(({ version }) => version).join();
 
 /** Builds the options for a conditional write, which replaces only the values that the user has seen. */
-export function buildWriteCondition({ bucket, policy, values, context }: KeyState): object {
+export function buildWriteCondition({ bucket, policy, values, context }: KeyState): OptionsOf<'delete'> {
   if (policy === 'set' || policy === 'counter') return { bucket };
   return { bucket, context, ...(values.length < 2 && { ifVersion: values[0]?.version ?? null }) };
 }
@@ -69,19 +71,23 @@ export async function fetchFullValue(
   keyState: KeyState,
   write: KeyWrite,
 ): Promise<string | ArrayBuffer> {
-  type Whole = string | ArrayBuffer;
-  const options = { bucket, raw: true };
+  const options = { bucket, raw: true } as const;
   if (keyState.values.length > 1) {
-    const { value, context } = await client.request<Whole[]>('get', name, { ...options, siblings: true });
-    if (context === keyState.context) return value[keyState.values.indexOf(write)] as Whole;
+    const { value, context } = await client.request('get', name, { ...options, siblings: true });
+    const sibling = value[keyState.values.indexOf(write)];
+    if (context === keyState.context && sibling !== undefined) return toContent(sibling);
   } else {
-    const entry = await client.call<{ version: string; value: Whole } | null>('entry', name, options);
-    if (entry?.version === write.version) return entry.value;
+    const { value: entry } = await client.request('entry', name, options);
+    if (entry?.version === write.version) return toContent(entry.value);
   }
   throw new RumeurError('PRECONDITION_FAILED', 'the value has changed', {
     hint: 'review the new value and try again',
   });
 }
+
+/** In a browser, Socket.IO delivers bytes as an `ArrayBuffer`. This conversion accepts either form. */
+const toContent = (value: EncodedValue<'raw'>): string | ArrayBuffer =>
+  typeof value === 'string' ? value : new Uint8Array(value).buffer;
 
 /** Formats a short preview of a value. */
 export function formatPreview({

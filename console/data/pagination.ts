@@ -1,4 +1,5 @@
-import type { TypedReply, ConsoleClient } from '../base/client.js';
+import type { ConsoleClient } from '../base/client.js';
+import type { Reply } from '../../src/contract/operation.js';
 
 /** The maximum number of empty pages that one fetch skips. A page is empty if all its keys were deleted. */
 const MAX_EMPTY_PAGES = 8;
@@ -7,8 +8,8 @@ const MAX_PREFIXES = 12;
 /** Returns the first non-empty page after `after`, giving up after `MAX_EMPTY_PAGES`. */
 export async function fetchNonEmptyPage<T>(
   after: string | undefined,
-  fetchPage: (after: string | undefined) => Promise<TypedReply<T[]>>,
-): Promise<TypedReply<T[]>> {
+  fetchPage: (after: string | undefined) => Promise<Reply<T[]>>,
+): Promise<Reply<T[]>> {
   let page = await fetchPage(after);
   for (let left = MAX_EMPTY_PAGES; left > 0 && page.value.length === 0 && page.after !== undefined; left--) {
     page = await fetchPage(page.after);
@@ -27,7 +28,7 @@ export async function listPrefixes(client: ConsoleClient, bucket: string, prefix
   };
   const found = new Set<string>();
   for (let requests = 0, rest = {}; requests < MAX_PREFIXES && found.size < MAX_PREFIXES; requests++) {
-    const { value: keys, after } = await client.request<string[]>('keys', {
+    const { value: keys, after } = await client.request('keys', {
       bucket,
       prefix,
       limit: 100,

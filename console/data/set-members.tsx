@@ -16,7 +16,7 @@ export function SetMembers(props: KeyProps): VNode {
   const { value: page, error } = usePoll(
     () =>
       fetchNonEmptyPage(start, (after) =>
-        client.request<string[]>('smembers', name, { bucket, after, limit: PAGE_SIZE }),
+        client.request('smembers', name, { bucket, after, limit: PAGE_SIZE }),
       ),
     REFRESH_INTERVAL_MS,
     [client, start, isBusy],
@@ -53,7 +53,7 @@ export function SetMembers(props: KeyProps): VNode {
       </p>
       <Form
         class="one-line"
-        onSend={({ member }, form) =>
+        onSend={({ member = '' }, form) =>
           write(async () => {
             await client.call('sadd', name, member, { bucket });
             if (new FormData(form).get('member') === member) form.reset();

@@ -45,9 +45,7 @@ const PLOTS: Readonly<Record<string, ChartSpec>> = {
 };
 
 export function MetricsPage({ client, clusterStatus, route }: PageProps): VNode {
-  const { value: history, error } = usePoll(() => client.call<RecentMetrics>('recentMetrics'), 2_000, [
-    client,
-  ]);
+  const { value: history, error } = usePoll(() => client.call('recentMetrics'), 2_000, [client]);
   const own = clusterStatus.peers.find(({ id }) => id === clusterStatus.self)?.name;
   if (!history) return <ErrorMessage error={error} />;
   const { convergenceLatency, points, intervalMs } = history;

@@ -33,9 +33,7 @@ export function PeerActions({
   const canCompare =
     status && (directClient ?? status.links.some((link) => link.peer === clusterStatus.self));
   const compare = async (): Promise<void> =>
-    setCompared(
-      await (directClient ?? client).call<BucketComparison[]>('verify', directClient ? {} : { peer: id }),
-    );
+    setCompared(await (directClient ?? client).call('verify', directClient ? {} : { peer: id }));
   return (
     <>
       <div class="actions">

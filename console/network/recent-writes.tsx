@@ -1,7 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Propagation, WriteId } from '../../src/contract/schemas/diagnostics.js';
-import type { Explanation } from '../../src/contract/types/explain-key-result.js';
 import { isJson } from '../../src/model/base/is-json.js';
 import { isConnectorsBucket } from '../../src/model/placement/stored-names.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
@@ -78,21 +77,16 @@ function WriteForm({ clusterStatus, client, onWritten }: Props): VNode {
   );
   const write = async (form: HTMLFormElement): Promise<void> => {
     const {
-      key,
+      key = '',
       value = '',
       bucket = 'default',
       url,
     } = Object.fromEntries(new FormData(form)) as Partial<Record<string, string>>;
     const text = isJson(value) ? value : JSON.stringify(value);
     const options = { bucket, raw: true, ...(!demo && { ifVersion: null }) };
-    const { version } = await (url ? ConsoleClient.at(url) : client).call<{ version: string }>(
-      'set',
-      key,
-      text,
-      options,
-    );
+    const { version } = await (url ? ConsoleClient.at(url) : client).call('set', key, text, options);
     const isSharded = typeof clusterStatus.placement?.[bucket]?.shards === 'number';
-    const { shard } = isSharded ? await client.call<Explanation>('explain', key, { bucket }) : {};
+    const { shard } = isSharded ? await client.call('explain', key, { bucket }) : {};
     onWritten({ bucket, version, ...(shard !== undefined && { shard }) });
   };
   return (

@@ -58,7 +58,7 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
       if (known && formatWriteId(known) === id && isEverywhere(known, clusterStatus)) return known;
       const parts = id.split('.');
       const [bucket, shard] = parts.slice(0, -2);
-      return client.call<Trace>('trace', parts.slice(-2).join('.'), {
+      return client.call('trace', parts.slice(-2).join('.'), {
         bucket,
         ...(shard && { shard: Number(shard) }),
       });

@@ -12,6 +12,18 @@ import type { SessionState } from '../model/base/sessions/session-state.js';
 import { getAbortSignal, unlessAborted } from '../contract/abort.js';
 import { createStream } from './async-stream.js';
 import { isRecord } from './connection-errors.js';
+import type { AbortOption } from '../contract/types/options.js';
+import type {
+  ArgsOf,
+  ItemOf,
+  LookupName,
+  OperationName,
+  OptionsOf,
+  ReplyOf,
+  SiblingsReplyOf,
+  StreamName,
+  ValueOf,
+} from '../contract/operations/operation-map.js';
 
 export const READ: CallKind = { isWrite: false, isLong: false };
 export const WRITE: CallKind = { isWrite: true, isLong: false };
@@ -36,7 +48,9 @@ const RESERVED_OPTIONS = new Set([
 /**
  * The arguments of a call. Pass a function instead of an array if building them can throw or is asynchronous.
  */
-type Args = readonly unknown[] | (() => MaybePromise<readonly unknown[]>);
+type Args<N extends OperationName> = ArgsOf<N> | (() => MaybePromise<ArgsOf<N>>);
+
+export type CallOptions<N extends OperationName> = (OptionsOf<N> & AbortOption) | undefined;
 
 /** What a remote client or an explicit session has seen. */
 export interface DatabaseSession {
@@ -112,21 +126,45 @@ export class CallGuard {
    * @param toResult converts the reply; by default the result is its `value`
    * @param ownOptions further options that the facade sets
    */
-  call<R>(
+  call<N extends OperationName>(
     kind: CallKind,
-    name: string,
-    args: Args,
+    name: N,
+    args: Args<N>,
+    options: CallOptions<N>,
+    toResult?: undefined,
+    ownOptions?: OptionsOf<N>,
+  ): Promise<ValueOf<N, 'stored'>>;
+  call<N extends OperationName, R>(
+    kind: CallKind,
+    name: N,
+    args: Args<N>,
+    options: CallOptions<N>,
+    toResult: (reply: ReplyOf<N, 'stored'>) => MaybePromise<R>,
+    ownOptions?: OptionsOf<N> & { siblings?: never },
+  ): Promise<R>;
+  call<N extends LookupName, R>(
+    kind: CallKind,
+    name: N,
+    args: Args<N>,
+    options: CallOptions<N>,
+    toResult: (reply: SiblingsReplyOf<N, 'stored'>) => MaybePromise<R>,
+    ownOptions: { siblings: true },
+  ): Promise<R>;
+  call(
+    kind: CallKind,
+    name: OperationName,
+    args: Args<OperationName>,
     options: unknown,
-    toResult = getValue as (reply: Reply) => MaybePromise<R>,
+    toResult = getValue,
     ownOptions?: object,
-  ): Promise<R> {
+  ): Promise<unknown> {
     return this.run(options, (signal) => {
       const prepared = this.prepareOptions(options, ownOptions);
       const list = typeof args === 'function' ? args() : args;
       if (!(list instanceof Promise)) {
         return settle(this.invoker.call(name, list, prepared, kind, signal), toResult);
       }
-      const invoke = async (ready: readonly unknown[]): Promise<Reply> => {
+      const invoke = async (ready: ArgsOf<OperationName>): Promise<Reply> => {
         signal?.throwIfAborted();
         this.lifetime.check();
         return this.invoker.call(name, ready, prepared, kind, signal);
@@ -157,12 +195,12 @@ export class CallGuard {
   /**
    * Starts a watch or a subscription immediately. When the database closes, the stream ends without an error.
    */
-  stream<T>(
-    name: 'watch' | 'subscribe',
-    args: readonly unknown[],
-    options: unknown,
-    toItem: (item: StreamItem) => MaybePromise<T>,
-    ownOptions?: object,
+  stream<N extends StreamName, T>(
+    name: N,
+    args: ArgsOf<N>,
+    options: CallOptions<N>,
+    toItem: (item: ItemOf<N, 'stored'>) => MaybePromise<T>,
+    ownOptions?: OptionsOf<N>,
   ): AsyncStream<T> {
     const open = (): AsyncIterator<StreamItem, unknown> => {
       this.lifetime.check();
@@ -176,7 +214,8 @@ export class CallGuard {
         },
       };
     };
-    return createStream(open, options, toItem);
+    // Invokers pass the items on as they come off the wire. Here they get the type of their stream.
+    return createStream(open as () => AsyncIterator<ItemOf<N, 'stored'>>, options, toItem);
   }
 
   /**

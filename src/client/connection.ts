@@ -18,6 +18,20 @@ import {
 } from './connection-errors.js';
 import { readPages } from './pagination.js';
 import type { ClientPlatform } from './platform/client-platform.js';
+import type {
+  ArgsOf,
+  Encoding,
+  EventArgs,
+  EventName,
+  ListingName,
+  LookupName,
+  OptionsOf,
+  RawEventArgs,
+  ReplyOf,
+  SiblingsEventArgs,
+  SiblingsReplyOf,
+  ValueOf,
+} from '../contract/operations/operation-map.js';
 
 /** The maximum timer delay. If a delay is longer, Node.js fires the timer immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -123,7 +137,10 @@ export class Connection {
    * @throws the peer's error; `TIMEOUT` if no reply arrives; `PEER_UNREACHABLE` if there is no connection.
    *   `TIMEOUT` and `PEER_UNREACHABLE` include `details.sent` if the peer may have received the event.
    */
-  call(event: string, ...args: readonly unknown[]): Promise<Reply> {
+  call<N extends LookupName>(event: N, ...args: SiblingsEventArgs<N>): Promise<SiblingsReplyOf<N, 'raw'>>;
+  call<N extends EventName>(event: N, ...args: RawEventArgs<N>): Promise<ReplyOf<N, 'raw'>>;
+  call<N extends EventName>(event: N, ...args: EventArgs<N>): Promise<ReplyOf<N>>;
+  call<N extends EventName>(event: N, ...args: EventArgs<N>): Promise<Reply> {
     return this.callWithin(this.#options.timeoutMs, event, ...args);
   }
 
@@ -131,11 +148,15 @@ export class Connection {
    * Like `call`, but with its own timeout in milliseconds. Even if the timeout is `Infinity`, the call fails
    * when the connection closes.
    */
-  async callWithin(timeoutMs: number, event: string, ...args: readonly unknown[]): Promise<Reply> {
+  async callWithin<N extends EventName, E extends Encoding = 'json'>(
+    timeoutMs: number,
+    event: N,
+    ...args: EventArgs<N>
+  ): Promise<ReplyOf<N, E>> {
     if (!this.isOpen) throw this.#buildDisconnectError(event, false);
     const reply: unknown = await this.socket
       .timeout(Math.min(timeoutMs, MAX_TIMER_MS))
-      .emitWithAck(event, ...args)
+      .emitWithAck<string>(event, ...args)
       .catch((cause: unknown) => {
         if (!this.isOpen) throw this.#buildDisconnectError(event, true);
         throw new RumeurError('TIMEOUT', `${this.url} did not respond to ${event} within ${timeoutMs} ms`, {
@@ -145,7 +166,8 @@ export class Connection {
           details: { sent: true },
         });
       });
-    if (isRecord(reply) && reply['ok'] === true && 'value' in reply) return reply as { value: unknown };
+    // The client trusts the peer to reply as `OperationMap` says.
+    if (isSuccess(reply)) return reply as ReplyOf<N, E>;
     if (isRecord(reply) && reply['ok'] === false) throw this.parseError(reply['error']);
     throw new RumeurError('INTERNAL', `${this.url} sent an invalid reply to ${event}`, {
       hint: 'check that the server is a Rumeur peer of the same version',
@@ -153,8 +175,14 @@ export class Connection {
   }
 
   /** Requests every page of a listing operation such as `keys`, and yields the rows of each page. */
-  pages<T>(event: string, args: readonly unknown[], options: object): AsyncGenerator<readonly T[]> {
-    return readPages((after) => this.call(event, ...args, { ...options, after }));
+  pages<N extends ListingName>(
+    event: N,
+    args: ArgsOf<N>,
+    options: OptionsOf<N> & { raw: true },
+  ): AsyncGenerator<ValueOf<N, 'raw'>>;
+  pages<N extends ListingName>(event: N, args: ArgsOf<N>, options: OptionsOf<N>): AsyncGenerator<ValueOf<N>>;
+  pages<N extends ListingName>(event: N, args: ArgsOf<N>, options: OptionsOf<N>): AsyncGenerator {
+    return readPages<unknown>((after) => this.call<N>(event, ...args, { ...options, after }));
   }
 
   /** Converts the `error` of a reply or of a `failed` event. */
@@ -181,6 +209,8 @@ export class Connection {
     });
   }
 }
+
+const isSuccess = (reply: unknown): boolean => isRecord(reply) && reply['ok'] === true && 'value' in reply;
 
 /** Returns whether a failed call got no reply, but may still have reached the peer. */
 export const isUnanswered = (error: unknown): error is RumeurError =>

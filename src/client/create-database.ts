@@ -2,7 +2,6 @@
 /** The one implementation of `Database`. `Peer` and `connect` differ only in their `Invoker`. */
 import type { Admin, Bucket, Database } from '../contract/database.js';
 import type { CallKind } from '../contract/invoker.js';
-import type { LinkOutcome } from '../contract/schemas/status.js';
 import type { StandardSchema } from '../contract/types/standard-schema.js';
 import { checkString, decodeValue, encodeValue, parseList } from '../contract/key-value-validation.js';
 import { toToken } from '../model/base/session-token.js';
@@ -13,6 +12,7 @@ import { createLocks, type LockRequester } from './locks/locks.js';
 import { SessionInvoker } from './sessions/session-invoker.js';
 import { createAtomicOperation } from './transactions/atomic-operation.js';
 import type { runTransaction } from './transactions/run-transaction.js';
+import type { AbortOption, Message } from '../contract/types/options.js';
 
 const PUBLISH: CallKind = { ...WRITE, isPinned: true };
 
@@ -55,10 +55,11 @@ export function createDatabase(guard: CallGuard, features: LazyFeatures): Databa
         undefined,
         toNothing,
       ),
-    subscribe: (pattern, options) =>
-      guard.stream('subscribe', [pattern], options, (item) => {
-        return { ...item, message: decodeValue(item['message'] as string) } as never;
-      }),
+    subscribe: <T>(pattern: string, options?: AbortOption) =>
+      guard.stream('subscribe', [pattern], options, (item): Message<T> => ({
+        ...item,
+        message: decodeValue(item.message) as T,
+      })),
     // A `Peer` is not a session, and replaces this method.
     sessionToken: () => (session ? toToken(session.state) : ''),
     session(token) {
@@ -79,8 +80,7 @@ const createAdmin = (guard: CallGuard): Admin => ({
   deleteBucket: (name, options) => guard.call(WRITE, 'deleteBucket', [name], options),
   retainChanges: (consumer, options) => guard.call(WRITE, 'retainChanges', [consumer], options),
   getPeers: (options) => guard.call(READ, 'getPeers', [], options),
-  addPeer: (url, options) =>
-    guard.call(WRITE, 'addPeer', [url], options, ({ value }) => (value as LinkOutcome | null) ?? undefined),
+  addPeer: (url, options) => guard.call(WRITE, 'addPeer', [url], options, ({ value }) => value ?? undefined),
   removePeer: (peer, options) => guard.call(WRITE, 'removePeer', [peer], options),
   invite: (options) => guard.call(WRITE, 'invite', [], options),
   join: (invitation, options) => guard.call(LONG_WRITE, 'join', [invitation], options),

@@ -7,10 +7,11 @@
  */
 import type { CallKind, CallSession, Invoker } from '../contract/invoker.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
-import type { Reply } from '../contract/operation.js';
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
 import { READ, WRITE } from './close-and-abort-guard.js';
 import { isRecord } from './connection-errors.js';
+import type { ArgsOf, OperationName, ReplyOf } from '../contract/operations/operation-map.js';
+import { getItemKey } from '../model/base/sessions/session-state.js';
 
 const PINNED_READ: CallKind = { ...READ, isPinned: true };
 const PINNED_WRITE: CallKind = { ...WRITE, isPinned: true };
@@ -22,12 +23,12 @@ const FINAL_CODES: readonly string[] = ['PRECONDITION_FAILED', 'FORBIDDEN'];
 const OUTAGE_CODES: readonly string[] = ['OUTCOME_UNKNOWN', 'PEER_UNREACHABLE'];
 
 type CallOptions = Readonly<Record<string, unknown>>;
-type Send = () => MaybePromise<Reply>;
+type Send<N extends OperationName> = () => MaybePromise<ReplyOf<N, 'stored'>>;
 
 /** The last acknowledged ephemeral write of a key. */
 interface Written {
-  readonly args: readonly unknown[];
-  readonly options: { restores: string };
+  readonly args: ArgsOf<'set'>;
+  readonly options: { restores: string | undefined };
   /** Milliseconds since 1970 on the client's clock, or `Infinity`. */
   expiresAt: number;
   /** The number of the pinned connection that holds the key. */
@@ -59,14 +60,14 @@ export class EphemeralKeys implements Invoker {
     return this.#inner.limits;
   }
 
-  call(
-    name: string,
-    args: readonly unknown[],
+  call<N extends OperationName>(
+    name: N,
+    args: ArgsOf<N>,
     given: unknown,
     kind: CallKind,
     signal?: AbortSignal,
     session?: CallSession,
-  ): MaybePromise<Reply> {
+  ): MaybePromise<ReplyOf<N, 'stored'>> {
     const isEphemeral = name === 'set' && isRecord(given) && given['ephemeral'] === true;
     if (!isEphemeral && (this.#keys.size === 0 || !kind.isWrite)) {
       return this.#inner.call(name, args, given, kind, signal, session);
@@ -78,12 +79,19 @@ export class EphemeralKeys implements Invoker {
       .filter((id) => isEphemeral || this.#keys.has(id));
     const [id] = ids;
     if (id === undefined) return this.#inner.call(name, args, given, kind, signal, session);
-    const send: Send = () => this.#inner.call(name, args, given, PINNED_WRITE, signal, session);
-    if (isEphemeral) return this.#set(id, args, options, send);
-    return name === 'touch' ? this.#touch(id, options, send) : this.#replace(ids, send);
+    const send = () => this.#inner.call(name, args, given, PINNED_WRITE, signal, session);
+    // The compiler does not narrow `N` from a test of `name`.
+    if (isEphemeral) return this.#set(id, args as ArgsOf<'set'>, options, send as Send<N & 'set'>);
+    if (name === 'touch') return this.#touch(id, options, send as Send<N & 'touch'>);
+    return this.#replace(ids, send);
   }
 
-  async #set(id: string, args: readonly unknown[], options: CallOptions, send: Send) {
+  async #set<N extends 'set'>(
+    id: string,
+    args: ArgsOf<'set'>,
+    options: CallOptions,
+    send: Send<N>,
+  ): Promise<ReplyOf<N, 'stored'>> {
     const owned = this.#keys.get(id) ?? { pending: 0 };
     const connection = this.#connection;
     const expiresAt = computeExpiry(options);
@@ -94,7 +102,7 @@ export class EphemeralKeys implements Invoker {
       const reply = await send();
       const { bucket, tags } = options;
       // A restore must not wait for the client's writes, which may be lost with the former host.
-      const restore = { bucket, tags, session: 'new', ephemeral: true, restores: getRestoreToken(reply) };
+      const restore = { bucket, tags, session: 'new', ephemeral: true, restores: reply.value.restoreToken };
       owned.written = { args, options: structuredClone(restore), expiresAt, connection };
       return reply;
     } finally {
@@ -102,11 +110,15 @@ export class EphemeralKeys implements Invoker {
     }
   }
 
-  async #touch(id: string, options: CallOptions, send: Send): Promise<Reply> {
+  async #touch<N extends 'touch'>(
+    id: string,
+    options: CallOptions,
+    send: Send<N>,
+  ): Promise<ReplyOf<N, 'stored'>> {
     const expiresAt = computeExpiry(options);
     const reply = await send();
     const written = this.#keys.get(id)?.written;
-    if (written && (reply.value as { found: boolean }).found) written.expiresAt = expiresAt;
+    if (written && reply.value.found) written.expiresAt = expiresAt;
     return reply;
   }
 
@@ -114,7 +126,7 @@ export class EphemeralKeys implements Invoker {
    * Forgets keys before a write replaces them, so that no restore can follow that write. If the peer rejects
    * the write, the client remembers the keys again.
    */
-  async #replace(ids: readonly string[], send: Send): Promise<Reply> {
+  async #replace<R>(ids: readonly string[], send: () => MaybePromise<R>): Promise<R> {
     const removed = ids.map((id) => [id, this.#keys.get(id) as OwnedKey] as const);
     for (const id of ids) this.#keys.delete(id);
     try {
@@ -148,7 +160,7 @@ export class EphemeralKeys implements Invoker {
     this.#isSyncing = true;
     try {
       const { value: lost } = await this.#inner.call('lostKeys', [], undefined, PINNED_READ);
-      for (const id of lost as string[]) Object.assign(this.#keys.get(id) ?? {}, { written: undefined });
+      for (const id of lost) Object.assign(this.#keys.get(id) ?? {}, { written: undefined });
       await Promise.all([...this.#keys].map(([id, owned]) => this.#restore(id, owned)));
     } catch {
       // No peer is reachable. The next interval tries again.
@@ -167,7 +179,7 @@ export class EphemeralKeys implements Invoker {
     try {
       const options = ttlMs < Infinity ? { ...written.options, ttlMs } : written.options;
       const reply = await this.#inner.call('set', written.args, options, PINNED_WRITE);
-      written.options.restores = getRestoreToken(reply);
+      written.options.restores = reply.value.restoreToken;
       written.connection = connection;
     } catch (thrown) {
       const error = toRumeurError(thrown);
@@ -189,16 +201,12 @@ export class EphemeralKeys implements Invoker {
   }
 }
 
-const getRestoreToken = ({ value }: Reply): string => (value as { restoreToken: string }).restoreToken;
-
 const computeExpiry = ({ ttlMs }: CallOptions): number =>
   typeof ttlMs === 'number' ? Date.now() + ttlMs : Infinity;
 
 /** Returns the keys that an operation names in its first argument. The input is not validated yet. */
-function listWrittenKeys(name: string, first: unknown): unknown[] {
+function listWrittenKeys(name: OperationName, first: unknown): unknown[] {
   if (name === 'set' || name === 'delete' || name === 'touch') return [first];
   if ((name !== 'batch' && name !== 'setMany') || !Array.isArray(first)) return [];
-  return first.map((item: unknown) =>
-    Array.isArray(item) ? (item[0] as unknown) : isRecord(item) && item['key'],
-  );
+  return first.map(getItemKey);
 }

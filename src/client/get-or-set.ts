@@ -6,7 +6,6 @@
  */
 import { unlessAborted } from '../contract/abort.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
-import type { Reply } from '../contract/operation.js';
 import type { BucketOption, GetOrSetOptions, Loader } from '../contract/types/options.js';
 import type { InvalidateFilter } from '../contract/wildcard-pattern.js';
 import { RumeurError } from '../model/base/errors.js';
@@ -15,6 +14,8 @@ import { hashText } from '../model/base/session-token.js';
 import { selectRows } from '../model/base/sessions/session-state.js';
 import { CallGuard, type DatabaseSession, type Lifetime, READ, WRITE } from './close-and-abort-guard.js';
 import { createLocks, type LockRequester } from './locks/locks.js';
+import type { KeyValueStore } from '../contract/database.js';
+import type { ReplyOf } from '../contract/operations/operation-map.js';
 
 interface Load {
   readonly tags: GetOrSetOptions['tags'];
@@ -40,7 +41,7 @@ type JoinLoad = (
  */
 const LOADS = new WeakMap<Lifetime, Map<string, Load>>();
 
-const toText = ({ found, value }: Reply) => (found ? (value as string) : undefined);
+const toText = ({ found, value }: ReplyOf<'get', 'stored'>) => (found ? value : undefined);
 
 /** `encode` and `decode` convert between the values of a bucket and their stored text. */
 export function createGetOrSet(
@@ -48,7 +49,7 @@ export function createGetOrSet(
   requestLock: LockRequester,
   encode: (key: string, value: unknown) => MaybePromise<string>,
   decode: (key: string, text: string) => unknown,
-) {
+): KeyValueStore['getOrSet'] {
   /** Waits for the running load of a key, and starts one if there is none. */
   const joinLoad: JoinLoad = async (key, loader, options, hasWaited) => {
     const { signal, ttlMs, tags, lockBucket, bucket = guard.bucket ?? DEFAULT_BUCKET } = options;
@@ -67,7 +68,7 @@ export function createGetOrSet(
     const read = () =>
       shared.call(READ, 'get', [key], { bucket, consistency, signal: load.controller.signal }, toText);
     const loadAndStore = async (): Promise<string | undefined> => {
-      const lease = shared.call<object>(WRITE, 'lease', [key], { bucket, tags });
+      const lease = shared.call(WRITE, 'lease', [key], { bucket, tags });
       // A refused lease matters only if there is a value to store.
       await Promise.allSettled([lease]);
       const value = await loader({ signal: load.controller.signal });
@@ -112,7 +113,7 @@ export function createGetOrSet(
     return joinLoad(key, loader, options, true);
   };
 
-  return async (key: string, loader: Loader<unknown>, options: GetOrSetOptions = {}): Promise<unknown> => {
+  return async <T>(key: string, loader: Loader<T>, options: GetOrSetOptions = {}): Promise<T> => {
     if (typeof loader !== 'function') {
       throw new RumeurError('ARGUMENT_INVALID', 'the loader must be a function');
     }
@@ -120,7 +121,7 @@ export function createGetOrSet(
     const readOptions = { ...options, ttlMs: undefined, tags: undefined, lockBucket: undefined };
     const text =
       (await guard.call(READ, 'get', [key], readOptions, toText)) ?? (await joinLoad(key, loader, options));
-    return text && decode(key, text);
+    return (text && decode(key, text)) as T;
   };
 }
 

@@ -4,81 +4,109 @@
  * databases reject the same input.
  */
 import type { AsyncStream, KeyReader, KeyValueStore } from '../contract/database.js';
-import type { StreamItem } from '../contract/invoker.js';
 import { type MaybePromise, andThen } from '../contract/maybe-promise.js';
 import type { Reply } from '../contract/operation.js';
-import type { MutationResult, SetResult } from '../contract/types/options.js';
+import type {
+  BucketOption,
+  EntryOptions,
+  FeedItem,
+  FeedOptions,
+  KeyChange,
+  PeerChange,
+  ReadOptions,
+  ScanOptions,
+} from '../contract/types/options.js';
 import { decodeValue, encodeValue, checkItem, parseList } from '../contract/key-value-validation.js';
 import type { BucketSchema } from '../contract/value-codec.js';
 import { createStream } from './async-stream.js';
 import { applySchema } from './bucket-schema.js';
-import { type CallGuard, LONG_WRITE, READ, WRITE } from './close-and-abort-guard.js';
+import { type CallGuard, type CallOptions, LONG_WRITE, READ, WRITE } from './close-and-abort-guard.js';
 import { isRecord } from './connection-errors.js';
 import { createGetOrSet, discardLoads } from './get-or-set.js';
 import type { LockRequester } from './locks/locks.js';
 import { readRows } from './pagination.js';
-
-/** Makes the arguments of an interface's methods `unknown`, because plain JavaScript can pass anything. */
-type Untyped<I> = {
-  readonly [K in keyof I]: I[K] extends (...args: never) => infer R
-    ? (...args: unknown[]) => R extends Promise<unknown> ? Promise<unknown> : AsyncStream<unknown>
-    : never;
-};
+import type {
+  ArgsOf,
+  ItemOf,
+  ListingName,
+  OptionsOf,
+  ReplyOf,
+  SiblingsReplyOf,
+  ValueOf,
+} from '../contract/operations/operation-map.js';
 
 /**
  * A row of a reply or a stream. `value` is the stored text. It is absent if the row describes a delete or a
  * set member.
  */
-type Row = Readonly<Record<string, unknown>> & { readonly key?: string; readonly value?: string };
+interface Row {
+  readonly key?: string;
+  readonly value?: string;
+  readonly version?: string;
+}
+
+/** A row whose stored text is replaced by the value. */
+type Decoded<R, T> = { [K in keyof R]: K extends 'value' ? DecodedText<R[K], T> : R[K] };
+type DecodedText<Text, T> = Text extends string ? T : Text;
 
 const READ_HINT = 'to see the value, read it without the schema';
 
 const waitForAll = <T>(items: MaybePromise<T>[]): MaybePromise<T[]> =>
   items.some((item) => item instanceof Promise) ? Promise.all(items) : (items as T[]);
 
-function decode(schema: BucketSchema | undefined, key: unknown, text: string): unknown {
-  if (schema?.['~stored']) return text;
-  return schema ? applySchema(schema, key, decodeValue(text), READ_HINT) : decodeValue(text);
+/** `T` is the type that the user expects. Only a schema can verify it. */
+function decode<T>(schema: BucketSchema | undefined, key: unknown, text: string): MaybePromise<T> {
+  if (schema?.['~stored']) return text as T;
+  const value = decodeValue(text);
+  return (schema ? applySchema(schema, key, value, READ_HINT) : value) as MaybePromise<T>;
 }
 
-function decodeRow(schema: BucketSchema | undefined, row: Row, key: unknown = row.key): MaybePromise<object> {
+function decodeRow<T, R extends Row>(
+  schema: BucketSchema | undefined,
+  row: R,
+  key?: string,
+): MaybePromise<Decoded<R, T>>;
+function decodeRow(schema: BucketSchema | undefined, row: Row, key = row.key): MaybePromise<object> {
   if (row.value === undefined) return row;
   return andThen(decode(schema, key, row.value), (value) => ({ ...row, value }));
 }
 
+type ListedRow<N extends ListingName> = ValueOf<N, 'stored'>[number];
+
 export function createKeyReader(guard: CallGuard, schema?: BucketSchema): KeyReader {
-  const list = <T>(
-    name: string,
-    args: unknown[],
-    options: unknown,
-    toItem: (row: never) => MaybePromise<T>,
+  const list = <N extends ListingName, T>(
+    name: N,
+    args: ArgsOf<N>,
+    options: CallOptions<ListingName>,
+    toItem: (row: ListedRow<N>) => MaybePromise<T>,
   ) => {
-    const request = (page: object) => guard.call(READ, name, args, options, (reply) => reply, page);
-    const open = () => readRows<never>(request, isRecord(options) ? options['limit'] : undefined);
+    const request = (page: OptionsOf<ListingName>) =>
+      guard.call<ListingName, Reply<ListedRow<N>[]>>(READ, name, args, options, (reply) => reply, page);
+    const open = () => readRows(request, options?.limit);
     return createStream(open, options, toItem);
   };
-  const reader: Untyped<KeyReader> = {
-    get: (key, options) =>
+  return {
+    get: <T>(key: string, options?: ReadOptions) =>
       guard.call(READ, 'get', [key], options, ({ found, value }) =>
-        found === true ? decode(schema, key, value as string) : undefined,
+        found ? decode<T>(schema, key, value) : undefined,
       ),
-    entry: (key, options) =>
+    entry: <T>(key: string, options?: EntryOptions) =>
       guard.call(READ, 'entry', [key], options, ({ found, value }) =>
-        found === true ? decodeRow(schema, value as Row) : undefined,
+        found ? decodeRow<T, typeof value>(schema, value) : undefined,
       ),
     has: (key, options) => guard.call(READ, 'entry', [key], options, ({ found }) => found),
-    getMany(keys, options) {
-      const decodeAll = ({ value: rows }: Reply): MaybePromise<unknown[]> =>
-        waitForAll((rows as Row[]).map(({ key, value }) => value && decode(schema, key, value)));
+    getMany<T>(keys: Iterable<string>, options?: ReadOptions) {
+      const decodeAll = ({ value: rows }: ReplyOf<'getMany', 'stored'>) =>
+        waitForAll(rows.map(({ key, value }) => (value ? decode<T>(schema, key, value) : undefined)));
       return guard.call(READ, 'getMany', () => [parseList(keys, 'keys')], options, decodeAll);
     },
     smembers: (key, options) => list('smembers', [key], options, (member) => member),
     keys: (range) => list('keys', [], range, (key) => key),
-    // The name of the writer (`by`) is not part of a `KeyValue`.
-    // eslint-disable-next-line @typescript-eslint/no-unused-vars
-    entries: (range) => list('entries', [], range, ({ by: _, ...row }: Row) => decodeRow(schema, row)),
+    entries: <T>(range?: ScanOptions) =>
+      // The name of the writer (`by`) is not part of a `KeyValue`.
+      // eslint-disable-next-line @typescript-eslint/no-unused-vars
+      list('entries', [], range, ({ by: _, ...row }) => decodeRow<T, typeof row>(schema, row)),
   };
-  return reader as KeyReader;
 }
 
 export function createKeyValueStore(
@@ -86,31 +114,39 @@ export function createKeyValueStore(
   requestLock: LockRequester,
   schema?: BucketSchema,
 ): KeyValueStore {
-  const toChange = (item: StreamItem): MaybePromise<object> => decodeRow(schema, item);
-  const toSiblings = (key: unknown, { value, context }: Reply): MaybePromise<object> => {
-    const rows = (value as { values: Row[] }).values.map((row) => decodeRow(schema, row, key));
-    return andThen(waitForAll(rows), (values) => ({ values, context: context ?? undefined }));
-  };
-  const others: Untyped<Pick<KeyValueStore, 'siblings' | 'explain' | 'watch' | 'changes'>> = {
-    siblings: (key, options) =>
-      guard.call(READ, 'entry', [key], options, (reply) => toSiblings(key, reply), { siblings: true }),
-    explain: (key, options) =>
-      guard.call(READ, 'explain', [key], options, ({ value }) => {
-        const explanation = value as { writes: Row[] };
-        return { ...explanation, writes: explanation.writes.map((row) => decodeRow(undefined, row)) };
-      }),
-    watch: (options) => guard.stream('watch', [], options, toChange),
-    changes(options) {
-      const hasCursor = isRecord(options) && options['since'] !== undefined;
-      return guard.stream('watch', [], options, toChange, hasCursor ? undefined : { since: 'now' });
-    },
-  };
+  const toChange = <T>(item: ItemOf<'watch', 'stored'>) => decodeRow<T, typeof item>(schema, item);
+
+  // Only a watch with `since` has items that are not changes.
+  function watch<T>(options?: FeedOptions & { readonly since?: undefined }): AsyncStream<PeerChange<T>>;
+  function watch<T>(options: FeedOptions): AsyncStream<FeedItem<T>>;
+  function watch<T>(options?: FeedOptions): AsyncStream<FeedItem<T>> {
+    return guard.stream('watch', [], options, toChange<T>);
+  }
+
   return {
     ...createKeyReader(guard, schema),
     ...createWriter(guard, requestLock, schema),
-    ...others,
-  } as KeyValueStore;
+    siblings<T>(key: string, options?: BucketOption) {
+      const toSiblings = ({ value, context }: SiblingsReplyOf<'entry', 'stored'>) => {
+        const rows = value.values.map((row) => decodeRow<T, typeof row>(schema, row, key));
+        return andThen(waitForAll(rows), (values) => ({ values, context: context ?? undefined }));
+      };
+      return guard.call(READ, 'entry', [key], options, toSiblings, { siblings: true });
+    },
+    explain: <T>(key: string, options?: ReadOptions) =>
+      guard.call(READ, 'explain', [key], options, ({ value }) => {
+        const rows = value.writes.map((row) => decodeRow<T, typeof row>(undefined, row));
+        return andThen(waitForAll(rows), (writes) => ({ ...value, writes }));
+      }),
+    watch,
+    changes<T>(options?: FeedOptions) {
+      const start = options?.since === undefined ? { since: 'now' } : undefined;
+      return guard.stream('watch', [], options, toChange<T>, start);
+    },
+  };
 }
+
+type Pair = readonly [key: string, value: unknown];
 
 type Writer = Omit<KeyValueStore, keyof KeyReader | 'siblings' | 'explain' | 'watch' | 'changes'>;
 
@@ -118,40 +154,42 @@ function createWriter(
   guard: CallGuard,
   requestLock: LockRequester,
   schema: BucketSchema | undefined,
-): Untyped<Writer> {
+): Writer {
   const validate = (key: unknown, value: unknown): unknown =>
     schema ? applySchema(schema, key, value) : value;
   const encode = (value: unknown): string =>
     (schema?.['~stored'] ?? encodeValue)(value, guard.invoker.limits);
-  const encodeSet = (key: unknown, value: unknown): MaybePromise<unknown[]> =>
+  const encodeSet = (key: string, value: unknown): MaybePromise<Pair> =>
     schema ? andThen(validate(key, value), (valid) => [key, encode(valid)]) : [key, encode(value)];
   // These two encoders pass malformed items through unchanged, and the operation rejects them.
-  const encodePair = (pair: unknown, i: number): unknown => {
-    if (!Array.isArray(pair) || pair.length !== 2) return pair;
-    return andThen(validate(pair[0], pair[1]), (valid): unknown[] => [
+  const encodePair = (pair: Pair, i: number): MaybePromise<Pair> => {
+    if (!isPair(pair)) return pair;
+    return andThen(validate(pair[0], pair[1]), (valid): Pair => [
       pair[0],
       checkItem('pair', i, () => encode(valid)),
     ]);
   };
   const encodeChange =
     (options: unknown) =>
-    (change: unknown, i: number): unknown => {
+    (change: KeyChange, i: number): MaybePromise<KeyChange> => {
       if (!isRecord(change)) return change;
-      if (change['deleted']) discardLoads(guard, options, change['key']);
-      if (change['value'] === undefined) return change;
-      return andThen(validate(change['key'], change['value']), (valid) => ({
+      if (change.deleted) discardLoads(guard, options, change.key);
+      if (change.value === undefined) return change;
+      return andThen(validate(change.key, change.value), (valid) => ({
         ...change,
         value: checkItem('change', i, () => encode(valid)),
       }));
     };
-  const encodeList = (items: unknown, what: string, encodeItem: typeof encodePair) => () =>
-    andThen(waitForAll(parseList(items, what).map(encodeItem)), (list) => [list]);
-  const toMemberArgs = (key: unknown, members: unknown) => () => [
+  const encodeList =
+    <T>(items: Iterable<T>, what: string, encodeItem: (item: T, i: number) => MaybePromise<T>) =>
+    () =>
+      andThen(waitForAll(parseList(items, what).map(encodeItem)), (list) => [list] as const);
+  const toMemberArgs = (key: string, members: string | Iterable<string>) => (): ArgsOf<'sadd'> => [
     key,
     typeof members === 'object' ? parseList(members, 'members') : members,
   ];
   const toDeleteArgs =
-    (options: unknown, ...args: unknown[]) =>
+    <A extends [key?: string]>(options: unknown, ...args: A) =>
     () => {
       discardLoads(guard, options, args[0]);
       return args;
@@ -162,7 +200,7 @@ function createWriter(
       requestLock,
       (key, value) => andThen(validate(key, value), encode),
       (key, text) => decode(schema, key, text),
-    ) as Untyped<Writer>['getOrSet'],
+    ),
     set: (key, value, options) => guard.call(WRITE, 'set', () => encodeSet(key, value), options),
     setMany: (rows, options) =>
       guard.call(WRITE, 'setMany', encodeList(rows, '[key, value] pairs', encodePair), options, getResults),
@@ -170,20 +208,18 @@ function createWriter(
       guard.call(WRITE, 'batch', encodeList(changes, 'changes', encodeChange(options)), options, getResults),
     delete: (key, options) => guard.call(WRITE, 'delete', toDeleteArgs(options, key), options),
     touch: (key, options) => guard.call(WRITE, 'touch', [key], options),
-    clear: (range) => guard.call(LONG_WRITE, 'clear', toDeleteArgs(range), range, pick('count')),
-    invalidate: (filter) => guard.call(LONG_WRITE, 'invalidate', toDeleteArgs(filter), filter, pick('count')),
+    clear: (range) => guard.call(LONG_WRITE, 'clear', toDeleteArgs(range), range, getCount),
+    invalidate: (filter) => guard.call(LONG_WRITE, 'invalidate', toDeleteArgs(filter), filter, getCount),
     incr: (key, by = 1, options) => guard.call(WRITE, 'incr', [key, by], options),
     sadd: (key, members, options) =>
-      guard.call(WRITE, 'sadd', toMemberArgs(key, members), options, pick('added')),
+      guard.call(WRITE, 'sadd', toMemberArgs(key, members), options, ({ value }) => value.added),
     srem: (key, members, options) =>
-      guard.call(WRITE, 'srem', toMemberArgs(key, members), options, pick('removed')),
+      guard.call(WRITE, 'srem', toMemberArgs(key, members), options, ({ value }) => value.removed),
   };
 }
 
-const pick =
-  (name: string) =>
-  ({ value }: Reply): unknown =>
-    (value as Record<string, unknown>)[name];
+const isPair = (given: unknown): boolean => Array.isArray(given) && given.length === 2;
 
-const getResults = ({ value }: Reply): unknown =>
-  (value as { results: (SetResult | MutationResult)[] }).results;
+const getCount = ({ value }: Reply<{ count: number }>): number => value.count;
+
+const getResults = <T>({ value }: Reply<{ results: T[] }>): T[] => value.results;

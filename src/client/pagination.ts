@@ -6,12 +6,12 @@ import { RumeurError } from '../model/base/errors.js';
 
 /** Requests pages until the last one, and yields the rows of each. A page may be empty. */
 export async function* readPages<T>(
-  request: (after: string | undefined) => Promise<Reply>,
+  request: (after: string | undefined) => Promise<Reply<readonly T[]>>,
 ): AsyncGenerator<readonly T[]> {
   let after: string | undefined;
   do {
     const reply = await request(after);
-    yield reply.value as T[];
+    yield reply.value;
     ({ after } = reply);
     // Yield to the event loop between pages. An embedded peer replies synchronously, so without this pause a
     // long listing would block the event loop.
@@ -25,7 +25,7 @@ export async function* readPages<T>(
  * @throws `ARGUMENT_INVALID` for a limit that is not a positive integer
  */
 export async function* readRows<T>(
-  request: (page: { readonly limit: number; readonly after?: string }) => Promise<Reply>,
+  request: (page: { readonly limit: number; readonly after?: string }) => Promise<Reply<readonly T[]>>,
   limit: unknown = Infinity,
 ): AsyncGenerator<T> {
   if (typeof limit !== 'number' || limit < 1 || !(Number.isInteger(limit) || limit === Infinity)) {

@@ -6,7 +6,6 @@
  */
 import { type LibraryLimits, LIMITS_EVENT } from '../contract/client-handshake.js';
 import type { CallKind, Invoker, StreamSource } from '../contract/invoker.js';
-import type { Reply } from '../contract/operation.js';
 import type { ClusterIdentity } from '../contract/types/peer-report.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { READ } from './close-and-abort-guard.js';
@@ -16,6 +15,7 @@ import { RemoteStreams } from './remote-streams.js';
 import { checkRequestSize } from './request-size.js';
 import type { PlainSession } from './sessions/plain-session.js';
 import { waitAtMost } from '../contract/abort.js';
+import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../contract/operations/operation-map.js';
 
 /** Minimum time between two attempts to connect, in milliseconds. */
 const REDIAL_INTERVAL_MS = 250;
@@ -96,13 +96,13 @@ export class RemoteInvoker implements Invoker {
     }
   }
 
-  call(
-    name: string,
-    args: readonly unknown[],
+  call<N extends OperationName>(
+    name: N,
+    args: ArgsOf<N>,
     options: unknown,
     kind: CallKind,
     signal?: AbortSignal,
-  ): Promise<Reply> {
+  ): Promise<ReplyOf<N, 'stored'>> {
     const reply = this.#send(name, args, options === undefined ? {} : options, kind, signal);
     const remove = (): void => void this.#inFlight.delete(reply);
     this.#inFlight.add(reply);
@@ -110,13 +110,13 @@ export class RemoteInvoker implements Invoker {
     return reply;
   }
 
-  async #send(
-    name: string,
-    args: readonly unknown[],
+  async #send<N extends OperationName>(
+    name: N,
+    args: ArgsOf<N>,
     options: unknown,
     { isWrite, isLong }: CallKind,
     signal: AbortSignal | undefined,
-  ): Promise<Reply> {
+  ): Promise<ReplyOf<N, 'stored'>> {
     checkRequestSize(this.limits, args, options);
     if (this.#opening !== undefined || !this.#connection.isOpen) await this.open();
     signal?.throwIfAborted();
@@ -133,7 +133,7 @@ export class RemoteInvoker implements Invoker {
     }
   }
 
-  stream(name: 'watch' | 'subscribe', args: readonly unknown[], options: unknown): StreamSource {
+  stream(name: StreamName, args: ArgsOf<StreamName>, options: unknown): StreamSource {
     return this.#streams.open(name, args, options);
   }
 

@@ -5,16 +5,16 @@
  * restarts the feed from the last cursor.
  */
 import type { StreamItem, StreamSource } from '../contract/invoker.js';
-import type { Reply } from '../contract/operation.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { Connection } from './connection.js';
 import { isRecord } from './connection-errors.js';
 import { StreamBuffer } from '../contract/stream-buffer.js';
+import type { ArgsOf, ReplyOf, StreamName } from '../contract/operations/operation-map.js';
 
 /** A change feed pauses when its buffer holds more than this many unread bytes. */
 export const MAX_FEED_BUFFER_BYTES = 4 * 2 ** 20;
 
-type Call = (name: string, args: readonly unknown[], options: unknown) => Promise<Reply>;
+type Call = (name: StreamName, args: ArgsOf<StreamName>, options: unknown) => Promise<ReplyOf<StreamName>>;
 /** A `change` or `message` event, or a `failed` event with an `error` field. */
 type StreamEvent = StreamItem & { readonly id: string };
 
@@ -54,7 +54,7 @@ export class RemoteStreams {
     else if (this.#starting > 0) this.#early.push(event);
   }
 
-  open(name: 'watch' | 'subscribe', args: readonly unknown[], options: unknown): StreamSource {
+  open(name: StreamName, args: ArgsOf<StreamName>, options: unknown): StreamSource {
     const isFeed = isRecord(options) && options['since'] !== undefined;
     let pausedAt: unknown;
     let push: (item: StreamItem, bytes: number) => void;
@@ -96,8 +96,8 @@ export class RemoteStreams {
 
   /** Starts a stream at the peer. Returns the function that stops it, which may be called at any time. */
   #start(
-    name: 'watch' | 'subscribe',
-    args: readonly unknown[],
+    name: StreamName,
+    args: ArgsOf<StreamName>,
     options: unknown,
     buffer: StreamBuffer<StreamItem>,
     receive: (item: StreamItem) => void,
@@ -111,8 +111,7 @@ export class RemoteStreams {
       // down.
       this.#connection.call(`un${name}`, id).catch(() => undefined);
     };
-    const onStarted = ({ value }: Reply): void => {
-      const started = value as { id: string; cursor?: string };
+    const onStarted = ({ value: started }: ReplyOf<StreamName>): void => {
       this.#receivers.set((id = started.id), receive);
       this.#startCursors.set(buffer, started.cursor);
       if (isStopped) return stop();

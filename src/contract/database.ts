@@ -534,7 +534,7 @@ export interface Database extends KeyValueStore, Admin {
    * token allows reading only part of a bucket, the result for that bucket omits the counts. So does
    * the result for a bucket of which the peer cannot reach every shard.
    */
-  buckets(options?: AbortOption): Promise<Record<string, BucketInfo>>;
+  buckets(options?: AbortOption): Promise<Record<string, Pick<BucketInfo, 'policy'> & Partial<BucketInfo>>>;
   /**
    * Sends a message to the current subscribers of a topic, at all peers. Delivery is at most once.
    * @param message JSON or a `Uint8Array`

@@ -2,12 +2,12 @@
  * The interface through which the `Database` facade runs operations. It has three implementations: the
  * dispatcher of an embedded peer, a Socket.IO connection, and the cluster client.
  *
- * Names, arguments, options and replies follow the operation definitions. Values are passed as stored text
+ * Names, arguments, options and replies follow `OperationMap`. Values are passed as stored text
  * (`encodeValue`). A call to an embedded peer needs no other serialisation.
  */
 import type { ValueLimits } from './json-validation.js';
 import type { MaybePromise } from './maybe-promise.js';
-import type { Reply } from './operation.js';
+import type { ArgsOf, OperationName, ReplyOf, StreamName } from './operations/operation-map.js';
 
 /** Determines how a remote invoker handles a call that gets no reply. */
 export interface CallKind {
@@ -48,21 +48,22 @@ export interface Invoker {
   readonly limits: ValueLimits;
   /**
    * Runs an operation. It may return or throw synchronously.
+   * @param options as the user passed them. The peer validates them.
    * @param session set for the calls of an explicit session
    */
-  call(
-    name: string,
-    args: readonly unknown[],
+  call<N extends OperationName>(
+    name: N,
+    args: ArgsOf<N>,
     options: unknown,
     kind: CallKind,
     signal?: AbortSignal,
     session?: CallSession,
-  ): MaybePromise<Reply>;
+  ): MaybePromise<ReplyOf<N, 'stored'>>;
   /**
    * Starts a watch or a subscription. The stream includes the effects of every call that is made after this
    * one. May throw synchronously.
    */
-  stream(name: 'watch' | 'subscribe', args: readonly unknown[], options: unknown): StreamSource;
+  stream(name: StreamName, args: ArgsOf<StreamName>, options: unknown): StreamSource;
   /**
    * Registers a listener that runs each time a new pinned connection replaces a lost one. While a listener is
    * registered, the invoker reconnects without waiting for a call. An embedded peer has no such method.

@@ -61,6 +61,8 @@ export function checkKeyPart(
 }
 
 /** Converts an iterable of up to 1,000 items to an array. @throws `ARGUMENT_INVALID` */
+export function parseList<T>(given: Iterable<T>, what: string): T[];
+export function parseList(given: unknown, what: string): unknown[];
 export function parseList(given: unknown, what: string): unknown[] {
   if (typeof given !== 'object' || given === null || !(Symbol.iterator in given)) {
     throw new RumeurError('ARGUMENT_INVALID', `expected a list of ${what}, not ${describeType(given)}`);

@@ -46,8 +46,8 @@ export const accessesLeader = ({ resource }: Action): boolean =>
   resource === 'lock' || resource === 'consensusBucket';
 
 /** The result of an operation. Over Socket.IO, the field `ok: true` is added to it. */
-export interface Reply {
-  readonly value: unknown;
+export interface Reply<Value = unknown> {
+  readonly value: Value;
   readonly found?: boolean;
   readonly more?: true;
   /** The position where the next page begins. Set together with `more`. */

@@ -38,7 +38,7 @@ export function createLocalInvoker(
   return {
     limits: caller.limits,
     call: (name, args, options, _kind, signal) =>
-      dispatcher.call(name, args, options, signal ? { ...caller, signal } : caller),
+      dispatcher.call<typeof name, 'stored'>(name, args, options, signal ? { ...caller, signal } : caller),
     stream(name, args, options) {
       let source: StreamSource | undefined;
       const keep = (opened: StreamSource): string => {

@@ -16,6 +16,15 @@ import type { Services } from './services.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { WriteOp } from '../model/write-op.js';
 import type { WriteResult } from '../contract/types/rows.js';
+import type { OptionalFields } from '../contract/shared-arguments.js';
+import type {
+  ArgsOf,
+  LookupName,
+  OperationName,
+  OptionsOf,
+  ReplyOf,
+  SiblingsReplyOf,
+} from '../contract/operations/operation-map.js';
 
 /** The identity of a caller, and its permissions and quotas. */
 export interface AuthContext {
@@ -151,27 +160,43 @@ export interface Operation extends OperationSpec {
   readonly ndjsonVariant?: Operation;
 }
 
-type Handler<A extends readonly Argument[], O extends OptionSet> = (
+type Handler<A extends readonly Argument[], O extends OptionSet, R = Reply> = (
   caller: Caller,
   args: { readonly [I in keyof A]: A[I] extends Argument<infer T> ? T : never },
   options: InferOptions<O>,
-) => MaybePromise<Reply>;
+) => MaybePromise<R>;
 
-type UntypedHandler = (caller: Caller, args: readonly unknown[], options: object) => MaybePromise<Reply>;
+/** A read of one key has a second form of reply, for the option `siblings`. */
+export type HandlerReply<N extends OperationName> = N extends LookupName
+  ? ReplyOf<N> | SiblingsReplyOf<N>
+  : ReplyOf<N>;
+
+/** Adds no requirement if two types are equal. Otherwise no definition fits, and the compiler shows `Problem`. */
+type RequireEqual<A, B, Problem> = [A, B] extends [B, A] ? unknown : { readonly mismatch: Problem };
+
+/** Ties the name, the arguments and the options of a definition to `OperationMap`. */
+type MatchesMap<N extends OperationName, A extends readonly Argument[], O extends OptionSet> = {
+  readonly name: N;
+} & RequireEqual<A['length'], ArgsOf<N>['length'], 'the arguments differ from OperationMap'> &
+  RequireEqual<
+    Required<OptionalFields<InferOptions<O>>>,
+    Required<Omit<OptionsOf<N>, 'session'>>,
+    'the options differ from OperationMap'
+  >;
 
 /** The reply of an `ndjsonVariant`: pages of rows. */
 export interface RowsReply {
   readonly value: AsyncIterable<readonly unknown[]>;
 }
 
-export interface Definition<A extends readonly Argument[], O extends OptionSet> extends Omit<
+export interface Definition<A extends readonly Argument[], O extends OptionSet, R = Reply> extends Omit<
   OperationSpec,
   'args' | 'options'
 > {
   readonly args?: A;
   readonly options?: O;
   /** Receives the parsed arguments and validated options. A read should return synchronously when it can. */
-  readonly handler: Handler<A, O>;
+  readonly handler: Handler<A, O, R>;
   /** Used instead of `handler` for HTTP requests. */
   readonly httpHandler?: Handler<A, O>;
   /** Set for a scan whose pages an HTTP client can request as one NDJSON stream. */
@@ -182,6 +207,7 @@ export interface Definition<A extends readonly Argument[], O extends OptionSet> 
 
 /**
  * Builds an operation from its definition. Add the result to the feature's list, which `OPERATIONS` includes.
+ * The definition must match its entry in `OperationMap`.
  *
  * The definition must declare every argument and option, because the dispatcher rejects undeclared options.
  * It must set `access` and `resource` to cover all data that the handler touches, because the authorizer
@@ -196,6 +222,15 @@ export interface Definition<A extends readonly Argument[], O extends OptionSet> 
  * Any other handler receives the user's name, and must resolve it with `service.placement`.
  */
 export function defineOperation<
+  N extends OperationName,
+  const A extends readonly Argument[] = readonly [],
+  O extends OptionSet = Pick<OptionSet, never>,
+>(definition: Definition<A, O, HandlerReply<NoInfer<N>>> & MatchesMap<N, A, O>): Operation {
+  return buildOperation<A, O>(definition);
+}
+
+/** Like `defineOperation`, but also accepts an operation that is not in `OperationMap`. */
+export function buildOperation<
   const A extends readonly Argument[] = readonly [],
   O extends OptionSet = Readonly<Record<string, never>>,
 >({ handler, httpHandler, streamsPages, route, ...definition }: Definition<A, O>): Operation {
@@ -208,7 +243,7 @@ export function defineOperation<
       const args = spec.args.map((argument, i) => argument.parse(given[i], caller, options));
       return options.session === undefined || !accessesKeys(spec)
         ? handle(caller, args as Parameters<typeof handle>[1], options as InferOptions<O>)
-        : caller.service.sessions.run(spec, caller, args, options, handle as unknown as UntypedHandler);
+        : caller.service.sessions.run(spec, caller, args, options, handle as unknown as Operation['run']);
     };
     const run: Operation['run'] = (caller, given, options) => {
       const { placement, consensus } = caller.service;

@@ -39,6 +39,7 @@ import type { MaybePromise } from '../contract/maybe-promise.js';
 import { STATUS_OPERATIONS } from './status/operations.js';
 import { TRANSACTION_OPERATIONS } from './transactions/operations.js';
 import { WATCH_OPERATIONS } from './watch/operations.js';
+import type { ArgsOf, Encoding, OperationName, ReplyOf } from '../contract/operations/operation-map.js';
 
 export { withReplayCondition } from './placement/replay-condition.js';
 export { findStart, openFeed, resolveStreamBucket } from './watch/routed-streams.js';
@@ -141,6 +142,12 @@ export class Dispatcher {
    * Runs an operation for the embedded library. The call is not counted in the request metrics. Errors are
    * the same as for `dispatch`.
    */
+  call<N extends OperationName, E extends Encoding = 'json'>(
+    name: N,
+    args: ArgsOf<N>,
+    given?: unknown,
+    caller?: Caller,
+  ): MaybePromise<ReplyOf<N, E>>;
   call(
     name: string,
     args: readonly unknown[],

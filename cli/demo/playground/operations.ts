@@ -4,7 +4,6 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { BucketDetails } from '../../../src/contract/schemas/buckets.js';
 import { openConnection } from '../../connection.js';
 import type { DemoCluster } from '../cluster.js';
 import { START_TIMEOUT_MS } from './ipc-channel.js';
@@ -41,7 +40,7 @@ export function addOperations({ plans, pairs }: PlaygroundPlan, folder: string):
 export async function writeEvents(cluster: DemoCluster, url: string): Promise<void> {
   const client = await openConnection(url, START_TIMEOUT_MS);
   const isServed = async (): Promise<boolean> => {
-    const { placement } = (await client.call('showBucket', BUCKET, {})).value as BucketDetails;
+    const { placement } = (await client.call('showBucket', BUCKET, {})).value;
     return placement.flatMap(({ holders }) => holders).every(({ state }) => state === 'serving');
   };
   try {

@@ -105,7 +105,7 @@ In sync after: time since the last write, or since the peer's last start if that
   async #poll(peer: ConnectedPeer): Promise<void> {
     const { name, client } = peer;
     try {
-      const { buckets, counters } = (await client.call('status', {})).value as Status;
+      const { buckets, counters } = (await client.call('status', {})).value;
       const { keys = 0, hash = '' } = buckets['default'] ?? {};
       const previous = this.#samples.get(name);
       const since = previous?.hash === hash ? previous.since : performance.now();

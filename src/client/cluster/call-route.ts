@@ -1,12 +1,16 @@
 /** Describes where a call may go and what it must wait for. This module has no I/O, timers or clock. */
 import type { CallKind } from '../../contract/invoker.js';
 import { isRecord } from '../connection-errors.js';
+import { getRouting, type OperationRouting } from '../../contract/operations/operation-routing.js';
+import type { OperationName } from '../../contract/operations/operation-map.js';
+import { getItemKey } from '../../model/base/sessions/session-state.js';
 
 /** Calls with the same access to a key run concurrently, except for `write`. */
 export type KeyAccess = 'read' | 'increment' | 'write';
 
 export interface CallRoute extends CallKind {
-  readonly name: string;
+  readonly name: OperationName;
+  readonly routing: OperationRouting;
   /**
    * - `balanced`: any endpoint, by the balancing rule.
    * - `leader`: the leader if the bucket has one, and otherwise any endpoint.
@@ -23,93 +27,69 @@ export interface CallRoute extends CallKind {
   readonly options: Readonly<Record<string, unknown>>;
 }
 
-const KEY_CALLS = new Set([
-  'get',
-  'entry',
-  'smembers',
-  'set',
-  'delete',
-  'touch',
-  'lease',
-  'incr',
-  'sadd',
-  'srem',
-]);
-const KEY_LIST_CALLS = new Set(['getMany', 'setMany', 'batch']);
-const LOCK_CALLS = new Set(['lock', 'renewLock', 'unlock', 'forceUnlock', 'locks']);
-const RANGE_CALLS = new Set(['keys', 'entries', 'clear', 'invalidate', 'watch', 'subscribe']);
-const PEER_CHANGES = new Set(['addPeer', 'removePeer', 'join', 'recoverQuorum']);
-
 /** The arguments and options need not be valid, because the peer validates them. */
 export function describeCall(
-  name: string,
+  name: OperationName,
   args: readonly unknown[],
   given: unknown,
   kind: CallKind,
 ): CallRoute {
   const options = isRecord(given) ? given : {};
-  if (name === 'txn') return describeTransaction(args[0], options, kind);
+  const routing = getRouting(name);
+  const { subject } = routing;
   const named = typeof options['bucket'] === 'string' ? options['bucket'] : undefined;
-  const bucket = named ?? (LOCK_CALLS.has(name) ? undefined : 'default');
+  let bucket = named ?? (subject === 'lock' ? undefined : 'default');
+  const keys = listKeys(subject, args[0], bucket);
+  // A transaction goes to the leader of its first bucket by name, which records the decision.
+  if (subject === 'transaction') bucket = keys.sort()[0]?.split(' ')[0] ?? 'default';
   const { isWrite, isLong } = kind;
   return {
     name,
+    routing,
     isWrite,
     isLong,
-    target: findTarget(name, kind, options),
+    target: findTarget(subject, kind, options),
     bucket,
-    keys: listKeys(name, args[0], `${bucket} `),
-    access: name === 'incr' ? 'increment' : isWrite ? 'write' : 'read',
-    options,
-  };
-}
-
-/** Routes a transaction to the leader of its first bucket by name, which records the decision. */
-function describeTransaction(items: unknown, options: CallRoute['options'], kind: CallKind): CallRoute {
-  const keys = (Array.isArray(items) ? items : [])
-    .filter(isRecord)
-    .map(({ bucket = options['bucket'] ?? 'default', key }) => `${String(bucket)} ${String(key)}`)
-    .sort();
-  return {
-    ...kind,
-    name: 'txn',
-    target: 'leader',
-    bucket: keys[0]?.split(' ')[0] ?? 'default',
-    keys: [...new Set(keys)],
-    access: kind.isWrite ? 'write' : 'read',
+    keys,
+    access: routing.access ?? (isWrite ? 'write' : 'read'),
     options,
   };
 }
 
 function findTarget(
-  name: string,
+  subject: OperationRouting['subject'],
   { isWrite, isPinned }: CallKind,
   options: CallRoute['options'],
 ): CallRoute['target'] {
   if (isPinned) return 'pinned';
-  if (KEY_CALLS.has(name) || KEY_LIST_CALLS.has(name) || RANGE_CALLS.has(name)) {
-    return isWrite || options['consistency'] === 'linearizable' ? 'leader' : 'balanced';
-  }
-  if (LOCK_CALLS.has(name)) return 'leader';
-  return PEER_CHANGES.has(name) ? 'first' : 'first-available';
+  if (subject === 'peer') return 'first';
+  if (subject === 'admin') return 'first-available';
+  if (subject === 'lock' || subject === 'transaction') return 'leader';
+  const needsLeader = isWrite || options['consistency'] === 'linearizable';
+  return needsLeader ? 'leader' : 'balanced';
 }
 
-function listKeys(name: string, subject: unknown, prefix: string): string[] {
+function listKeys(
+  subject: OperationRouting['subject'],
+  argument: unknown,
+  bucket: string | undefined,
+): string[] {
   // All messages share one key, which keeps them in order.
-  if (name === 'publish') return [''];
-  if (KEY_CALLS.has(name)) return typeof subject === 'string' ? [prefix + subject] : [];
-  if (!KEY_LIST_CALLS.has(name) || !Array.isArray(subject)) return [];
-  const keys = subject.map((item: unknown): unknown => {
-    if (Array.isArray(item)) return item[0];
-    if (isRecord(item)) return item['key'];
-    return item;
+  if (subject === 'message') return [''];
+  if (subject === 'key') return [`${bucket} ${getItemKey(argument)}`];
+  if (subject !== 'keyList' && subject !== 'transaction') return [];
+  if (!Array.isArray(argument)) return [];
+  const keys = argument.filter(getItemKey).map((item: { bucket?: unknown }) => {
+    // An item of a transaction may name its own bucket.
+    const itemBucket = typeof item.bucket === 'string' ? item.bucket : bucket;
+    return `${itemBucket} ${getItemKey(item)}`;
   });
-  return [...new Set(keys)].flatMap((key) => (typeof key === 'string' ? prefix + key : []));
+  return [...new Set(keys)];
 }
 
 /** Whether a watch or a subscription can report the effect of the call. */
 export const isVisibleToStreams = (route: CallRoute): boolean =>
-  route.isWrite && !isAdminCall(route) && !LOCK_CALLS.has(route.name);
+  route.isWrite && !isAdminCall(route) && route.routing.subject !== 'lock';
 
 /** Whether the call administers or describes a peer, as opposed to accessing data. */
 export const isAdminCall = ({ target }: CallRoute): boolean =>

@@ -6,7 +6,6 @@ import { ExponentialBackoff, halfJitterGenerator, type IBackoff } from 'cockatie
 import { waitAtMost } from '../../contract/abort.js';
 import type { LibraryLimits, ReplayCondition } from '../../contract/client-handshake.js';
 import type { CallKind, CallSession, Invoker, StreamSource } from '../../contract/invoker.js';
-import type { Reply } from '../../contract/operation.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { READ } from '../close-and-abort-guard.js';
 import { checkRequestSize } from '../request-size.js';
@@ -24,6 +23,7 @@ import {
   type RetryVerdict,
   toUnknownOutcome,
 } from './retry-rules.js';
+import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
 
 /** The pause after a call has failed at every endpoint that it may use. */
 const RETRY_BACKOFF = new ExponentialBackoff({
@@ -99,23 +99,24 @@ export class ClusterInvoker implements Invoker {
     return this.#pool.limits;
   }
 
-  call(
-    name: string,
-    args: readonly unknown[],
+  call<N extends OperationName>(
+    name: N,
+    args: ArgsOf<N>,
     given: unknown,
     kind: CallKind,
     signal?: AbortSignal,
     session?: CallSession,
-  ): Promise<Reply> {
+  ): Promise<ReplyOf<N, 'stored'>> {
     const options = given === undefined ? {} : given;
     checkRequestSize(this.limits, args, options);
     const route = describeCall(name, args, options, kind);
     // Options that are not an object are sent unchanged, and the peer rejects them.
     const hasValidOptions = route.options === options;
-    const expires = kind.isWrite && hasValidOptions && name !== 'publish' && !isAdminCall(route);
-    const attempt: PendingCall<Reply>['attempt'] = (endpoint, call) => {
+    const isMessage = route.routing.subject === 'message';
+    const expires = kind.isWrite && hasValidOptions && !isMessage && !isAdminCall(route);
+    const attempt: PendingCall<ReplyOf<N, 'stored'>>['attempt'] = (endpoint, call) => {
       // One connection keeps the messages in order, so the next message need not wait for the reply.
-      if (name === 'publish') this.#leaveOrder(call);
+      if (isMessage) this.#leaveOrder(call);
       const notAfter = expires ? endpoint.reserveExpiry(call.expirations, call.deadline) : undefined;
       const requires = isReplayable(route) ? this.#chooseCondition(endpoint, call) : undefined;
       // JSON omits the fields that are undefined. `Object.assign` is faster here than a spread.
@@ -134,7 +135,7 @@ export class ClusterInvoker implements Invoker {
     return this.#run(route, signal, attempt, streams, this.#getRouting(session?.owner ?? this));
   }
 
-  #chooseCondition(endpoint: ClusterEndpoint, call: PendingCall<Reply>): ReplayCondition | undefined {
+  #chooseCondition<T>(endpoint: ClusterEndpoint, call: PendingCall<T>): ReplayCondition | undefined {
     // The peer's own copy recognizes an earlier attempt only if that attempt could not run anywhere else.
     if (call.mayBeApplied) return call.mayRunAnywhere ? 'leader' : 'own-copy';
     if (!this.#expectsOwnCopy?.(endpoint, call.route)) call.mayRunAnywhere = true;
@@ -272,7 +273,7 @@ export class ClusterInvoker implements Invoker {
     (call.tried ??= new Set()).add(endpoint);
   }
 
-  stream(name: 'watch' | 'subscribe', args: readonly unknown[], given: unknown): StreamSource {
+  stream(name: StreamName, args: ArgsOf<StreamName>, given: unknown): StreamSource {
     checkRequestSize(this.limits, args, given ?? {});
     return new ResumingStream(given === undefined ? {} : given, (options) => {
       const route = describeCall(name, args, options, READ);

@@ -179,7 +179,7 @@ export class EndpointPool {
   }
 
   isLeaderBucket(route: CallRoute): boolean {
-    return route.name === 'txn' || this.#findLeader(route) !== undefined;
+    return route.routing.subject === 'transaction' || this.#findLeader(route) !== undefined;
   }
 
   /** Replaces all connections, because `createConnection` now leads to another process. */

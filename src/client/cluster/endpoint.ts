@@ -19,7 +19,6 @@ import {
   STOPPING_EVENT,
 } from '../../contract/client-handshake.js';
 import type { StreamSource } from '../../contract/invoker.js';
-import type { Reply } from '../../contract/operation.js';
 import type { PeerReport } from '../../contract/types/peer-report.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { type Connection, isUnanswered } from '../connection.js';
@@ -30,6 +29,8 @@ import { averageRtt, type BalancedEndpoint } from './balancer.js';
 import { FROZEN_AFTER_MS, type ObservedEndpoint, PROBE_INTERVAL_MS, TICK_MS } from './health.js';
 import type { EndpointInfo } from './options.js';
 import { isPeerFailure } from './retry-rules.js';
+import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
+import { getRouting } from '../../contract/operations/operation-routing.js';
 
 /** The circuit opens after this many consecutive failures. */
 const MAX_FAILURES = 3;
@@ -242,9 +243,13 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     return Math.floor(expiresAt + this.#clockOffsetMs);
   }
 
-  async send(name: string, args: readonly unknown[], options: unknown, timeoutMs: number): Promise<Reply> {
-    // A lock request can wait for a long time. It causes no load, and it is safe to repeat after a drain.
-    const load = name === 'lock' ? 0 : 1;
+  async send<N extends OperationName>(
+    name: N,
+    args: ArgsOf<N>,
+    options: unknown,
+    timeoutMs: number,
+  ): Promise<ReplyOf<N, 'stored'>> {
+    const load = getRouting(name).isBlocking ? 0 : 1;
     const connection = this.connection as Connection;
     this.requests++;
     this.inFlight += load;
@@ -272,7 +277,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     this.#breaker.execute(() => failure && Promise.reject(failure)).catch(() => this.#host.onChange(this));
   }
 
-  openStream(name: 'watch' | 'subscribe', args: readonly unknown[], options: unknown): StreamSource {
+  openStream(name: StreamName, args: ArgsOf<StreamName>, options: unknown): StreamSource {
     return (this.#streams as RemoteStreams).open(name, args, options);
   }
 

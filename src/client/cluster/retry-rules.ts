@@ -69,7 +69,7 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
   // These writes can fail after their first step: a bulk delete, a delete of a set, and a wait for `acks`.
   const hasSteps =
     route.isLong ||
-    (route.name === 'delete' && !isLeaderBucket) ||
+    (route.routing.hasSteps === true && !isLeaderBucket) ||
     (code === 'CATCHING_UP' && route.options['acks'] !== undefined);
   return hasSteps ? 'fail' : (NOT_EXECUTED[code] ?? 'fail');
 }
@@ -80,17 +80,17 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
  */
 export function canReplay(route: CallRoute, mayMeetCondition: boolean, elapsedMs: number): boolean {
   if (!mayMeetCondition) return false;
-  if (usesLease(route)) return true;
+  if (isIdempotent(route)) return true;
   return isReplayable(route) && elapsedMs < MAX_REPLAY_MS;
 }
 
 /** The two writes of `getOrSet`: a lease changes no value, and a leased write applies only to a missing key. */
-const usesLease = ({ name, options }: CallRoute): boolean =>
-  name === 'lease' || options['lease'] !== undefined;
+const isIdempotent = ({ routing, options }: CallRoute): boolean =>
+  routing.isIdempotent === true || options['lease'] !== undefined;
 
 /** Whether one store can safely execute the write twice. */
 export const isReplayable = (route: CallRoute): boolean =>
-  usesLease(route) || route.options['idempotencyKey'] !== undefined;
+  isIdempotent(route) || route.options['idempotencyKey'] !== undefined;
 
 /**
  * Whether an error counts for the circuit breaker. Limits and invalid requests do not count, because a caller

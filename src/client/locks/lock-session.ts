@@ -92,11 +92,14 @@ export class LockSession {
       signal?.throwIfAborted();
       const age = startStopwatch();
       const waitedMs = Math.floor(this.#waited());
-      const waitMs = Math.max(0, Math.min(POLL_MS, timeoutMs - waitedMs));
-      const id = this.#id;
-      const mode = this.#mode;
-      const ttlMs = this.ttlMs;
-      const fencingToken = await this.#client.lock({ id, mode, ttlMs, waitMs, waitedMs });
+      const waitMs = Math.min(POLL_MS, timeoutMs - waitedMs);
+      const fencingToken = await this.#client.lock({
+        id: this.#id,
+        mode: this.#mode,
+        ttlMs: this.ttlMs,
+        timeoutMs: waitMs > 0 ? waitMs : undefined,
+        waitedMs,
+      });
       // The peer retries a request across leader elections, so the leader can grant the lock late. By then,
       // the caller may have aborted and the session may already have sent its release request. In that case,
       // release the lock again.

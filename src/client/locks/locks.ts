@@ -9,7 +9,7 @@ export function createLocks(guard: CallGuard, request: LockRequester): Locks {
   return {
     request: (name: string, ...rest: readonly unknown[]): Promise<unknown> => request(guard, name, ...rest),
     forceUnlock: (name, options) =>
-      guard.call(WRITE, 'forceUnlock', [name], options, ({ value }) => (value as { holders: [] }).holders),
+      guard.call(WRITE, 'forceUnlock', [name], options, ({ value }) => value.holders),
     query: (options) => guard.call(READ, 'locks', [], options),
   };
 }

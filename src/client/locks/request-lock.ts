@@ -4,7 +4,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import { getAbortSignal } from '../../contract/abort.js';
 import { type CallGuard, WRITE } from '../close-and-abort-guard.js';
 import { isRecord } from '../connection-errors.js';
-import { createLockClient } from './lock-client.js';
+import type { LockClient } from './lock-client.js';
 import { LockSession } from './lock-session.js';
 
 /**
@@ -26,9 +26,12 @@ export async function requestLock(
   const { bucket } = options;
   // The `lock` operation validates the remaining options, and rejects unknown ones.
   const others = { ...options, signal: undefined, ifAvailable: undefined, timeoutMs: undefined };
-  const client = createLockClient(RETRY_MS, (event, own) =>
-    guard.call(WRITE, event, [name], event === 'lock' ? others : { bucket }, undefined, own),
-  );
+  const client: LockClient = {
+    retryMs: RETRY_MS,
+    lock: (request) => guard.call(WRITE, 'lock', [name], others, ({ value }) => value.fencingToken, request),
+    renew: (id) => guard.call(WRITE, 'renewLock', [name], { bucket }, undefined, { id }),
+    unlock: (id) => guard.call(WRITE, 'unlock', [name], { bucket }, undefined, { id }),
+  };
   const session = new LockSession(client, name, options);
   const removeListener = guard.lifetime.onClose(() => session.close());
   return session.hold(callback as (lock: Lock | null) => unknown).finally(removeListener);

@@ -8,7 +8,6 @@
  * `attach` each connection before it opens, and send its calls through `call`.
  */
 import { SESSION_EVENT, type SessionUpdate } from '../../contract/client-handshake.js';
-import type { Reply } from '../../contract/operation.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import {
   formatWithin,
@@ -27,6 +26,7 @@ import {
 import type { Connection } from '../connection.js';
 import { isRecord } from '../connection-errors.js';
 import { KnownCluster } from './known-cluster.js';
+import type { ArgsOf, OperationName, OptionsOf, ReplyOf } from '../../contract/operations/operation-map.js';
 
 /** The rejections that show that a peer has had the client's writes. */
 const EXECUTED_CODES = ['PRECONDITION_FAILED', 'EXISTS'];
@@ -87,14 +87,14 @@ export class PlainSession {
   }
 
   /** Like `Connection.callWithin`. A call that has the option `session` belongs to an explicit session. */
-  async call(
+  async call<N extends OperationName>(
     connection: Connection,
     timeoutMs: number,
-    name: string,
-    args: readonly unknown[],
+    name: N,
+    args: ArgsOf<N>,
     options: unknown,
-  ): Promise<Reply> {
-    const send = (): Promise<Reply> => connection.callWithin(timeoutMs, name, ...args, options);
+  ): Promise<ReplyOf<N, 'stored'>> {
+    const send = () => connection.callWithin<N, 'stored'>(timeoutMs, name, ...args, options as OptionsOf<N>);
     if (!isRecord(options) || 'session' in options) return send();
     const call = { name, args, options };
     const startedAt = performance.now();

@@ -4,7 +4,6 @@
  */
 import type { CallKind, Invoker, StreamSource } from '../../contract/invoker.js';
 import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
-import type { Reply } from '../../contract/operation.js';
 import {
   ALL_BUCKETS,
   formatRow,
@@ -15,6 +14,7 @@ import {
 } from '../../model/base/session-token.js';
 import { selectRows, type SessionCall, SessionState } from '../../model/base/sessions/session-state.js';
 import { isRecord } from '../connection-errors.js';
+import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
 
 export class SessionInvoker implements Invoker {
   state = new SessionState();
@@ -37,13 +37,13 @@ export class SessionInvoker implements Invoker {
     this.#whole = undefined;
   }
 
-  call(
-    name: string,
-    args: readonly unknown[],
+  call<N extends OperationName>(
+    name: N,
+    args: ArgsOf<N>,
     options: unknown = {},
     kind: CallKind,
     signal?: AbortSignal,
-  ): MaybePromise<Reply> {
+  ): MaybePromise<ReplyOf<N, 'stored'>> {
     // Messages are not stored, so they need no token. The dispatcher rejects options that are not an object.
     if (name === 'publish' || !isRecord(options)) return this.#base.call(name, args, options, kind, signal);
     const { state } = this;
@@ -64,7 +64,7 @@ export class SessionInvoker implements Invoker {
     });
   }
 
-  stream(name: 'watch' | 'subscribe', args: readonly unknown[], options: unknown = {}): StreamSource {
+  stream(name: StreamName, args: ArgsOf<StreamName>, options: unknown = {}): StreamSource {
     if (name !== 'watch' || !isRecord(options)) return this.#base.stream(name, args, options);
     return this.#base.stream(name, args, { session: this.#formatFor({ name, args, options }), ...options });
   }

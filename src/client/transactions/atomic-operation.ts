@@ -3,33 +3,29 @@ import type { AtomicOperation } from '../../contract/types/transaction-builders.
 import { RumeurError } from '../../model/base/errors.js';
 import { type CallGuard, WRITE } from '../close-and-abort-guard.js';
 import { discardLoads } from '../get-or-set.js';
-
-interface CollectedItem {
-  readonly key: string;
-  readonly deleted?: true;
-}
+import type { TransactionItem } from '../../contract/types/transactions.js';
 
 /** Collects the items of one `txn` call. The operation validates their keys and options. */
 export function createAtomicOperation(guard: CallGuard): AtomicOperation {
-  let items: CollectedItem[] | undefined = [];
-  const getItems = (): CollectedItem[] => {
+  let items: TransactionItem[] | undefined = [];
+  const getItems = (): TransactionItem[] => {
     if (items) return items;
     throw new RumeurError('INVALID_STATE', 'commit was already called');
   };
-  const add = (key: string, options: object | undefined, fields: object): AtomicOperation => {
-    getItems().push({ ...options, key, ...fields });
+  const add = (item: TransactionItem): AtomicOperation => {
+    getItems().push(item);
     return operation;
   };
   const operation: AtomicOperation = {
-    check: (key, version, options) => add(key, options, { version }),
-    set: (key, value, options) => add(key, options, { value: encodeValue(value, guard.invoker.limits) }),
-    delete: (key, options) => add(key, options, { deleted: true }),
-    incr: (key, incr = 1, options) => add(key, options, { incr }),
+    check: (key, version, options) => add({ ...options, key, version }),
+    set: (key, value, options) => add({ ...options, key, value: encodeValue(value, guard.invoker.limits) }),
+    delete: (key, options) => add({ ...options, key, deleted: true }),
+    incr: (key, incr = 1, options) => add({ ...options, key, incr }),
     async commit(options) {
       const list = getItems();
       items = undefined;
       for (const item of list) {
-        if (item.deleted) discardLoads(guard, item, item.key);
+        if ('deleted' in item) discardLoads(guard, item, item.key);
       }
       return guard.call(WRITE, 'txn', [list], options);
     },

@@ -4,7 +4,6 @@
  */
 import { describeType } from '../../contract/json-validation.js';
 import type { Transaction } from '../../contract/types/transaction-builders.js';
-import type { TransactionResult } from '../../contract/types/transactions.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { type CallGuard, READ, WRITE } from '../close-and-abort-guard.js';
 import { discardLoads } from '../get-or-set.js';
@@ -72,8 +71,8 @@ async function commit(
     if (deleted) discardLoads(guard, { bucket }, key);
   }
   try {
-    const args = [[...checks, ...writes]];
-    const result = await guard.call<TransactionResult>(isReadOnly ? READ : WRITE, 'txn', args, { signal });
+    const items = [...checks, ...writes];
+    const result = await guard.call(isReadOnly ? READ : WRITE, 'txn', [items], { signal });
     if (result.ok) return undefined;
     const [first] = result.failed;
     return `the key ${JSON.stringify(first?.key)} in bucket '${first?.bucket}' changed after it was read`;

@@ -2,20 +2,20 @@
 import { describeType } from '../../contract/json-validation.js';
 import { checkKey, decodeValue, encodeValue, parseList } from '../../contract/key-value-validation.js';
 import { MAX_LIST } from '../../contract/limits.js';
-import type { Reply } from '../../contract/operation.js';
-import type { Row } from '../../contract/types/rows.js';
 import type { Transaction } from '../../contract/types/transaction-builders.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import { type CallGuard, READ } from '../close-and-abort-guard.js';
 import { isRecord } from '../connection-errors.js';
+import type { ReplyOf } from '../../contract/operations/operation-map.js';
 
 interface KeyInBucket {
   readonly bucket: string;
   readonly key: string;
 }
 
-type BufferedWrite = KeyInBucket & { readonly value?: string; readonly deleted?: true };
+type BufferedWrite = KeyInBucket &
+  ({ readonly value: string; readonly deleted?: never } | { readonly deleted: true; readonly value?: never });
 
 /** The items of the `txn` call that commits a run. */
 export interface RunItems {
@@ -86,12 +86,11 @@ export class TransactionRun {
     const earlier = this.#reads.get(id);
     if (earlier) return earlier;
     this.#checkRoom();
-    const addCheck = ({ found, value }: Reply): string | undefined => {
-      const row = found === true ? (value as Row) : undefined;
+    const addCheck = ({ value: row }: ReplyOf<'entry', 'stored'>): string | undefined => {
       this.#checks.push({ bucket, key, version: row?.version ?? null });
       return row?.value;
     };
-    const options = { bucket, consistency: 'linearizable', signal: this.#signal };
+    const options = { bucket, consistency: 'linearizable', signal: this.#signal } as const;
     const text = this.#guard.call(READ, 'entry', [key], options, addCheck);
     this.#reads.set(id, text);
     // The callback receives the error, and may read the key again.

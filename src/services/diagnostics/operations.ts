@@ -14,6 +14,7 @@ import { FAULT } from '../../contract/demo-fault.js';
 import type { CurrentWrite } from '../../contract/types/explain-key-result.js';
 import { readWithConsistency } from '../consensus/linearizable-read.js';
 import { defineOperation, type Operation } from '../define-operation.js';
+import type { ExplainedValue, ValueOf } from '../../contract/operations/operation-map.js';
 
 const VERSION = defineArgument({
   name: 'version',
@@ -35,7 +36,7 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     resource: 'key',
     http: { method: 'GET', path: '/explain/{key}' },
     handler: ({ service, codec }, [key], options) => {
-      const format = ({ value, ...rest }: CurrentWrite): object =>
+      const format = ({ value, ...rest }: CurrentWrite): ExplainedValue<'json'> =>
         value === null
           ? { deleted: true, ...rest }
           : { ...(rest.omitted === undefined && codec.decodeListed(value, options)), ...rest };
@@ -72,7 +73,9 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'everything',
     http: { method: 'GET', path: '/node-summary' },
-    handler: ({ service }) => ({ value: JSON.parse(service.diagnostics.monitor.nodeSummary()) as unknown }),
+    handler: ({ service }) => ({
+      value: JSON.parse(service.diagnostics.monitor.nodeSummary()) as ValueOf<'nodeSummary'>,
+    }),
   }),
   defineOperation({
     name: 'trace',

@@ -2,8 +2,6 @@ import * as z from 'zod';
 import { flagOption, invalidArgument, textOption } from '../../contract/parameter-builders.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { RumeurError } from '../../model/base/errors.js';
-import type { Reply } from '../../contract/operation.js';
-import type { SetResult } from '../../contract/types/options.js';
 import { createRestoreError } from '../../model/ephemeral-keys.js';
 import { isDotText } from '../../model/vector/dot.js';
 import type { PutOp } from '../../model/write-op.js';
@@ -12,6 +10,7 @@ import { getBucket, pickOptions } from '../../contract/shared-options.js';
 import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
 import { MAX_CLAIMS } from './remote-keys.js';
 import { formatRestoreToken, parseRestoreToken, type RestoreToken } from './restore-token.js';
+import type { ReplyOf } from '../../contract/operations/operation-map.js';
 
 /** The options that `set` has for ephemeral keys. */
 export const EPHEMERAL_OPTIONS = {
@@ -38,8 +37,8 @@ export function writeEphemeral(
   bucket: string,
   op: PutOp,
   { ephemeral, restores, idempotencyKey }: EphemeralWriteOptions,
-  write: (op: PutOp) => Promise<Reply>,
-): Promise<Reply> {
+  write: (op: PutOp) => Promise<ReplyOf<'set'>>,
+): Promise<ReplyOf<'set'>> {
   if (ephemeral !== true) throw invalidArgument('option "restores" requires option "ephemeral"');
   // A retry over a new connection would return the first result, although that key has been released.
   if (idempotencyKey !== undefined) {
@@ -57,7 +56,7 @@ export function writeEphemeral(
   const target = { bucket: bucket as BucketName, key: op.key, restores: token?.original };
   return caller.service.ephemeral.write(caller.getOwner(), target, async (fields) => {
     const reply = await write({ ...op, ...fields, lastWrite: token?.lastWrite });
-    const written = reply.value as SetResult;
+    const written = reply.value;
     return { value: { ...written, restoreToken: formatRestoreToken(bucket, written, token?.original) } };
   });
 }

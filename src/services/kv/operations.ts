@@ -24,7 +24,7 @@ import type { Argument } from '../../contract/parameter-builders.js';
 import { measureDepth, parseList } from '../../contract/key-value-validation.js';
 import { listVisibleBuckets } from '../auth/allow-all.js';
 import { readManyWithConsistency, readWithConsistency } from '../consensus/linearizable-read.js';
-import { type Caller, defineOperation, type Operation } from '../define-operation.js';
+import { type Caller, defineOperation, type HandlerReply, type Operation } from '../define-operation.js';
 import { EPHEMERAL_OPTIONS, writeEphemeral } from '../ephemeral/operations.js';
 import type { Page, Row, WriteResult } from '../../contract/types/rows.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
@@ -35,6 +35,8 @@ import { runInvalidate } from './writes/bulk-delete-checks.js';
 import { clearRange } from './writes/clear.js';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
 import { checkSince, SINCE_OPTIONS } from '../watch/read-since.js';
+import type { SetResult } from '../../contract/types/options.js';
+import type { ListedEntry, ReplyOf } from '../../contract/operations/operation-map.js';
 
 const KEYS: Argument<string[]> = {
   name: '[keys]',
@@ -48,9 +50,9 @@ const RANGE = ['prefix', 'from', 'to'] as const;
 const PAGE = [...RANGE, 'after', 'reverse', 'limit'] as const;
 const COMMIT = ['idempotencyKey', 'acks', 'timeoutMs'] as const;
 
-const NOT_FOUND: Reply = { value: null, found: false };
+const NOT_FOUND = { value: null, found: false } as const;
 
-const defineCounterOperation = (name: string, summary: string, sign: 1 | -1): Operation =>
+const defineCounterOperation = (name: 'incr' | 'decr', summary: string, sign: 1 | -1): Operation =>
   defineOperation({
     name,
     summary,
@@ -126,7 +128,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'key',
     http: { method: 'DELETE', path: '/key/{key}' },
     handler: (caller, [key], options) =>
-      writeOne(caller, { key, value: null, ...parseWriteOptions(options) }, options),
+      writeOne(caller, { key, value: null, ...parseWriteOptions(options) }, options, unchanged),
   }),
   defineOperation({
     name: 'touch',
@@ -138,7 +140,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'content',
     http: { method: 'POST', path: '/key/{key}/touch' },
     handler: (caller, [key], options) =>
-      writeOne(caller, { key, touch: true, ...parseWriteOptions(options) }, options),
+      writeOne(caller, { key, touch: true, ...parseWriteOptions(options) }, options, unchanged),
   }),
   defineOperation({
     name: 'lease',
@@ -194,7 +196,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
         }),
         (texts) => ({
           value: texts.map((text, i) => ({
-            key: keys[i],
+            key: keys[i] as string,
             found: text !== undefined,
             ...(text !== undefined && codec.decodeListed(text, options)),
           })),
@@ -210,7 +212,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
       reply(z.strictObject({ count, results: z.array(z.strictObject({ ...written, ackedBy })) })),
     access: 'write',
     resource: 'keyList',
-    handler: (caller, [ops], options) => writeAll(caller, ops, options, toWritten),
+    handler: (caller, [ops], options) => writeAll(caller, ops, options, toAllWritten),
   }),
   defineOperation({
     name: 'batch',
@@ -222,7 +224,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'keyList',
     http: { method: 'POST', path: '/batch' },
-    handler: (caller, [ops], options) => writeAll(caller, ops, options),
+    handler: (caller, [ops], options) => writeAll(caller, ops, options, unchanged),
   }),
   defineOperation({
     name: 'keys',
@@ -390,7 +392,11 @@ function checkAttachments(siblings: readonly unknown[]): void {
   }
 }
 
-function readValue({ service, codec }: Caller, key: string, options: Options): MaybePromise<Reply> {
+function readValue(
+  { service, codec }: Caller,
+  key: string,
+  options: Options,
+): MaybePromise<HandlerReply<'get'>> {
   if (options.siblings !== true) {
     return andThen(service.kv.read(getBucket(options), key), (text) =>
       text === undefined ? NOT_FOUND : { value: codec.decode(text, options), found: true },
@@ -403,7 +409,11 @@ function readValue({ service, codec }: Caller, key: string, options: Options): M
   });
 }
 
-function readEntry({ service, codec }: Caller, key: string, options: Options): MaybePromise<Reply> {
+function readEntry(
+  { service, codec }: Caller,
+  key: string,
+  options: Options,
+): MaybePromise<HandlerReply<'entry'>> {
   if (options.siblings !== true) {
     return andThen(service.kv.entry(getBucket(options), key), (row) =>
       row === undefined
@@ -422,17 +432,17 @@ function readEntry({ service, codec }: Caller, key: string, options: Options): M
 }
 
 /** How the rows of a scan appear in the reply. */
-interface RowFormat {
+interface RowFormat<T> {
   readonly keysOnly: boolean;
-  readonly format: (row: Row) => unknown;
+  readonly format: (row: Row) => T;
 }
 
-const KEYS_ONLY: RowFormat = { keysOnly: true, format: ({ key }) => key };
+const KEYS_ONLY: RowFormat<string> = { keysOnly: true, format: ({ key }) => key };
 
-function createEntryFormat({ service, codec }: Caller, options: Options): RowFormat {
+function createEntryFormat({ service, codec }: Caller, options: Options): RowFormat<ListedEntry<'json'>> {
   // Cache the writers' names, because a scan returns many rows from only a few writers.
   const writers = new Map<string, string | undefined>();
-  const format = ({ key, value, ...rest }: Row): object => {
+  const format = ({ key, value, ...rest }: Row): ListedEntry<'json'> => {
     const writerId = parseDotWriterId(rest.version);
     if (!writers.has(writerId)) writers.set(writerId, service.diagnostics.getWriterName(writerId));
     return {
@@ -445,11 +455,11 @@ function createEntryFormat({ service, codec }: Caller, options: Options): RowFor
   return { keysOnly: false, format };
 }
 
-function readPage(
+function readPage<T>(
   { service, maxPageBytes = MAX_PAGE_BYTES }: Caller,
   options: Options,
-  { keysOnly, format }: RowFormat,
-): MaybePromise<Reply> {
+  { keysOnly, format }: RowFormat<T>,
+): MaybePromise<Reply<T[]>> {
   const { limit = DEFAULT_PAGE_ROWS, conflicts, maxValueBytes } = options;
   const range = { ...parseRange(options), limit, maxBytes: maxPageBytes, keysOnly, conflicts, maxValueBytes };
   const scan = () => service.kv.scan(getBucket(options), range);
@@ -457,14 +467,19 @@ function readPage(
   return andThen(page, (found) => toPageReply(found, format));
 }
 
-function toPageReply<T>({ rows, after }: Page<T>, format: (row: T) => unknown): Reply {
+function toPageReply<T, Formatted>(
+  { rows, after }: Page<T>,
+  format: (row: T) => Formatted,
+): Reply<Formatted[]> {
   const value = rows.map(format);
   return after === undefined ? { value } : { value, more: true, after };
 }
 
-type PublicWriteResult = Omit<WriteResult, 'found'>;
+const unchanged = <T>(result: T): T => result;
 
-const toWritten = ({ version = '', timestamp = '' }: WriteResult): PublicWriteResult => ({
+const toAllWritten = (results: WriteResult[]): SetResult[] => results.map(toWritten);
+
+const toWritten = ({ version = '', timestamp = '' }: WriteResult): SetResult => ({
   version,
   timestamp,
 });
@@ -472,17 +487,17 @@ const toWritten = ({ version = '', timestamp = '' }: WriteResult): PublicWriteRe
 /**
  * Writes one key. This is the hot path, so it creates only one extra promise unless the `acks` option is set.
  */
-function writeOne(
+function writeOne<T extends Partial<SetResult>>(
   caller: Caller,
   op: WriteOp,
   options: Options,
-  format?: (result: WriteResult) => PublicWriteResult,
-): Promise<Reply> {
+  format: (result: WriteResult) => T,
+): Promise<Reply<T>> {
   const bucket = getBucket(options);
   return caller.write(bucket, [op], options).then((results) => {
     const result = results[0];
     if (result === undefined) throw new RumeurError('INTERNAL', 'the write returned no result');
-    const value = format ? format(result) : result;
+    const value = format(result);
     if (options.acks === undefined) return { value };
     return andThen(awaitQuorum(caller.service.kv, bucket, op.key, value, options), (acked) => ({
       value: acked,
@@ -492,7 +507,7 @@ function writeOne(
 
 const NOT_WITH_LEASE = ['ifVersion', 'context', 'idempotencyKey', 'ephemeral', 'restores'];
 
-function writeLeased(caller: Caller, op: PutOp, lease: string, options: Options): Promise<Reply> {
+function writeLeased(caller: Caller, op: PutOp, lease: string, options: Options): Promise<ReplyOf<'set'>> {
   const conflict = NOT_WITH_LEASE.find((name) => Reflect.get(options, name) !== undefined);
   if (conflict !== undefined) {
     throw new RumeurError('ARGUMENT_INVALID', `the options "lease" and "${conflict}" cannot be combined`, {
@@ -511,12 +526,12 @@ function writeLeased(caller: Caller, op: PutOp, lease: string, options: Options)
   );
 }
 
-async function writeAll(
+async function writeAll<T extends Partial<SetResult>>(
   caller: Caller,
   ops: readonly WriteOp[],
   options: Options,
-  format?: (result: WriteResult) => PublicWriteResult,
-): Promise<Reply> {
+  format: (results: WriteResult[]) => T[],
+): Promise<Reply<{ count: number; results: T[] }>> {
   const bucket = getBucket(options);
   // An empty batch writes nothing, but it must still fail if the bucket is unknown. This read checks the
   // bucket.
@@ -525,13 +540,7 @@ async function writeAll(
     ops.length === 0
       ? []
       : await caller.write(bucket, withIdempotencyKey(ops, options.idempotencyKey), options);
-  const acked = await awaitBatchQuorum(
-    caller.service.kv,
-    bucket,
-    ops,
-    format ? results.map(format) : results,
-    options,
-  );
+  const acked = await awaitBatchQuorum(caller.service.kv, bucket, ops, format(results), options);
   return { value: { count: ops.length, results: acked } };
 }
 

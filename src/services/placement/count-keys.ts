@@ -6,6 +6,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { Caller } from '../define-operation.js';
 import type { ResolvedBucket } from './bucket-names.js';
 import { definePeerOperation } from './peer-operation.js';
+import type { BucketListing } from '../../contract/operations/operation-map.js';
 
 /** A listing of buckets must not wait long for a holder, because a peer that is cut off needs it too. */
 const MAX_HOLDER_WAIT_MS = 500;
@@ -21,7 +22,7 @@ export const COUNT_KEYS = definePeerOperation({
 export function countKeys(
   caller: Caller,
   { policy, stored, definition }: ResolvedBucket,
-): MaybePromise<Partial<BucketInfo>> {
+): MaybePromise<BucketListing> {
   const { placement, kv } = caller.service;
   const [first = ''] = stored;
   if (!definition && placement.isPlain(first)) return kv.describe(first);

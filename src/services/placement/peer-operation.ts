@@ -5,7 +5,7 @@ import type { Reply } from '../../contract/operation.js';
 import type { Argument, OptionSet } from '../../contract/parameter-builders.js';
 import type { Options } from '../../contract/shared-options.js';
 import type { BucketName } from '../../model/base/ids.js';
-import { type Caller, type Definition, defineOperation, type Operation } from '../define-operation.js';
+import { type Caller, type Definition, buildOperation, type Operation } from '../define-operation.js';
 
 /** Add the result to `PEER_OPERATIONS`. */
 export const definePeerOperation = <
@@ -14,7 +14,7 @@ export const definePeerOperation = <
 >(
   definition: Pick<Definition<A, O>, 'name' | 'args' | 'options' | 'access' | 'handler'>,
 ): Operation =>
-  defineOperation<A, O>({
+  buildOperation<A, O>({
     summary: definition.name,
     output: ({ reply }) => reply(z.unknown()),
     resource: 'range',

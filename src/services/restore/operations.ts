@@ -15,7 +15,7 @@ import { MAX_SHARDS } from '../../model/placement/stored-names.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 import { checkSelectors } from '../kv/writes/bulk-delete-checks.js';
 import { routeCheck, routeEntries, routePrune } from './restore-routes.js';
-import { RESTORE_OUTCOMES, type RestoreEntry } from './restore-types.js';
+import { RESTORE_OUTCOMES, type RestoreEntry } from '../../contract/types/restore.js';
 
 /** Leaves room for the restores that continue a sequence number. */
 const MAX_TOTAL_SEQ = 2 ** 52;

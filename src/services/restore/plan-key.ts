@@ -5,7 +5,7 @@ import type { Policy } from '../../model/policies/policy.js';
 import { STAMP_ZERO } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { LocalOp, WriteContext } from '../../model/write-op.js';
-import type { RestoreEntry, RestoreOutcome } from './restore-types.js';
+import type { RestoreEntry, RestoreOutcome } from '../../contract/types/restore.js';
 import { toRestoreEntries } from './restore-entries.js';
 
 interface KeyPlan {

@@ -1,5 +1,5 @@
 /* Builds and validates restore entries. The CLI and the peer share this file. */
-import { checkKey, type ValueLimits } from '../../contract/key-value-validation.js';
+import { checkKey } from '../../contract/key-value-validation.js';
 import { invalidArgument } from '../../contract/parameter-builders.js';
 import { STORED_CODEC } from '../../contract/value-codec.js';
 import type { Cell } from '../../model/cell.js';
@@ -7,12 +7,7 @@ import type { Policy } from '../../model/policies/policy.js';
 import { listTotals, MAX_RESET_TOTALS } from '../../model/policies/counter.js';
 import { withoutRestoredCopies } from '../../model/policies/restored-siblings.js';
 import { findLastExpiry } from '../../model/ttl.js';
-import type { RestoreEntry } from './restore-types.js';
-
-export interface RestoreLimits extends ValueLimits {
-  /** The maximum number of concurrent values of one key. */
-  readonly siblings: number;
-}
+import type { RestoreLimits, RestoreEntry } from '../../contract/types/restore.js';
 
 /** Converts the visible writes of a key to what a reader sees: each sibling, or the sum of a counter. */
 export function toRestoreEntries({ aggregate, keepsSiblings }: Policy, visible: Cell): RestoreEntry[] {

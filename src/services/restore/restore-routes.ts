@@ -5,8 +5,13 @@ import type { BucketName } from '../../model/base/ids.js';
 import { splitMemberKey } from '../../model/policies/set.js';
 import type { Router } from '../define-operation.js';
 import { gather, pickShard, routeByKey } from '../placement/route-call.js';
-import { addOutcomes, type RestoreEntry, type RestoreReport } from './restore-types.js';
-import type { RestoreCheck, RestoreResult } from './restore-service.js';
+import {
+  type RestoreCheck,
+  type RestoreResult,
+  addOutcomes,
+  type RestoreEntry,
+  type RestoreReport,
+} from '../../contract/types/restore.js';
 
 /** Asks a holder of every shard, so that a restore starts only if it can reach them all. */
 export const routeCheck: Router['route'] = async (operation, caller, args, options, name) => {

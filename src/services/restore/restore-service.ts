@@ -9,7 +9,6 @@ import { getCellKey } from '../../model/cell.js';
 import type { LeaderOp } from '../../model/consensus/leader-command-types.js';
 import { excludeIdempotencyRecords } from '../../model/idempotency-record-keys.js';
 import type { IndexRange } from '../../model/key-range.js';
-import type { PolicyName } from '../../model/policies/policy.js';
 import { filterVisible } from '../../model/ttl.js';
 import type { LocalOp } from '../../model/write-op.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
@@ -17,10 +16,16 @@ import type { StoreView } from '../../replica/state/store-interface.js';
 import type { KvDependencies } from '../kv/engines/bucket-engine.js';
 import type { KvService } from '../kv/kv-service.js';
 import { writeInParts } from '../kv/writes/split-batch.js';
-import { addOutcome, type RestoreEntry, type RestoreReport } from './restore-types.js';
+import {
+  type RestoreCheck,
+  type RestoreResult,
+  addOutcome,
+  type RestoreEntry,
+  type RestoreReport,
+} from '../../contract/types/restore.js';
 import { createControlBucketError, isControlBucket } from './control-state.js';
 import { planKey } from './plan-key.js';
-import { parseKeyEntries, type RestoreLimits } from './restore-entries.js';
+import { parseKeyEntries } from './restore-entries.js';
 
 /** The number of stored keys that one call of `prune` visits. It keeps the commit short. */
 const MAX_SCANNED_KEYS = 256;
@@ -35,23 +40,6 @@ interface RestoreOptions {
   readonly source?: string;
   readonly replace?: boolean;
   readonly dryRun?: boolean;
-}
-
-export interface RestoreResult {
-  readonly outcomes: RestoreReport;
-  /** Set if `prune` stopped at this key. The caller must send the rest of the range again. */
-  readonly after?: string;
-}
-
-/** The reply of `checkRestore`. Its schema in `operations.ts` describes the fields. */
-export interface RestoreCheck {
-  readonly cluster: string;
-  readonly policy: PolicyName;
-  readonly limits: RestoreLimits;
-  readonly now: number;
-  readonly isCaughtUp: boolean;
-  readonly unreachable: number;
-  readonly shards?: number;
 }
 
 interface Selection extends Pick<RestoreResult, 'after'> {

@@ -25,6 +25,7 @@ import type { Caller } from '../define-operation.js';
 import { LIST_KEYS } from '../kv/operations.js';
 import type { ParsedItem } from './parse-items.js';
 import { findMemberError, sendStep, withoutConnection } from './send-step.js';
+import type { ReplyOf } from '../../contract/operations/operation-map.js';
 
 /** The interval between the attempts of a commit while a backup pauses one of its buckets. */
 const PAUSED_RETRY_MS = 25;
@@ -34,7 +35,7 @@ export function commitTransaction(
   caller: Caller,
   items: readonly ParsedItem[],
   options: Options,
-): Promise<Reply> {
+): Promise<ReplyOf<'txn'>> {
   const plan = buildPlan(caller, items, options);
   const bytes = [...plan.checks, ...plan.ops].reduce(
     (sum, item) => sum + ('version' in item ? item.key.length : estimateOpSize(item)),

@@ -6,9 +6,9 @@ import { boundedString, defineArgument, integerOption } from '../../contract/par
 import { quote } from '../../contract/did-you-mean.js';
 import { checkKeyPart } from '../../contract/key-value-validation.js';
 import { type Caller, defineOperation, type Operation, type Subscriptions } from '../define-operation.js';
-import type { Reply } from '../../contract/operation.js';
 import { findStart, resolveStreamBucket, routeRetain } from './routed-streams.js';
 import type { BucketName } from '../../model/base/ids.js';
+import type { ReplyOf } from '../../contract/operations/operation-map.js';
 
 const WATCH_ID = defineArgument({
   name: 'id',
@@ -32,7 +32,7 @@ export function getSubscriptions({ watches }: Caller): Subscriptions {
 }
 
 /** Defines an operation that ends a watch or a subscription. */
-export const defineStopOperation = (name: string, summary: string): Operation =>
+export const defineStopOperation = (name: 'unwatch' | 'unsubscribe', summary: string): Operation =>
   defineOperation({
     name,
     summary,
@@ -56,7 +56,10 @@ function checkConnected(caller: Caller): void {
 }
 
 /** Asks a holder where the stream starts. The holder first waits for the writes of the session. */
-async function watchAtHolder(caller: Caller, { raw = false, ...options }: Options): Promise<Reply> {
+async function watchAtHolder(
+  caller: Caller,
+  { raw = false, ...options }: Options,
+): Promise<ReplyOf<'watch'>> {
   const { prefix = '', since } = options;
   checkKeyPart(prefix, 'the prefix');
   const watches = getSubscriptions(caller);

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from '@jest/globals';
 import type { BackupOptions, Peer } from '../../../src/index.js';
-import type { RestoreReport } from '../../../src/services/restore/restore-types.js';
+import type { RestoreReport } from '../../../src/contract/types/restore.js';
 import { takeBackup } from '../../tools/backup.js';
 import { cli, type CliResult } from '../../tools/peer-process.js';
 

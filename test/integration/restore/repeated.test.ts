@@ -4,7 +4,7 @@ import { isLive } from '../../../src/model/cell.js';
 import { counter, counterValue } from '../../../src/model/policies/counter.js';
 import { planKey } from '../../../src/services/restore/plan-key.js';
 import { toRestoreEntries } from '../../../src/services/restore/restore-entries.js';
-import type { RestoreEntry } from '../../../src/services/restore/restore-types.js';
+import type { RestoreEntry } from '../../../src/contract/types/restore.js';
 import { ModelCluster, type ModelReplica } from '../../unit/model/policies/world.js';
 
 const key = 'tea';

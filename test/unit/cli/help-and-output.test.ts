@@ -141,7 +141,14 @@ describe('watch output', () => {
     timestamp: '00',
   };
   const change = { id: 'w', bucket: 'default', key: 'a"b', value: '1.10', version: 'o.1', timestamp: '00' };
-  const deleted = { id: 'w', bucket: 'default', key: 'a"b', deleted: true, version: 'o.1', timestamp: '00' };
+  const deleted = {
+    id: 'w',
+    bucket: 'default',
+    key: 'a"b',
+    deleted: true,
+    version: 'o.1',
+    timestamp: '00',
+  } as const;
 
   test('formats a change as one line', () => {
     expect(formatChange(change)).toBe('set a"b 1.10');

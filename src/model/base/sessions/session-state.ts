@@ -89,12 +89,13 @@ export function selectRows(rows: Iterable<SessionRow>, { name, args, options }: 
   );
   const shards = selected.find((row) => row.shards)?.shards;
   if (!shards || !KEYED_CALLS.test(name)) return selected;
-  const used = new Set([args[0]].flat().map((item) => findShard(getKey(item), shards)));
+  const used = new Set([args[0]].flat().map((item) => findShard(getItemKey(item), shards)));
   return selected.filter((row) => row.shards !== shards || used.has(Number(row.bucket.split('.')[1])));
 }
 
-/** An item is a key, a pair that starts with a key, or an object that has one. */
-function getKey(item: unknown): string {
-  const { key, 0: first } = Object(item) as Record<string, unknown>;
-  return [item, key, first].find((one) => typeof one === 'string') ?? '';
+/** An item is a key, a pair that starts with a key, or an object that has one. Anything else has the key `''`. */
+export function getItemKey(item: unknown): string {
+  if (typeof item === 'string') return item;
+  const { 0: first, key = first } = Object(item) as Record<string, unknown>;
+  return typeof key === 'string' ? key : '';
 }

@@ -9,10 +9,11 @@ import {
   toUnknownOutcome,
 } from '../../../../src/client/cluster/retry-rules.js';
 import { ERROR_CODES, type ErrorCode, RumeurError } from '../../../../src/model/base/errors.js';
+import type { OperationName } from '../../../../src/contract/operations/operation-map.js';
 
 const fail = (code: ErrorCode, details?: Record<string, unknown>) =>
   new RumeurError(code, 'text', { details });
-const route = (name: string, kind = WRITE, options = {}) => describeCall(name, ['k'], options, kind);
+const route = (name: OperationName, kind = WRITE, options = {}) => describeCall(name, ['k'], options, kind);
 
 describe('the retry rules', () => {
   /** Groups all error codes by their verdict, except for the codes that the caller gets at once. */

@@ -1,5 +1,7 @@
 /* The entries of a restore request, and the report in its reply. */
 import type { WriterTotal } from '../../model/write-op.js';
+import type { PolicyName } from '../../model/policies/policy.js';
+import type { ValueLimits } from '../json-validation.js';
 
 /** One value of a key. A key with siblings has several entries, oldest first. */
 export interface RestoreEntry {
@@ -44,4 +46,26 @@ export function addOutcomes(report: RestoreReport, more: RestoreReport): void {
     const row = more[outcome];
     if (row) addOutcome(report, outcome, row.examples, row.count);
   }
+}
+
+export interface RestoreLimits extends ValueLimits {
+  /** The maximum number of concurrent values of one key. */
+  readonly siblings: number;
+}
+
+export interface RestoreResult {
+  readonly outcomes: RestoreReport;
+  /** Set if `prune` stopped at this key. The caller must send the rest of the range again. */
+  readonly after?: string;
+}
+
+/** The reply of `checkRestore`. Its schema in `services/restore` describes the fields. */
+export interface RestoreCheck {
+  readonly cluster: string;
+  readonly policy: PolicyName;
+  readonly limits: RestoreLimits;
+  readonly now: number;
+  readonly isCaughtUp: boolean;
+  readonly unreachable: number;
+  readonly shards?: number;
 }

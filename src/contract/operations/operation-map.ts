@@ -1,0 +1,253 @@
+/**
+ * The arguments, options and reply of every operation, and the items of every stream. The compiler checks both
+ * sides against this map: the definitions in `services`, and the facade, invokers, CLI and console that call them.
+ *
+ * The module has only types, so it adds nothing to a client bundle. The peer still validates every request.
+ */
+import type { Leadership, QuorumRecoveryResult } from '../../model/consensus/leadership.js';
+import type { Fault } from '../demo-fault.js';
+import type { Reply } from '../operation.js';
+import type * as Schemas from '../schemas/index.js';
+import type { OptionalFields } from '../shared-arguments.js';
+import type { OptionName, Options } from '../shared-options.js';
+import type { CreateBucketOptions, DeleteBucketOptions, UpdateBucketOptions } from '../types/buckets.js';
+import type { InviteOptions, JoinResult } from '../types/invitations.js';
+import type { LockInfo, LockMode, LockState } from '../types/locks.js';
+import type {
+  BackupOptions,
+  FeedItem,
+  IncrementResult,
+  KeyChange,
+  KeyExplanation,
+  KeyValue,
+  Message,
+  MutationResult,
+  RetainResult,
+  SetResult,
+} from '../types/options.js';
+import type { PeerReport } from '../types/peer-report.js';
+import type { RestoreCheck, RestoreEntry, RestoreResult } from '../types/restore.js';
+import type { TransactionItem, TransactionResult } from '../types/transactions.js';
+
+/** How a user's value appears in a reply: by itself, and in a row of a list, where bytes have only a size. */
+interface Encodings {
+  /** For the library, which receives the stored text. */
+  stored: { value: string; listed: { readonly value: string } };
+  /** For a call with the option `raw`. */
+  raw: { value: string | Uint8Array; listed: { readonly value?: string; readonly bytes?: number } };
+  /** For any other call. */
+  json: { value: unknown; listed: { readonly value?: unknown; readonly bytes?: number } };
+}
+
+export type Encoding = keyof Encodings;
+export type EncodedValue<E extends Encoding> = Encodings[E]['value'];
+export type ListedValue<E extends Encoding> = Encodings[E]['listed'] & { readonly omitted?: number };
+
+export type ListedEntry<E extends Encoding> = Omit<KeyValue, 'value'> &
+  ListedValue<E> & { readonly by?: string | undefined };
+
+export type ExplainedValue<E extends Encoding> = Schemas.ExplainedWrite &
+  (
+    | (ListedValue<E> & { readonly deleted?: never })
+    | { readonly deleted: true; readonly value?: never; readonly bytes?: never; readonly omitted?: number }
+  );
+
+interface ExplainedKey<E extends Encoding> extends Omit<KeyExplanation, 'writes'> {
+  readonly shard?: number;
+  readonly writes: readonly ExplainedValue<E>[];
+}
+
+/** The counts are absent if the caller may not read the whole bucket, or if a shard is out of reach. */
+export type BucketListing = Pick<Schemas.BucketInfo, 'policy'> & Partial<Schemas.BucketInfo>;
+
+interface Call<Args extends unknown[], CallOptions, Value> {
+  args: Readonly<Args>;
+  options: CallOptions;
+  reply: Reply<Value>;
+}
+
+/** A read of one key. With the option `siblings`, it returns `SiblingsValue` instead of `Value`. */
+interface Lookup<CallOptions, Value, SiblingsValue> {
+  args: readonly [key: string];
+  options: CallOptions & Shared<'bucket' | 'raw' | 'siblings' | 'consistency'>;
+  reply: (Reply<Value> & { readonly found: true }) | (Reply<null> & { readonly found: false });
+  siblingsReply: Reply<SiblingsValue> & { readonly found: boolean; readonly context: string | null };
+}
+
+type NoOptions = object;
+type Shared<Names extends OptionName> = Pick<Options, Names>;
+type CommitOptions = Shared<'bucket' | 'idempotencyKey' | 'acks' | 'timeoutMs'>;
+type RangeOptions = Shared<'bucket' | 'prefix' | 'from' | 'to'>;
+type PageOptions = RangeOptions & Shared<'after' | 'reverse' | 'limit' | 'consistency'>;
+type HolderOptions = Shared<'bucket'> & { id?: string };
+type MemberArgs = [key: string, members: string | readonly string[]];
+type CounterCall = Call<
+  [key: string, by: number],
+  CommitOptions & Shared<'ttlMs' | 'expiresAt' | 'min'>,
+  IncrementResult & SetResult
+>;
+
+export interface OperationMap<E extends Encoding = 'json'> {
+  // Keys
+  get: Lookup<NoOptions, EncodedValue<E>, EncodedValue<E>[]>;
+  entry: Lookup<
+    Shared<'since' | 'prefix'>,
+    KeyValue<EncodedValue<E>>,
+    { key: string; values: (SetResult & ListedValue<E>)[] }
+  >;
+  getMany: Call<
+    [keys: readonly string[]],
+    Shared<'bucket' | 'raw' | 'consistency'>,
+    ({ key: string; found: boolean } & Partial<ListedValue<E>>)[]
+  >;
+  set: Call<
+    [key: string, value: unknown],
+    CommitOptions &
+      Shared<'raw' | 'context' | 'ifVersion' | 'ttlMs' | 'tags' | 'lease'> & {
+        ephemeral?: boolean;
+        restores?: string;
+      },
+    SetResult & { restoreToken?: string }
+  >;
+  setMany: Call<
+    [pairs: readonly (readonly [key: string, value: unknown])[]],
+    CommitOptions & Shared<'raw'>,
+    { count: number; results: SetResult[] }
+  >;
+  batch: Call<
+    [changes: readonly KeyChange[]],
+    CommitOptions & Shared<'raw'>,
+    { count: number; results: MutationResult[] }
+  >;
+  delete: Call<[key: string], CommitOptions & Shared<'context' | 'ifVersion'>, MutationResult>;
+  touch: Call<[key: string], Shared<'bucket' | 'ttlMs'>, MutationResult>;
+  lease: Call<[key: string], Shared<'bucket' | 'tags'>, { lease: string }>;
+  incr: CounterCall;
+  decr: CounterCall;
+  sadd: Call<MemberArgs, Shared<'bucket' | 'idempotencyKey'>, { added: number }>;
+  srem: Call<MemberArgs, Shared<'bucket' | 'idempotencyKey'>, { removed: number }>;
+  smembers: Call<[key: string], Shared<'bucket' | 'after' | 'limit' | 'consistency'>, string[]>;
+  txn: Call<
+    [items: readonly TransactionItem[]],
+    Shared<'bucket' | 'raw' | 'idempotencyKey' | 'timeoutMs'>,
+    TransactionResult
+  >;
+  lostKeys: Call<[], NoOptions, string[]>;
+
+  // Ranges
+  keys: Call<[], PageOptions, string[]>;
+  entries: Call<[], PageOptions & Shared<'conflicts' | 'maxValueBytes' | 'raw'>, ListedEntry<E>[]>;
+  clear: Call<[], RangeOptions & Shared<'all' | 'dryRun'>, { count: number }>;
+  invalidate: Call<[], Shared<'bucket' | 'tag' | 'prefix' | 'pattern' | 'all' | 'dryRun'>, { count: number }>;
+
+  // Streams
+  watch: Call<[], Shared<'bucket' | 'prefix' | 'raw' | 'since'>, { id: string; cursor?: string }> & {
+    item: FeedItem<EncodedValue<E>>;
+  };
+  unwatch: Call<[id: string], NoOptions, null>;
+  retainChanges: Call<[consumer: string], Shared<'bucket' | 'prefix' | 'since' | 'ttlMs'>, RetainResult>;
+  publish: Call<[topic: string, message: unknown], Shared<'raw'>, null>;
+  subscribe: Call<[pattern: string], Shared<'raw'>, { id: string; cursor?: never }> & {
+    item: Message<EncodedValue<E>>;
+  };
+  unsubscribe: Call<[id: string], NoOptions, null>;
+
+  // Locks and voters
+  lock: Call<
+    [name: string],
+    HolderOptions & Shared<'ttlMs' | 'timeoutMs'> & { mode?: LockMode; waitedMs?: number },
+    { id: string; fencingToken: number; ttlMs: number }
+  >;
+  renewLock: Call<[name: string], HolderOptions, { fencingToken: number; ttlMs: number }>;
+  unlock: Call<[name: string], HolderOptions, { released: boolean }>;
+  forceUnlock: Call<[name: string], Shared<'bucket'>, { holders: readonly LockInfo[] }>;
+  locks: Call<[], Shared<'bucket'>, LockState>;
+  voters: Call<[], Shared<'bucket'>, Leadership>;
+  setVoters: Call<[peers: readonly string[]], Shared<'bucket'>, Leadership>;
+  recoverQuorum: Call<[], Shared<'bucket' | 'dryRun'> & { acceptDataLoss?: boolean }, QuorumRecoveryResult>;
+
+  // Buckets
+  buckets: Call<[], NoOptions, Record<string, BucketListing>>;
+  createBucket: Call<[name: string], CreateBucketOptions, Schemas.BucketDetails>;
+  showBucket: Call<[name: string], NoOptions, Schemas.BucketDetails>;
+  updateBucket: Call<
+    [name: string],
+    UpdateBucketOptions & Pick<CreateBucketOptions, 'policy' | 'shards'>,
+    Schemas.BucketDetails
+  >;
+  deleteBucket: Call<[name: string], DeleteBucketOptions, Schemas.BucketIdentity>;
+
+  // Peers
+  getPeers: Call<[], NoOptions, Schemas.PeerInfo[]>;
+  addPeer: Call<[url: string], { wait?: boolean }, Schemas.LinkOutcome | null>;
+  removePeer: Call<[peer: string], Shared<'evict'>, Schemas.LastCopyWarning | null>;
+  decommission: Call<[peer: string], Shared<'dryRun'>, Schemas.DecommissionProgress>;
+  invite: Call<[], InviteOptions, Schemas.InviteResult>;
+  join: Call<[invitation: string], NoOptions, JoinResult>;
+
+  // Tokens
+  createToken: Call<[name: string], Shared<'grants' | 'ttlMs'>, Schemas.NewToken>;
+  tokens: Call<[], NoOptions, Schemas.TokenInfo[]>;
+  revokeToken: Call<[nameOrId: string], NoOptions, { count: number }>;
+  whoami: Call<[], NoOptions, Schemas.Identity & { now: number }>;
+
+  // Diagnostics
+  status: Call<[], Shared<'bucket'>, Schemas.Status>;
+  clusterStatus: Call<[], { checkup?: boolean }, Schemas.ClusterStatus>;
+  nodeSummary: Call<[], NoOptions, Schemas.NodeSummary>;
+  checkSync: Call<[], NoOptions, Schemas.SyncCheck>;
+  verify: Call<[], Shared<'bucket'> & { peer?: string }, Schemas.BucketComparison[]>;
+  explain: Call<[key: string], Shared<'bucket' | 'maxValueBytes' | 'raw' | 'consistency'>, ExplainedKey<E>>;
+  trace: Call<[version: string], Shared<'bucket'> & { shard?: number }, Schemas.Trace>;
+  recentMetrics: Call<[], NoOptions, Schemas.RecentMetrics>;
+  fault: Call<[fault: Fault], NoOptions, Schemas.DemoTopology>;
+
+  // Backups
+  startBackup: Call<
+    [],
+    BackupOptions & { buckets?: readonly string[] },
+    { id: string; cluster: string; startedAt: number }
+  >;
+  readBackup: Call<[id: string], NoOptions, { data: string; done: boolean }>;
+  checkRestore: Call<[], Shared<'bucket' | 'prefix'>, RestoreCheck>;
+  restore: Call<
+    [entries: readonly RestoreEntry[]],
+    Shared<'bucket' | 'prefix' | 'dryRun'> & { source?: string; replace?: boolean },
+    RestoreResult
+  >;
+  prune: Call<
+    [keptKeys: readonly string[]],
+    Shared<'bucket' | 'prefix' | 'all' | 'after' | 'dryRun'> & { through?: string; shard?: number },
+    RestoreResult
+  >;
+}
+
+/** The Socket.IO events that have a reply. The transport itself answers `PROBE_EVENT`. */
+interface EventMap<E extends Encoding = 'json'> extends OperationMap<E> {
+  probe: Call<[listsPeers: boolean], NoOptions, PeerReport>;
+}
+
+export type OperationName = keyof OperationMap;
+export type EventName = keyof EventMap;
+export type LookupName = 'get' | 'entry';
+export type ListingName = 'keys' | 'entries' | 'smembers';
+export type StreamName = 'watch' | 'subscribe';
+
+export type ArgsOf<N extends EventName> = EventMap[N]['args'];
+/** Every operation accepts `session`. An option that is `undefined` counts as absent. */
+export type OptionsOf<N extends EventName> = OptionalFields<EventMap[N]['options'] & Shared<'session'>>;
+export type ReplyOf<N extends EventName, E extends Encoding = 'json'> = EventMap<E>[N]['reply'];
+export type ValueOf<N extends EventName, E extends Encoding = 'json'> = ReplyOf<N, E>['value'];
+export type SiblingsReplyOf<
+  N extends LookupName,
+  E extends Encoding = 'json',
+> = OperationMap<E>[N]['siblingsReply'];
+export type ItemOf<N extends StreamName, E extends Encoding = 'json'> = OperationMap<E>[N]['item'];
+
+/** What follows the name of a Socket.IO event. The options `raw` and `siblings` change the type of the reply. */
+export type EventArgs<N extends EventName> = [...ArgsOf<N>, options?: OptionsOf<N> | undefined];
+export type RawEventArgs<N extends EventName> = [...ArgsOf<N>, options: OptionsOf<N> & { raw: true }];
+export type SiblingsEventArgs<N extends LookupName> = [
+  key: string,
+  options: OptionsOf<N> & { raw: true; siblings: true },
+];
