@@ -2,13 +2,20 @@
  * Operation definitions. Each feature lists its definitions in its `operations.ts`. The library, the
  * Socket.IO events, the HTTP routes, OpenAPI, AsyncAPI and the reference docs derive from them.
  */
+import type { ZodType } from 'zod';
 import type { RumeurError } from '../model/base/errors.js';
 import type { BucketName } from '../model/base/ids.js';
 import { toQualifiedName } from '../model/placement/stored-names.js';
 import { DEFAULT_PAGE_ROWS } from '../contract/limits.js';
 import type { Access, Keys } from '../model/security/grant.js';
 import type { Identity } from '../contract/schemas/lock-and-admin-replies.js';
-import { accessesKeys, accessesLeader, type OperationSpec, type Reply } from '../contract/operation.js';
+import {
+  accessesKeys,
+  accessesLeader,
+  type OperationSpec,
+  type Reply,
+  type Schemas,
+} from '../contract/operation.js';
 import { getBucket, type Options } from '../contract/shared-options.js';
 import type { Argument, InferOptions, OptionSet, ParseContext } from '../contract/parameter-builders.js';
 import type { LocalOwner } from './ephemeral/local-owner.js';
@@ -75,13 +82,13 @@ export interface Channel {
    * text, and `options.bucket` must be a stored name.
    * @throws the holder's error; `PEER_UNREACHABLE` if the link closes first
    */
-  call(caller: Caller, name: string, args: readonly unknown[], options: Options): Promise<Reply>;
+  call<R extends Reply>(caller: Caller, name: string, args: readonly unknown[], options: Options): Promise<R>;
 }
 
 /**
  * A call that can run at any serving copy. A method that fails with `BUCKET_UNAVAILABLE` must have no effect.
  */
-export interface RoutedCall {
+export interface RoutedCall<R = Reply> {
   /** A write is not repeated after its reply is lost. It fails with `OUTCOME_UNKNOWN`. */
   readonly isWrite: boolean;
   /**
@@ -93,28 +100,36 @@ export interface RoutedCall {
   readonly timeoutMs?: number | undefined;
   /** Returns the size of the call in bytes. */
   measure?(): number;
-  runLocal(): MaybePromise<Reply>;
-  runRemote(channel: Channel): Promise<Reply>;
+  runLocal(): MaybePromise<R>;
+  runRemote(channel: Channel): Promise<R>;
 }
+
+/** Sends a call to the shards that it concerns, and combines their replies. */
+export type CallRouter<R> = (
+  operation: Operation<R>,
+  caller: Caller,
+  args: readonly unknown[],
+  options: Options,
+  bucket: string,
+) => MaybePromise<R>;
 
 /** Routes calls to a copy that serves their bucket. See docs/internals/placement.md. */
 export interface Router {
   /** Runs an authorized call. @param bucket the user's name of a bucket that is not plain */
-  readonly route: (
-    operation: Operation,
+  readonly route: <R extends Reply>(...call: Parameters<CallRouter<R>>) => MaybePromise<R>;
+  /** Runs an authorized call on one shard or unsharded bucket. `options.bucket` is its stored name. */
+  run<R extends Reply>(
+    operation: Operation<R>,
     caller: Caller,
     args: readonly unknown[],
     options: Options,
-    bucket: string,
-  ) => MaybePromise<Reply>;
-  /** Runs an authorized call on one shard or unsharded bucket. `options.bucket` is its stored name. */
-  run(operation: Operation, caller: Caller, args: readonly unknown[], options: Options): MaybePromise<Reply>;
+  ): MaybePromise<R>;
   /**
    * Runs a call at this peer or at a holder, after the caller's earlier calls for the stored bucket have
    * started. If a copy refuses it, the router tries another.
    * @throws `BUCKET_UNAVAILABLE`, `OUTCOME_UNKNOWN`, `OVERLOADED`, and the errors of the call
    */
-  submit(caller: Caller, stored: BucketName, call: RoutedCall): MaybePromise<Reply>;
+  submit<R extends Reply>(caller: Caller, stored: BucketName, call: RoutedCall<R>): MaybePromise<R>;
   /** Runs a call once, at a random neighbour with the role `admin`. @throws `PEER_UNREACHABLE` */
   callAdmin(call: RoutedCall['runRemote']): MaybePromise<Reply>;
 }
@@ -146,13 +161,13 @@ export interface Caller extends ParseContext {
   disconnectSignal?(): AbortSignal;
 }
 
-export interface Operation extends OperationSpec {
+export interface Operation<R = Reply> extends OperationSpec {
   /** Routes the call by the user's bucket name, and executes it. The options must be valid. */
-  readonly run: (caller: Caller, args: readonly unknown[], options: Options) => MaybePromise<Reply>;
+  readonly run: (caller: Caller, args: readonly unknown[], options: Options) => MaybePromise<R>;
   /**
    * Parses the arguments and calls the handler. `options.bucket` must be a stored name that this peer serves.
    */
-  readonly execute: Operation['run'];
+  readonly execute: Operation<R>['run'];
   /** Whether the resource belongs to one bucket, so that any holder of that bucket can execute the call. */
   readonly isRouted: boolean;
   /** Variants of this operation that use its `httpHandler`, or that return all pages as a `RowsReply`. */
@@ -174,15 +189,30 @@ export type HandlerReply<N extends OperationName> = N extends LookupName
 /** Adds no requirement if two types are equal. Otherwise no definition fits, and the compiler shows `Problem`. */
 type RequireEqual<A, B, Problem> = [A, B] extends [B, A] ? unknown : { readonly mismatch: Problem };
 
-/** Ties the name, the arguments and the options of a definition to `OperationMap`. */
+/** A list may be parsed into another type. Any other argument keeps its type, or gets a narrower one. */
+type ArgumentsFor<Args> = {
+  readonly [I in keyof Args]: Args[I] extends readonly unknown[] ? Argument : Argument<Args[I] | undefined>;
+};
+
+/** The schema of a reply must have the fields that the map requires. */
+type OutputFor<Value> = ZodType<{ value: [Value] extends [object] ? FieldsOf<Merged<Value>> : unknown }>;
+type FieldsOf<Value> = { [K in keyof Value]: unknown };
+/** The fields that all members of a union have. A schema may describe a union as one object. */
+type Merged<Union> = Omit<Union, never>;
+
+/** Ties the name, the arguments, the options and the output schema of a definition to `OperationMap`. */
 type MatchesMap<N extends OperationName, A extends readonly Argument[], O extends OptionSet> = {
   readonly name: N;
+  readonly args?: NoInfer<ArgumentsFor<ArgsOf<N>>>;
+  readonly output: (shared: Schemas) => NoInfer<OutputFor<HandlerReply<N>['value']>>;
 } & RequireEqual<A['length'], ArgsOf<N>['length'], 'the arguments differ from OperationMap'> &
   RequireEqual<
     Required<OptionalFields<InferOptions<O>>>,
     Required<Omit<OptionsOf<N>, 'session'>>,
     'the options differ from OperationMap'
   >;
+
+type Scan = Operation<Reply<readonly unknown[]>>;
 
 /** The reply of an `ndjsonVariant`: pages of rows. */
 export interface RowsReply {
@@ -198,11 +228,11 @@ export interface Definition<A extends readonly Argument[], O extends OptionSet, 
   /** Receives the parsed arguments and validated options. A read should return synchronously when it can. */
   readonly handler: Handler<A, O, R>;
   /** Used instead of `handler` for HTTP requests. */
-  readonly httpHandler?: Handler<A, O>;
+  readonly httpHandler?: Handler<A, O, R>;
   /** Set for a scan whose pages an HTTP client can request as one NDJSON stream. */
-  readonly streamsPages?: true;
+  readonly streamsPages?: R extends Reply<readonly unknown[]> ? true : never;
   /** Replaces `Router.route` for this operation. */
-  readonly route?: Router['route'];
+  readonly route?: CallRouter<R>;
 }
 
 /**
@@ -226,26 +256,27 @@ export function defineOperation<
   const A extends readonly Argument[] = readonly [],
   O extends OptionSet = Pick<OptionSet, never>,
 >(definition: Definition<A, O, HandlerReply<NoInfer<N>>> & MatchesMap<N, A, O>): Operation {
-  return buildOperation<A, O>(definition);
+  return buildOperation<A, O, HandlerReply<N>>(definition);
 }
 
 /** Like `defineOperation`, but also accepts an operation that is not in `OperationMap`. */
 export function buildOperation<
   const A extends readonly Argument[] = readonly [],
   O extends OptionSet = Readonly<Record<string, never>>,
->({ handler, httpHandler, streamsPages, route, ...definition }: Definition<A, O>): Operation {
+  R extends Reply = Reply,
+>({ handler, httpHandler, streamsPages, route, ...definition }: Definition<A, O, R>): Operation<R> {
   const spec: OperationSpec = { args: [], options: {}, ...definition };
   const needsLeader = accessesLeader(spec);
   const isRouted = !spec.isLocal && (needsLeader || accessesKeys(spec) || spec.resource === 'rangeContent');
   const access = spec.access === 'read' ? 'read' : 'write';
-  const bind = (handle: Handler<A, O>): Operation => {
-    const execute: Operation['run'] = (caller, given, options) => {
+  const bind = (handle: Handler<A, O, R>): Operation<R> => {
+    const execute: Operation<R>['run'] = (caller, given, options) => {
       const args = spec.args.map((argument, i) => argument.parse(given[i], caller, options));
       return options.session === undefined || !accessesKeys(spec)
         ? handle(caller, args as Parameters<typeof handle>[1], options as InferOptions<O>)
-        : caller.service.sessions.run(spec, caller, args, options, handle as unknown as Operation['run']);
+        : caller.service.sessions.run(spec, caller, args, options, handle as unknown as Operation<R>['run']);
     };
-    const run: Operation['run'] = (caller, given, options) => {
+    const run: Operation<R>['run'] = (caller, given, options) => {
       const { placement, consensus } = caller.service;
       const bucket = needsLeader ? (options.bucket ?? consensus.findDefaultName()) : getBucket(options);
       if (bucket === undefined || placement.isPlain(bucket)) {
@@ -256,11 +287,11 @@ export function buildOperation<
         ? route(operation, caller, given, options, bucket)
         : caller.router.route(operation, caller, given, options, bucket);
     };
-    const operation: Operation = { ...spec, isRouted, execute, run: isRouted ? run : execute };
+    const operation: Operation<R> = { ...spec, isRouted, execute, run: isRouted ? run : execute };
     return operation;
   };
   const main = bind(handler);
-  const runAll: Operation['run'] = (caller, _args, options) => readAllPages(main, caller, options);
+  const runAll: Operation['run'] = (caller, _args, options) => readAllPages(main as Scan, caller, options);
   return {
     ...main,
     ...(httpHandler && { httpVariant: bind(httpHandler) }),
@@ -278,14 +309,14 @@ const MAX_STREAM_PAGE_BYTES = 2 ** 16;
  * Streams all pages of a scan. The first page is read before the promise resolves, so that an invalid request
  * fails before the response starts.
  */
-async function readAllPages(scan: Operation, caller: Caller, given: Options): Promise<Reply & RowsReply> {
+async function readAllPages(scan: Scan, caller: Caller, given: Options): Promise<Reply & RowsReply> {
   const { placement, sessions } = caller.service;
   const name = getBucket(given);
   // The qualified name keeps the scan from continuing in a new bucket of the same name.
   const bucket = placement.isPlain(name) ? name : toQualifiedName(placement.resolve(name));
   const reader = { ...caller, maxPageBytes: MAX_STREAM_PAGE_BYTES };
   let remaining = given.limit ?? Infinity;
-  const read = (options: Options): MaybePromise<Reply> =>
+  const read = (options: Options) =>
     scan.run(reader, [], { ...options, bucket, limit: Math.min(DEFAULT_PAGE_ROWS, remaining) });
   const first = await read(given);
   const session = first.session ?? given.session;
@@ -294,14 +325,14 @@ async function readAllPages(scan: Operation, caller: Caller, given: Options): Pr
   const range = { ...given, consistency, session } as unknown as Options;
   async function* pages(): RowsReply['value'] {
     for (let page = first; ; page = await read({ ...range, after: page.after })) {
-      const rows = page.value as readonly unknown[];
+      const rows = page.value;
       remaining -= rows.length;
       if (rows.length > 0) yield rows;
       if (page.after === undefined || remaining <= 0) return;
     }
   }
   if (session === undefined) return { value: pages() };
-  const isComplete = first.after === undefined || (first.value as readonly unknown[]).length >= remaining;
+  const isComplete = first.after === undefined || first.value.length >= remaining;
   if (isComplete) return { value: pages(), session };
   const routed = placement.isPlain(name) ? [] : placement.resolve(name).stored;
   return { value: pages(), session: sessions.coverLaterPages(session, name, routed) };

@@ -179,9 +179,9 @@ export interface OperationMap<E extends Encoding = 'json'> {
 
   // Peers
   getPeers: Call<[], NoOptions, Schemas.PeerInfo[]>;
-  addPeer: Call<[url: string], { wait?: boolean }, Schemas.LinkOutcome | null>;
-  removePeer: Call<[peer: string], Shared<'evict'>, Schemas.LastCopyWarning | null>;
-  decommission: Call<[peer: string], Shared<'dryRun'>, Schemas.DecommissionProgress>;
+  addPeer: Call<[url: string | number], { wait?: boolean }, Schemas.LinkOutcome | null>;
+  removePeer: Call<[peer: string | number], Shared<'evict'>, Schemas.LastCopyWarning | null>;
+  decommission: Call<[peer: string | number], Shared<'dryRun'>, Schemas.DecommissionProgress>;
   invite: Call<[], InviteOptions, Schemas.InviteResult>;
   join: Call<[invitation: string], NoOptions, JoinResult>;
 

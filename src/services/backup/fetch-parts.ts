@@ -11,7 +11,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Caller, Channel } from '../define-operation.js';
 import type { BackupParts } from './backup-dependencies.js';
-import type { BackupPage } from './backup-downloads.js';
+import type { ReplyOf } from '../../contract/operations/operation-map.js';
 
 /** How long the buckets for one holder are collected, so that one part contains them all. */
 const COLLECT_MS = 100;
@@ -85,10 +85,11 @@ export class PartFetcher implements BackupParts {
 
   async *#download(channel: Channel, buckets: readonly BucketName[]): AsyncIterable<Uint8Array> {
     const options: object = { buckets };
-    const { id } = (await channel.call(this.#caller, 'startBackup', [], options)).value as { id: string };
+    const { id } = (await channel.call<ReplyOf<'startBackup'>>(this.#caller, 'startBackup', [], options))
+      .value;
     for (let done = false, silenceMs = 0; !done;) {
       const askedAt = performance.now();
-      const page = (await channel.call(this.#caller, 'readBackup', [id], {})).value as BackupPage;
+      const page = (await channel.call<ReplyOf<'readBackup'>>(this.#caller, 'readBackup', [id], {})).value;
       silenceMs = page.data === '' ? silenceMs + performance.now() - askedAt : 0;
       if (silenceMs > MAX_SILENCE_MS) {
         throw new RumeurError('TIMEOUT', 'a holder has stopped sending its buckets');

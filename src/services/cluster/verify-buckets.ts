@@ -82,7 +82,7 @@ async function probeHolder(caller: Caller, bucket: BucketName): Promise<Error | 
 
 async function verifyAtHolder(caller: Caller, bucket: BucketName): Promise<BucketComparison[]> {
   const { value } = await callHolder(VERIFY_COPY, caller, [], { bucket });
-  return value as BucketComparison[];
+  return value;
 }
 
 function describeFailure({ service }: Caller, bucket: BucketName, error: Error): BucketComparison {

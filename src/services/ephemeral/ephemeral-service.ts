@@ -181,12 +181,12 @@ export class EphemeralService implements EngineListener {
   }
 
   /** Like `write`, for a write that a holder performs. */
-  writeRemote(
+  writeRemote<R extends Reply>(
     owner: LocalOwner,
     bucket: BucketName,
     key: string,
-    send: () => Promise<Reply>,
-  ): Promise<Reply> {
+    send: () => Promise<R>,
+  ): Promise<R> {
     return this.write(owner, { bucket, key, restores: undefined }, async () => {
       try {
         const reply = await send();

@@ -111,7 +111,7 @@ export const CHECK_CLAIMS = definePeerOperation({
 /** Lets the ephemeral service reach the holders of buckets. @param caller a caller without limits */
 export function connectRemoteKeys(caller: Caller): void {
   caller.service.ephemeral.remoteKeys.checkClaims = async (bucket, given) =>
-    (await callHolder(CHECK_CLAIMS, caller, [given], { bucket })).value as boolean[];
+    (await callHolder(CHECK_CLAIMS, caller, [given], { bucket })).value;
 }
 
 export const EPHEMERAL_OPERATIONS: readonly Operation[] = [

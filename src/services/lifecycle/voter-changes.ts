@@ -108,7 +108,7 @@ async function readVoters({ caller, survey }: VoterChangeContext, stored: Bucket
       bucket: stored,
       timeoutMs: MAX_STEP_WAIT_MS,
     });
-    return value as Leadership;
+    return value;
   } catch (thrown) {
     if (toRumeurError(thrown).code !== 'BUCKET_UNAVAILABLE') throw thrown;
     throw new RumeurError(

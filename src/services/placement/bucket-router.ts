@@ -28,13 +28,18 @@ export class BucketRouter implements Router, EngineListener {
     engine.addListener(this);
   }
 
-  run(operation: Operation, caller: Caller, args: readonly unknown[], options: Options): MaybePromise<Reply> {
+  run<R extends Reply>(
+    operation: Operation<R>,
+    caller: Caller,
+    args: readonly unknown[],
+    options: Options,
+  ): MaybePromise<R> {
     return this.submit(caller, options.bucket as BucketName, createCall(operation, caller, args, options));
   }
 
-  submit(caller: Caller, stored: BucketName, call: RoutedCall): MaybePromise<Reply> {
+  submit<R extends Reply>(caller: Caller, stored: BucketName, call: RoutedCall<R>): MaybePromise<R> {
     const order = this.#calls++;
-    const enqueue = (): MaybePromise<Reply> =>
+    const enqueue = (): MaybePromise<R> =>
       this.#withForwarder((forwarder) => forwarder.submit(caller, stored, call, order));
     const hasEarlierCalls = this.#delayed > 0 || this.#forwarder?.hasCalls(stored) === true;
     if (hasEarlierCalls || this.#engine.placement.getCopyState(stored) !== 'serving') return enqueue();
@@ -83,12 +88,12 @@ export class BucketRouter implements Router, EngineListener {
 }
 
 /** @param options `bucket` must be a stored name */
-function createCall(
-  operation: Operation,
+function createCall<R extends Reply>(
+  operation: Operation<R>,
   caller: Caller,
   given: readonly unknown[],
   options: RoutingOptions,
-): RoutedCall {
+): RoutedCall<R> {
   let formatted: unknown[] | undefined;
   /** Validates the arguments, and converts their values to stored text. */
   const format = (): unknown[] =>
@@ -103,7 +108,7 @@ function createCall(
     runLocal: () => operation.execute(caller, given, options),
     runRemote: (channel) => {
       if (options.staysLocal) return Promise.reject(createUnsafeReplayError());
-      const send = (): Promise<Reply> => channel.call(caller, operation.name, format(), options);
+      const send = (): Promise<R> => channel.call(caller, operation.name, format(), options);
       const owner = 'ephemeral' in options && options.ephemeral === true && caller.getOwner?.();
       if (!owner) return send();
       return caller.service.ephemeral.writeRemote(

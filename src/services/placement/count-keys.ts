@@ -1,6 +1,5 @@
 /** Counts the keys of buckets at their holders. */
 import type { MaybePromise } from '../../contract/maybe-promise.js';
-import type { BucketInfo } from '../../contract/schemas/status.js';
 import { getBucket, pickOptions } from '../../contract/shared-options.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Caller } from '../define-operation.js';
@@ -31,7 +30,7 @@ export function countKeys(
       bucket,
       timeoutMs: MAX_HOLDER_WAIT_MS,
     });
-    return value as BucketInfo;
+    return value;
   });
   return Promise.all(counts).then(
     (infos) => {

@@ -11,10 +11,11 @@ import { type Caller, type Definition, buildOperation, type Operation } from '..
 export const definePeerOperation = <
   const A extends readonly Argument[] = readonly [],
   O extends OptionSet = Readonly<Record<string, never>>,
+  R extends Reply = Reply,
 >(
-  definition: Pick<Definition<A, O>, 'name' | 'args' | 'options' | 'access' | 'handler'>,
-): Operation =>
-  buildOperation<A, O>({
+  definition: Pick<Definition<A, O, R>, 'name' | 'args' | 'options' | 'access' | 'handler'>,
+): Operation<R> =>
+  buildOperation<A, O, R>({
     summary: definition.name,
     output: ({ reply }) => reply(z.unknown()),
     resource: 'range',
@@ -25,14 +26,14 @@ export const definePeerOperation = <
  * Runs a peer operation at any serving copy. `options.bucket` is a stored name. The router may repeat the
  * operation, so it must be idempotent.
  */
-export const callHolder = (
-  operation: Operation,
+export const callHolder = <R extends Reply>(
+  operation: Operation<R>,
   caller: Caller,
   args: readonly unknown[],
   options: Options,
-): MaybePromise<Reply> =>
+): MaybePromise<R> =>
   caller.router.submit(caller, options.bucket as BucketName, {
     isWrite: false,
     runLocal: () => operation.execute(caller, args, options),
-    runRemote: (channel) => channel.call(caller, operation.name, args, options),
+    runRemote: (channel) => channel.call<R>(caller, operation.name, args, options),
   });

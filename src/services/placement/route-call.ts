@@ -10,7 +10,8 @@ import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { findHashTag, findShard } from '../../model/base/find-shard.js';
-import type { Caller, Operation, Router } from '../define-operation.js';
+import type { Caller, CallRouter, Operation, Router } from '../define-operation.js';
+import type { ReplyOf, ValueOf } from '../../contract/operations/operation-map.js';
 
 /** The lower bound of each shard's share of a page's size limit. */
 const MIN_SHARD_PAGE_BYTES = 2 ** 14;
@@ -18,7 +19,7 @@ const MIN_SHARD_PAGE_BYTES = 2 ** 14;
 /** A key, or an object that has one. */
 type Keyed = string | { readonly key: string };
 
-type ShardCall = () => MaybePromise<Reply>;
+type ShardCall<R> = () => MaybePromise<R>;
 
 const getKey = (item: Keyed): string => (typeof item === 'string' ? item : item.key);
 
@@ -40,8 +41,7 @@ function parseKeys(operation: Operation, caller: Caller, given: unknown, options
 export const routeByKey: Router['route'] = (operation, caller, args, options, name) => {
   const { placement } = caller.service;
   const { stored } = placement.resolve(name);
-  const run = (bucket: BucketName): MaybePromise<Reply> =>
-    caller.router.run(operation, caller, args, { ...options, bucket });
+  const run = (bucket: BucketName) => caller.router.run(operation, caller, args, { ...options, bucket });
   const [subject] = args;
   if (stored.length === 1 || typeof subject === 'string') return run(pickShard(stored, subject as string));
   if (operation.resource === 'range' || operation.resource === 'rangeContent') {
@@ -62,21 +62,21 @@ export const routeByKey: Router['route'] = (operation, caller, args, options, na
 };
 
 /** Waits for the calls of all shards, even if one fails. Returns their replies and their merged session. */
-export async function gather(
+export async function gather<R extends Reply>(
   caller: Caller,
   options: Options,
   isRead: boolean,
-  calls: readonly ShardCall[],
-): Promise<[replies: Reply[], rest: Pick<Reply, 'session'>]> {
+  calls: readonly ShardCall<R>[],
+): Promise<[replies: R[], rest: Pick<Reply, 'session'>]> {
   const started = calls.map(async (call) => call());
-  const replies: Reply[] = [];
+  const replies: R[] = [];
   for (const [i, outcome] of (await Promise.allSettled(started)).entries()) {
     if (outcome.status === 'fulfilled') {
       replies.push(outcome.value);
     }
     // The replies of many shards can congest a link together. Reads are then repeated one at a time.
     else if (isRead && toRumeurError(outcome.reason).code === 'OVERLOADED') {
-      replies.push(await (calls[i] as ShardCall)());
+      replies.push(await (calls[i] as ShardCall<R>)());
     } else {
       throw outcome.reason;
     }
@@ -86,7 +86,7 @@ export async function gather(
 }
 
 /** Routes `getMany`. Each shard answers from one consistent state of its own. */
-export const routeKeyList: Router['route'] = (operation, caller, args, options, name) => {
+export const routeKeyList: CallRouter<ReplyOf<'getMany'>> = (operation, caller, args, options, name) => {
   const { stored } = caller.service.placement.resolve(name);
   if (stored.length === 1) return routeByKey(operation, caller, args, options, name);
   const keys = parseKeys(operation, caller, args[0], options);
@@ -98,8 +98,8 @@ export const routeKeyList: Router['route'] = (operation, caller, args, options, 
         caller.router.run(operation, caller, [group], caller.service.sessions.narrow(options, bucket)),
   );
   return gather(caller, options, true, calls).then(([replies, rest]) => {
-    const rows = new Map(replies.flatMap(({ value }) => value as Keyed[]).map((row) => [getKey(row), row]));
-    const value = keys.map((key) => rows.get(key));
+    const rows = new Map(replies.flatMap(({ value }) => value).map((row) => [getKey(row), row]));
+    const value = keys.map((key) => rows.get(key) as ValueOf<'getMany'>[number]);
     if (value.length > 1 && value.reduce((sum, row) => sum + measureValue(row), 0) > MAX_PAGE_BYTES) {
       throw new RumeurError('BATCH_TOO_LARGE', `the values total more than ${MAX_PAGE_BYTES} bytes`, {
         hint: 'read fewer keys in one call',
@@ -110,17 +110,17 @@ export const routeKeyList: Router['route'] = (operation, caller, args, options, 
 };
 
 /** Runs a call at each shard that its prefix selects, and combines the replies if there are several. */
-function fanOut(
-  [operation, caller, args, options, name]: Parameters<Router['route']>,
-  combine: (replies: Reply[]) => Reply,
+function fanOut<R extends Reply>(
+  [operation, caller, args, options, name]: Parameters<CallRouter<R>>,
+  combine: (replies: R[]) => R,
   narrow: (shards: number) => [Caller, Options] = () => [caller, options],
-): MaybePromise<Reply> {
+): MaybePromise<R> {
   const shards = pickShards(caller.service.placement.resolve(name).stored, options.prefix);
   if (shards.length === 1) {
     return caller.router.run(operation, caller, args, { ...options, bucket: shards[0] as BucketName });
   }
   const [partCaller, partOptions] = narrow(shards.length);
-  const run = (bucket: BucketName): MaybePromise<Reply> =>
+  const run = (bucket: BucketName) =>
     caller.router.run(operation, partCaller, args, caller.service.sessions.narrow(partOptions, bucket));
   return gather(
     caller,
@@ -131,13 +131,15 @@ function fanOut(
 }
 
 /** Routes a bulk delete, whose reply is a count. */
-export const routeCount: Router['route'] = (...call) =>
+export const routeCount: CallRouter<ReplyOf<'clear' | 'invalidate'>> = (...call) =>
   fanOut(call, (replies) => ({
-    value: { count: replies.reduce((sum, { value }) => sum + (value as { count: number }).count, 0) },
+    value: { count: replies.reduce((sum, { value }) => sum + value.count, 0) },
   }));
 
 /** Routes a page of an ordered scan. Each shard supplies somewhat more than its share of the page. */
-export const routeScan: Router['route'] = (...call) => {
+export const routeScan = <Row extends Keyed>(
+  ...call: Parameters<CallRouter<Reply<Row[]>>>
+): MaybePromise<Reply<Row[]>> => {
   const [, caller, , options] = call;
   const { limit = DEFAULT_PAGE_ROWS, reverse = false } = options;
   const { maxPageBytes = MAX_PAGE_BYTES } = caller;
@@ -159,16 +161,16 @@ const withPageBytes = (caller: Caller, maxPageBytes: number): Caller => ({
 });
 
 /** The merged page ends where the first unfinished page ends, because that shard may have the next key. */
-export function mergePages(
-  pages: readonly Reply[],
+export function mergePages<Row extends Keyed>(
+  pages: readonly Reply<readonly Row[]>[],
   limit: number,
   maxBytes: number,
   reverse: boolean,
-): Reply {
+): Reply<Row[]> {
   const compare = (a: string, b: string): number => (reverse ? compareUtf8(b, a) : compareUtf8(a, b));
   const [end] = pages.flatMap(({ after }) => after ?? []).sort(compare);
   const rows = pages
-    .flatMap(({ value }) => value as Keyed[])
+    .flatMap(({ value }) => value)
     .filter((row) => end === undefined || compare(getKey(row), end) <= 0)
     .sort((a, b) => compare(getKey(a), getKey(b)));
   let bytes = 0;

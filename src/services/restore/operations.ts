@@ -56,7 +56,7 @@ const KEPT_KEYS = defineArgument<readonly string[]>({
 
 const DRY_RUN = flagOption('returns the outcomes, and writes nothing');
 
-const buildResultSchema = (count: z.ZodType): z.ZodObject =>
+const buildResultSchema = (count: z.ZodType) =>
   z.strictObject({
     outcomes: z.partialRecord(
       z.enum(RESTORE_OUTCOMES),

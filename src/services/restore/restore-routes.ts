@@ -3,26 +3,32 @@ import { invalidArgument } from '../../contract/parameter-builders.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { splitMemberKey } from '../../model/policies/set.js';
-import type { Router } from '../define-operation.js';
+import type { CallRouter } from '../define-operation.js';
 import { gather, pickShard, routeByKey } from '../placement/route-call.js';
 import {
   type RestoreCheck,
-  type RestoreResult,
   addOutcomes,
   type RestoreEntry,
   type RestoreReport,
 } from '../../contract/types/restore.js';
+import type { ReplyOf } from '../../contract/operations/operation-map.js';
 
 /** Asks a holder of every shard, so that a restore starts only if it can reach them all. */
-export const routeCheck: Router['route'] = async (operation, caller, args, options, name) => {
+export const routeCheck: CallRouter<ReplyOf<'checkRestore'>> = async (
+  operation,
+  caller,
+  args,
+  options,
+  name,
+) => {
   const { stored, definition } = caller.service.placement.resolve(name);
   const calls = stored.map((bucket) => {
     return () => caller.router.run(operation, caller, args, { ...options, bucket });
   });
   const [replies] = await gather(caller, options, false, calls);
-  const checks = replies.map(({ value }) => value as RestoreCheck);
+  const checks = replies.map(({ value }) => value);
   const value = {
-    ...checks[0],
+    ...(checks[0] as RestoreCheck),
     isCaughtUp: checks.every(({ isCaughtUp }) => isCaughtUp),
     unreachable: Math.max(...checks.map(({ unreachable }) => unreachable)),
     ...(definition?.shards !== undefined && { shards: definition.shards }),
@@ -31,7 +37,13 @@ export const routeCheck: Router['route'] = async (operation, caller, args, optio
 };
 
 /** Sends each entry to its shard. All members of a set belong to the shard of the set's key. */
-export const routeEntries: Router['route'] = async (operation, caller, args, options, name) => {
+export const routeEntries: CallRouter<ReplyOf<'restore'>> = async (
+  operation,
+  caller,
+  args,
+  options,
+  name,
+) => {
   const { stored, policy } = caller.service.placement.resolve(name);
   if (stored.length === 1) return routeByKey(operation, caller, args, options, name);
   const groups = new Map<BucketName, RestoreEntry[]>();
@@ -45,12 +57,12 @@ export const routeEntries: Router['route'] = async (operation, caller, args, opt
   });
   const [replies] = await gather(caller, options, false, calls);
   const outcomes: RestoreReport = {};
-  for (const { value } of replies) addOutcomes(outcomes, (value as RestoreResult).outcomes);
+  for (const { value } of replies) addOutcomes(outcomes, value.outcomes);
   return { value: { outcomes } };
 };
 
 /** Each shard has its own position in the range, so the caller prunes one shard at a time. */
-export const routePrune: Router['route'] = (operation, caller, args, options, name) => {
+export const routePrune: CallRouter<ReplyOf<'prune'>> = (operation, caller, args, options, name) => {
   const { stored } = caller.service.placement.resolve(name);
   const { shard } = options as { readonly shard?: number };
   const isAmbiguous = shard === undefined && stored.length > 1;

@@ -125,13 +125,13 @@ export class SessionService implements EngineListener {
    * Runs the handler of an operation that accesses keys, in the session that `options.session` names.
    * @throws `SESSION_INVALID`, `SESSION_BEHIND`, `BUCKET_UNKNOWN`; the handler has not run in these cases
    */
-  run<C extends SessionCaller>(
+  run<C extends SessionCaller, R extends Reply>(
     operation: OperationSpec,
     caller: C,
     args: readonly unknown[],
     options: Options,
-    handle: (caller: C, args: readonly unknown[], options: Options) => MaybePromise<Reply>,
-  ): MaybePromise<Reply> {
+    handle: (caller: C, args: readonly unknown[], options: Options) => MaybePromise<R>,
+  ): MaybePromise<R> {
     const request = this.#parse(options.session);
     const { session } = request;
     const isRecognized = this.#scope.recognizes(session);
@@ -139,12 +139,12 @@ export class SessionService implements EngineListener {
     const { name, policy } = bucket;
     const isWrite = operation.access === 'write';
     const recordsCauses = isWrite && !policy.usesConsensus && request.plainWaitMs === undefined;
-    const extend = (reply: Reply): MaybePromise<Reply> => {
+    const extend = (reply: R): MaybePromise<R> => {
       const call = { operation, args, written: isWrite ? listWrittenDots(reply) : [] };
       return this.#extendReply(reply, request, bucket, call, caller);
     };
-    const execute = (): MaybePromise<Reply> => {
-      const call = (): MaybePromise<Reply> => handle(caller, args, options);
+    const execute = (): MaybePromise<R> => {
+      const call = (): MaybePromise<R> => handle(caller, args, options);
       const reply = recordsCauses ? this.#writeAfter(request, name, call) : call();
       // The changes that a stream delivers do not extend the session.
       if (operation.httpStream) return reply;
@@ -268,11 +268,11 @@ export class SessionService implements EngineListener {
   /**
    * Runs a write that depends on the session. Readers infer the earlier writes of this peer by themselves.
    */
-  #writeAfter(
+  #writeAfter<R extends Reply>(
     { session, coarseRows }: SessionRequest,
     name: BucketName,
-    write: () => MaybePromise<Reply>,
-  ): MaybePromise<Reply> {
+    write: () => MaybePromise<R>,
+  ): MaybePromise<R> {
     const { writerId } = this.#engine.inspector;
     const bucket = this.#engine.bucket(name);
     // A coarse row may stand for any write that this peer has.
@@ -326,13 +326,13 @@ export class SessionService implements EngineListener {
     return view && this.#mustCatchUp(view.row) ? undefined : view;
   }
 
-  #extendReply(
-    reply: Reply,
+  #extendReply<R extends Reply>(
+    reply: R,
     { session, plainWaitMs }: SessionRequest,
     before: BucketState,
     call: CompletedCall,
     caller: SessionCaller,
-  ): MaybePromise<Reply> {
+  ): MaybePromise<R> {
     const { name } = before;
     // The call has succeeded, so a handover since then must not make it throw.
     const isServing = findCopyError(this.#engine, name) === undefined;

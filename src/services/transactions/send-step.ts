@@ -37,7 +37,7 @@ export async function sendStep(
   const { placement, sessions } = caller.service;
   const args = [command];
   const options = { ...given, bucket };
-  const call: RoutedCall = {
+  const call: RoutedCall<Reply<CommandResult>> = {
     isWrite: command.do === 'commit' || command.do === 'prepare' || command.do === 'decide',
     timeoutMs: options.timeoutMs,
     measure: () => JSON.stringify(command).length,
@@ -45,14 +45,14 @@ export async function sendStep(
       options.session === undefined
         ? proposeStep(caller, args, options)
         : sessions.run(TRANSACTION_STEP, caller, args, options, proposeStep),
-    runRemote: async (channel): Promise<Reply> => {
+    runRemote: async (channel) => {
       const reply = await channel.call(caller, TRANSACTION_STEP.name, args, options);
       return { ...reply, value: RESPONSE.parse(reply.value) };
     },
   };
   try {
     const { value, session } = await caller.router.submit(caller, bucket, call);
-    return { reply: value as CommandResult, session };
+    return { reply: value, session };
   } catch (thrown) {
     const isDeleted = placement.engine.placement.catalog.isDeleted(parseStoredName(bucket));
     return { reply: isDeleted ? 'deleted' : toRumeurError(thrown) };

@@ -1,7 +1,7 @@
 import type { Reply } from '../../contract/operation.js';
 import { defineArgument } from '../../contract/parameter-builders.js';
 import { type Options, pickOptions } from '../../contract/shared-options.js';
-import type { LeaderCommand } from '../../model/consensus/leader-command-types.js';
+import type { CommandResult, LeaderCommand } from '../../model/consensus/leader-command-types.js';
 import { createTransactionCommandSchema } from '../../protocol/forwarded-command-codec.js';
 import type { Caller } from '../define-operation.js';
 import { definePeerOperation } from '../placement/peer-operation.js';
@@ -19,7 +19,7 @@ export const proposeStep = async (
   { service }: Caller,
   [command]: readonly unknown[],
   { bucket, timeoutMs }: Options,
-): Promise<Reply> => ({
+): Promise<Reply<CommandResult>> => ({
   value: await service.consensus.bucket(bucket).propose(command as LeaderCommand, timeoutMs),
 });
 

@@ -9,13 +9,13 @@ import type { Reply } from '../../contract/operation.js';
 import { getBucket, pickOptions } from '../../contract/shared-options.js';
 import type { FeedBatch, RowChange } from '../../contract/types/watch-and-topic-events.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { RetainResult } from '../../contract/types/options.js';
-import type { Caller, Router } from '../define-operation.js';
+import type { CallRouter, Caller } from '../define-operation.js';
 import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { listStoredNames, toQualifiedName } from '../../model/placement/stored-names.js';
 import { joinCursors, mergeFeeds, splitCursor } from './sharded-feed.js';
 import { pickShards } from '../placement/route-call.js';
+import type { ReplyOf } from '../../contract/operations/operation-map.js';
 
 /** A stream that has started waits `maxMs` for a holder, which is enough for a restart. */
 export const HOLDER_WAIT = { maxMs: 60_000, retryMs: 100 };
@@ -59,7 +59,7 @@ export const PULL_FEED = definePeerOperation({
   name: 'pullFeed',
   options: STREAM_OPTIONS,
   access: 'read',
-  handler: async (caller, _args, options): Promise<Reply> => {
+  handler: async (caller, _args, options): Promise<Reply<FeedBatch>> => {
     const { prefix = '', since = 'now' } = options;
     const bucket = getBucket(options);
     const connection = caller.disconnectSignal?.() ?? AbortSignal.abort();
@@ -140,7 +140,13 @@ export async function findStart(
 }
 
 /** Routes `retainChanges` to a holder of each shard, and joins their cursors. */
-export const routeRetain: Router['route'] = async (operation, caller, args, options, name) => {
+export const routeRetain: CallRouter<ReplyOf<'retainChanges'>> = async (
+  operation,
+  caller,
+  args,
+  options,
+  name,
+) => {
   const bucket = resolveStreamBucket(caller, name, options.prefix);
   const shards = listShards(caller, bucket);
   if (!shards) return callHolder(operation, caller, args, { ...options, bucket });
@@ -148,7 +154,7 @@ export const routeRetain: Router['route'] = async (operation, caller, args, opti
   const results = await Promise.all(
     shards.map(async (stored, i) => {
       const part = { ...options, bucket: stored, since: positions[i] as string };
-      return (await callHolder(operation, caller, args, part)).value as RetainResult;
+      return (await callHolder(operation, caller, args, part)).value;
     }),
   );
   const cursors = results.map(({ cursor }) => cursor);
@@ -251,7 +257,7 @@ async function* pullBatches(
   let failingSince: number | undefined;
   while (!signal.aborted) {
     try {
-      const batch = (await callHolder(PULL_FEED, puller, [], { ...scope, since })).value as FeedBatch;
+      const batch = (await callHolder(PULL_FEED, puller, [], { ...scope, since })).value;
       since = batch.cursor;
       hasStarted = true;
       failingSince = undefined;

@@ -48,6 +48,7 @@ export class Forwarder {
   }
 
   /** See `Router.submit`. */
+  submit<R extends Reply>(caller: Caller, stored: BucketName, call: RoutedCall<R>, order: number): Promise<R>;
   async submit(caller: Caller, stored: BucketName, call: RoutedCall, order: number): Promise<Reply> {
     const { callerId } = caller.auth;
     const bytes = CALL_OVERHEAD_BYTES + (call.measure?.() ?? 0);

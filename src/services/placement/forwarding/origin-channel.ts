@@ -44,7 +44,12 @@ export class OriginChannel implements Channel {
     return [...this.#pending.values()].some(({ deadline }) => deadline <= now);
   }
 
-  async call(caller: Caller, name: string, args: readonly unknown[], options: Options): Promise<Reply> {
+  async call<R extends Reply>(
+    caller: Caller,
+    name: string,
+    args: readonly unknown[],
+    options: Options,
+  ): Promise<R> {
     if (this.#closedError) throw this.#closedError;
     const id = nextCall++;
     this.#stream.send({
@@ -63,7 +68,7 @@ export class OriginChannel implements Channel {
     const reply = await new Promise((resolve, reject) =>
       this.#pending.set(id, { resolve, reject, deadline }),
     );
-    return decodeMarked(reply, caller.codec, options) as Reply;
+    return decodeMarked(reply, caller.codec, options) as R;
   }
 
   receive(packet: PacketOf<'reply' | 'error'>): void {

@@ -26,7 +26,7 @@ test('merged pages return every key once and in order, whatever the size of each
   const size = fc.integer({ min: 1, max: 6 });
   const property = fc.property(keyLists, size, size, fc.boolean(), (keys, limit, shardLimit, reverse) => {
     const sorted = reverse ? keys.sort().reverse() : keys.sort();
-    const readShard = (shard: number, after: string | undefined): Reply => {
+    const readShard = (shard: number, after: string | undefined): Reply<string[]> => {
       const rest = sorted.slice(after === undefined ? 0 : sorted.indexOf(after) + 1);
       const own = rest.filter((key) => findShard(key, 3) === shard);
       const value = own.slice(0, shardLimit);
