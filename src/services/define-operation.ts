@@ -200,6 +200,11 @@ type FieldsOf<Value> = { [K in keyof Value]: unknown };
 /** The fields that all members of a union have. A schema may describe a union as one object. */
 type Merged<Union> = Omit<Union, never>;
 
+/** A definition without options has the default of `O`, whose keys are all strings. */
+type DeclaredOptions<O extends OptionSet> = string extends keyof O
+  ? object
+  : Required<OptionalFields<InferOptions<O>>>;
+
 /** Ties the name, the arguments, the options and the output schema of a definition to `OperationMap`. */
 type MatchesMap<N extends OperationName, A extends readonly Argument[], O extends OptionSet> = {
   readonly name: N;
@@ -207,7 +212,7 @@ type MatchesMap<N extends OperationName, A extends readonly Argument[], O extend
   readonly output: (shared: Schemas) => NoInfer<OutputFor<HandlerReply<N>['value']>>;
 } & RequireEqual<A['length'], ArgsOf<N>['length'], 'the arguments differ from OperationMap'> &
   RequireEqual<
-    Required<OptionalFields<InferOptions<O>>>,
+    DeclaredOptions<O>,
     Required<Omit<OptionsOf<N>, 'session'>>,
     'the options differ from OperationMap'
   >;
@@ -254,7 +259,7 @@ export interface Definition<A extends readonly Argument[], O extends OptionSet, 
 export function defineOperation<
   N extends OperationName,
   const A extends readonly Argument[] = readonly [],
-  O extends OptionSet = Pick<OptionSet, never>,
+  O extends OptionSet = Readonly<Record<string, never>>,
 >(definition: Definition<A, O, HandlerReply<NoInfer<N>>> & MatchesMap<N, A, O>): Operation {
   return buildOperation<A, O, HandlerReply<N>>(definition);
 }

@@ -196,7 +196,7 @@ class RecoveryScenario {
     }
     for (const key of deleted) {
       const { found } = await client.call('get', key);
-      if (found !== false) throw new Error(`${name} still holds ${key}, which was deleted`);
+      if (found) throw new Error(`${name} still holds ${key}, which was deleted`);
     }
   }
 

@@ -123,16 +123,14 @@ export async function findStart(
   since: string | undefined,
   session?: string,
 ): Promise<string> {
-  const find = async (bucket: string, position = since): Promise<string> =>
-    String(
-      (
-        await callHolder(FIND_CURSOR, caller, [], {
-          ...scope,
-          ...caller.service.sessions.narrow(session === undefined ? {} : { session }, bucket),
-          ...(position !== undefined && { since: position }),
-        })
-      ).value,
-    );
+  const find = async (bucket: string, position = since): Promise<string> => {
+    const reply = await callHolder(FIND_CURSOR, caller, [], {
+      ...scope,
+      ...caller.service.sessions.narrow(session === undefined ? {} : { session }, bucket),
+      ...(position !== undefined && { since: position }),
+    });
+    return reply.value;
+  };
   const shards = listShards(caller, scope.bucket);
   if (!shards) return find(scope.bucket);
   const positions = since === undefined ? [] : splitCursor(scope.bucket, shards.length, since);
