@@ -3,7 +3,7 @@ import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
 import type { Connection } from '../../src/client/connection.js';
 import { formatHeader, formatTrailer, type BucketPolicies } from './manifest.js';
 import { formatRecord, removeLineBreaks } from './record-format.js';
-import type { ListedEntry, OptionsOf } from '../../src/contract/operations/operation-map.js';
+import type { EntriesRow, OptionsOf } from '../../src/contract/operations/operation-map.js';
 
 /** Selects the buckets and keys of an export. */
 export interface ExportSelection {
@@ -20,7 +20,7 @@ export interface ExportPage {
 }
 
 /** One row returned by the `entries` operation. `value` is JSON text, and is absent for a binary value. */
-type EntryRow = ListedEntry<'raw'>;
+type EntryRow = EntriesRow<'raw'>;
 
 /** An export omits ephemeral keys, because an import would make them permanent. */
 const isExported = ({ ephemeral }: Pick<EntryRow, 'ephemeral'>): boolean => ephemeral !== true;

@@ -6,13 +6,13 @@ import { formatElapsed, escapeKey } from '../base/format.js';
 import { fetchNonEmptyPage } from './pagination.js';
 import { FIRST_PAGE, buildKeyLink, REFRESH_INTERVAL_MS, type DataRouteState } from './route-state.js';
 import { formatPreview } from './key-state.js';
-import type { ListedEntry } from '../../src/contract/operations/operation-map.js';
+import type { EntriesRow } from '../../src/contract/operations/operation-map.js';
 
 const ROWS = 25;
 /** For a value larger than this, the list shows only its size. */
 const LISTED_BYTES = 1_000;
 
-type ListedRow = ListedEntry<'raw'>;
+type ListedRow = EntriesRow<'raw'>;
 
 interface KeyPage {
   readonly address: string;

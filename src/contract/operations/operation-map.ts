@@ -43,7 +43,7 @@ export type Encoding = keyof Encodings;
 export type EncodedValue<E extends Encoding> = Encodings[E]['value'];
 export type ListedValue<E extends Encoding> = Encodings[E]['listed'] & { readonly omitted?: number };
 
-export type ListedEntry<E extends Encoding> = Omit<KeyValue, 'value'> &
+export type EntriesRow<E extends Encoding> = Omit<KeyValue, 'value'> &
   ListedValue<E> & { readonly by?: string | undefined };
 
 export type ExplainedValue<E extends Encoding> = Schemas.ExplainedWrite &
@@ -136,7 +136,7 @@ export interface OperationMap<E extends Encoding = 'json'> {
 
   // Ranges
   keys: Call<[], PageOptions, string[]>;
-  entries: Call<[], PageOptions & Shared<'conflicts' | 'maxValueBytes' | 'raw'>, ListedEntry<E>[]>;
+  entries: Call<[], PageOptions & Shared<'conflicts' | 'maxValueBytes' | 'raw'>, EntriesRow<E>[]>;
   clear: Call<[], RangeOptions & Shared<'all' | 'dryRun'>, { count: number }>;
   invalidate: Call<[], Shared<'bucket' | 'tag' | 'prefix' | 'pattern' | 'all' | 'dryRun'>, { count: number }>;
 

@@ -36,7 +36,7 @@ import { clearRange } from './writes/clear.js';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
 import { checkSince, SINCE_OPTIONS } from '../watch/read-since.js';
 import type { SetResult } from '../../contract/types/options.js';
-import type { ListedEntry, ReplyOf } from '../../contract/operations/operation-map.js';
+import type { EntriesRow, ReplyOf } from '../../contract/operations/operation-map.js';
 
 const KEYS: Argument<string[]> = {
   name: '[keys]',
@@ -439,10 +439,10 @@ interface RowFormat<T> {
 
 const KEYS_ONLY: RowFormat<string> = { keysOnly: true, format: ({ key }) => key };
 
-function createEntryFormat({ service, codec }: Caller, options: Options): RowFormat<ListedEntry<'json'>> {
+function createEntryFormat({ service, codec }: Caller, options: Options): RowFormat<EntriesRow<'json'>> {
   // Cache the writers' names, because a scan returns many rows from only a few writers.
   const writers = new Map<string, string | undefined>();
-  const format = ({ key, value, ...rest }: Row): ListedEntry<'json'> => {
+  const format = ({ key, value, ...rest }: Row): EntriesRow<'json'> => {
     const writerId = parseDotWriterId(rest.version);
     if (!writers.has(writerId)) writers.set(writerId, service.diagnostics.getWriterName(writerId));
     return {
