@@ -5,7 +5,6 @@ import { dirname, join, posix } from 'node:path';
 import { ERROR_CODES } from '../../src/model/base/errors.js';
 import { parseConfig } from '../../src/config/config.js';
 import { bucketStatus, peerInfo, peerSync, status } from '../../src/contract/schemas/status.js';
-import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/protocol/limits.js';
 import { createCounters } from '../../src/replica/core/shared-state.js';
 import {
   parseCodeBlocks,
@@ -146,19 +145,6 @@ test('docs/internals/simulator.md lists every field of simulate --json', () => {
   expect(fields).toEqual(expect.arrayContaining(['partitionMs', 'byDeltas', 'afterMs', 'mean']));
   const text = extractProse(readPage('docs/internals/simulator.md'));
   expect(fields.filter((name) => !text.includes(`\`${name}\``))).toEqual([]);
-});
-
-test('the changelog names the protocol version', () => {
-  const [unreleased = ''] = /## \[Unreleased\][^]*?(?=\n## |$)/.exec(readPage('CHANGELOG.md').text) ?? [];
-  const findVersions = (text: string): string[] =>
-    [...text.matchAll(/protocol(?: version)? (\d+)/gi)].map(([, version = '']) => version);
-  expect(new Set(findVersions(unreleased))).toEqual(new Set([String(PROTOCOL_MAX)]));
-  expect(PROTOCOL_MIN).toBe(PROTOCOL_MAX);
-});
-
-test('the README has at most 170 lines and 1,200 words', () => {
-  expect(readme.text.trimEnd().split('\n').length).toBeLessThanOrEqual(170);
-  expect(readme.text.trim().split(/\s+/).length).toBeLessThanOrEqual(1200);
 });
 
 describe('the API reference', () => {

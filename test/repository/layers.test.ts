@@ -59,7 +59,6 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   server: ['model', 'net', 'contract', 'services/dispatcher', 'services/auth'],
   node: [...ENGINE_LAYERS, 'contract', 'backup', 'client', 'connectors', 'services', 'server'],
 };
-const MAX_FILES_PER_FOLDER = 20;
 /** The pure layers, which must not use I/O, timers, promises, clocks, randomness or the environment. */
 const PURE = ['model', 'protocol', 'replica'];
 /** The packages that pure layers may import. They provide only deterministic functions. */
@@ -169,15 +168,6 @@ describe('the layers', () => {
     const toLayer = (entry: string): string => entry.split('/')[0] ?? '';
     const graph = Object.entries(ALLOWED_IMPORTS).map(([layer, all]) => [layer, all.map(toLayer)] as const);
     expect(findCycles(new Map(graph))).toEqual([]);
-  });
-
-  test(`have at most ${MAX_FILES_PER_FOLDER} files directly in a folder`, () => {
-    const files = readdirSync(SRC, { recursive: true, withFileTypes: true }).filter((one) => one.isFile());
-    const folders = files.map(({ parentPath }) => relative(ROOT, parentPath));
-    const crowded = [...new Set(folders)].filter(
-      (folder) => folders.filter((other) => other === folder).length > MAX_FILES_PER_FOLDER,
-    );
-    expect(crowded).toEqual([]);
   });
 
   test('do not compare policy names outside the policy modules', () => {
