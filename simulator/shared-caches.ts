@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { equalBytes } from '../src/model/base/bytes.js';
-import { Frame } from '../src/protocol/frame/write-frame.js';
+import { Frame } from '../src/protocol/frame/frame.js';
 import { HOPS_OFFSET } from '../src/protocol/frame/layout.js';
 import type { PeerId } from '../src/model/base/ids.js';
 import type { MemberRecord } from '../src/protocol/member-records.js';

@@ -4,7 +4,7 @@ import type { PolicyName } from '../src/model/policies/policy.js';
 import { EventQueue } from './event-queue.js';
 import { AnnouncementCache, FrameCache } from './shared-caches.js';
 import { equalBytes } from '../src/model/base/bytes.js';
-import { toCutoff } from '../src/replica/state/unexpired-values-hash.js';
+import { toCutoff } from '../src/replica/state/ttl-hash.js';
 import { YEAR_2100 } from './state-dump.js';
 import { SimNetwork, type NetworkOptions } from './network.js';
 import { type SimObserver, SimPeer } from './sim-peer.js';

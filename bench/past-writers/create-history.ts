@@ -3,7 +3,7 @@ import { DEFAULT_BUCKET, type WriterId } from '../../src/model/base/ids.js';
 import { sealEntry } from '../../src/model/entry.js';
 import { createStamp } from '../../src/model/timestamp.js';
 import { openStore } from '../../src/storage/open-store.js';
-import { Frame } from '../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../src/protocol/frame/frame.js';
 
 /**
  * Creates the data directory of a peer that has already received `writes` writes. The writes are spread over

@@ -1,6 +1,6 @@
 import { type Field, uint, MalformedMessage } from './codec/fields.js';
 import { pack, unpackList } from './codec/msgpack.js';
-import { Frame } from './frame/write-frame.js';
+import { Frame } from './frame/frame.js';
 import { FRAME_KIND, HOPS_OFFSET } from './frame/layout.js';
 import { MAX_HOPS, MAX_MESSAGE_BYTES, PROTOCOL_MAX, PROTOCOL_MIN } from './limits.js';
 import { type PeerMessage, type PackedMessage, MESSAGE_TABLE, protocolRange } from './messages.js';

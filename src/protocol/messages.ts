@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import type { WriterId, BucketName } from '../model/base/ids.js';
 import { validateFrame } from './frame/validate.js';
-import { Frame } from './frame/write-frame.js';
+import { Frame } from './frame/frame.js';
 import {
   MAX_OPERATIONS,
   MAX_ADDRESSES,
@@ -161,8 +161,8 @@ const memberRecord = (name: Field<WriterId>): Field<MemberRecord> =>
     { copies: byBucket(copyState), labels: listOf(text, MAX_LABELS), isVacating: flag },
   );
 
-/** The header of an ephemeral message: the sending peer, its session, a sequence number and a hop count. */
-const ephemeralHeader = { peer, sender: session, n: seq, hops: uint };
+/** The header of a transient message: the sending peer, its session, a sequence number and a hop count. */
+const transientHeader = { peer, sender: session, n: seq, hops: uint };
 
 /** Each item selects the writes that one writer made in one bucket, starting at a sequence number. */
 const requestedWrites = uniqueList(
@@ -308,8 +308,8 @@ export const MESSAGE_TABLE = {
     28,
     record({ id: uint, partialViewPeers: uint, addresses: listOf(address, MAX_SHUFFLE_ADDRESSES) }),
   ],
-  topic: [29, record({ ...ephemeralHeader, topic: key, message: content })],
-  ackRequest: [30, record({ ...ephemeralHeader, writes: requestedWrites, timeoutMs: uint })],
+  topic: [29, record({ ...transientHeader, topic: key, message: content })],
+  ackRequest: [30, record({ ...transientHeader, writes: requestedWrites, timeoutMs: uint })],
   ackResponse: [31, record({ to: session, peer, buckets: vectors })],
   seenSeqs: [
     32,
@@ -347,7 +347,7 @@ export const MESSAGE_TABLE = {
   ],
   statusResponse: [42, record({ to: session, round: uint, text: statusText })],
   pastWriters: [43, record({ bucket, hash: orNull(hash), except: eachWriterId(writerId, MAX_WRITER_IDS) })],
-  hostAlive: [44, record({ ...ephemeralHeader, host: text })],
+  hostAlive: [44, record({ ...transientHeader, host: text })],
   bucketHeld: [45, record({ bucket, policy: text, copy: copyState })],
   bucketClosed: [46, record({ bucket, isAck: flag })],
   copyQuery: [47, record({ bucket, round: uint })],
@@ -438,4 +438,4 @@ export type TracedWrite = FieldValue<typeof traced>;
 export type StatusRequest = MessageOfType<'statusRequest'>;
 export type StatusResponse = MessageOfType<'statusResponse'>;
 export type PastWritersMessage = MessageOfType<'pastWriters'>;
-export type EphemeralHeader = Pick<AckRequest, keyof typeof ephemeralHeader>;
+export type TransientHeader = Pick<AckRequest, keyof typeof transientHeader>;

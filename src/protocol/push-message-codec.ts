@@ -4,7 +4,7 @@
  */
 import { Buffer } from 'node:buffer';
 import { type Intervals, NO_INTERVALS, union } from '../model/base/intervals.js';
-import type { Frame } from './frame/write-frame.js';
+import type { Frame } from './frame/frame.js';
 import { FIXED_HEADER_BYTES } from './frame/layout.js';
 import { MAX_OPERATIONS, MAX_PUSH_FRAMES } from './limits.js';
 import { MalformedMessage } from './codec/fields.js';

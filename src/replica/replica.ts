@@ -20,11 +20,11 @@ import {
   NO_MEMBERS,
   type ReplicaOptions,
   isFullMesh,
-} from './core/shared-state.js';
+} from './core/replica-core.js';
 import { AntiEntropy } from './anti-entropy/anti-entropy.js';
 import { IdempotencyTable } from './state/idempotency-table.js';
 import { MAX_REMOVALS } from '../model/removal.js';
-import { Overlay, type LastSeenState } from './overlay/overlay-link-manager.js';
+import { Overlay, type LastSeenState } from './overlay/overlay.js';
 import type { Liveness } from './overlay/failure-detector.js';
 import type { MemberTable } from './membership/member-table.js';
 import { Membership } from './membership/membership.js';
@@ -38,14 +38,14 @@ import { MessageReceiver } from './sync/message-receiver.js';
 import { Repair } from './repair/repair.js';
 import { WriterTableNegotiation } from './past-writers/writer-table-negotiation.js';
 import type { ReplicaInput, Now, Effects } from './core/inputs-and-effects.js';
-import { DeliveryStats } from './stats/received-change-counts.js';
-import { Turn } from './core/turn-context.js';
-import { AckCollector } from './ephemeral/write-ack-collector.js';
-import { Relay } from './ephemeral/relay.js';
-import { ScatterGather } from './ephemeral/status-scatter-gather.js';
-import { HostHeartbeats } from './ephemeral/host-heartbeats.js';
-import { PubSub } from './ephemeral/pubsub.js';
-import { EphemeralBroadcast } from './ephemeral/ephemeral-broadcast.js';
+import { DeliveryStats } from './stats/delivery-stats.js';
+import { Turn } from './core/turn.js';
+import { AckCollector } from './messaging/ack-collector.js';
+import { Relay } from './messaging/relay.js';
+import { ScatterGather } from './messaging/scatter-gather.js';
+import { HostHeartbeats } from './messaging/host-heartbeats.js';
+import { PubSub } from './messaging/pubsub.js';
+import { TransientBroadcast } from './messaging/transient-broadcast.js';
 import { WritePath } from './writes/write-path.js';
 import type { RaftGroup } from './consensus/raft-group.js';
 import { type ConsensusOptions, followDefinition } from './consensus/group-context.js';
@@ -103,7 +103,7 @@ export class Replica {
     const catalog = core.buckets.get(CATALOG_BUCKET);
     const placementComponents = catalog ? [new Placement(core, placement, catalog, stored)] : [];
     const broadcast = (settings.broadcast ?? plumtree)(() => !core.isPartialView && isFullMesh(core));
-    const ephemeral = new EphemeralBroadcast(core);
+    const transient = new TransientBroadcast(core);
     const consensus = new Consensus(core, stored, (bucket) => buildConsensusOptions(settings, core, bucket), {
       isSuspect: (peer) => this.liveness.isSuspect(peer),
       areMembersKnown: (now) => this.#membership.isSettled(now),
@@ -126,10 +126,10 @@ export class Replica {
       new Repair(core),
       this.#membership,
       new WritePath(core),
-      ephemeral,
-      new PubSub(core, ephemeral),
-      new HostHeartbeats(core, ephemeral),
-      new AckCollector(core, ephemeral),
+      transient,
+      new PubSub(core, transient),
+      new HostHeartbeats(core, transient),
+      new AckCollector(core, transient),
       new ScatterGather(core),
       new Relay(core),
       new MemoryPressure(core),

@@ -9,7 +9,7 @@ import type { PlacementView } from '../model/placement/placement-view.js';
 import type { LocalOp } from '../model/write-op.js';
 import type { BucketState } from '../replica/core/bucket-state.js';
 import { getClockOffset } from '../replica/core/clock-offset.js';
-import type { ReplicaCore } from '../replica/core/shared-state.js';
+import type { ReplicaCore } from '../replica/core/replica-core.js';
 import type { CellUpdate, ChangeList, ReplicaInput, OpResult } from '../replica/core/inputs-and-effects.js';
 import { ConsensusState } from './inspection/consensus-state.js';
 import type { Engine, EngineListener, ReadableState } from './replica-engine-interface.js';

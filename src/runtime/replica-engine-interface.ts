@@ -121,7 +121,7 @@ export interface EngineListener {
   onAbsentDelete?(bucket: BucketName, key: string): void;
   /** A commit has changed a bucket's removal history. */
   onRemovals?(bucket: BucketState): void;
-  /** An ephemeral message has arrived. */
+  /** A transient message has arrived. */
   onDelivery?(delivery: Delivery): void;
   /**
    * Called when the store or the replica has failed. Changes that were reported but not flushed may be lost.

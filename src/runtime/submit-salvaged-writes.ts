@@ -1,4 +1,4 @@
-import type { ReplicaCore } from '../replica/core/shared-state.js';
+import type { ReplicaCore } from '../replica/core/replica-core.js';
 import type { SalvagedEntries } from '../storage/log/salvage.js';
 import type { Store } from '../storage/store-types.js';
 import type { SalvageResult } from './disk-failure-messages.js';

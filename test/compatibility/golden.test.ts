@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { toHex } from '../../src/model/base/bytes.js';
 import { POLICIES } from '../../src/model/policies/policy.js';
 import { HOPS_OFFSET } from '../../src/protocol/frame/layout.js';
-import { Frame } from '../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../src/protocol/frame/frame.js';
 import { PROTOCOL_MIN } from '../../src/protocol/limits.js';
 import { MESSAGE_TABLE } from '../../src/protocol/messages.js';
 import { encodeHeader, sealHeader } from '../../src/storage/log/record-codec.js';

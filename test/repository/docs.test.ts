@@ -5,7 +5,7 @@ import { dirname, join, posix } from 'node:path';
 import { ERROR_CODES } from '../../src/model/base/errors.js';
 import { parseConfig } from '../../src/config/config.js';
 import { bucketStatus, peerInfo, peerSync, status } from '../../src/contract/schemas/status.js';
-import { createCounters } from '../../src/replica/core/shared-state.js';
+import { createCounters } from '../../src/replica/core/replica-core.js';
 import {
   parseCodeBlocks,
   extractProse,

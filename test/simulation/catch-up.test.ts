@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { World } from '../../simulator/world.js';
-import { activeLinks } from '../../src/replica/core/shared-state.js';
-import { CatchUpTracker } from '../../src/runtime/inspection/catch-up-progress.js';
+import { activeLinks } from '../../src/replica/core/replica-core.js';
+import { CatchUpTracker } from '../../src/runtime/inspection/catch-up-tracker.js';
 import { getRaftGroup, LeaderCluster } from './leader/cluster.js';
 
 test('a peer catches up although a neighbour is ahead at every check', () => {

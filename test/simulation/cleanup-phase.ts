@@ -9,7 +9,7 @@ import { flushedVector } from './checks/tombstones.js';
 import { isFullMesh } from './mesh.js';
 import type { Setup } from './plan/plan.js';
 import { Violation } from './violation.js';
-import { activeLinks } from '../../src/replica/core/shared-state.js';
+import { activeLinks } from '../../src/replica/core/replica-core.js';
 import { findCurrentPeer } from '../../src/replica/sync/outdated-neighbours.js';
 
 /**

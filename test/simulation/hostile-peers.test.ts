@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { decodeMessage } from '../../src/protocol/codec.js';
 import type { PeerMessage } from '../../src/protocol/messages.js';
-import { activeLinks } from '../../src/replica/core/shared-state.js';
+import { activeLinks } from '../../src/replica/core/replica-core.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { buildPeerUrl, World } from '../../simulator/world.js';
 import { sampleRows, longTest } from '../tools/long.js';

@@ -1,4 +1,4 @@
-import { activeLinks } from '../../src/replica/core/shared-state.js';
+import { activeLinks } from '../../src/replica/core/replica-core.js';
 import type { World } from '../../simulator/world.js';
 
 /** Returns whether all running peers are connected to each other, with no half-open links. */

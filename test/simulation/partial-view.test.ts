@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { activeLinks } from '../../src/replica/core/shared-state.js';
+import { activeLinks } from '../../src/replica/core/replica-core.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { buildPeerUrl, World } from '../../simulator/world.js';
 import { sampleRows, isLong, longTest } from '../tools/long.js';

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from '@jest/globals';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { World } from '../../simulator/world.js';
-import { activeLinks } from '../../src/replica/core/shared-state.js';
+import { activeLinks } from '../../src/replica/core/replica-core.js';
 import { getRaftGroup, LeaderCluster } from './leader/cluster.js';
 
 let world: World;

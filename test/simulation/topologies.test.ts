@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { activeLinks } from '../../src/replica/core/shared-state.js';
+import { activeLinks } from '../../src/replica/core/replica-core.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { World } from '../../simulator/world.js';
 

@@ -4,7 +4,7 @@ import { type Entry, sealEntry } from '../../src/model/entry.js';
 import type { Stamp } from '../../src/model/timestamp.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
 import type { ConfigInput } from '../../src/index.js';
-import { Frame } from '../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../src/protocol/frame/frame.js';
 import type { PeerMessage, Push } from '../../src/protocol/messages.js';
 import { eventually } from './eventually.js';
 import { measureRetainedMemory, WITH_INSPECTOR } from './retained-memory.js';

@@ -15,7 +15,7 @@ import { hashWrite, SetHash } from '../../model/state-hash.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import { malformed, readHeaderSize } from '../../protocol/frame/layout.js';
 import { validateFrame } from '../../protocol/frame/validate.js';
-import { Frame } from '../../protocol/frame/write-frame.js';
+import { Frame } from '../../protocol/frame/frame.js';
 import { MAX_MESSAGE_BYTES, MAX_OPERATIONS } from '../../protocol/limits.js';
 import { type BackupBlock, BLOCK_KINDS, createInvalidError, decodeBlocks } from './blocks.js';
 import { type BackupBucket, type BackupHeader, decodeHeader, getDisplayName } from './header.js';

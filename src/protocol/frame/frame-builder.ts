@@ -4,7 +4,7 @@ import type { Entry } from '../../model/entry.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { estimateSize } from '../atomic-batch-size.js';
 import { TARGET_FRAME_BYTES } from '../limits.js';
-import { Frame, FrameEntry } from './write-frame.js';
+import { Frame, FrameEntry } from './frame.js';
 import { FRAME_SPAN } from './layout.js';
 
 /** Builds frames from writes that are added in any order. */

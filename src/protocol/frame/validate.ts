@@ -4,7 +4,7 @@ import { type BucketName, isId, MAX_KEY_BYTES } from '../../model/base/ids.js';
 import { isStoredName } from '../../model/placement/stored-names.js';
 import { computeChecksum } from '../../model/entry-checksum.js';
 import { MAX_KEYS_BYTES, MAX_VALUE_BYTES } from '../limits.js';
-import type { Frame } from './write-frame.js';
+import type { Frame } from './frame.js';
 import { FIXED_HEADER_BYTES, malformed, ROW_BYTES } from './layout.js';
 import { validateMetas } from './entry-metadata-codec.js';
 

@@ -1,6 +1,6 @@
-import type { ReplicaCore } from '../core/shared-state.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { DigestExchange } from './digest-exchange.js';
 import { PullScheduler } from './pull-scheduler.js';
 import { DeltaPull } from './delta-pull.js';

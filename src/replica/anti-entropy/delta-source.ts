@@ -5,15 +5,15 @@ import { createStamp, MAX_COUNTER, stampMillis } from '../../model/timestamp.js'
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { BatchCutter, estimateSize } from '../../protocol/atomic-batch-size.js';
 import { encodeMessage } from '../../protocol/codec.js';
-import { type Frame, FrameEntry } from '../../protocol/frame/write-frame.js';
+import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
 import { collectDots, buildFrames } from '../../protocol/frame/frame-builder.js';
 import { DELTA_WINDOW_CHUNKS, MAX_OPERATIONS } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Chunk, DeltaRequest } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { findLink, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
+import { findLink, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import { checkRemoteVector, mergeRemoteVector } from '../sync/remote-vectors.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { type Intervals, subtract, atLeast, atMost } from '../../model/base/intervals.js';
 import type { Policy } from '../../model/policies/policy.js';
 import type { DotOrder, StoreView } from '../state/store-interface.js';

@@ -2,8 +2,8 @@ import { getOrCreate } from '../../model/base/collections.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketDigest } from '../../protocol/messages.js';
 import type { ReplicaReply } from '../core/inputs-and-effects.js';
-import { activeLinks, type ReplicaCore, buildDigest } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import { activeLinks, type ReplicaCore, buildDigest } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import { buildTtlDigest } from './ttl-digest.js';
 
 /**

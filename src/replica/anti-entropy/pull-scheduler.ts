@@ -1,10 +1,10 @@
 import { isCrossZone, type Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import { findMissingDots } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
 import { findYieldReason } from '../sync/sync-fairness.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import type { DeltaPull } from './delta-pull.js';
 import { LogThrottle } from '../core/rate-limits.js';
 import {

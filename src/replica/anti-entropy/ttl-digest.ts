@@ -4,7 +4,7 @@ import type { Link } from '../../protocol/link-state.js';
 import type { Digest } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { ClockReading } from '../core/clock-offset.js';
-import { toCutoff } from '../state/unexpired-values-hash.js';
+import { toCutoff } from '../state/ttl-hash.js';
 
 const EMPTY_HASH = new Uint8Array(16);
 

@@ -1,12 +1,12 @@
-import type { ReplicaCore } from '../core/shared-state.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { LazyPush } from './lazy-push.js';
 import { GraftHandler } from './graft-handler.js';
 import type { BroadcastStrategy } from './plumtree.js';
 import { GraftRequester } from './graft-requester.js';
 import { EagerPush } from './eager-push.js';
-import { SentFrames } from './recent-write-ids.js';
+import { SentFrames } from './recent-dots.js';
 
 /**
  * The component that spreads new writes to all peers. It combines Plumtree's eager push, lazy push and

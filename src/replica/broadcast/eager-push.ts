@@ -6,7 +6,7 @@ import { type BroadcastStrategy, toTreeId } from './plumtree.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { BatchRun } from '../../protocol/frame/batch-table.js';
 import { checkStampsRise, validateFrame } from '../../protocol/frame/validate.js';
-import { Frame } from '../../protocol/frame/write-frame.js';
+import { Frame } from '../../protocol/frame/frame.js';
 import { collectEntries, splitIntoFrames } from '../../protocol/frame/frame-builder.js';
 import { EAGER_VALUE_BYTES, MAX_HOPS } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
@@ -22,16 +22,16 @@ import {
 } from '../../protocol/push-message-codec.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { checkVectorGrowth, isFragmented, enforceWriterLimit } from '../state/vector-limits.js';
-import { getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
+import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import { applyRemoteFrame, applyRemoteWrite } from '../sync/apply-remote.js';
 import { remoteHas, addRemoteDots, mergeRemoteVector } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
 import { trySpend } from '../core/rate-limits.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import type { LazyPush } from './lazy-push.js';
 import type { GraftRequester } from './graft-requester.js';
 import { isInOwnZone, isZoneRouted, listZoneTargets } from './zone-routes.js';
-import type { SentFrames } from './recent-write-ids.js';
+import type { SentFrames } from './recent-dots.js';
 import { isOutdatedNeighbour } from '../sync/outdated-neighbours.js';
 
 interface PushedWrites {

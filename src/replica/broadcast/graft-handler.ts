@@ -5,18 +5,18 @@ import { atMost, type Intervals, pairs } from '../../model/base/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { type BroadcastStrategy, toTreeId } from './plumtree.js';
 import { BatchCutter, estimateSize } from '../../protocol/atomic-batch-size.js';
-import { Frame } from '../../protocol/frame/write-frame.js';
+import { Frame } from '../../protocol/frame/frame.js';
 import { splitIntoFrames } from '../../protocol/frame/frame-builder.js';
 import { MAX_EXACT_INTERVALS, TARGET_FRAME_BYTES } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
 import type { Graft, Prune } from '../../protocol/messages.js';
 import { countWrites, encodePush, groupIntoPushes, listSeqs } from '../../protocol/push-message-codec.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
+import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import { addRemoteDots } from '../sync/remote-vectors.js';
 import { trySpend } from '../core/rate-limits.js';
-import type { Turn } from '../core/turn-context.js';
-import { getOrCreateVector, type SentFrames } from './recent-write-ids.js';
+import type { Turn } from '../core/turn.js';
+import { getOrCreateVector, type SentFrames } from './recent-dots.js';
 
 /** The base cost of a `graft` or `prune` message against the link's quota. Each row in the message adds 1. */
 const GRAFT_BASE_COST = 16;

@@ -6,14 +6,14 @@ import { MAX_GRAFT_DOTS } from '../../protocol/limits.js';
 import { isCrossZone, type Link } from '../../protocol/link-state.js';
 import type { Have } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
+import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import { hasTooManyGaps, mergeRemoteVector } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
 import { findOverWriterLimit } from '../state/vector-limits.js';
 import { trySpend } from '../core/rate-limits.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { type BroadcastStrategy, toTreeId } from './plumtree.js';
-import { getOrCreateVector } from './recent-write-ids.js';
+import { getOrCreateVector } from './recent-dots.js';
 
 /**
  * How long to wait, in addition to one round trip, before requesting a write that a neighbour has announced.

@@ -4,10 +4,10 @@ import { type Intervals, NO_INTERVALS, subtract } from '../../model/base/interva
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import { isZoneRouted } from './zone-routes.js';
-import { type DotsByBucket, RecentDots, filterUnknown } from './recent-write-ids.js';
+import { type DotsByBucket, RecentDots, filterUnknown } from './recent-dots.js';
 
 /**
  * The minimum and maximum loss timeout. If a neighbour has had a write for longer than this timeout and the

@@ -4,8 +4,8 @@
  */
 import { canPush, isCrossZone, type Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 
 /** A gateway in use is pinged at this interval, so that a slow or dead one is soon replaced. */
 const GATEWAY_PING_MS = 1_000;

@@ -4,8 +4,8 @@ import { MAX_BUCKETS, MAX_MEMBERS } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
 import type { BootstrapQuery, BootstrapReply, BootstrapPollResult } from '../../protocol/messages.js';
 import { trySpend } from '../core/rate-limits.js';
-import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import { explainUnknownSeed, listSeedPeers } from './bootstrap-checks.js';
 
 /** A poll visits a peer at most twice, and all buckets may be polled at once. */

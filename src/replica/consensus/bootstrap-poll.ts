@@ -1,6 +1,6 @@
 import type { PeerId } from '../../model/base/ids.js';
 import type { BootstrapPollResult } from '../../protocol/messages.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { describeDistantHolder, explainSilentHolder } from './bootstrap-checks.js';
 import type { GroupContext } from './group-context.js';
 

@@ -2,7 +2,7 @@ import type { Leadership } from '../../model/consensus/leadership.js';
 import type { Voter } from '../../protocol/raft-bootstrap-config.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { RequestVote, Vote } from '../../protocol/messages.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import type { GroupContext } from './group-context.js';
 import { isMajority, type VoterSets, listVoters } from './raft-log.js';
 

@@ -1,12 +1,12 @@
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { checkBucket } from '../../protocol/frame/validate.js';
-import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Frame } from '../../protocol/frame/frame.js';
 import type { Link } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { Append } from '../../protocol/messages.js';
 import { mergeRemoteVector } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { MAX_TRANSACTION_BYTES, weighFrames } from './limits.js';
 import type { GroupContext } from './group-context.js';
 import type { LeaderRecord } from './system-keys.js';

@@ -1,8 +1,8 @@
 import QuickLRU from 'quick-lru';
 import type { PeerId } from '../../model/base/ids.js';
 import { MAX_VOTERS } from '../../protocol/limits.js';
-import type { ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import type { RaftLog } from './raft-log.js';
 import type { Voter } from '../../protocol/raft-bootstrap-config.js';
 import type { Link } from '../../protocol/link-state.js';

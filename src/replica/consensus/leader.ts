@@ -1,9 +1,9 @@
 import { encodeMessage } from '../../protocol/codec.js';
 import type { Voter } from '../../protocol/raft-bootstrap-config.js';
-import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Frame } from '../../protocol/frame/frame.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
 import type { AppendAck } from '../../protocol/messages.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { weighFrames, MAX_UNCOMMITTED_BYTES } from './limits.js';
 import { PendingState } from './proposals/uncommitted-view.js';
 import type { GroupContext } from './group-context.js';

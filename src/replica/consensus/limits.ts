@@ -1,4 +1,4 @@
-import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Frame } from '../../protocol/frame/frame.js';
 import { Buffer } from 'node:buffer';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Entry } from '../../model/entry.js';

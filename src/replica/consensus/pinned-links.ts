@@ -1,6 +1,6 @@
 import type { PeerId } from '../../model/base/ids.js';
 import type { Voter } from '../../protocol/raft-bootstrap-config.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import type { GroupContext, VoterCandidate } from './group-context.js';
 
 /** How long a link stays pinned after a request. Longer than the retry interval of a waiting lock request. */

@@ -9,9 +9,9 @@ import { collectEntries, buildFrames } from '../../protocol/frame/frame-builder.
 import { MAX_RECOVERIES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { RequestVote } from '../../protocol/messages.js';
-import { activeLinks } from '../core/shared-state.js';
+import { activeLinks } from '../core/replica-core.js';
 import { findMissingDots } from '../sync/remote-vectors.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import type { Bootstrapper } from './bootstrapper.js';
 import type { GroupContext } from './group-context.js';
 import { chooseBaseIndex, getBaseIndex, isMajority, listVoters } from './raft-log.js';

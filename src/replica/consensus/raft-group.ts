@@ -5,7 +5,7 @@ import { describeEvenVoters, type Leadership, type Role } from '../../model/cons
 import type { Link } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { AppendAck, RequestVote, Forward, Append, Vote } from '../../protocol/messages.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { ProposalQueue } from './proposals/proposal-queue.js';
 import { Election } from './election.js';
 import { Follower } from './follower.js';

@@ -11,13 +11,13 @@ import {
   subtract,
 } from '../../model/base/intervals.js';
 import { endsTransaction } from '../../model/policies/leader.js';
-import { Frame } from '../../protocol/frame/write-frame.js';
+import { Frame } from '../../protocol/frame/frame.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/shared-state.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 import { addRemoteDots } from '../sync/remote-vectors.js';
 import { EMPTY_HARD_STATE, type HardState, type StoredRaftLog } from '../core/raft-hard-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { LEADER_KEY, parseVoters, type LeaderRecord, parseLeaderRecord, VOTERS_KEY } from './system-keys.js';
 import type { RequestVote, RepairStart } from '../../protocol/messages.js';
 

@@ -1,7 +1,7 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { highest } from '../../model/base/intervals.js';
-import { activeLinks } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import { activeLinks } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import { MAX_PENDING_REQUESTS } from './limits.js';
 import type { GroupContext } from './group-context.js';
 import { toUserName } from '../../model/placement/stored-names.js';

@@ -5,7 +5,7 @@
 import { count, prefix } from '../../model/base/intervals.js';
 import { isEvicted, isSuccessor } from '../../protocol/member-records.js';
 import type { Voter } from '../../protocol/raft-bootstrap-config.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import type { GroupContext } from './group-context.js';
 import type { Leader } from './leader.js';
 import { isMajority } from './raft-log.js';

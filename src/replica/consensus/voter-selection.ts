@@ -1,5 +1,5 @@
 import type { Voter } from '../../protocol/raft-bootstrap-config.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { isAbsent, listUnmetHolders } from './bootstrap-checks.js';
 import type { GroupContext, VoterCandidate } from './group-context.js';
 import type { PeerId } from '../../model/base/ids.js';

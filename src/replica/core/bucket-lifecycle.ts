@@ -7,8 +7,8 @@
  */
 import type { CopyState } from '../../model/placement/copy-state.js';
 import type { BucketState } from './bucket-state.js';
-import type { ReplicaCore } from './shared-state.js';
-import type { Turn } from './turn-context.js';
+import type { ReplicaCore } from './replica-core.js';
+import type { Turn } from './turn.js';
 
 /** Starts to replicate a bucket. The caller creates it with `openBucket`, and sets its `copy` first. */
 export function addBucket(core: ReplicaCore, turn: Turn, bucket: BucketState): void {

@@ -10,7 +10,7 @@ import { ConflictIndex } from '../state/conflict-index.js';
 import { RemovalHistory } from '../state/removal-history.js';
 import type { PurgeRecord } from '../sync/purge-record.js';
 import { type ActiveSync, PeerBackoff } from '../sync/sync-fairness.js';
-import { RangeHashTree } from '../state/dot-hash-tree.js';
+import { RangeHashTree } from '../state/range-hash-tree.js';
 
 /**
  * Writes that this peer has postponed because their timestamps are too far in the future (rule "deferred

@@ -1,8 +1,8 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { createStamp } from '../../model/timestamp.js';
 import { isExhausted } from './hybrid-clock.js';
-import { activeLinks, type ReplicaCore } from './shared-state.js';
-import type { Turn } from './turn-context.js';
+import { activeLinks, type ReplicaCore } from './replica-core.js';
+import type { Turn } from './turn.js';
 
 /** The monotonic clock and the wall clock, read at the same moment. */
 export type ClockReading = Pick<Turn, 'now' | 'wall'>;

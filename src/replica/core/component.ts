@@ -2,7 +2,7 @@ import type { Link } from '../../protocol/link-state.js';
 import type { PeerMessage } from '../../protocol/messages.js';
 import type { ReplicaEvent, ReplicaEventOf } from './component-events.js';
 import type { ReplicaInput, RequestOutcome } from './inputs-and-effects.js';
-import type { Turn } from './turn-context.js';
+import type { Turn } from './turn.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import { getOrCreate } from '../../model/base/collections.js';
 
@@ -31,7 +31,7 @@ export type EventListeners = {
 /**
  * One mechanism of the replica, such as broadcast or repair. Components communicate through the shared
  * `ReplicaCore` and through events (`turn.emit`), and never call each other directly. The only exception is
- * `EphemeralBroadcast`, which is passed to the constructors of the components that use it.
+ * `TransientBroadcast`, which is passed to the constructors of the components that use it.
  *
  * The handling of one `ReplicaInput` is called a *turn*. In each turn, the replica calls `begin`, then the
  * matching `handlers`, `inputs` or `wake`, then `end`, and finally `nextWakeAt`. Each phase calls the

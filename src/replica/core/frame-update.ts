@@ -3,7 +3,7 @@ import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import { isTombstoneChecksum } from '../../model/entry-checksum.js';
 import { hasValue } from '../../model/ttl.js';
-import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Frame } from '../../protocol/frame/frame.js';
 import type { CellUpdate, ChangeList, ChangeSource, Effects } from './inputs-and-effects.js';
 
 /**

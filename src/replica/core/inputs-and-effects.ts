@@ -98,7 +98,7 @@ export type ReplicaInput =
       readonly wanted: Quorum;
       readonly withinMs: number;
     }
-  /** Sends an ephemeral message to the subscribers on all peers. */
+  /** Sends a transient message to the subscribers on all peers. */
   | { readonly kind: 'publish'; readonly topic: string; readonly message: string }
   /** Sends bytes of forwarded calls to a neighbour. */
   | { readonly kind: 'relay'; readonly link: LinkId; readonly payload: Uint8Array }
@@ -227,7 +227,7 @@ export interface ChangeList extends Pick<CellUpdate, 'bucket' | 'from'> {
   readonly changes: readonly CellUpdate[];
 }
 
-/** An ephemeral message for the current subscribers of a topic. */
+/** A transient message for the current subscribers of a topic. */
 export interface PublishedMessage {
   readonly topic: string;
   /** The payload, encoded in the same way as a stored value. */

@@ -8,7 +8,7 @@ import { getAccess } from '../../protocol/authenticated-peer-identity.js';
 import type { Link } from '../../protocol/link-state.js';
 import { isEvicted, type MemberRecord, type MemberVersion } from '../../protocol/member-records.js';
 import type { Hello } from '../../protocol/messages.js';
-import type { ReplicaCore } from './shared-state.js';
+import type { ReplicaCore } from './replica-core.js';
 
 /** Whether the link is authenticated, and the remote peer is not an admin. */
 export function isRestricted({ options: { trustStore } }: ReplicaCore, { identity }: Link): boolean {

@@ -3,7 +3,7 @@ import type { Cell } from '../../model/cell.js';
 import { MEMORY_EFFECTS, MEMORY_HINT, type MemoryState } from '../../model/heap-pressure-levels.js';
 import { CATALOG_BUCKET, TRUST_BUCKET } from '../../model/base/ids.js';
 import type { BucketState } from './bucket-state.js';
-import { activeLinks, type ReplicaCore } from './shared-state.js';
+import { activeLinks, type ReplicaCore } from './replica-core.js';
 import type { InputHandlers, Component } from './component.js';
 
 /**

@@ -12,7 +12,7 @@ import {
 } from '../../protocol/member-records.js';
 import { LogThrottle, trySpend } from '../core/rate-limits.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { actsAsMember, type ReplicaCore } from '../core/shared-state.js';
+import { actsAsMember, type ReplicaCore } from '../core/replica-core.js';
 import {
   MAX_RECORD_INTERVALS,
   countIntervals,
@@ -20,7 +20,7 @@ import {
   type MemberTable,
 } from './member-table.js';
 import type { MembershipSync } from './membership-sync.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 
 /**
  * Approximate encoded sizes in bytes. `RECORD_BYTES` is the size of a member record without its version

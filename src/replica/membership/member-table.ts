@@ -19,10 +19,10 @@ import { nextStamp, type Stamp, STAMP_ZERO, createStamp } from '../../model/time
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import { getClockOffset } from '../core/clock-offset.js';
-import { type ReplicaCore, findLink, resolvePeerId } from '../core/shared-state.js';
+import { type ReplicaCore, findLink, resolvePeerId } from '../core/replica-core.js';
 import { trySpend } from '../core/rate-limits.js';
-import { MembershipLog } from './membership-logger.js';
-import type { Turn } from '../core/turn-context.js';
+import { MembershipLog } from './membership-log.js';
+import type { Turn } from '../core/turn.js';
 import { RumeurError } from '../../model/base/errors.js';
 
 export const MAX_KEPT_MEMBERS = 1024;

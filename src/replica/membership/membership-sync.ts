@@ -9,9 +9,9 @@ import {
   toMemberVersion,
 } from '../../protocol/member-records.js';
 import type { MembersMessage, RosterMessage } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import { MAX_RECORD_INTERVALS, sumIntervals, countIntervals, type MemberTable } from './member-table.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { acceptsAnnouncement, limitStamps } from '../core/member-links.js';
 
 /**

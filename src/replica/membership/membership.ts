@@ -1,7 +1,7 @@
 import { createStamp } from '../../model/timestamp.js';
 import { isBanned, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
 import { getClockOffset } from '../core/clock-offset.js';
-import type { ReplicaCore } from '../core/shared-state.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 import {
   type MessageHandlers,
   type InputHandlers,
@@ -9,7 +9,7 @@ import {
   type Component,
   withReply,
 } from '../core/component.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { DurableWatermarkPublisher } from './durable-watermark-publisher.js';
 import { evict, ANNOUNCEMENTS_BEFORE_EVICTION, MemberTable } from './member-table.js';
 import { MembershipSync } from './membership-sync.js';

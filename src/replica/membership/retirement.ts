@@ -1,7 +1,7 @@
 import { isEvicted, type MemberRecord } from '../../protocol/member-records.js';
 import type { Link } from '../../protocol/link-state.js';
-import type { ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import { createEmptyRecord, type MemberTable } from './member-table.js';
 import type { MembershipSync } from './membership-sync.js';
 

@@ -11,12 +11,12 @@ import { type Stamp, createStamp, stampMillis } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { DurableWatermarkPublisher } from './durable-watermark-publisher.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import { invalidateShadowedBy } from '../state/invalidate-stale-renewals.js';
 import { isFragmented } from '../state/vector-limits.js';
 import type { MemberTable } from './member-table.js';
 import type { MembershipSync } from './membership-sync.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { getClockOffset, listClockOffsets, type ClockReading } from '../core/clock-offset.js';
 
 const MAX_SCANNED_PER_TURN = 1_000;

@@ -1,7 +1,7 @@
 import { explainLinkFailure, type LinkFailure } from '../../model/links/link-failure.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
-import { activeLinks, type ReplicaCore, linkedPeers } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import { activeLinks, type ReplicaCore, linkedPeers } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import type { Liveness } from './failure-detector.js';
 import type { PartialView } from './partial-view.js';
 

@@ -2,9 +2,9 @@ import type { LinkId, PeerId } from '../../model/base/ids.js';
 import type { Stamp } from '../../model/timestamp.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Probe, Probed } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore, findLink } from '../core/shared-state.js';
+import { activeLinks, type ReplicaCore, findLink } from '../core/replica-core.js';
 import { trySpend } from '../core/rate-limits.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import type { Heartbeat } from './heartbeat.js';
 
 /**

@@ -4,8 +4,8 @@ import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
-import type { ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import { isRestricted } from '../core/member-links.js';
 
 /* Refuses links between different generations. See "Generations" in docs/internals/replication.md. */

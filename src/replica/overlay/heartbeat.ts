@@ -2,8 +2,8 @@ import type { LinkId } from '../../model/base/ids.js';
 import type { Link, PendingPing } from '../../protocol/link-state.js';
 import type { Ping, Pong } from '../../protocol/messages.js';
 import { getClockOffset, CLOCK_JUMP_MS } from '../core/clock-offset.js';
-import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import { countWritesFromOthers } from '../sync/remote-vectors.js';
 
 /**

@@ -1,6 +1,6 @@
 import type { PeerId } from '../../model/base/ids.js';
 import type { AnnouncedCopy } from '../../model/placement/placement-view.js';
-import type { ReplicaCore } from '../core/shared-state.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 
 /** Each holder links to the holders at these distances on a ring. The long distances keep paths short. */
 const RING_OFFSETS = [1, 2, 8, 32];

@@ -2,7 +2,7 @@ import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import type { PeerId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
-import type { ReplicaCore } from '../core/shared-state.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 import { trySpend } from '../core/rate-limits.js';
 
 /**

@@ -1,7 +1,7 @@
 import type { Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
 import type { SampleLimit } from '../../protocol/address-book.js';
-import { activeLinks, type ReplicaCore, linkedPeers } from '../core/shared-state.js';
+import { activeLinks, type ReplicaCore, linkedPeers } from '../core/replica-core.js';
 import { LinkEvictionPolicy, NEW_LINK_MS } from './link-eviction-policy.js';
 import type { Liveness } from './failure-detector.js';
 

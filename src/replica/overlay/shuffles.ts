@@ -1,8 +1,8 @@
 import type { LinkId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Shuffle, Shuffled } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import { type Discovery, toAddresses } from './discovery.js';
 import type { PartialView } from './partial-view.js';
 

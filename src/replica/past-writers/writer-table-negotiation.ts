@@ -16,9 +16,9 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { Hello, PastWritersMessage } from '../../protocol/messages.js';
-import type { ReplicaCore } from '../core/shared-state.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 
 /**
  * For each negotiation round, the number of recently active writers that each peer excludes from the table of

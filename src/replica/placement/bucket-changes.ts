@@ -14,7 +14,7 @@ import {
 import { type BucketRef, CONFIG_ID, listStoredNames } from '../../model/placement/stored-names.js';
 import { getPolicy } from '../../model/policies/registry.js';
 import { MAX_BUCKETS } from '../../protocol/limits.js';
-import { actsAsMember, findLink, type ReplicaCore } from '../core/shared-state.js';
+import { actsAsMember, findLink, type ReplicaCore } from '../core/replica-core.js';
 
 /**
  * The maximum number of unsharded buckets and shards in the catalog. The rest of `MAX_BUCKETS` is left for

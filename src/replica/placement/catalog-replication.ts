@@ -13,8 +13,8 @@ import { MAX_TRUST_RECORDS } from '../../model/security/trust-store.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { findClockError } from '../core/clock-offset.js';
 import { listChanges } from '../core/frame-update.js';
-import type { ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import type { PlacementState } from './placement-state.js';
 
 /** Statements are never removed. At this number, a peer adds only `delete` statements. */

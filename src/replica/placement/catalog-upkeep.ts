@@ -6,8 +6,8 @@ import {
   type ShardLayout,
 } from '../../model/placement/statements.js';
 import { type BucketRef, listStoredNames, toQualifiedName } from '../../model/placement/stored-names.js';
-import type { ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import type { PlacementState } from './placement-state.js';
 
 /** How long the first admin waits, so that one statement covers several changes. */

@@ -8,8 +8,8 @@ import {
 import { matchesSelectors } from '../../model/placement/selectors.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import { findMissingDots } from '../sync/remote-vectors.js';
 import { createDefinition } from './bucket-changes.js';
 import type { PlacementState } from './placement-state.js';

@@ -4,8 +4,8 @@ import { CONFIG_ID, listStoredNames, parseStoredName } from '../../model/placeme
 import { MAX_BUCKETS } from '../../protocol/limits.js';
 import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.js';
 import { LogThrottle } from '../core/rate-limits.js';
-import type { ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import type { CopyQueries, CopySource } from './copy-queries.js';
 import type { Handover } from './handover.js';
 import type { LocalCopies } from './local-copies.js';

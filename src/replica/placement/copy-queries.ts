@@ -3,8 +3,8 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
 import type { CopyQuery, CopyReport } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { actsAsMember, activeLinks, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import { actsAsMember, activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 
 /** How often a query is repeated while its caller still waits. */
 const QUERY_INTERVAL_MS = 1_000;

@@ -1,8 +1,8 @@
 import type { BucketName } from '../../model/base/ids.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { BucketState } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import type { CopyQueries } from './copy-queries.js';
 import type { LocalCopies } from './local-copies.js';
 import type { PlacementState } from './placement-state.js';

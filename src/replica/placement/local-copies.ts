@@ -6,8 +6,8 @@ import { toUserName } from '../../model/placement/stored-names.js';
 import type { PolicyName } from '../../model/policies/policy.js';
 import { addBucket, removeBucket, setCopyState } from '../core/bucket-lifecycle.js';
 import { type BucketState, openBucket } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import type { StoredBucket, StoredCopy, StoredState } from '../state/store-interface.js';
 import type { PlacementState } from './placement-state.js';
 

@@ -21,7 +21,7 @@ import {
 import type { PeerRole } from '../../model/security/role.js';
 import { getAccess, type PeerIdentity } from '../../protocol/authenticated-peer-identity.js';
 import { isDown, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
-import { activeLinks, actsAsMember, type ReplicaCore } from '../core/shared-state.js';
+import { activeLinks, actsAsMember, type ReplicaCore } from '../core/replica-core.js';
 
 /** Derives the placement of each bucket from the catalog, the member records and the local copies. */
 export class PlacementState implements PlacementView {

@@ -10,14 +10,14 @@ import type {
 } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { checkVectorGrowth, findOverWriterLimit } from '../state/vector-limits.js';
-import { getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
+import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import {
   createRepairStats,
   type RepairMode,
   type RepairOutcome,
   type RepairReport,
 } from '../core/repair-result.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { adoptWatermark } from '../sync/outdated-neighbours.js';
 import { PurgeRecord } from '../sync/purge-record.js';
 import { MAX_PASSES, ROUND_TRIP_COST_BYTES, STALL_MS, VERIFY_TIMEOUT_MS } from './limits.js';

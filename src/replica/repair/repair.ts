@@ -2,14 +2,14 @@ import { getOrCreate } from '../../model/base/collections.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/shared-state.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 import { clearRemoteVector } from '../sync/remote-vectors.js';
 import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
 import type { RepairOutcome, RepairReport } from '../core/repair-result.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { RepairResponder } from './responder.js';
 import { RepairInitiator } from './initiator.js';
-import { Verification } from './verify-request-queue.js';
+import { Verification } from './verification.js';
 
 /**
  * The minimum interval between log messages about the same divergence. It is also the delay before retrying a

@@ -3,7 +3,7 @@ import { isSameDot } from '../../model/vector/dot.js';
 import { type Entry, isSameWrite } from '../../model/entry.js';
 import type { AnswerMessage, ListedEntry } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { parseAnswer } from './parse-answer.js';
 import { recordDifference } from '../core/repair-result.js';
 import { isDotQuery, findListed } from './entry-comparison.js';

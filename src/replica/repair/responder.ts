@@ -14,8 +14,8 @@ import type {
   ListingMessage,
 } from '../../protocol/messages.js';
 import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.js';
-import { getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import type { RangeLevel } from '../../protocol/hash-tree-blocks.js';
 import { MAX_READ_BYTES } from './limits.js';
 import { diffListing } from './diff-peer-listing.js';

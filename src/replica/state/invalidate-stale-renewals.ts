@@ -7,7 +7,7 @@ import {
 import { isSameDot } from '../../model/vector/dot.js';
 import { compareWrites, type Entry } from '../../model/entry.js';
 import type { BucketState } from '../core/bucket-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { type Cell, EMPTY_CELL } from '../../model/cell.js';
 import { isRelease, lacksOriginal } from '../../model/ephemeral-keys.js';
 

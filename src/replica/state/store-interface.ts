@@ -8,10 +8,10 @@ import type { ForgottenRemovals, Removal, RemovalList } from '../../model/remova
 import type { Stamp } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { AddressRecord } from '../../protocol/address-book.js';
-import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Frame } from '../../protocol/frame/frame.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
-import type { RangeHashTree } from './dot-hash-tree.js';
+import type { RangeHashTree } from './range-hash-tree.js';
 import type { RaftLogChange, StoredRaftLog } from '../core/raft-hard-state.js';
 
 export type DotOrder = 'falling' | 'rising';

@@ -7,7 +7,7 @@ import { MAX_EXACT_INTERVALS, MAX_WRITER_IDS } from '../../protocol/limits.js';
 import type { WriterId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 
 /**
  * The maximum number of gaps in a version vector. The vector stores the sequence numbers of each writer id as

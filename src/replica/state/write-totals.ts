@@ -4,8 +4,8 @@ import { isExpiringChecksum, isValueChecksum } from '../../model/entry-checksum.
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { hashWrite } from '../../model/state-hash.js';
 import { getExpiry } from '../../model/ttl.js';
-import type { Frame } from '../../protocol/frame/write-frame.js';
-import type { RangeHashTree } from './dot-hash-tree.js';
+import type { Frame } from '../../protocol/frame/frame.js';
+import type { RangeHashTree } from './range-hash-tree.js';
 
 /** The sums over the stored writes of a bucket. The replica and log replay both update them write by write. */
 export interface WriteTotals {

@@ -2,11 +2,11 @@ import { isLive } from '../../model/cell.js';
 import { dotToText } from '../../model/vector/dot.js';
 import type { Entry } from '../../model/entry.js';
 import { STAMP_ZERO } from '../../model/timestamp.js';
-import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Frame } from '../../protocol/frame/frame.js';
 import type { BucketState } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/shared-state.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 import { invalidateIfCollected } from '../state/invalidate-stale-renewals.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 
 /**
  * Applies a new write from another peer. The caller must have checked that the write's timestamp is not too

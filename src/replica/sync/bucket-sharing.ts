@@ -6,8 +6,8 @@ import type { BucketHeld, Hello } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { Component, EventListeners, MessageHandlers } from '../core/component.js';
 import { LogThrottle, trySpend } from '../core/rate-limits.js';
-import type { ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import { clearRemoteVector } from './remote-vectors.js';
 
 /** Whether this peer may announce a bucket on a link, and replicate it there. */

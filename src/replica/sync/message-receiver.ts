@@ -4,11 +4,11 @@ import type { Link } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { PeerMessage } from '../../protocol/messages.js';
 import { expand, isPatchable } from '../../protocol/vector-patches.js';
-import type { ReplicaCore } from '../core/shared-state.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 import { type ComponentHost, reportFailure } from '../core/component.js';
 import { chargeMessageQuota } from '../core/rate-limits.js';
 import type { ReceivedMessage, ChangeSource } from '../core/inputs-and-effects.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 
 /**
  * The penalty for a message whose handler throws, which counts as a protocol violation. Ten such messages in

@@ -12,8 +12,8 @@ import { isBanned, isEvicted, type MemberRecord } from '../../protocol/member-re
 import type { RepairStart } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { LogThrottle } from '../core/rate-limits.js';
-import { activeLinks, findLink, type ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import { activeLinks, findLink, type ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import { findOverWriterLimit, hasTooManyGaps } from '../state/vector-limits.js';
 
 /** Another peer that has writes which this peer is waiting for. */

@@ -7,7 +7,7 @@ import { MAX_EXACT_INTERVALS, MAX_WRITER_IDS } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { findOverWriterLimit } from '../state/vector-limits.js';
-import type { ReplicaCore } from '../core/shared-state.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 
 /** The maximum number of intervals that an honest peer's version vector can have. */
 const MAX_REMOTE_INTERVALS = MAX_WRITER_IDS + 2 * MAX_EXACT_INTERVALS;

@@ -5,8 +5,8 @@ import { MalformedMessage } from '../../protocol/codec/fields.js';
 import { MAX_SENT_TRUST_RECORDS } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Component, EventListeners, MessageHandlers } from '../core/component.js';
-import type { ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 
 /** A link gets one message of about this size per interval. */
 const MESSAGE_LENGTH = 2 ** 17;

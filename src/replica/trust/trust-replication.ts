@@ -2,10 +2,10 @@ import type { Cell } from '../../model/cell.js';
 import { type PeerId, TRUST_BUCKET } from '../../model/base/ids.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import type { BucketState } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/shared-state.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 import type { Component, EventListeners } from '../core/component.js';
 import { listChanges } from '../core/frame-update.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 
 /** How often to retry writing trust records that were rejected because the local clock is wrong. */
 const RETRY_MS = 1_000;

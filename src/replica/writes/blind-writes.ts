@@ -8,14 +8,14 @@ import { filterVisible } from '../../model/ttl.js';
 import type { LocalOp, PutOp } from '../../model/write-op.js';
 import { estimateSize } from '../../protocol/atomic-batch-size.js';
 import { packTexts } from '../../protocol/frame/encode.js';
-import { Frame } from '../../protocol/frame/write-frame.js';
+import { Frame } from '../../protocol/frame/frame.js';
 import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { getClockOffset } from '../core/clock-offset.js';
 import type { FrameUpdate } from '../core/frame-update.js';
 import type { LocalWrite, WriteOutcome } from '../core/inputs-and-effects.js';
-import type { ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import { findWriterLimitError } from '../state/vector-limits.js';
 
 /**

@@ -14,7 +14,7 @@ import type { WriteContent } from '../../model/policies/policy.js';
 import { stampFromText, stampMillis, stampToText, STAMP_ZERO } from '../../model/timestamp.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { getClockOffset } from '../core/clock-offset.js';
-import type { ReplicaCore } from '../core/shared-state.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 import {
   createKeyReusedError,
   decodeRecord,
@@ -25,11 +25,11 @@ import {
   type RecordedOutcome,
 } from '../state/idempotency-record.js';
 import type { OpResult, WriteOutcome } from '../core/inputs-and-effects.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { type Cell, isLive } from '../../model/cell.js';
 import { getExpiry } from '../../model/ttl.js';
-import { FrameEntry } from '../../protocol/frame/write-frame.js';
+import { FrameEntry } from '../../protocol/frame/frame.js';
 import { subtract } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { findPeerWithWrites } from '../sync/outdated-neighbours.js';

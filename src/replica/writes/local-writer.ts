@@ -28,11 +28,11 @@ import { checkBatchSize, type SizedWrite } from '../../protocol/atomic-batch-siz
 import type { BucketState } from '../core/bucket-state.js';
 import { isExhausted } from '../core/hybrid-clock.js';
 import { getClockOffset, findClockError } from '../core/clock-offset.js';
-import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import { checkDeleteMemory, checkMemory } from '../core/memory-pressure.js';
 import { reportFailure } from '../core/component.js';
 import type { LocalWrite, OpResult, WriteOutcome } from '../core/inputs-and-effects.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { findWriterLimitError } from '../state/vector-limits.js';
 import { writeBlind } from './blind-writes.js';
 import { writeIdempotent } from './idempotency.js';

@@ -3,8 +3,8 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Graft } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import type { WriterId } from '../../model/base/ids.js';
 
 /**

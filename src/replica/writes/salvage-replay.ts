@@ -2,11 +2,11 @@ import type { Entry } from '../../model/entry.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
+import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import { findMissingDots } from '../sync/remote-vectors.js';
 import { invalidateIfCollected } from '../state/invalidate-stale-renewals.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 
 type SalvagedBatch = Extract<ReplicaInput, { kind: 'restore' }>;
 

@@ -1,7 +1,7 @@
 import type { Link } from '../../protocol/link-state.js';
-import { getSharedBucket, type ReplicaCore } from '../core/shared-state.js';
+import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { RollbackDetector } from './rollback-detector.js';
 import { RecordRetention } from './idempotency.js';
 import { SalvageReplay } from './salvage-replay.js';

@@ -3,7 +3,7 @@ import { type BucketName, isSystemBucket } from '../../model/base/ids.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { ReplicaCore } from '../../replica/core/shared-state.js';
+import type { ReplicaCore } from '../../replica/core/replica-core.js';
 import type { MemberTable } from '../../replica/membership/member-table.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
 import { isInSync } from './replication-lag.js';

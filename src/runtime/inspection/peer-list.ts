@@ -3,7 +3,7 @@ import { explainGenerationMismatch } from '../../model/links/link-failure.js';
 import { explainLastFailure } from '../../replica/overlay/dialer.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
 import type { Link } from '../../protocol/link-state.js';
-import type { ReplicaCore } from '../../replica/core/shared-state.js';
+import type { ReplicaCore } from '../../replica/core/replica-core.js';
 import type { Liveness } from '../../replica/overlay/failure-detector.js';
 import type { MemberTable } from '../../replica/membership/member-table.js';
 import { isReplaced } from '../../protocol/member-records.js';

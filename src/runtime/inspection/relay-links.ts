@@ -1,7 +1,7 @@
 import type { BucketName, LinkId } from '../../model/base/ids.js';
 import { getAccess } from '../../protocol/authenticated-peer-identity.js';
 import type { Link } from '../../protocol/link-state.js';
-import { activeLinks } from '../../replica/core/shared-state.js';
+import { activeLinks } from '../../replica/core/replica-core.js';
 import type { Replica } from '../../replica/replica.js';
 
 /** Calls avoid a link that may be replaced only for this long, because the second link may never open. */

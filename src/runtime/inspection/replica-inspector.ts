@@ -18,7 +18,7 @@ import type { Generation } from '../../protocol/generation.js';
 import type { Link } from '../../protocol/link-state.js';
 import { isEvicted, type MemberRecord } from '../../protocol/member-records.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
-import { activeLinks, findLink, type ReplicaCounters } from '../../replica/core/shared-state.js';
+import { activeLinks, findLink, type ReplicaCounters } from '../../replica/core/replica-core.js';
 import { isReachableFrom } from '../../replica/core/remote-host.js';
 import { isUnjoined } from '../../replica/overlay/generation-check.js';
 import { RelayLinks } from './relay-links.js';
@@ -40,7 +40,7 @@ import {
   isCutOff,
   listUserBuckets,
 } from './bucket-status.js';
-import { type CatchUpProgress, CatchUpTracker } from './catch-up-progress.js';
+import { type CatchUpProgress, CatchUpTracker } from './catch-up-tracker.js';
 import {
   addRefusedPeers,
   describeGeneration,

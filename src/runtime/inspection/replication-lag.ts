@@ -1,6 +1,6 @@
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { ReplicaCore } from '../../replica/core/shared-state.js';
+import type { ReplicaCore } from '../../replica/core/replica-core.js';
 import { isPresumedInSync, countUnconfirmed } from '../../replica/sync/remote-vectors.js';
 import { type PeerId, isSystemBucket } from '../../model/base/ids.js';
 import { stampMillis } from '../../model/timestamp.js';

@@ -3,7 +3,7 @@ import type { BucketName } from '../../model/base/ids.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { findClockError } from '../../replica/core/clock-offset.js';
-import type { ReplicaCore } from '../../replica/core/shared-state.js';
+import type { ReplicaCore } from '../../replica/core/replica-core.js';
 import { explainMissingLeader } from '../../replica/consensus/status.js';
 import { findMemoryError } from '../../replica/core/memory-pressure.js';
 import { findWriterLimitError } from '../../replica/state/vector-limits.js';

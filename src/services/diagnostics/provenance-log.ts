@@ -10,7 +10,7 @@ import { isValueChecksum } from '../../model/entry-checksum.js';
 import { isConnectorsBucket } from '../../model/placement/stored-names.js';
 import { hasValue } from '../../model/ttl.js';
 import type { Stamp } from '../../model/timestamp.js';
-import { FrameEntry } from '../../protocol/frame/write-frame.js';
+import { FrameEntry } from '../../protocol/frame/frame.js';
 import type { CellUpdate, ChangeSource } from '../../replica/core/inputs-and-effects.js';
 import { type FrameUpdate, isChange } from '../../replica/core/frame-update.js';
 import { FileRemovedError } from '../../storage/log/file-system.js';

@@ -1,7 +1,7 @@
 import { lowerBound } from '../../model/base/collections.js';
 import type { Entry } from '../../model/entry.js';
 import type { DotOrder } from '../../replica/state/store-interface.js';
-import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Frame } from '../../protocol/frame/frame.js';
 
 /** The position of a frame in the log, and how many of its writes are current. */
 export interface FrameLocation {

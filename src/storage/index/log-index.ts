@@ -4,7 +4,7 @@ import { type Cell, EMPTY_CELL } from '../../model/cell.js';
 import { isValueChecksum } from '../../model/entry-checksum.js';
 import { type Dot, isSameDot } from '../../model/vector/dot.js';
 import { compareEntries, type Entry } from '../../model/entry.js';
-import { type Frame, FrameEntry } from '../../protocol/frame/write-frame.js';
+import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
 import type { IndexRange } from '../../model/key-range.js';
 import type { StoreSnapshot, StoreView } from '../../replica/state/store-interface.js';
 import { BucketIndex, type Slots } from './bucket-index.js';

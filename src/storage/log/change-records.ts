@@ -1,5 +1,5 @@
 import { without } from '../../model/cell.js';
-import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Frame } from '../../protocol/frame/frame.js';
 import { FrameBuilder } from '../../protocol/frame/frame-builder.js';
 import { type CellChange, type StoreBatch, wipesBucket } from '../../replica/state/store-interface.js';
 import type { LogIndex } from '../index/log-index.js';

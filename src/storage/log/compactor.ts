@@ -1,4 +1,4 @@
-import { Frame } from '../../protocol/frame/write-frame.js';
+import { Frame } from '../../protocol/frame/frame.js';
 import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
 import type { LogIndex } from '../index/log-index.js';
 import type { FrameLocation } from '../index/frames-by-sequence.js';

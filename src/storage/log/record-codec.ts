@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
-import { Frame } from '../../protocol/frame/write-frame.js';
+import { Frame } from '../../protocol/frame/frame.js';
 import { readHeaderSize } from '../../protocol/frame/layout.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { ChangeMetadata, Checkpoint } from '../metadata/metadata-records.js';

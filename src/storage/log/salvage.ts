@@ -7,7 +7,7 @@ import { VersionVector } from '../../model/vector/version-vector.js';
 import { scanMissing } from '../../replica/anti-entropy/delta-source.js';
 import { wipesBucket } from '../../replica/state/store-interface.js';
 import { BatchCutter } from '../../protocol/atomic-batch-size.js';
-import { type Frame, FrameEntry } from '../../protocol/frame/write-frame.js';
+import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
 import { LogIndex } from '../index/log-index.js';
 import type { Checkpoint } from '../metadata/metadata-records.js';
 import { CorruptionError, CorruptionHandler } from './corruption-error.js';

@@ -1,5 +1,5 @@
 import type { Buffer } from 'node:buffer';
-import type { FrameSource } from '../../protocol/frame/write-frame.js';
+import type { FrameSource } from '../../protocol/frame/frame.js';
 import { CorruptionError, type CorruptionHandler } from './corruption-error.js';
 import { FileRemovedError, type FileSystem } from './file-system.js';
 import type { LogRecord } from './record-codec.js';

@@ -1,5 +1,5 @@
 import type { Buffer } from 'node:buffer';
-import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Frame } from '../../protocol/frame/frame.js';
 import { isDiskFullError, ShortWriteError } from '../disk-errors.js';
 import type { ChangeMetadata, Checkpoint } from '../metadata/metadata-records.js';
 import type { CorruptionHandler } from './corruption-error.js';

@@ -3,7 +3,7 @@ import { equal, type Intervals, subtract } from '../../model/base/intervals.js';
 import { RecentWriters, VersionVector } from '../../model/vector/version-vector.js';
 import { type Stamp, STAMP_ZERO, stampToText } from '../../model/timestamp.js';
 import type { AddressRecord } from '../../protocol/address-book.js';
-import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Frame } from '../../protocol/frame/frame.js';
 import type { Generation } from '../../protocol/generation.js';
 import {
   type CopyRow,

@@ -6,7 +6,7 @@ import { STAMP_ZERO } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { encodeMessage } from '../../../src/protocol/codec.js';
 import { packList } from '../../../src/protocol/codec/msgpack.js';
-import { Frame } from '../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
 import { eventually } from '../../tools/eventually.js';
 import {
   BUCKET,

@@ -3,7 +3,7 @@ import { isLive } from '../../../src/model/cell.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import type { CellChange } from '../../../src/replica/state/store-interface.js';
-import { activeLinks } from '../../../src/replica/core/shared-state.js';
+import { activeLinks } from '../../../src/replica/core/replica-core.js';
 import type { Effects } from '../../../src/replica/core/inputs-and-effects.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { World } from '../../../simulator/world.js';

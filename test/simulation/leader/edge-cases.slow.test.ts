@@ -11,7 +11,7 @@ import type {
 import { sealEntry } from '../../../src/model/entry.js';
 import { toIndexStamp } from '../../../src/model/policies/leader.js';
 import { VOTERS_KEY } from '../../../src/replica/consensus/system-keys.js';
-import { Frame } from '../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
 import { getRaftGroup, LeaderCluster } from './cluster.js';
 
 type Peers = [SimPeer, SimPeer, SimPeer, SimPeer, SimPeer];

@@ -6,7 +6,7 @@ import type { PolicyName } from '../../../src/model/policies/policy.js';
 import { getPolicy } from '../../../src/model/policies/registry.js';
 import type { AddressRecord } from '../../../src/protocol/address-book.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
-import { Frame } from '../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
 import {
   type CopyRow,
   type StoreBatch,

@@ -2,7 +2,7 @@ import { splitIntoBatches } from '../../../src/model/atomic-batch.js';
 import { type Entry, sealEntry } from '../../../src/model/entry.js';
 import { atLeast } from '../../../src/model/base/intervals.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { Frame } from '../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
 import { collectEntries, buildFrames } from '../../../src/protocol/frame/frame-builder.js';
 import type { Chunk } from '../../../src/protocol/messages.js';
 import type { ReplicaInput } from '../../../src/replica/core/inputs-and-effects.js';

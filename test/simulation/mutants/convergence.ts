@@ -4,7 +4,7 @@ import { getOrCreate } from '../../../src/model/base/collections.js';
 import type { Link } from '../../../src/protocol/link-state.js';
 import type { Vectors } from '../../../src/protocol/messages.js';
 import type { BucketState } from '../../../src/replica/core/bucket-state.js';
-import { buildDigest } from '../../../src/replica/core/shared-state.js';
+import { buildDigest } from '../../../src/replica/core/replica-core.js';
 import { override, getOnlyBucket, patchBuckets, rewriteMessages, type Mutant, scriptPlan } from './mutant.js';
 import { linkFrom } from './past-writers.js';
 

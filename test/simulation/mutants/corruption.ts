@@ -2,7 +2,7 @@ import type { BucketName, PeerId } from '../../../src/model/base/ids.js';
 import type { StoredBucket, StoredState } from '../../../src/replica/state/store-interface.js';
 import type { BucketState } from '../../../src/replica/core/bucket-state.js';
 import type { Replica } from '../../../src/replica/replica.js';
-import { RangeHashTree } from '../../../src/replica/state/dot-hash-tree.js';
+import { RangeHashTree } from '../../../src/replica/state/range-hash-tree.js';
 import type { InjectedBugs } from '../../../simulator/sim-peer-options.js';
 import type { PlanAction } from '../plan/plan.js';
 import {

@@ -5,7 +5,7 @@ import {
   toRecordId,
 } from '../../../src/model/idempotency-record-keys.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import type { ReplicaCore } from '../../../src/replica/core/shared-state.js';
+import type { ReplicaCore } from '../../../src/replica/core/replica-core.js';
 import { decodeRecord, type RecordedOutcome } from '../../../src/replica/state/idempotency-record.js';
 import type { IdempotencyTable } from '../../../src/replica/state/idempotency-table.js';
 import { collectEntries, buildFrames } from '../../../src/protocol/frame/frame-builder.js';

@@ -145,7 +145,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'yield [record, row?.[1] ?? record.vectors[0][1].minus(record.vectors[0][1])];',
   ]),
   mutant('holders only: a quorum counts every member', /quorum/, 2, [
-    'replica/ephemeral/write-ack-collector',
+    'replica/messaging/ack-collector',
     'findQuorumPeers(placement, bucket)',
     'new Set(members.listActive().map(({ peer }) => peer))',
   ]),

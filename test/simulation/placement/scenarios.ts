@@ -2,7 +2,7 @@
 import { getMessageType } from '../../../simulator/network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { BucketDefinition } from '../../../src/model/placement/statements.js';
-import { findLink } from '../../../src/replica/core/shared-state.js';
+import { findLink } from '../../../src/replica/core/replica-core.js';
 import { Violation } from '../violation.js';
 import type { Clients } from './clients.js';
 import { formatPeer, getCopyState, type PlacementCluster } from './cluster.js';

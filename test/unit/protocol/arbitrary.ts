@@ -5,7 +5,7 @@ import { sealEntry, type UnsealedEntry } from '../../../src/model/entry.js';
 import type { Stamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { COPY_STATES } from '../../../src/model/placement/copy-state.js';
-import { Frame } from '../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
 import { buildFrames } from '../../../src/protocol/frame/frame-builder.js';
 import { type MemberRecord, STATUS_FIELDS } from '../../../src/protocol/member-records.js';
 import type {
@@ -176,7 +176,7 @@ const command = fc.record({
   ops: fc.array(fc.record({ key, increment: count }), { maxLength: 3 }),
   leaderOnlyAck: fc.boolean(),
 });
-const ephemeralHeader = { peer, sender: session, n: seq, hops: fc.nat(127) };
+const transientHeader = { peer, sender: session, n: seq, hops: fc.nat(127) };
 
 /** A generator of valid messages for each type. */
 export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMessage>>> = {
@@ -260,8 +260,8 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
   shuffle: of('shuffle', { id: count, hops: count, partialViewPeers: count, addresses }),
   shuffled: of('shuffled', { id: count, partialViewPeers: count, addresses }),
   probed: of('probed', { id: count, peer, heardMsAgo: fc.option(count) }),
-  topic: of('topic', { ...ephemeralHeader, topic: key, message: fc.string({ unit: anyCharacter }) }),
-  ackRequest: of('ackRequest', { ...ephemeralHeader, writes: requestedWrites, timeoutMs: count }),
+  topic: of('topic', { ...transientHeader, topic: key, message: fc.string({ unit: anyCharacter }) }),
+  ackRequest: of('ackRequest', { ...transientHeader, writes: requestedWrites, timeoutMs: count }),
   ackResponse: of('ackResponse', { to: session, peer, buckets: rows(vector) }),
   statusRequest: of('statusRequest', {
     sender: session,
@@ -292,7 +292,7 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
   copyReport: of('copyReport', { bucket, round: count, isServing: fc.boolean(), vector }),
   trust: of('trust', { records: fc.array(fc.json(), { maxLength: 3 }) }),
   relay: of('relay', { payload: fc.uint8Array() }),
-  hostAlive: of('hostAlive', { ...ephemeralHeader, host: text }),
+  hostAlive: of('hostAlive', { ...transientHeader, host: text }),
   bucketHeld: of('bucketHeld', { bucket, policy: text, copy: fc.constantFrom(...COPY_STATES) }),
   bucketClosed: of('bucketClosed', { bucket, isAck: fc.boolean() }),
   pastWriters: of('pastWriters', {

@@ -5,7 +5,7 @@ import { sealEntry } from '../../../src/model/entry.js';
 import { STAMP_ZERO, createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
-import { Frame } from '../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
 import type { PeerMessage } from '../../../src/protocol/messages.js';
 import { NO_STATUS_STAMPS } from '../../../src/protocol/member-records.js';
 

@@ -5,7 +5,7 @@ import { sealEntry, type UnsealedEntry } from '../../../src/model/entry.js';
 import { stampFromText, stampToText } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
-import { Frame } from '../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import type { PeerMessage } from '../../../src/protocol/messages.js';
 import { STATUS_FIELDS } from '../../../src/protocol/member-records.js';

@@ -11,7 +11,7 @@ import { hashEntry } from '../../tools/hash-entry.js';
 import { STAMP_ZERO, createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
-import { Frame } from '../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
 import { collectEntries, buildFrames } from '../../../src/protocol/frame/frame-builder.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../../src/protocol/limits.js';
 import type {
@@ -24,7 +24,7 @@ import type {
 } from '../../../src/protocol/messages.js';
 import { listFrames } from '../../../src/protocol/push-message-codec.js';
 import type { BucketState } from '../../../src/replica/core/bucket-state.js';
-import { activeLinks } from '../../../src/replica/core/shared-state.js';
+import { activeLinks } from '../../../src/replica/core/replica-core.js';
 import { Replica, type ReplicaSettings } from '../../../src/replica/replica.js';
 import type { LocalOp } from '../../../src/model/write-op.js';
 import type { ReplicaInput, Effects, WriteOutcome } from '../../../src/replica/core/inputs-and-effects.js';

@@ -6,7 +6,7 @@ import { sealEntry } from '../../../src/model/entry.js';
 import { createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { encodeMessage } from '../../../src/protocol/codec.js';
-import { Frame } from '../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
 import type { PeerMessage } from '../../../src/protocol/messages.js';
 import { Replica } from '../../../src/replica/replica.js';
 import { ReplicaLoop } from '../../../src/runtime/replica-loop.js';

@@ -7,7 +7,7 @@ import {
   MAX_LOCK_NAME_BYTES,
   type CommandResult,
 } from '../../../model/consensus/leader-command-types.js';
-import type { Turn } from '../../core/turn-context.js';
+import type { Turn } from '../../core/turn.js';
 import { MAX_LOCKS, MAX_LOCK_HOLDERS, MAX_LOCK_WAITERS, roundDeadline } from '../limits.js';
 import type { GroupContext } from '../group-context.js';
 import type { Leader } from '../leader.js';

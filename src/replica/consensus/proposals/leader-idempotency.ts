@@ -4,7 +4,7 @@
  * result of `withRecord` as one transaction.
  */
 import type { Entry } from '../../../model/entry.js';
-import type { Turn } from '../../core/turn-context.js';
+import type { Turn } from '../../core/turn.js';
 import {
   createKeyReusedError,
   decodeRecord,

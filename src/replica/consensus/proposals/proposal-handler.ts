@@ -3,7 +3,7 @@ import type { PeerId } from '../../../model/base/ids.js';
 import type { CommandResult } from '../../../model/consensus/leader-command-types.js';
 import type { Voter } from '../../../protocol/raft-bootstrap-config.js';
 import { getClockOffset } from '../../core/clock-offset.js';
-import type { Turn } from '../../core/turn-context.js';
+import type { Turn } from '../../core/turn.js';
 import type { GroupContext } from '../group-context.js';
 import type { Leader } from '../leader.js';
 import { LockTable } from './client-lock-table.js';

@@ -1,6 +1,6 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import type { LeaderCommand, CommandResult } from '../../../model/consensus/leader-command-types.js';
-import type { Turn } from '../../core/turn-context.js';
+import type { Turn } from '../../core/turn.js';
 import { canPush, type Link } from '../../../protocol/link-state.js';
 import type { Forward, ForwardResult } from '../../../protocol/messages.js';
 import {

@@ -16,7 +16,7 @@ import {
   type RecordedOutcome,
 } from '../../state/idempotency-record.js';
 import type { IdempotencyTable } from '../../state/idempotency-table.js';
-import type { Turn } from '../../core/turn-context.js';
+import type { Turn } from '../../core/turn.js';
 import { checkRecordable, findRecord, withRecord } from './leader-idempotency.js';
 import type { PendingState } from './uncommitted-view.js';
 import { MAX_TRANSACTION_BYTES, createTooLargeError } from '../limits.js';

@@ -4,12 +4,12 @@ import type { Cell } from '../../../model/cell.js';
 import { type Entry, sealEntry } from '../../../model/entry.js';
 import { toIndexStamp } from '../../../model/policies/leader.js';
 import type { WriteContent } from '../../../model/policies/policy.js';
-import type { Frame } from '../../../protocol/frame/write-frame.js';
+import type { Frame } from '../../../protocol/frame/frame.js';
 import { buildFrames } from '../../../protocol/frame/frame-builder.js';
 import { MAX_KEY_BYTES } from '../../../model/base/ids.js';
-import type { ReplicaCore } from '../../core/shared-state.js';
+import type { ReplicaCore } from '../../core/replica-core.js';
 import { checkMemory } from '../../core/memory-pressure.js';
-import type { Turn } from '../../core/turn-context.js';
+import type { Turn } from '../../core/turn.js';
 import {
   MAX_TRANSACTION_BYTES,
   MAX_CONSENSUS_VALUE_BYTES,

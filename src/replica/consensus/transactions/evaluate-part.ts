@@ -4,7 +4,7 @@ import { FIRST_USER_KEY } from '../../../model/policies/leader.js';
 import type { TransactionPart, TransactionVerdict } from '../../../model/transactions/transaction-types.js';
 import { filterVisible, getExpiry, type WallClock } from '../../../model/ttl.js';
 import { dotToText } from '../../../model/vector/dot.js';
-import type { Turn } from '../../core/turn-context.js';
+import type { Turn } from '../../core/turn.js';
 import { createReservedKeyError, dryRun } from '../proposals/transaction.js';
 import type { PendingState } from '../proposals/uncommitted-view.js';
 

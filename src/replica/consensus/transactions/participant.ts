@@ -12,7 +12,7 @@ import type {
   TransactionVerdict,
 } from '../../../model/transactions/transaction-types.js';
 import { getClockOffset } from '../../core/clock-offset.js';
-import type { Turn } from '../../core/turn-context.js';
+import type { Turn } from '../../core/turn.js';
 import { createKeyReusedError } from '../../state/idempotency-record.js';
 import type { GroupContext } from '../group-context.js';
 import { checkRecordable, findRecord, withRecord } from '../proposals/leader-idempotency.js';

@@ -2,7 +2,7 @@ import type { BucketName } from '../../../model/base/ids.js';
 import { parseStoredName } from '../../../model/placement/stored-names.js';
 import { parsePartners, PARTNERS_KEY } from '../../../model/transactions/partners.js';
 import { MAX_BUCKETS } from '../../../protocol/limits.js';
-import type { Turn } from '../../core/turn-context.js';
+import type { Turn } from '../../core/turn.js';
 import type { GroupContext } from '../group-context.js';
 import type { PendingState } from '../proposals/uncommitted-view.js';
 

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Entry } from '../../../model/entry.js';
-import type { Turn } from '../../core/turn-context.js';
+import type { Turn } from '../../core/turn.js';
 import type { GroupContext } from '../group-context.js';
 import {
   createTooLargeError,

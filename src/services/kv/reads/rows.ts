@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import type { Cell } from '../../../model/cell.js';
 import type { Entry } from '../../../model/entry.js';
 import { type ReadClock, getExpiry, findLastExpiry, filterVisible } from '../../../model/ttl.js';
-import { FrameEntry } from '../../../protocol/frame/write-frame.js';
+import { FrameEntry } from '../../../protocol/frame/frame.js';
 import { withoutRestoredCopies } from '../../../model/policies/restored-siblings.js';
 import type { Policy } from '../../../model/policies/policy.js';
 import { dotToText } from '../../../model/vector/dot.js';

@@ -4,7 +4,7 @@ import type { BucketName, PeerId } from '../../../../src/model/base/ids.js';
 import { toStoredName } from '../../../../src/model/placement/stored-names.js';
 import type { Quorum } from '../../../../src/model/quorum-type.js';
 import type { ReplicaReply } from '../../../../src/replica/core/inputs-and-effects.js';
-import { findLink } from '../../../../src/replica/core/shared-state.js';
+import { findLink } from '../../../../src/replica/core/replica-core.js';
 import { selectRingNeighbours } from '../../../../src/replica/overlay/holder-links.js';
 import type { ReplicaSettings } from '../../../../src/replica/replica.js';
 import { CatalogCluster, read } from '../core/cluster.js';

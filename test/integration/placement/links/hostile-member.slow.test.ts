@@ -11,7 +11,7 @@ import { sealEntry } from '../../../../src/model/entry.js';
 import { toStoredName } from '../../../../src/model/placement/stored-names.js';
 import type { TrustStore } from '../../../../src/model/security/trust-store.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
-import { Frame } from '../../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { isEvicted, type MemberRecord } from '../../../../src/protocol/member-records.js';
 import type { Hello } from '../../../../src/protocol/messages.js';
 import { createEmptyRecord } from '../../../../src/replica/membership/member-table.js';

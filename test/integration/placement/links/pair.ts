@@ -7,7 +7,7 @@ import { addBucket, removeBucket } from '../../../../src/replica/core/bucket-lif
 import { type BucketState, openBucket } from '../../../../src/replica/core/bucket-state.js';
 import { ComponentHost } from '../../../../src/replica/core/component.js';
 import type { Effects, ReplicaInput } from '../../../../src/replica/core/inputs-and-effects.js';
-import type { Turn } from '../../../../src/replica/core/turn-context.js';
+import type { Turn } from '../../../../src/replica/core/turn.js';
 import { Replica, type ReplicaSettings } from '../../../../src/replica/replica.js';
 import { EPOCH, peerId, TestReplica, writerId } from '../../../unit/replica/builders.js';
 import { TestStore } from '../../../unit/replica/store.js';

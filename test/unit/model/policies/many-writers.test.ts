@@ -9,7 +9,7 @@ import { siblings } from '../../../../src/model/policies/siblings.js';
 import type { Policy } from '../../../../src/model/policies/policy.js';
 import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
-import { Frame } from '../../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
 
 const WRITERS = 10_000;
 const writer = (n: number): WriterId => String(n).padStart(21, 'w') as WriterId;

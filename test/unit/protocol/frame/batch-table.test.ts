@@ -5,7 +5,7 @@ import { sealEntry, type UnsealedEntry } from '../../../../src/model/entry.js';
 import { BatchCutter } from '../../../../src/protocol/atomic-batch-size.js';
 import { decodeMessage } from '../../../../src/protocol/codec.js';
 import { checkStampsRise, validateFrame } from '../../../../src/protocol/frame/validate.js';
-import { Frame } from '../../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { MAX_BATCH_BYTES, MAX_PUSH_FRAMES } from '../../../../src/protocol/limits.js';
 import { MalformedMessage } from '../../../../src/protocol/codec/fields.js';
 import { buildFrame, op } from '../../replica/builders.js';

@@ -5,7 +5,7 @@ import { sealEntry } from '../../../../src/model/entry.js';
 import type { Stamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { validateFrame } from '../../../../src/protocol/frame/validate.js';
-import { Frame } from '../../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { MalformedMessage } from '../../../../src/protocol/codec/fields.js';
 
 const O = 'o'.repeat(21) as WriterId;

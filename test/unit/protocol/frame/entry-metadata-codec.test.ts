@@ -5,7 +5,7 @@ import { sealEntry } from '../../../../src/model/entry.js';
 import { type EntryMeta, MAX_META_LENGTH } from '../../../../src/model/entry-metadata.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
 import { validateFrame } from '../../../../src/protocol/frame/validate.js';
-import { Frame } from '../../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { forge } from './forge.js';
 
 const writerId = 'o'.repeat(21) as WriterId;

@@ -8,7 +8,7 @@ import { decodeMessage } from '../../../../src/protocol/codec.js';
 import { packList } from '../../../../src/protocol/codec/msgpack.js';
 import { MalformedMessage } from '../../../../src/protocol/codec/fields.js';
 import { checkStampsRise, validateFrame } from '../../../../src/protocol/frame/validate.js';
-import { Frame } from '../../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
 import {
   MAX_CONTEXT_INTERVALS,
   MAX_KEYS_BYTES,

@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
 import { sealEntry } from '../../../../src/model/entry.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
-import { Frame } from '../../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
 import type { Link } from '../../../../src/protocol/link-state.js';
 import type { Chunk, DeltaRequest } from '../../../../src/protocol/messages.js';
 import { findMissingDots } from '../../../../src/replica/sync/remote-vectors.js';

@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { listChanges } from '../../../../src/replica/core/frame-update.js';
 import { sealEntry } from '../../../../src/model/entry.js';
 import { encodeMessage } from '../../../../src/protocol/codec.js';
-import { Frame } from '../../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { PUSH_WINDOW_BYTES } from '../../../../src/protocol/limits.js';
 import type { LinkId } from '../../../../src/model/base/ids.js';
 import { forge } from '../../protocol/frame/forge.js';

@@ -10,10 +10,10 @@ import { POLICIES, type PolicyName } from '../../../../src/model/policies/policy
 import { toVersionRef } from '../../../../src/model/renewals-and-invalidations.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import type { LocalOp } from '../../../../src/model/write-op.js';
-import { Frame } from '../../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { FrameUpdate, listChanges } from '../../../../src/replica/core/frame-update.js';
 import type { Effects } from '../../../../src/replica/core/inputs-and-effects.js';
-import { Turn } from '../../../../src/replica/core/turn-context.js';
+import { Turn } from '../../../../src/replica/core/turn.js';
 import { BUCKET, EPOCH, op, push, TestReplica } from '../builders.js';
 import { TestStore } from '../store.js';
 

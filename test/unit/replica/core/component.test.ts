@@ -3,7 +3,7 @@ import type { PeerMessage } from '../../../../src/protocol/messages.js';
 import { DigestExchange } from '../../../../src/replica/anti-entropy/digest-exchange.js';
 import { AntiEntropy } from '../../../../src/replica/anti-entropy/anti-entropy.js';
 import { Heartbeat } from '../../../../src/replica/overlay/heartbeat.js';
-import { Overlay } from '../../../../src/replica/overlay/overlay-link-manager.js';
+import { Overlay } from '../../../../src/replica/overlay/overlay.js';
 import { Membership } from '../../../../src/replica/membership/membership.js';
 import { MembershipSync } from '../../../../src/replica/membership/membership-sync.js';
 import { Broadcast } from '../../../../src/replica/broadcast/broadcast.js';

@@ -3,7 +3,7 @@ import type { LinkId } from '../../../../src/model/base/ids.js';
 import { type Stamp, createStamp } from '../../../../src/model/timestamp.js';
 import type { MemberRecord } from '../../../../src/protocol/member-records.js';
 import type { PeerMessage } from '../../../../src/protocol/messages.js';
-import { Turn } from '../../../../src/replica/core/turn-context.js';
+import { Turn } from '../../../../src/replica/core/turn.js';
 import { BUCKET, EPOCH, peerId, formatVector, TestReplica, vector } from '../builders.js';
 import { down, formatMembers, member, buildRoster, receiveMembers } from './builders.js';
 import { TestStore } from '../store.js';

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { MAX_RETENTION_MS, MIN_RETENTION_MS } from '../../../../src/model/ttl.js';
-import type { ReplicaCore } from '../../../../src/replica/core/shared-state.js';
+import type { ReplicaCore } from '../../../../src/replica/core/replica-core.js';
 import { ExpiryHorizon } from '../../../../src/replica/membership/tombstone-collector.js';
 
 const WALL = 1_700_000_000_000;

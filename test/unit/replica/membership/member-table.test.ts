@@ -6,7 +6,7 @@ import { openLink } from '../../../../src/protocol/link-state.js';
 import type { MemberRecord } from '../../../../src/protocol/member-records.js';
 import type { PeerMessage } from '../../../../src/protocol/messages.js';
 import { MAX_KEPT_MEMBERS } from '../../../../src/replica/membership/member-table.js';
-import { Turn } from '../../../../src/replica/core/turn-context.js';
+import { Turn } from '../../../../src/replica/core/turn.js';
 import {
   BUCKET,
   EPOCH,

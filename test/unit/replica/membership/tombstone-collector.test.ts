@@ -11,7 +11,7 @@ import { type Stamp, createStamp } from '../../../../src/model/timestamp.js';
 import type { ReplicaSettings } from '../../../../src/replica/replica.js';
 import type { Effects } from '../../../../src/replica/core/inputs-and-effects.js';
 import { findGcBlockers } from '../../../../src/runtime/inspection/bucket-status.js';
-import { Turn } from '../../../../src/replica/core/turn-context.js';
+import { Turn } from '../../../../src/replica/core/turn.js';
 import { BUCKET, EPOCH, op, peerId, push, formatVector, TestReplica, vector } from '../builders.js';
 import { evicted, member, receiveMembers } from './builders.js';
 import { TestStore } from '../store.js';

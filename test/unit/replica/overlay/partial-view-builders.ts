@@ -1,5 +1,5 @@
 import type { PeerId } from '../../../../src/model/base/ids.js';
-import { activeLinks } from '../../../../src/replica/core/shared-state.js';
+import { activeLinks } from '../../../../src/replica/core/replica-core.js';
 import type { PeerAddress } from '../../../../src/protocol/messages.js';
 import { EPOCH, peerId, TestReplica } from '../builders.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
-import { activeLinks } from '../../../../src/replica/core/shared-state.js';
+import { activeLinks } from '../../../../src/replica/core/replica-core.js';
 import { encodeMessage } from '../../../../src/protocol/codec.js';
 import type { PeerMessage } from '../../../../src/protocol/messages.js';
 import { takeGoodbyeCodes, peerId, TestReplica } from '../builders.js';

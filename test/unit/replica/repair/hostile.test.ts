@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import type { BucketName } from '../../../../src/model/base/ids.js';
 import { sealEntry } from '../../../../src/model/entry.js';
 import { MalformedMessage } from '../../../../src/protocol/codec/fields.js';
-import { Frame } from '../../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { collectEntries } from '../../../../src/protocol/frame/frame-builder.js';
 import { MAX_BLOCKS, PUSH_WINDOW_BYTES } from '../../../../src/protocol/limits.js';
 import type {

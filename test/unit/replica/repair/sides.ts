@@ -10,13 +10,13 @@ import { decodeMessage, encodeMessage } from '../../../../src/protocol/codec.js'
 import { type Link, openLink } from '../../../../src/protocol/link-state.js';
 import type { PeerMessage } from '../../../../src/protocol/messages.js';
 import type { BucketState } from '../../../../src/replica/core/bucket-state.js';
-import type { ReplicaCore } from '../../../../src/replica/core/shared-state.js';
+import type { ReplicaCore } from '../../../../src/replica/core/replica-core.js';
 import { RepairResponder } from '../../../../src/replica/repair/responder.js';
 import { RepairInitiator } from '../../../../src/replica/repair/initiator.js';
 import { STALL_MS } from '../../../../src/replica/repair/limits.js';
 import type { RepairMode, RepairReport } from '../../../../src/replica/core/repair-result.js';
 import type { Effects } from '../../../../src/replica/core/inputs-and-effects.js';
-import { Turn } from '../../../../src/replica/core/turn-context.js';
+import { Turn } from '../../../../src/replica/core/turn.js';
 import { BUCKET, EPOCH, buildHello, TestReplica } from '../builders.js';
 import { EMPTY_BATCH, TestStore } from '../store.js';
 

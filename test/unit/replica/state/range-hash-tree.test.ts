@@ -4,7 +4,7 @@ import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { SetHash } from '../../../../src/model/state-hash.js';
 import { hashEntry } from '../../../tools/hash-entry.js';
 import { RANGE_SHIFTS, type RangeLevel } from '../../../../src/protocol/hash-tree-blocks.js';
-import { RangeHashTree } from '../../../../src/replica/state/dot-hash-tree.js';
+import { RangeHashTree } from '../../../../src/replica/state/range-hash-tree.js';
 import { op, writerId } from '../builders.js';
 
 const LEVELS = Object.keys(RANGE_SHIFTS).map(Number) as RangeLevel[];

@@ -6,7 +6,7 @@ import type { BucketName, WriterId, PeerId } from '../../../../src/model/base/id
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
 import type { CellUpdate, ChangeSource } from '../../../../src/replica/core/inputs-and-effects.js';
-import { Frame } from '../../../../src/protocol/frame/write-frame.js';
+import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { FileRemovedError } from '../../../../src/storage/log/file-system.js';
 
 const BUCKET = 'default' as BucketName;

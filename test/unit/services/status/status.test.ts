@@ -5,7 +5,7 @@ import { listPeerLags } from '../../../../src/runtime/inspection/replication-lag
 import { buildBucketStatuses } from '../../../../src/runtime/inspection/bucket-status.js';
 import { listPeers, describeOverlay } from '../../../../src/runtime/inspection/peer-list.js';
 import { NEW_LINK_MS } from '../../../../src/replica/overlay/link-eviction-policy.js';
-import { activeLinks } from '../../../../src/replica/core/shared-state.js';
+import { activeLinks } from '../../../../src/replica/core/replica-core.js';
 import { BUCKET, buildDigest, EPOCH, op, peerId, push, TestReplica, vector } from '../../replica/builders.js';
 import { member, receiveMembers } from '../../replica/membership/builders.js';
 

@@ -3,7 +3,7 @@ import { findWriteError } from '../../../../src/runtime/inspection/write-health.
 import type { PeerId } from '../../../../src/model/base/ids.js';
 import type { Leadership } from '../../../../src/model/consensus/leadership.js';
 import type { MemoryState } from '../../../../src/model/heap-pressure-levels.js';
-import type { ReplicaCore } from '../../../../src/replica/core/shared-state.js';
+import type { ReplicaCore } from '../../../../src/replica/core/replica-core.js';
 
 const healthy: Leadership = {
   role: 'leader',

@@ -10,8 +10,8 @@ import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { type BucketState, openBucket } from '../../../../src/replica/core/bucket-state.js';
-import { createCounters } from '../../../../src/replica/core/shared-state.js';
-import { Turn } from '../../../../src/replica/core/turn-context.js';
+import { createCounters } from '../../../../src/replica/core/replica-core.js';
+import { Turn } from '../../../../src/replica/core/turn.js';
 import { BUCKET } from '../../replica/builders.js';
 import { TestStore } from '../../replica/store.js';
 

@@ -9,13 +9,13 @@ import { MAX_BUCKETS } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { AckRequest, AckResponse } from '../../protocol/messages.js';
 import { trySpend } from '../core/rate-limits.js';
-import { activeLinks, actsAsMember, type ReplicaCore } from '../core/shared-state.js';
+import { activeLinks, actsAsMember, type ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { isRestricted } from '../core/member-links.js';
-import type { EphemeralBroadcast } from './ephemeral-broadcast.js';
-import { AckResponder } from './durable-ack-responder.js';
+import type { EphemeralBroadcast } from './transient-broadcast.js';
+import { AckResponder } from './ack-responder.js';
 import { isEvicted } from '../../protocol/member-records.js';
 
 type Request = Extract<ReplicaInput, { kind: 'confirm' }>;
@@ -69,7 +69,7 @@ const hasAll = (peer: PeerId, { request, rows }: Waiter): boolean =>
 export class AckCollector implements Component {
   readonly name = 'acks';
   readonly #core: ReplicaCore;
-  readonly #ephemeral: EphemeralBroadcast;
+  readonly #transient: EphemeralBroadcast;
   readonly #responder: AckResponder;
   readonly #rows = new Map<string, Row>();
   /**
@@ -94,15 +94,15 @@ export class AckCollector implements Component {
     },
   };
 
-  constructor(core: ReplicaCore, ephemeral: EphemeralBroadcast) {
+  constructor(core: ReplicaCore, transient: EphemeralBroadcast) {
     this.#core = core;
-    this.#ephemeral = ephemeral;
+    this.#transient = transient;
     this.#responder = new AckResponder(core, (turn, ack) => this.#onAck(turn, ack));
     this.handlers = {
       ackRequest: (turn, link, message) => {
-        if (!ephemeral.accept(turn, link, message)) return;
+        if (!transient.accept(turn, link, message)) return;
         this.#responder.onRequest(turn, message);
-        ephemeral.forward(turn, message, link);
+        transient.forward(turn, message, link);
       },
       ackResponse: (turn, link, message) => {
         if (mayCarry(core, link, message)) this.#onAck(turn, message);
@@ -181,7 +181,7 @@ export class AckCollector implements Component {
   /** An ack must avoid the peers that may not hold its bucket, because the next peer would discard it. */
   #findRoute(message: AckResponse): Link | undefined {
     const core = this.#core;
-    const parent = this.#ephemeral.getParent(message.to);
+    const parent = this.#transient.getParent(message.to);
     if (!parent || mayCarry(core, parent, message)) return parent;
     const links = activeLinks(core).filter((link) => mayCarry(core, link, message));
     const direct = links.find(({ hello }) => hello?.session === message.to);
@@ -269,12 +269,12 @@ export class AckCollector implements Component {
     });
     const request: AckRequest = {
       type: 'ackRequest',
-      ...this.#ephemeral.nextHeader(),
+      ...this.#transient.nextHeader(),
       writes,
       timeoutMs: REQUEST_TTL_MS,
     };
     this.#responder.onRequest(turn, request);
-    this.#ephemeral.forward(turn, request);
+    this.#transient.forward(turn, request);
   }
 
   nextWakeAt(): number {

@@ -2,7 +2,7 @@ import { getOrCreate } from '../../model/base/collections.js';
 import type { WriterId } from '../../model/base/ids.js';
 import { type Hash128, SetHash } from '../../model/state-hash.js';
 import { getBlockIndex, RANGE_SHIFTS, type RangeLevel } from '../../protocol/hash-tree-blocks.js';
-import { TtlHash } from './unexpired-values-hash.js';
+import { TtlHash } from './ttl-hash.js';
 
 /** The hash of the live entries whose dots (write ids) belong to one block. */
 export interface BlockHash {

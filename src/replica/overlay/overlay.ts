@@ -15,11 +15,11 @@ import {
   withReply,
 } from '../core/component.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
-import { activeLinks, type ReplicaCore, findLink, resolvePeerId } from '../core/shared-state.js';
+import { activeLinks, type ReplicaCore, findLink, resolvePeerId } from '../core/replica-core.js';
 import { Dialer, explainLastFailure } from './dialer.js';
 import { Discovery, toAddresses } from './discovery.js';
 import { expireRefusedPeers, hasData } from './generation-check.js';
-import { HelloValidator, createDuplicateIdError } from './handshake-validator.js';
+import { HelloValidator, createDuplicateIdError } from './hello-validator.js';
 import { getRemoteHost } from '../core/remote-host.js';
 import { BanList } from './ban-list.js';
 import { Shuffles } from './shuffles.js';
@@ -27,7 +27,7 @@ import { HolderLinks } from './holder-links.js';
 import { Heartbeat } from './heartbeat.js';
 import { FailureDetector } from './failure-detector.js';
 import { PartialView } from './partial-view.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { isRestricted } from '../core/member-links.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';

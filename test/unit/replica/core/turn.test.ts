@@ -3,7 +3,7 @@ import fc from '../../../tools/properties.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { collectEntries } from '../../../../src/protocol/frame/frame-builder.js';
 import type { StoreBatch } from '../../../../src/replica/state/store-interface.js';
-import { Turn } from '../../../../src/replica/core/turn-context.js';
+import { Turn } from '../../../../src/replica/core/turn.js';
 import { EPOCH, buildFrame, op, writerId, TestReplica } from '../builders.js';
 
 interface TurnAction {

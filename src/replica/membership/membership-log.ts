@@ -3,7 +3,7 @@ import { stampMillis } from '../../model/timestamp.js';
 import type { Link } from '../../protocol/link-state.js';
 import { isDown, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
 import { LogThrottle } from '../core/rate-limits.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 
 /** Logs membership changes, and throttles repeated warnings. */
 export class MembershipLog {

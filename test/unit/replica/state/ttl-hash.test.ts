@@ -4,7 +4,7 @@ import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { SetHash } from '../../../../src/model/state-hash.js';
 import { hashEntry } from '../../../tools/hash-entry.js';
 import { getExpiry } from '../../../../src/model/ttl.js';
-import { TtlHash } from '../../../../src/replica/state/unexpired-values-hash.js';
+import { TtlHash } from '../../../../src/replica/state/ttl-hash.js';
 import { op } from '../builders.js';
 
 const step = fc.record({

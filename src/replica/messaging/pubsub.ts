@@ -1,7 +1,7 @@
 import { isJson } from '../../model/base/is-json.js';
-import type { ReplicaCore } from '../core/shared-state.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
-import type { EphemeralBroadcast } from './ephemeral-broadcast.js';
+import type { EphemeralBroadcast } from './transient-broadcast.js';
 
 /** Delivers topic messages to the current subscribers on all peers, at most once and without storing them. */
 export class PubSub implements Component {
@@ -9,22 +9,22 @@ export class PubSub implements Component {
   readonly handlers: MessageHandlers;
   readonly inputs: InputHandlers;
 
-  constructor(core: ReplicaCore, ephemeral: EphemeralBroadcast) {
+  constructor(core: ReplicaCore, transient: EphemeralBroadcast) {
     this.handlers = {
       topic: (turn, link, message) => {
-        if (!ephemeral.accept(turn, link, message)) return;
+        if (!transient.accept(turn, link, message)) return;
         if (!isJson(message.message)) {
           turn.reportViolation(link, 'topic message is not valid JSON');
           return;
         }
         turn.deliver({ topic: message.topic, message: message.message, from: message.peer });
-        ephemeral.forward(turn, message, link);
+        transient.forward(turn, message, link);
       },
     };
     this.inputs = {
       publish: (turn, { topic, message }) => {
         turn.deliver({ topic, message, from: core.self.peer });
-        ephemeral.forward(turn, { type: 'topic', ...ephemeral.nextHeader(), topic, message });
+        transient.forward(turn, { type: 'topic', ...transient.nextHeader(), topic, message });
       },
     };
   }

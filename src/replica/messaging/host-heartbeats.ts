@@ -1,6 +1,6 @@
-import type { ReplicaCore } from '../core/shared-state.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
-import type { EphemeralBroadcast } from './ephemeral-broadcast.js';
+import type { EphemeralBroadcast } from './transient-broadcast.js';
 
 /**
  * Carries the heartbeats of the hosts of ephemeral keys to all peers. The caller decides which hosts are
@@ -11,17 +11,17 @@ export class HostHeartbeats implements Component {
   readonly handlers: MessageHandlers;
   readonly inputs: InputHandlers;
 
-  constructor(core: ReplicaCore, ephemeral: EphemeralBroadcast) {
+  constructor(core: ReplicaCore, transient: EphemeralBroadcast) {
     this.handlers = {
       hostAlive: (turn, link, message) => {
-        if (!ephemeral.accept(turn, link, message)) return;
+        if (!transient.accept(turn, link, message)) return;
         turn.deliver({ host: message.host });
-        ephemeral.forward(turn, message, link);
+        transient.forward(turn, message, link);
       },
     };
     this.inputs = {
       hostAlive: (turn, { host }) =>
-        ephemeral.forward(turn, { type: 'hostAlive', ...ephemeral.nextHeader(), host }),
+        transient.forward(turn, { type: 'hostAlive', ...transient.nextHeader(), host }),
       liveHosts: (_turn, { hosts }) => void (core.liveHosts = hosts),
     };
   }

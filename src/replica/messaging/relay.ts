@@ -1,8 +1,8 @@
 import { CATALOG_BUCKET, type PeerId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
-import type { ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import type { ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 
 /** How long a link stays pinned after its last use, in milliseconds. */
 const PIN_MS = 600_000;

@@ -2,8 +2,8 @@ import type { BucketName, SessionId } from '../../model/base/ids.js';
 import { atLeast, type Intervals, NO_INTERVALS, subtract, union } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { AckRequest, AckResponse } from '../../protocol/messages.js';
-import { actsAsMember, type ReplicaCore } from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+import { actsAsMember, type ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 
 /**
  * The maximum number of rows (see `Row`) tracked for all requesters together. Each requester also counts as

@@ -4,10 +4,10 @@ import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
 import type { PeerMessage, EphemeralHeader } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore, isFullMesh } from '../core/shared-state.js';
+import { activeLinks, type ReplicaCore, isFullMesh } from '../core/replica-core.js';
 import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
 import { trySpend } from '../core/rate-limits.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 
 /**
  * The maximum number of senders tracked. When the table is full, messages from new senders are dropped. An
@@ -73,7 +73,7 @@ const createSender = (at: number): Sender => ({
  * subscribes to that neighbour for future messages.
  */
 export class EphemeralBroadcast implements Component {
-  readonly name = 'ephemeral';
+  readonly name = 'transient';
   readonly #core: ReplicaCore;
   readonly #senders = new Map<SessionId, Sender>();
   #sent = 0;

@@ -9,7 +9,7 @@ import { isDeletable } from '../../model/ephemeral-keys.js';
 import type { Intervals } from '../../model/base/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { encodeMessage } from '../../protocol/codec.js';
-import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Frame } from '../../protocol/frame/frame.js';
 import { PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
@@ -31,7 +31,7 @@ import type { BucketState } from './bucket-state.js';
 import { hasValue } from '../../model/ttl.js';
 import { FrameUpdate, isChange } from './frame-update.js';
 import { UncommittedCells } from './uncommitted-cells.js';
-import type { ReplicaCounters } from './shared-state.js';
+import type { ReplicaCounters } from './replica-core.js';
 import type { ReplicaEvent } from './component-events.js';
 import type {
   CellUpdate,

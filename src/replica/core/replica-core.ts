@@ -3,7 +3,7 @@ import type { Random } from '../../model/base/random.js';
 import type { TableRegistry } from '../../model/base/table-size-metrics.js';
 import { type Link, type LocalIdentity, pickNewerLink, findNewestLink } from '../../protocol/link-state.js';
 import type { AddressBook } from '../../protocol/address-book.js';
-import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Frame } from '../../protocol/frame/frame.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
 import type { BucketDigest } from '../../protocol/messages.js';

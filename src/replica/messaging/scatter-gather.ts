@@ -7,10 +7,10 @@ import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS, MAX_MEMBERS, MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
 import type { StatusResponse, StatusRequest } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../core/shared-state.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
 import { trySpend } from '../core/rate-limits.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 import { isRestricted } from '../core/member-links.js';
 
 /**

@@ -9,8 +9,8 @@ import {
   findLink,
   getSharedBucket,
   resolvePeerId,
-} from '../core/shared-state.js';
-import type { Turn } from '../core/turn-context.js';
+} from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
 import type { RepairInitiator } from './initiator.js';
 
 const UNVERIFIED: ReadonlySet<BucketName> = new Set([WRITERS_BUCKET, CATALOG_BUCKET]);

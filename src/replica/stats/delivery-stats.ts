@@ -3,7 +3,7 @@ import type { PeerId } from '../../model/base/ids.js';
 import type { Component } from '../core/component.js';
 import { FrameUpdate } from '../core/frame-update.js';
 import type { ChangeSource } from '../core/inputs-and-effects.js';
-import type { Turn } from '../core/turn-context.js';
+import type { Turn } from '../core/turn.js';
 
 /** The minimum number of peers whose delivery counts are remembered. */
 const MIN_TRACKED = 256;

@@ -8,7 +8,7 @@ import { createStamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { estimateSize } from '../../../../src/protocol/atomic-batch-size.js';
 import { validateFrame } from '../../../../src/protocol/frame/validate.js';
-import { Frame, type FrameSource } from '../../../../src/protocol/frame/write-frame.js';
+import { Frame, type FrameSource } from '../../../../src/protocol/frame/frame.js';
 import { collectEntries, buildFrames } from '../../../../src/protocol/frame/frame-builder.js';
 import { MAX_CONTEXT_INTERVALS } from '../../../../src/protocol/limits.js';
 import { frame, ops, plainWrite, toPlainData } from '../arbitrary.js';
