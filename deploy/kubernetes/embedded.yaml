@@ -1,4 +1,4 @@
-# An autoscaled Node.js application that embeds a temporary peer. docs/guides/sidecar.md has its code.
+# An autoscaled Node.js application that embeds a temporary peer. docs/guides/kubernetes.md has its code.
 # It joins the Helm release `rumeur` in the same namespace. Replace the image with your own.
 apiVersion: apps/v1
 kind: Deployment

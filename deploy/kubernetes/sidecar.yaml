@@ -1,4 +1,4 @@
-# An application with a temporary peer in each pod. docs/guides/sidecar.md explains it.
+# An application with a temporary peer in each pod. docs/guides/kubernetes.md explains it.
 # It joins the Helm release `rumeur` in the same namespace. Replace the two images with your own.
 apiVersion: apps/v1
 kind: Deployment

@@ -10,10 +10,10 @@ const PAGE = /^((docs|deploy)\/.+|[^/]+)\.md$/;
 const ORDER = {
   docs: 'index getting-started tour tour.fr consistency known-issues glossary',
   'docs/guides':
-    'without-redis embed client failover sessions cluster kubernetes sidecar buckets placement regions sharding policies caching changes connectors connector-postgres connector-redis connector-nats connector-webhook connector-rumeur existing-database pubsub presence socket-io locks security monitoring replace-peer upgrade troubleshooting',
+    'without-redis nextjs embed client testing buckets caching changes presence sessions idempotency locks transactions placement connectors sinks cluster security proxies kubernetes monitoring backup replace-peer upgrade troubleshooting',
   'docs/reference': 'cli config library http events errors status metrics logs limits permissions',
   'docs/internals':
-    'architecture invariants replication gossip consensus security storage log-format backup-format performance protocol',
+    'architecture invariants replication gossip consensus transactions placement sessions connectors security storage log-format backup-format protocol simulator robustness benchmarks decisions',
 };
 
 function buildGroup(text, folder) {

@@ -134,7 +134,7 @@ groups:
         annotations:
           summary: A bucket name has several definitions, so requests that use the name fail
           action: Run `rumeur <config> status`. Export one definition, import it into the other, and delete it.
-          runbook: docs/guides/buckets.md#resolve-a-conflict
+          runbook: docs/guides/buckets.md#resolve-a-name-conflict
 
       - alert: RumeurBucketUnavailable
         expr: rumeur_bucket_warnings{code="unavailable"} > 0

@@ -1,5 +1,5 @@
 /**
- * Publishes the application's calls on the tracing channel `rumeur:call`. See docs/guides/tracing.md.
+ * Publishes the application's calls on the tracing channel `rumeur:call`. See docs/guides/monitoring.md.
  *
  * Apply `traceCalls` once, to the object that the application receives. Retries, pages, forwarded requests and
  * the peer's own work happen below that object, so each call is published once. Browsers never load this module.

@@ -57,7 +57,7 @@ export function connect(url: string, options?: ConnectOptions): Promise<Database
  * ```
  *
  * The client retries a call within `timeoutMs` wherever that is safe. A write that may have been applied
- * rejects with `OUTCOME_UNKNOWN`. Streams resume at another peer. See docs/guides/failover.md.
+ * rejects with `OUTCOME_UNKNOWN`. Streams resume at another peer. See docs/guides/client.md.
  *
  * @throws the same errors as for one peer; `CLUSTER_MISMATCH` if the endpoints are in different clusters
  */

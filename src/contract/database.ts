@@ -128,7 +128,7 @@ export interface KeyValueStore extends KeyReader {
   getOrSet<T>(key: string, load: Loader<T>, options?: GetOrSetOptions): Promise<T>;
   /**
    * Writes up to 1,000 values in one commit, and returns one result for each. The batch is atomic at every
-   * peer (docs/guides/batches.md).
+   * peer (docs/guides/transactions.md).
    * @throws the errors of `set`, and `BATCH_TOO_LARGE` above about 8 MiB (remote: see docs/guides/client.md);
    *   `CROSS_SHARD` if the keys are in several shards
    */
@@ -138,7 +138,7 @@ export interface KeyValueStore extends KeyReader {
   ): Promise<SetResult[]>;
   /**
    * Writes and deletes up to 1,000 keys in one commit, and returns one result for each. If one condition
-   * fails, nothing is written. The batch is atomic at every peer (docs/guides/batches.md), except for deletes
+   * fails, nothing is written. The batch is atomic at every peer, except for deletes
    * of whole sets.
    * @throws the errors of `setMany`
    */

@@ -33,7 +33,7 @@ export interface RumeurStoreOptions extends SessionStoreOptions, Pick<ReadOption
  * ```
  *
  * The methods pass the errors of the database to their callbacks. Without a callback, they return a promise.
- * See docs/guides/express.md.
+ * See docs/guides/without-redis.md.
  */
 export class RumeurStore extends Store {
   readonly #bucket: Bucket<unknown>;

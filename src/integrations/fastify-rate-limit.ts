@@ -1,6 +1,6 @@
 /**
  * `rumeur/fastify-rate-limit`: the counters of `rumeur/rate-limit` as a store for `@fastify/rate-limit`. See
- * docs/guides/fastify.md.
+ * docs/guides/without-redis.md.
  *
  * @packageDocumentation
  */

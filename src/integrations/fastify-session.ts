@@ -59,7 +59,7 @@ class LoadMarker {
  * await app.register(session, { secret, store: new RumeurSessionStore(db) });
  * ```
  *
- * The methods pass the errors of the database to their callbacks. See docs/guides/fastify.md.
+ * The methods pass the errors of the database to their callbacks. See docs/guides/without-redis.md.
  */
 export class RumeurSessionStore {
   readonly #records: SessionRecords;

@@ -4,7 +4,7 @@
  *
  * In a `leader` bucket the limit is exact, and each peer needs `"forward": true`. In a `counter` bucket a
  * peer counts only the requests that have reached it, so each side of a partition admits the whole limit.
- * See docs/guides/express.md.
+ * See docs/guides/without-redis.md.
  *
  * @packageDocumentation
  */

@@ -47,7 +47,7 @@ export function parseOptions(
       ...raw,
       workers,
       cases: cases?.split(','),
-      report: report === true ? 'docs/internals/torture.md' : report,
+      report: report === true ? 'docs/internals/simulator.md' : report,
       suites: selectSuites(suites, command, only),
     };
   } catch (thrown) {
@@ -69,7 +69,7 @@ function buildCommand(suites: readonly Suite[], write: (text: string) => void): 
     .option('--case <ids>', 'run only these comma-separated case ids, as shown in the report')
     .option('--again', 'also run cases that this build has already run', false)
     .option('--allow-skips', 'do not fail when a suite lacks a required tool', false)
-    .option('--report [file]', 'write the tables into this file; default docs/internals/torture.md')
+    .option('--report [file]', 'write the tables into this file; default docs/internals/simulator.md')
     .option('--json', 'print the results as JSON, one line per suite', false)
     .option('--journal <folder>', 'folder for the NDJSON journals of completed cases', '.rumeur/torture')
     .exitOverride()

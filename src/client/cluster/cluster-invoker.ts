@@ -1,6 +1,6 @@
 /**
  * The `Invoker` of the cluster client. It sends each call to an endpoint of the pool, and retries the call
- * where that is safe. One deadline covers all waits and attempts of a call. See docs/guides/failover.md.
+ * where that is safe. One deadline covers all waits and attempts of a call. See docs/guides/client.md.
  */
 import { ExponentialBackoff, halfJitterGenerator, type IBackoff } from 'cockatiel';
 import { waitAtMost } from '../../contract/abort.js';

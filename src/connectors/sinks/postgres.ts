@@ -272,7 +272,7 @@ function explainError(error: unknown): RumeurError {
   }
   if (/^(42|3F|0A)/.test(readCode(error))) {
     return new RumeurError('TARGET_INVALID', message, {
-      hint: 'correct the table or the grants of the user; see docs/guides/connector-postgres.md',
+      hint: 'correct the table or the grants of the user; see docs/guides/sinks.md',
     });
   }
   return new RumeurError('TARGET_FAILED', message, {

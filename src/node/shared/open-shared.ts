@@ -16,7 +16,7 @@ import type { OpenSharedOptions } from '../../contract/types/open-shared-options
  * `OUTCOME_UNKNOWN`, unless it has an `idempotencyKey`.
  *
  * Further calls in one process share the connection of the first, until each result has been closed. See
- * docs/guides/processes.md.
+ * docs/guides/embed.md.
  *
  * @param config as for `Peer.open`, but without `server` and with storage on disk
  * @throws the errors of `Peer.open`; `CONFIG_INVALID` naming the fields that differ from the owner's config;

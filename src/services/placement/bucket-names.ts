@@ -103,7 +103,7 @@ export class BucketNames {
     const [stored, second] = this.resolve(given).stored;
     if (stored !== undefined && second === undefined) return stored;
     throw new RumeurError('CROSS_SHARD', `this operation does not support the sharded bucket '${given}'`, {
-      hint: 'docs/guides/sharding.md lists what works on a sharded bucket',
+      hint: 'docs/guides/placement.md lists what works on a sharded bucket',
     });
   }
 

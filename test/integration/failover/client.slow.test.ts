@@ -240,11 +240,12 @@ test('the client writes its ephemeral keys again when the pinned connection move
   });
 });
 
-test('the code of docs/guides/failover.md runs, prints what its comments say, and lets the process exit', async () => {
+test('the failover code of docs/guides/client.md runs, prints what its comments say, and lets the process exit', async () => {
   const peers = (await openVoters()).map(track);
   const { folder } = track(new SecurePeers());
-  const guide = readFileSync(`${ROOT}/docs/guides/failover.md`, 'utf8');
-  const code = [...guide.matchAll(/^```js\n(.*?)^```/gms)].map(([, block]) => block).join('');
+  const guide = readFileSync(`${ROOT}/docs/guides/client.md`, 'utf8');
+  const section = guide.slice(guide.indexOf('## Survive the failure of a peer'));
+  const code = [...section.matchAll(/^```js\n(.*?)^```/gms)].map(([, block]) => block).join('');
   const contents = code
     .replace(/localhost:300(\d)/g, (_, n: string) => peers[Number(n) - 1]?.url ?? '')
     .replaceAll("'seats'", "'default'");

@@ -189,7 +189,9 @@ test('the code of docs/guides/client.md runs, prints what its comments say, and 
   const secure = await peers.open('a');
   const { token } = await secure.createToken('web', { grants: ['read default:*'] });
   const guide = readFileSync(`${ROOT}docs/guides/client.md`, 'utf8');
-  const code = [...guide.matchAll(/^```js\n(.*?)^```/gms)].map(([, block]) => block).join('');
+  // test/integration/failover/client.slow.test.ts runs the rest of the page, which needs three peers.
+  const onePeerSections = guide.slice(0, guide.indexOf('## Survive the failure of a peer'));
+  const code = [...onePeerSections.matchAll(/^```js\n(.*?)^```/gms)].map(([, block]) => block).join('');
   const contents = code
     .replaceAll('localhost:3001', `localhost:${peer.port}`)
     .replaceAll('10.0.0.1:3031', `127.0.0.1:${secure.port}`);

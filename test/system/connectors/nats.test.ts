@@ -145,8 +145,8 @@ describe('in JetStream', () => {
     for (const key of ['paid/1.a', 'deleted']) await write(key, 2);
     await write('deleted');
     await sink.mark?.({ type: 'copyFinished', id: 'finish', bucket });
-    const program = parseCodeBlocks(readPage('docs/guides/connector-nats.md')).find(
-      ({ language }) => language === 'js',
+    const program = parseCodeBlocks(readPage('docs/guides/sinks.md')).find(
+      ({ language }) => language === 'javascript',
     );
     const env = { ...process.env, NATS_SERVER: new URL(nats.url).host, NATS_PASSWORD: nats.password };
     const child = spawn(process.execPath, ['--input-type=module', '-e', program?.text ?? ''], {

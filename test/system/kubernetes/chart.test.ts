@@ -153,11 +153,10 @@ test(
 );
 
 test(
-  'the helm and kubectl apply commands of the guides succeed without a warning',
+  'the helm and kubectl apply commands of the guide succeed without a warning',
   async () => {
-    const commands = ['docs/guides/kubernetes.md', 'docs/guides/sidecar.md']
-      .flatMap((path) => parseSteps(readPage(path).text))
-      .filter(({ text }) => /^(helm|kubectl apply) /.test(text));
+    const steps = parseSteps(readPage('docs/guides/kubernetes.md').text);
+    const commands = steps.filter(({ text }) => /^(helm|kubectl apply) /.test(text));
     expect(commands.length).toBeGreaterThan(8);
     for (const { text } of commands) await runWithoutWarning(text.replace(' --wait', ''));
     // The API server enforces the security level only on pods, which no controller creates here.

@@ -1,6 +1,6 @@
 /**
- * Follows docs/guides/kubernetes.md and docs/guides/sidecar.md on a real control plane, with the pods running
- * as processes. Each test continues with the cluster that the previous test has left. It needs root.
+ * Follows docs/guides/kubernetes.md on a real control plane, with the pods running as processes.
+ * Each test continues with the cluster that the previous test has left. It needs root.
  * The logs of the last run are in .rumeur/kubernetes-logs.
  */
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
@@ -22,12 +22,12 @@ import type { Pod } from './pod-types.js';
 
 jest.setTimeout(400_000);
 
-const GUIDES = [readPage('docs/guides/kubernetes.md'), readPage('docs/guides/sidecar.md')];
-const [CLIENT, SIDECAR_CLIENT, EMBEDDED] = GUIDES.flatMap(parseCodeBlocks)
+const GUIDE = readPage('docs/guides/kubernetes.md');
+const [CLIENT, SIDECAR_CLIENT, EMBEDDED] = parseCodeBlocks(GUIDE)
   .filter(({ language }) => language === 'js')
   .map(({ text }) => text);
 
-/** The programs of the guides, extended by the calls that the tests check. */
+/** The programs of the guide, extended by the calls that the tests check. */
 const PROGRAMS = {
   load: `${CLIENT}
     process.once('SIGTERM', () => process.exit());
@@ -92,9 +92,7 @@ const waitUntil = <T>(what: string, probe: () => T | Promise<T>): Promise<T> =>
 
 /** Runs the commands of a section. A command with a documented output is repeated until it prints that. */
 async function follow(heading: string, variables: Record<string, string> = {}): Promise<void> {
-  const section = GUIDES.flatMap(({ text }) => text.split(/^## /m)).find((one) =>
-    one.startsWith(`${heading}\n`),
-  );
+  const section = GUIDE.text.split(/^###? /m).find((text) => text.startsWith(`${heading}\n`));
   const commands = parseSteps(section ?? '').filter(({ kind }) => kind === 'command');
   expect(commands).not.toEqual([]);
   for (const { text, prints } of commands) {

@@ -16,7 +16,7 @@ beforeAll(async () => {
 afterAll(() => project.remove());
 
 test('the recipe of the guide creates one span per call, under the active span', async () => {
-  await writeGuideFiles('docs/guides/tracing.md', project.directory);
+  await writeGuideFiles('docs/guides/monitoring.md', project.directory);
   const { stdout } = await promisify(execFile)(process.execPath, ['app.mjs'], { cwd: project.directory });
   const spans = [
     { name: 'set default', status: STATUS_UNSET },

@@ -1,4 +1,4 @@
-/** Runs the PM2 recipe of docs/guides/processes.md under load. The tests build on each other. */
+/** Runs the PM2 recipe of docs/guides/embed.md under load. The tests build on each other. */
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { exec } from 'node:child_process';
 import { once } from 'node:events';
@@ -23,7 +23,7 @@ const MAX_TAKEOVER_MS = 3_000;
 const REQUEST_TIMEOUT_MS = 15_000;
 const TEST_TIMEOUT_MS = 120_000;
 
-const BLOCKS = parseCodeBlocks(readPage('docs/guides/processes.md'));
+const BLOCKS = parseCodeBlocks(readPage('docs/guides/embed.md'));
 const readCode = (language: string): string =>
   BLOCKS.filter((block) => block.language === language)
     .map((block) => block.text)

@@ -7,7 +7,7 @@ import { runCases, getSkipReason, listUnexpected } from '../../torture/jest-help
 import { isLong, longTest } from '../../tools/long.js';
 
 /**
- * This file runs short versions of the `npm run torture` suites (see docs/internals/torture.md). `selectTest`
+ * This file runs short versions of the `npm run torture` suites (docs/internals/simulator.md). `selectTest`
  * skips a suite that cannot run on this machine.
  */
 const selectTest = (suite: Suite): typeof test.skip =>

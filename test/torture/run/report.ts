@@ -22,7 +22,7 @@ export function countProblems({ suite, results }: SuiteResult): { unexpected: nu
 
 /** Formats the results of one suite as Markdown. */
 export function formatSuite({ suite, wanted, results, skipped }: SuiteResult): string {
-  const title = `### ${suite.name}\n\n${suite.about}.`;
+  const title = `#### ${suite.name}\n\n${suite.about}.`;
   if (skipped !== undefined) return `${title}\n\nSKIPPED: ${skipped}\n`;
   const groups = [...new Set(results.map(({ group }) => group))].sort();
   const rows = groups.map((group) =>

@@ -21,10 +21,10 @@ export const ODD_IDS = [
   `${LONG}b`,
 ];
 
-/** Runs one test for each row of a migration table of the Express guide, and requires one row for each test. */
+/** Runs one test for each row of a migration table of the guide, and requires one row for each test. */
 export function testDifferences(heading: string, tests: Record<string, () => Promise<void> | void>): void {
   test(`the table "${heading}" lists exactly the tested differences`, () => {
-    const page = readPage('docs/guides/express.md');
+    const page = readPage('docs/guides/without-redis.md');
     const text = page.text.split(/^#+ /m).find((section) => section.startsWith(heading)) ?? '';
     const cases = parseTableRows({ ...page, text }, 3).map(([name]) => name);
     expect(cases).toEqual(Object.keys(tests));
