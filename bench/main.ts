@@ -3,42 +3,42 @@ import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rm, statfs } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { saveBudget, listRegressions, listUnchecked, readBudget } from './budget.js';
+import { saveBudget, listRegressions, listUnchecked, readBudget } from './report/budget.js';
 import {
   formatConditions,
   formatPromiseTable,
   formatRatioTable,
   formatTargetTable,
   formatValueTable,
-} from './comparison-tables.js';
-import { writeDocs } from './docs-report.js';
-import { describeMachine, BackgroundLoad, getInstalledVersion } from './machine-info.js';
-import { HELP, parseOptions, type BenchOptions } from './options.js';
-import type { Variant } from './peers/bench-peer.js';
-import { findLibraryEntry } from './peers/rumeur.js';
-import { ALL_ROWS, planRun } from './plan.js';
-import { ROWS, formatResultTable } from './result-table.js';
+} from './report/comparison-tables.js';
+import { writeDocs } from './report/docs-report.js';
+import { describeMachine, BackgroundLoad, getInstalledVersion } from './harness/machine-info.js';
+import { HELP, parseOptions, type BenchOptions } from './harness/options.js';
+import type { Variant } from './systems/bench-peer.js';
+import { findLibraryEntry } from './systems/rumeur.js';
+import { ALL_ROWS, planRun } from './harness/plan.js';
+import { ROWS, formatResultTable } from './report/result-table.js';
 import {
   evaluateAll,
   readResultFile,
   saveResultFile,
   type BenchResults,
   type ScenarioResult,
-} from './results.js';
-import { catchUp, joinManyWriters } from './scenarios/catch-up.js';
-import { churn } from './scenarios/churn.js';
-import { cliGet } from './scenarios/cli-get.js';
-import { events } from './scenarios/socketio.js';
-import { http } from './scenarios/http.js';
-import { latency } from './scenarios/latency.js';
-import { leader } from './scenarios/leader.js';
-import { limits } from './scenarios/machine-limits.js';
-import { read, ycsb } from './scenarios/read.js';
-import { scale } from './scenarios/scale.js';
-import type { BenchScenario, BenchVerdict } from './scenarios/scenario.js';
-import { overwrite, threeWriters, write, writeTtl } from './scenarios/write.js';
-import { getServerVersion, isRival, RIVALS } from './servers/rivals.js';
-import { SYSTEM_NAMES } from './systems.js';
+} from './report/results.js';
+import { catchUp, joinManyWriters } from './scenarios/core/catch-up.js';
+import { churn } from './scenarios/core/churn.js';
+import { cliGet } from './scenarios/core/cli-get.js';
+import { events } from './scenarios/core/socketio.js';
+import { http } from './scenarios/core/http.js';
+import { latency } from './scenarios/core/latency.js';
+import { leader } from './scenarios/core/leader.js';
+import { limits } from './scenarios/core/machine-limits.js';
+import { read, ycsb } from './scenarios/core/read.js';
+import { scale } from './scenarios/core/scale.js';
+import type { BenchScenario, BenchVerdict } from './scenarios/core/scenario.js';
+import { overwrite, threeWriters, write, writeTtl } from './scenarios/core/write.js';
+import { getServerVersion, isRival, RIVALS } from './systems/servers/rivals.js';
+import { SYSTEM_NAMES } from './systems/systems.js';
 
 const SCENARIOS: readonly BenchScenario[] = [
   ...[write, writeTtl, threeWriters, overwrite, read, ycsb, latency, catchUp, joinManyWriters, leader],

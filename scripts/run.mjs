@@ -9,21 +9,36 @@ import { installAndBuild } from './setup.mjs';
 const PROGRAMS = {
   bench: {
     core: ['dist/bench/main.js', 'writes, latency and catch-up, compared with a plain flooding peer'],
-    gossip: ['dist/bench/gossip/main.js', 'broadcast among 1,000 and 10,000 simulated peers'],
-    leader: ['dist/bench/leader/main.js', 'a leader bucket, compared with etcd'],
+    gossip: ['dist/bench/scenarios/gossip/main.js', 'broadcast among 1,000 and 10,000 simulated peers'],
+    leader: ['dist/bench/scenarios/leader/main.js', 'a leader bucket, compared with etcd'],
     transactions: [
-      'dist/bench/transactions/main.js',
+      'dist/bench/scenarios/transactions.js',
       'a commit in two buckets, compared with a commit in one',
     ],
-    adapter: ['dist/bench/adapter/main.js', 'the Socket.IO adapter, compared with the Redis adapter'],
-    security: ['dist/bench/security/main.js', 'a cluster with security on, compared with security off'],
-    sessions: ['dist/bench/sessions/main.js', 'session reads, compared with connect-redis'],
-    backup: ['dist/bench/backup/main.js', 'backup and restore, compared with the join of a fresh peer'],
-    sharding: ['dist/bench/sharding/main.js', 'a sharded bucket, compared with full replication'],
-    connectors: ['dist/bench/connectors/main.js', 'the PostgreSQL sink, compared with hand-written upserts'],
-    zones: ['dist/bench/zones/main.js', 'copies of a write that cross between 3 simulated zones of 10 peers'],
-    'past-writers': ['dist/bench/past-writers/main.js', '10 past writers, compared with 10,000'],
-    console: ['dist/bench/console/main.js', 'size, load time, frame rate and memory of the console'],
+    adapter: [
+      'dist/bench/scenarios/adapter/main.js',
+      'the Socket.IO adapter, compared with the Redis adapter',
+    ],
+    security: [
+      'dist/bench/scenarios/security/main.js',
+      'a cluster with security on, compared with security off',
+    ],
+    sessions: ['dist/bench/scenarios/sessions.js', 'session reads, compared with connect-redis'],
+    backup: ['dist/bench/scenarios/backup.js', 'backup and restore, compared with the join of a fresh peer'],
+    sharding: ['dist/bench/scenarios/sharding.js', 'a sharded bucket, compared with full replication'],
+    connectors: [
+      'dist/bench/scenarios/connectors/main.js',
+      'the PostgreSQL sink, compared with hand-written upserts',
+    ],
+    zones: [
+      'dist/bench/scenarios/zones.js',
+      'copies of a write that cross between 3 simulated zones of 10 peers',
+    ],
+    'past-writers': ['dist/bench/scenarios/past-writers/main.js', '10 past writers, compared with 10,000'],
+    console: [
+      'dist/bench/scenarios/console/main.js',
+      'size, load time, frame rate and memory of the console',
+    ],
   },
   simulate: {
     replication: ['dist/test/simulation/long/main.js', 'gossip buckets under random faults, seed after seed'],

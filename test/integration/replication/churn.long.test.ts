@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { runChurn } from '../../../bench/churn/churn.js';
+import { runChurn } from '../../../bench/scenarios/core/run-churn.js';
 
 /** For a million rounds, run `npm run bench -- --only churn`. */
 const ROUNDS = 3000;

@@ -4,7 +4,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { ResultRow } from '../../../bench/result-table.js';
+import type { ResultRow } from '../../../bench/report/result-table.js';
 import { ROOT } from '../../tools/markdown.js';
 import { requireProgram } from '../../tools/programs.js';
 

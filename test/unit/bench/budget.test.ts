@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { BUDGET_ROWS, listRegressions, listUnchecked } from '../../../bench/budget.js';
-import { type ResultRow, ROWS } from '../../../bench/result-table.js';
+import { BUDGET_ROWS, listRegressions, listUnchecked } from '../../../bench/report/budget.js';
+import { type ResultRow, ROWS } from '../../../bench/report/result-table.js';
 import { ROOT } from '../../tools/markdown.js';
 
 const buildRow = (better: ResultRow['better'], ...ratios: [number, number, number]): ResultRow => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import { parseGossipOptions } from '../../../bench/gossip/options.js';
-import { formatMarkdownTable, type ExperimentTable } from '../../../bench/gossip/markdown-table.js';
-import { buildExperiments } from '../../../bench/gossip/experiments.js';
+import { parseGossipOptions } from '../../../bench/scenarios/gossip/options.js';
+import { formatMarkdownTable, type ExperimentTable } from '../../../bench/scenarios/gossip/markdown-table.js';
+import { buildExperiments } from '../../../bench/scenarios/gossip/experiments.js';
 import { extractProse, readPage } from '../../tools/markdown.js';
 
 const TABLE: ExperimentTable = {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { parseOptions } from '../../../bench/options.js';
+import { parseOptions } from '../../../bench/harness/options.js';
 
 describe('benchmark options', () => {
   test('default to three full-size rounds of all standard scenarios', () => {

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import { parseOptions } from '../../../bench/options.js';
-import { ALL_ROWS, planRun } from '../../../bench/plan.js';
-import { rotate } from '../../../bench/scenarios/scenario.js';
+import { parseOptions } from '../../../bench/harness/options.js';
+import { ALL_ROWS, planRun } from '../../../bench/harness/plan.js';
+import { rotate } from '../../../bench/scenarios/core/scenario.js';
 
 const SCENARIOS = ['write', 'write-ttl', 'ycsb', 'leader', 'scale'].map((name) => ({
   name,

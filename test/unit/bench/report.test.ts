@@ -1,11 +1,15 @@
 import { describe, expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { formatBarChart } from '../../../bench/chart.js';
-import { formatConditions, formatRatioTable, formatTargetTable } from '../../../bench/comparison-tables.js';
-import { formatReadmeTable, renderDocs } from '../../../bench/docs-report.js';
-import { parseOptions } from '../../../bench/options.js';
-import { mergeResults, type BenchResults } from '../../../bench/results.js';
+import { formatBarChart } from '../../../bench/report/chart.js';
+import {
+  formatConditions,
+  formatRatioTable,
+  formatTargetTable,
+} from '../../../bench/report/comparison-tables.js';
+import { formatReadmeTable, renderDocs } from '../../../bench/report/docs-report.js';
+import { parseOptions } from '../../../bench/harness/options.js';
+import { mergeResults, type BenchResults } from '../../../bench/report/results.js';
 import { ROOT } from '../../tools/markdown.js';
 
 const results: BenchResults = {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { median, quantile, formatNumber, formatSummary, summarize } from '../../../bench/stats.js';
+import { median, quantile, formatNumber, formatSummary, summarize } from '../../../bench/harness/stats.js';
 
 describe('benchmark statistics', () => {
   test('median returns the middle value of unsorted input', () => {

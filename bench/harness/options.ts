@@ -1,0 +1,165 @@
+import { parseArgs } from 'node:util';
+import type { Variant } from '../systems/bench-peer.js';
+import type { BenchSizes } from '../scenarios/core/scenario.js';
+import { VARIANTS } from '../systems/systems.js';
+
+export interface BenchOptions {
+  readonly help: boolean;
+  readonly json: boolean;
+  readonly rounds: number;
+  readonly sizes: BenchSizes;
+  /** The names of the scenarios to run. An empty list runs the default scenarios. */
+  readonly only: readonly string[];
+  /** The systems to run, if they are installed. Always includes Rumeur with its defaults. */
+  readonly systems: readonly Variant[];
+  /** The built checkout that runs as the `before` system. */
+  readonly before: string | undefined;
+  /** Measures only what the table of targets needs. */
+  readonly targets: boolean;
+  /** `save` is a result file to write, and `from` is a result file to read instead of measuring. */
+  readonly save: string | undefined;
+  readonly from: string | undefined;
+  /** The peers' data directory. Defaults to the system's temporary directory. */
+  readonly data: string | undefined;
+  readonly profile: string | undefined;
+  /** `check` compares the results with `bench/budget.json`, and `keep` saves them there. */
+  readonly check: boolean;
+  readonly keep: boolean;
+  /** Writes the results to the benchmarks page, its charts and the README. */
+  readonly report: boolean;
+}
+
+export const HELP = `npm run bench -- [options]
+
+Compares Rumeur with Redis, NATS JetStream KV and etcd (where installed), and with a plain flooding peer.
+
+What to measure:
+  --only <names>      comma-separated scenarios. The default is all of these:
+                        write, read, ycsb, latency, catch-up (join, rejoin, memory), leader, cli-get, limits
+                        with --before also write-ttl, three-writers, overwrite, join-ten-writers
+                      These run only when named: scale (10 million keys; takes minutes and 6 GB of memory),
+                        http and events (overhead over the bare framework), churn (disk usage after deletes)
+  --systems <names>   comma-separated systems to run beside Rumeur (default all):
+                        redis, redis-auto, redis-everysec, nats, etcd, plain, buffered, memory;
+                        rumeur runs Rumeur alone
+  --before <folder>   also run the build of Rumeur in this checkout, as the system "before"
+  --targets           run only the scenarios and systems that have a target
+  --rounds <n>        rounds per scenario (default 3; 2 with --check; 1 with --quick)
+  --quick             use smaller sizes and shorter runs
+  --keys <n>          the number of sets or keys in every scenario; scale loads 100 times as many
+  --duration <ms>     the length of each timed run in read, ycsb and leader (default 2000)
+  --data <folder>     data directory for all systems; use a real disk, not tmpfs
+  --profile <folder>  write a CPU profile of each Node.js peer process to this directory
+
+What to do with the results:
+  --json              print all measurements as JSON
+  --save <file>       write them to a result file. Its other scenarios stay if machine and sizes are equal
+  --from <file>       read them from a result file instead of measuring
+  --report            write the tables and charts of docs/internals/benchmarks.md and the README
+  --check             run the rows of bench/budget.json, and exit with code 1 if a ratio is worse
+  --keep              save the ratios to bench/budget.json
+`;
+
+const FULL: BenchSizes = {
+  writes: 100_000,
+  latencies: 1000,
+  keys: 100_000,
+  missed: 1000,
+  gets: 20,
+  churn: 1_000_000,
+  readKeys: 1_000_000,
+  records: 20_000,
+  scaleKeys: 10_000_000,
+  durationMs: 2000,
+};
+const QUICK: BenchSizes = {
+  writes: 20_000,
+  latencies: 200,
+  keys: 50_000,
+  missed: 500,
+  gets: 3,
+  churn: 20_000,
+  readKeys: 100_000,
+  records: 5000,
+  scaleKeys: 1_000_000,
+  durationMs: 500,
+};
+
+/** @throws Error if an argument is invalid */
+export function parseOptions(argv: readonly string[]): BenchOptions {
+  const { values } = parseArgs({
+    args: [...argv],
+    options: {
+      quick: { type: 'boolean', default: false },
+      json: { type: 'boolean', default: false },
+      help: { type: 'boolean', short: 'h', default: false },
+      rounds: { type: 'string' },
+      keys: { type: 'string' },
+      only: { type: 'string' },
+      systems: { type: 'string' },
+      before: { type: 'string' },
+      duration: { type: 'string' },
+      save: { type: 'string' },
+      from: { type: 'string' },
+      targets: { type: 'boolean', default: false },
+      data: { type: 'string' },
+      profile: { type: 'string' },
+      check: { type: 'boolean', default: false },
+      keep: { type: 'boolean', default: false },
+      report: { type: 'boolean', default: false },
+    },
+  });
+  const defaults = values.quick ? QUICK : FULL;
+  const sizes = values.keys === undefined ? defaults : resize(defaults, parsePositive('--keys', values.keys));
+  const defaultRounds = values.quick ? 1 : values.check ? 2 : 3;
+  return {
+    help: values.help,
+    json: values.json,
+    rounds: values.rounds === undefined ? defaultRounds : parsePositive('--rounds', values.rounds),
+    sizes:
+      values.duration === undefined
+        ? sizes
+        : { ...sizes, durationMs: parsePositive('--duration', values.duration) },
+    systems: parseSystems(values.systems, values.before !== undefined),
+    before: values.before,
+    targets: values.targets,
+    save: values.save,
+    from: values.from,
+    only: values.only?.split(',') ?? [],
+    data: values.data,
+    profile: values.profile,
+    check: values.check,
+    keep: values.keep,
+    report: values.report,
+  };
+}
+
+const resize = (defaults: BenchSizes, keys: number): BenchSizes => ({
+  ...defaults,
+  writes: keys,
+  keys,
+  churn: keys,
+  readKeys: keys,
+  records: keys,
+  scaleKeys: 100 * keys,
+  latencies: Math.min(keys, defaults.latencies),
+  missed: Math.ceil(keys / 100),
+});
+
+function parseSystems(list: string | undefined, hasBefore: boolean): Variant[] {
+  const names: readonly string[] = list?.split(',').filter((name) => name !== 'rumeur') ?? VARIANTS;
+  const unknown = names.find((name) => !VARIANTS.includes(name as Variant));
+  if (unknown !== undefined) throw new Error(`unknown system '${unknown}'`);
+  if (!hasBefore && list !== undefined && names.includes('before')) {
+    throw new Error("the system 'before' needs --before <folder>");
+  }
+  return VARIANTS.filter((name) =>
+    name === 'before' ? hasBefore : name === 'fsync' || names.includes(name),
+  );
+}
+
+function parsePositive(name: string, text: string): number {
+  const value = Number(text);
+  if (Number.isSafeInteger(value) && value > 0) return value;
+  throw new Error(`${name} must be a positive integer, got '${text}'`);
+}

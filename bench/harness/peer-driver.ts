@@ -1,0 +1,283 @@
+import { setImmediate as turn, setTimeout as wait } from 'node:timers/promises';
+import { buildKey, now, buildValue, type BenchValue } from './test-data.js';
+import { canReconnect, type BenchPeer, type BenchPeerSettings } from '../systems/bench-peer.js';
+import { importSystem } from '../systems/import-system.js';
+import { createKeyChooser, scatter, type KeyDistribution } from './key-chooser.js';
+import { destroySockets, getWireBytes } from './wire-bytes.js';
+
+/** A range of keys: the indexes `from` to `from + count - 1`, with a one-letter prefix. */
+export interface KeyLoad {
+  readonly prefix: string;
+  readonly from: number;
+  readonly count: number;
+}
+
+export interface WriteLoad extends KeyLoad {
+  readonly inFlight: number;
+  /** The writer starts no write after this time, so a slow system writes fewer than `count` keys. */
+  readonly maxMs?: number;
+  readonly ttlMs?: number;
+  /** Writes version 2 of each value, in a scattered order. */
+  readonly isOverwrite?: boolean;
+}
+
+/** A mix of reads and updates of existing keys. */
+export interface MixedLoad extends KeyLoad {
+  readonly inFlight: number;
+  readonly durationMs: number;
+  /** The fraction of the operations that are reads. */
+  readonly readShare: number;
+  readonly distribution: KeyDistribution;
+}
+
+/** The time from a write until a watcher had the value, and until it was notified of the change. */
+export interface ChangeArrival {
+  readonly valueMs: number;
+  readonly notifiedMs: number;
+}
+
+export interface TimeSpan {
+  readonly begin: number;
+  readonly end: number;
+}
+
+export interface ResourceUsage {
+  readonly cpuMs: number;
+  readonly wireBytes: number;
+}
+
+/** The number of keys per `load` call. */
+const BATCH = 1000;
+// The polling interval. A shorter interval would penalize Rumeur, because its status call costs more than
+// reading the baseline peer's counter.
+const POLL_MS = 5;
+const SAMPLES = 200;
+/** How many operations a caller makes before it lets the event loop run. Embedded reads never do that. */
+const OPERATIONS_PER_TURN = 256;
+
+/**
+ * The commands that the runner can send to the peers in this process. Reads and writes use the first peer.
+ * All times come from `now()`.
+ */
+export class PeerDriver {
+  readonly #notify: (arrival: ChangeArrival) => void;
+  readonly #peers: BenchPeer[] = [];
+
+  constructor(notify: (arrival: ChangeArrival) => void) {
+    this.#notify = notify;
+  }
+
+  get #firstPeer(): BenchPeer {
+    const [first] = this.#peers;
+    if (first === undefined) throw new Error('no peer is open yet');
+    return first;
+  }
+
+  /** Loads the modules of a system, so that a later `open` does not include that time. */
+  async prepare(settings: BenchPeerSettings): Promise<void> {
+    await importSystem(settings);
+  }
+
+  async open(settings: BenchPeerSettings): Promise<{ url: string; begin: number }> {
+    const open = await importSystem(settings);
+    const begin = now();
+    const peer = await open();
+    this.#peers.push(peer);
+    return { url: peer.url, begin };
+  }
+
+  /** Resolves when each peer has the given number of links. */
+  async waitForLinks({ links, withinMs }: { links: number; withinMs: number }): Promise<void> {
+    // Poll one peer at a time. Polling all peers continuously would cost more CPU than the work being
+    // measured.
+    do {
+      for (const peer of this.#peers) await waitForCount('links', () => peer.links(), links, withinMs);
+    } while (
+      (await Promise.all(this.#peers.map(async (peer) => peer.links()))).some((count) => count < links)
+    );
+  }
+
+  /** Destroys all connections, and resolves when each peer has noticed the disconnect. */
+  async dropConnections({ withinMs }: { withinMs: number }): Promise<void> {
+    const before = await this.#firstPeer.links();
+    destroySockets();
+    await Promise.all(
+      this.#peers.map((peer) =>
+        waitForCount('lost links', async () => before - (await peer.links()), 1, withinMs),
+      ),
+    );
+  }
+
+  /** Calls `set` once per key, with up to `inFlight` unacknowledged writes. */
+  async write(load: WriteLoad): Promise<TimeSpan & { written: number }> {
+    const { prefix, from, count, inFlight, maxMs, ttlMs, isOverwrite = false } = load;
+    const peer = this.#firstPeer;
+    let written = 0;
+    let limit = count;
+    const timer = maxMs === undefined ? undefined : setTimeout(() => (limit = 0), maxMs);
+    const worker = async (): Promise<void> => {
+      while (written < limit) {
+        const position = written++;
+        const index = from + (isOverwrite ? scatter(position, count) : position);
+        const value = buildValue(index, 0, isOverwrite ? 2 : 1);
+        const acknowledged = peer.set(buildKey(prefix, index), value, ttlMs);
+        if (acknowledged) await acknowledged;
+        // Even if writes are acknowledged synchronously, yield regularly so that the peer can do its socket
+        // I/O.
+        else if (position % inFlight === 0) await turn();
+      }
+    };
+    const begin = now();
+    await Promise.all(Array.from({ length: inFlight }, worker));
+    clearTimeout(timer);
+    return { begin, end: now(), written };
+  }
+
+  /** Reads and updates keys for a fixed time, and checks every read. Returns the operations per second. */
+  async mix(load: MixedLoad): Promise<number> {
+    const { prefix, from, count, inFlight, durationMs, readShare, distribution } = load;
+    const peer = this.#firstPeer;
+    const choose = createKeyChooser(distribution, count);
+    let operations = 0;
+    const begin = performance.now();
+    const worker = async (): Promise<void> => {
+      for (let own = 1; performance.now() - begin < durationMs; own++) {
+        const index = from + choose();
+        const key = buildKey(prefix, index);
+        operations++;
+        if (Math.random() >= readShare) {
+          await peer.set(key, buildValue(index, 0, operations));
+        } else if (((await peer.get(key)) as BenchValue | undefined)?.id !== index) {
+          throw new Error(`${key} has an unexpected value`);
+        }
+        if (own % OPERATIONS_PER_TURN === 0) await turn();
+      }
+    };
+    await Promise.all(Array.from({ length: inFlight }, worker));
+    return (1000 * operations) / (performance.now() - begin);
+  }
+
+  /** Writes keys in batches. With `overwriteStep`, it writes version 2 of every n-th key instead. */
+  async load({ prefix, from, count, overwriteStep }: KeyLoad & { overwriteStep?: number }): Promise<void> {
+    const [step, version] = overwriteStep === undefined ? [1, 1] : [overwriteStep, 2];
+    for (let at = from; at < from + count; at += BATCH * step) {
+      const length = Math.min(BATCH, Math.ceil((from + count - at) / step));
+      const rows = Array.from({ length }, (_, i) => {
+        const index = at + i * step;
+        return [buildKey(prefix, index), buildValue(index, 0, version)] as const;
+      });
+      await this.#firstPeer.load(rows);
+      await turn();
+    }
+  }
+
+  /**
+   * Waits until the first peer in this process has the given number of keys. Returns the time at which the
+   * peer reached that number.
+   */
+  async waitForKeys({ keys, withinMs }: { keys: number; withinMs: number }): Promise<number> {
+    return waitForCount('keys', () => this.#firstPeer.keys(), keys, withinMs);
+  }
+
+  /** Reads a sample of the keys, and throws if a value differs from the written value. */
+  async verify({ prefix, from, count, overwriteStep }: KeyLoad & { overwriteStep?: number }): Promise<void> {
+    // An odd step samples both overwritten and original keys.
+    const step = Math.floor(count / SAMPLES) | 1;
+    for (let index = from; index < from + count; index += step) {
+      const version = overwriteStep !== undefined && (index - from) % overwriteStep === 0 ? 2 : 1;
+      const value = JSON.stringify(await this.#firstPeer.get(buildKey(prefix, index)));
+      if (value !== JSON.stringify(buildValue(index, 0, version))) {
+        throw new Error(`${buildKey(prefix, index)} holds ${value}, which is not the last value written`);
+      }
+    }
+  }
+
+  /**
+   * Starts watching the keys with this prefix, and reports the replication delay of each value from `setOne`
+   * to the benchmark runner.
+   */
+  async watch({ prefix }: { prefix: string }): Promise<void> {
+    await this.#firstPeer.watch(prefix, ({ at }, notifiedAt) => {
+      const end = now();
+      if (at > 0) this.#notify({ valueMs: end - at, notifiedMs: (notifiedAt ?? end) - at });
+    });
+  }
+
+  /** Writes one key, and returns the acknowledgement latency in milliseconds. */
+  async setOne({ prefix, index }: { prefix: string; index: number }): Promise<number> {
+    const at = now();
+    await this.#firstPeer.set(buildKey(prefix, index), buildValue(index, at));
+    return now() - at;
+  }
+
+  disconnect(): Promise<void> {
+    const peer = this.#firstPeer;
+    if (canReconnect(peer)) peer.disconnect();
+    return Promise.resolve();
+  }
+
+  reconnect(): Promise<{ begin: number; bytesBefore: number }> {
+    const peer = this.#firstPeer;
+    const before = { begin: now(), bytesBefore: getWireBytes() };
+    if (canReconnect(peer)) peer.reconnect();
+    return Promise.resolve(before);
+  }
+
+  /**
+   * Returns this process's CPU time and network traffic in bytes so far. The CPU time is the total for all
+   * threads and includes kernel time.
+   */
+  usage(): Promise<ResourceUsage> {
+    const { user, system } = process.cpuUsage();
+    return Promise.resolve({ cpuMs: (user + system) / 1000, wireBytes: getWireBytes() });
+  }
+
+  /** Resident bytes of the process that holds the data, after garbage collection. */
+  async memory(): Promise<number> {
+    for (let i = 0; i < 4; i++) {
+      globalThis.gc?.();
+      await wait(100);
+    }
+    return (await this.#firstPeer.residentBytes?.()) ?? process.memoryUsage().rss;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#peers.map((peer) => peer.close()));
+  }
+}
+
+async function waitForCount(
+  what: string,
+  count: () => number | Promise<number>,
+  goal: number,
+  withinMs: number,
+): Promise<number> {
+  const until = now() + withinMs;
+  for (;;) {
+    const current = await count();
+    const at = now();
+    if (current >= goal) return at;
+    if (at > until) throw new Error(`timed out after ${withinMs} ms with ${current} of ${goal} ${what}`);
+    await wait(POLL_MS);
+  }
+}
+
+export type DriverMethod = keyof PeerDriver;
+export type DriverArgument<M extends DriverMethod> = Parameters<PeerDriver[M]>[0];
+export type DriverResult<M extends DriverMethod> = Awaited<ReturnType<PeerDriver[M]>>;
+
+/** A call from the runner to a peer process. */
+export interface DriverCall {
+  readonly id: number;
+  readonly method: DriverMethod;
+  readonly argument: unknown;
+}
+
+/**
+ * A message from a peer process to the benchmark runner: a result, an error, or the replication delay of a
+ * write to a watched key.
+ */
+export type DriverMessage =
+  | { readonly id: number; readonly answer: unknown }
+  | { readonly id: number; readonly error: string }
+  | { readonly arrival: ChangeArrival };

@@ -1,0 +1,40 @@
+import { BUDGET_ROWS } from '../report/budget.js';
+import { COMPARED_ROWS } from '../report/figures.js';
+import type { BenchOptions } from './options.js';
+import type { Variant } from '../systems/bench-peer.js';
+import { ROWS, type RowSpec } from '../report/result-table.js';
+import type { BenchScenario } from '../scenarios/core/scenario.js';
+
+export const ALL_ROWS: readonly RowSpec[] = [...ROWS, ...COMPARED_ROWS];
+
+export interface PlannedScenario {
+  readonly scenario: BenchScenario;
+  readonly variants: readonly Variant[];
+}
+
+/**
+ * Chooses the scenarios of a run, and the variants of each. A variant runs only where a wanted row needs it.
+ * Unless `--only` names it, a scenario runs only if it has something to compare.
+ */
+export function planRun(
+  scenarios: readonly BenchScenario[],
+  { only, systems, check, targets }: Pick<BenchOptions, 'only' | 'systems' | 'check' | 'targets'>,
+): PlannedScenario[] {
+  const isEverything = !check && !targets;
+  const wanted = ALL_ROWS.filter(
+    (row) => isEverything || (check && BUDGET_ROWS.includes(row)) || (targets && row.target !== undefined),
+  );
+  return scenarios.flatMap((scenario) => {
+    const rows = wanted.filter(
+      (row) =>
+        row.scenario === scenario.name && systems.includes(row.variant) && systems.includes(row.against),
+    );
+    const isDefault =
+      !scenario.isExtra && (rows.length > 0 || (isEverything && scenario.judge !== undefined));
+    if (only.length > 0 ? !only.includes(scenario.name) : !isDefault) return [];
+    const variants = systems.filter(
+      (name) => name === 'fsync' || rows.some(({ variant, against }) => name === variant || name === against),
+    );
+    return [{ scenario, variants }];
+  });
+}

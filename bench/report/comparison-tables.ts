@@ -1,0 +1,113 @@
+import { COMPARED_ROWS, FIGURES, fillSizes, toRow, type ComparedFigure } from './figures.js';
+import type { Variant } from '../systems/bench-peer.js';
+import { formatAlignedTable, type ResultRow } from './result-table.js';
+import { evaluateAll, type BenchResults } from './results.js';
+import { formatNumber, formatSummary, summarize, type SeriesSummary } from '../harness/stats.js';
+import { ACKNOWLEDGEMENTS, SYSTEM_NAMES } from '../systems/systems.js';
+
+/** Returns the values of one system, or `undefined` if the system was not measured on this figure. */
+export function summarizeFigure(
+  { scenarios }: BenchResults,
+  { scenario, figure, against }: ComparedFigure,
+  variant: Variant,
+): SeriesSummary | undefined {
+  if (variant !== 'fsync' && !against.includes(variant)) return undefined;
+  const values = scenarios[scenario]?.rounds.flatMap((round) => round[variant]?.[figure] ?? []) ?? [];
+  return values.length === 0 ? undefined : summarize(values);
+}
+
+/** Formats a table with a row per figure and a column per system. Omits empty rows and columns. */
+function formatMatrix(
+  results: BenchResults,
+  figures: readonly ComparedFigure[],
+  columns: readonly (readonly [title: string, cell: (figure: ComparedFigure) => SeriesSummary | undefined])[],
+): string {
+  const shown = columns.filter(([, cell]) => figures.some(cell));
+  const rows = figures
+    .filter((figure) => shown.some(([, cell]) => cell(figure)))
+    .map((figure) => [
+      fillSizes(figure.label, results.sizes),
+      ...shown.map(([, cell]) => cell(figure)).map((summary) => (summary ? formatSummary(summary) : '')),
+      figure.better,
+    ]);
+  const header = ['figure', ...shown.map(([title]) => title), 'better'];
+  return rows.length === 0 ? '' : formatAlignedTable(header, rows);
+}
+
+/** Formats the values of Rumeur and of the other systems. */
+export const formatValueTable = (results: BenchResults, others: readonly Variant[]): string =>
+  formatMatrix(
+    results,
+    FIGURES.filter(({ against }) => against.some((variant) => others.includes(variant))),
+    (['fsync', ...others] as const).map((variant) => [
+      SYSTEM_NAMES[variant],
+      (figure) => summarizeFigure(results, figure, variant),
+    ]),
+  );
+
+/** Formats the ratios of Rumeur to the other systems. */
+export const formatRatioTable = (results: BenchResults, others: readonly Variant[]): string =>
+  formatMatrix(
+    results,
+    FIGURES,
+    others.map((variant) => [
+      `Rumeur / ${SYSTEM_NAMES[variant]}`,
+      (figure) =>
+        figure.against.includes(variant)
+          ? evaluateAll([toRow(figure, variant)], results)[0]?.ratio
+          : undefined,
+    ]),
+  );
+
+/** Formats what an acknowledgement promises, for Rumeur and each rival that was measured. */
+export function formatPromiseTable({ scenarios }: BenchResults): string {
+  const rounds = Object.values(scenarios).flatMap((scenario) => scenario.rounds);
+  const rows = Object.entries(ACKNOWLEDGEMENTS)
+    .filter(([variant]) => rounds.some((round) => variant in round))
+    .map(([variant, promise]) => [SYSTEM_NAMES[variant as Variant], promise]);
+  return rows.length < 2 ? '' : formatAlignedTable(['system', 'when a write is acknowledged'], rows);
+}
+
+/** The median ratio decides. */
+const meetsTarget = ({ ratio, better, target = NaN }: ResultRow): boolean =>
+  better === 'more' ? ratio.median >= target : ratio.median <= target;
+
+/** Formats every target with its measured ratio. Returns no table if no target was measured. */
+export function formatTargetTable(results: BenchResults): string {
+  const specs = COMPARED_ROWS.filter(({ target }) => target !== undefined);
+  if (evaluateAll(specs, results).length === 0) return '';
+  const rows = specs.map((spec) => {
+    const [row] = evaluateAll([spec], results);
+    const goal = `${spec.better === 'more' ? 'at least' : 'at most'} ${String(spec.target)}`;
+    const label = fillSizes(spec.label, results.sizes);
+    if (row === undefined) return [label, '', '', goal, 'not measured'];
+    const medians = `${formatNumber(row.ours.median)} / ${formatNumber(row.theirs.median)}`;
+    return [label, medians, formatSummary(row.ratio), goal, meetsTarget(row) ? 'met' : '**missed**'];
+  });
+  return formatAlignedTable(['figure', 'medians', 'ratio', 'target', 'result'], rows);
+}
+
+/** Results are unreliable if other programs use more than this fraction of the CPU. */
+const MAX_BACKGROUND_LOAD = 0.05;
+
+/** Describes the sizes, the machine, and the scenarios that other programs disturbed. */
+export function formatConditions({ date, machine, sizes, scenarios }: BenchResults): string {
+  const { cpu, cores, memoryGiB, system, node, versions } = machine;
+  const software = [system, `Node ${node}`, ...Object.entries(versions).map((entry) => entry.join(' '))];
+  const all = Object.entries(scenarios);
+  const seconds = all.reduce((sum, [, scenario]) => sum + scenario.seconds, 0);
+  // The rounds of `cli-get` are pairs of commands.
+  const counts = new Set(all.flatMap(([name, { rounds }]) => (name === 'cli-get' ? [] : rounds.length)));
+  const rounds = [...counts].join(' or ') || String(sizes.gets);
+  return [
+    `Median (lowest-highest) of ${rounds} round${rounds === '1' ? '' : 's'}. Ratios are computed per round.`,
+    fillSizes('Writes: up to {writes} sets. YCSB: {records} records. Timed runs: {durationMs} ms.', sizes),
+    `${cores} x ${cpu}, ${memoryGiB} GiB, ${software.join(', ')}; ${seconds} s, ${date}.`,
+    ...all.flatMap(([name, { foreign = 0 }]) =>
+      foreign > MAX_BACKGROUND_LOAD
+        ? `DISTURBED: other programs used ${Math.round(100 * foreign)}% of the CPU during ${name}.`
+        : [],
+    ),
+    '',
+  ].join('\n');
+}

@@ -1,0 +1,125 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { formatBarChart, type ChartPanel } from './chart.js';
+import {
+  formatConditions,
+  formatPromiseTable,
+  formatRatioTable,
+  formatTargetTable,
+  formatValueTable,
+  summarizeFigure,
+} from './comparison-tables.js';
+import { FIGURES, fillSizes, type ComparedFigure } from './figures.js';
+import { formatResultTable, ROWS } from './result-table.js';
+import { evaluateAll, type BenchResults } from './results.js';
+import { formatNumber } from '../harness/stats.js';
+import { SYSTEM_NAMES } from '../systems/systems.js';
+
+const RIVALS = ['redis', 'redis-auto', 'redis-everysec', 'nats', 'etcd'] as const;
+/** The systems in the README and in the charts. */
+const SYSTEMS = ['fsync', 'redis', 'nats', 'etcd'] as const;
+
+/** The selections are fixed, so that they do not depend on which system wins. */
+const README_FIGURES = [
+  ...['write.replicated', 'read.gets', 'ycsb.a', 'latency.p50', 'latency.warmP50'],
+  ...['catch-up.join', 'catch-up.memory', 'leader.writes1', 'leader.writes256'],
+];
+const CHARTS = {
+  throughput: {
+    title: 'Throughput of Rumeur, Redis, NATS KV and etcd. Longer bars are better.',
+    figures: ['write.replicated', 'ycsb.a', 'ycsb.b', 'ycsb.c', 'read.gets', 'leader.writes256'],
+  },
+  costs: {
+    title: 'Delay, catch-up time and memory of Rumeur and other systems. Shorter bars are better.',
+    figures: [
+      ...['latency.p50', 'latency.warmP50', 'catch-up.join', 'catch-up.rejoinFromLaunch'],
+      ...['catch-up.memory', 'read.memory'],
+    ],
+  },
+};
+
+/** Returns the named figures on which Rumeur was measured. */
+const selectFigures = (results: BenchResults, paths: readonly string[]): ComparedFigure[] =>
+  paths
+    .flatMap((path) => FIGURES.filter(({ scenario, figure }) => path === `${scenario}.${figure}`))
+    .filter((figure) => summarizeFigure(results, figure, 'fsync'));
+
+/** Formats the medians of a few figures. The best value of each row is bold. */
+export function formatReadmeTable(results: BenchResults): string {
+  const rows = selectFigures(results, README_FIGURES).map((figure) => {
+    const medians = SYSTEMS.map((variant) => summarizeFigure(results, figure, variant)?.median);
+    const best = Math[figure.better === 'more' ? 'max' : 'min'](...medians.flatMap((value) => value ?? []));
+    const cells = medians.map((value) => {
+      if (value === undefined) return '';
+      return value === best ? `**${formatNumber(value)}**` : formatNumber(value);
+    });
+    return [fillSizes(figure.label, results.sizes), ...cells];
+  });
+  const header = ['', ...SYSTEMS.map((variant) => SYSTEM_NAMES[variant])];
+  const table = [header, header.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`);
+  const { cores, cpu, node } = results.machine;
+  const note = `Medians on ${cores} cores (${cpu}) with Node.js ${node}. The best value is bold.`;
+  return [...table, '', note].join('\n');
+}
+
+const buildPanel = (results: BenchResults, figure: ComparedFigure): ChartPanel => ({
+  title: fillSizes(figure.label, results.sizes),
+  bars: SYSTEMS.flatMap((variant) => {
+    const summary = summarizeFigure(results, figure, variant);
+    return summary ? [{ name: SYSTEM_NAMES[variant], ...summary }] : [];
+  }),
+});
+
+/** Replaces the text between the markers `<!-- bench:name -->` and `<!-- /bench:name -->`. */
+export function replaceSection(page: string, name: string, text: string): string {
+  const begin = `<!-- bench:${name} -->`;
+  const from = page.indexOf(begin);
+  const to = page.indexOf(`<!-- /bench:${name} -->`);
+  if (from < 0 || to < from) throw new Error(`the page has no bench:${name} markers`);
+  return `${page.slice(0, from)}${begin}\n\n${text.trim()}\n\n${page.slice(to)}`;
+}
+
+/**
+ * Returns the new content of every file that shows results, by its path in the repository.
+ * @param notes the lines that the scenarios add to the report
+ */
+export function renderDocs(
+  results: BenchResults,
+  notes: readonly string[],
+  readPage: (path: string) => string,
+): Record<string, string> {
+  const charts = Object.entries(CHARTS).map(([name, { title, figures }]) => {
+    const panels = selectFigures(results, figures).map((figure) => buildPanel(results, figure));
+    return { file: `bench-${name}.svg`, title, svg: formatBarChart(title, panels) };
+  });
+  const sections = {
+    rivals: [
+      ...charts.map(({ file, title }) => `${title}\n\n![${title}](${file})\n`),
+      formatPromiseTable(results),
+      formatValueTable(results, RIVALS),
+      formatRatioTable(results, RIVALS),
+      formatConditions(results),
+    ].join('\n'),
+    targets: formatTargetTable(results),
+    results: [formatResultTable(evaluateAll(ROWS, results)), ...notes].join('\n'),
+  };
+  const page = 'docs/internals/benchmarks.md';
+  return {
+    [page]: Object.entries(sections).reduce(
+      (text, [name, section]) => replaceSection(text, name, removePadding(section)),
+      readPage(page),
+    ),
+    'README.md': replaceSection(readPage('README.md'), 'readme', formatReadmeTable(results)),
+    ...Object.fromEntries(charts.map(({ file, svg }) => [`docs/internals/${file}`, svg])),
+  };
+}
+
+/** The docs are part of the npm package, which has a size limit. */
+const removePadding = (tables: string): string =>
+  tables.replaceAll(/ {2,}\|/g, ' |').replaceAll(/-{4,}/g, '---');
+
+/** Writes the tables and charts of the benchmarks page and the README. */
+export function writeDocs(results: BenchResults, notes: readonly string[]): void {
+  const locate = (path: string): URL => new URL(`../../../${path}`, import.meta.url);
+  const files = renderDocs(results, notes, (path) => readFileSync(locate(path), 'utf8'));
+  for (const [path, text] of Object.entries(files)) writeFileSync(locate(path), text);
+}

@@ -1,0 +1,91 @@
+import type { Variant } from '../systems/bench-peer.js';
+import type { RowSpec } from './result-table.js';
+import type { BenchSizes } from '../scenarios/core/scenario.js';
+import { SYSTEM_NAMES } from '../systems/systems.js';
+
+/** A measurement of Rumeur with its defaults, and the systems that it is compared with. */
+export interface ComparedFigure extends Pick<RowSpec, 'scenario' | 'figure' | 'better' | 'baseFigure'> {
+  /** `fillSizes` replaces each name in braces with that size of the run. */
+  readonly label: string;
+  readonly against: readonly Variant[];
+  /** The goal for the ratio to some of those systems. */
+  readonly target?: readonly [ratio: number, ...against: Variant[]];
+}
+
+const RIVALS = ['redis', 'nats', 'etcd'] as const;
+const ALL = ['before', ...RIVALS] as const;
+const REDIS = ['before', 'redis'] as const;
+const OTHER_REDIS = ['redis-auto', 'redis-everysec'] as const;
+const BEFORE = ['before'] as const;
+const CPU_TARGET = [0.6, 'before'] as const;
+
+const define =
+  (better: RowSpec['better']) =>
+  (
+    path: string,
+    label: string,
+    against: ComparedFigure['against'],
+    target?: ComparedFigure['target'],
+  ): ComparedFigure => {
+    const [scenario = '', figure = ''] = path.split('.');
+    return { scenario, figure, label, better, against, ...(target && { target }) };
+  };
+const rate = define('more');
+const cost = define('less');
+
+export const FIGURES: readonly ComparedFigure[] = [
+  rate('write.replicated', 'replicated sets/s', [...ALL, ...OTHER_REDIS], [1.2, 'redis', ...OTHER_REDIS]),
+  cost('write.writerCpu', 'CPU us per set, writer', BEFORE, CPU_TARGET),
+  cost('write.receiverCpu', 'CPU us per set, receiver', BEFORE, CPU_TARGET),
+  cost('write-ttl.writerCpu', 'CPU us per set with a TTL, writer', BEFORE, CPU_TARGET),
+  cost('write-ttl.receiverCpu', 'CPU us per set with a TTL, receiver', BEFORE, CPU_TARGET),
+  cost('three-writers.cpu', 'CPU us per set, three writers together', BEFORE, CPU_TARGET),
+  cost('overwrite.writerCpu', 'CPU us per overwrite, writer', BEFORE),
+  cost('overwrite.receiverCpu', 'CPU us per overwrite, receiver', BEFORE),
+  rate('read.gets', 'gets/s, {readKeys} keys', [...REDIS, 'redis-auto'], [2.5, 'redis', 'redis-auto']),
+  rate('ycsb.a', 'YCSB A (50% reads), ops/s', RIVALS),
+  rate('ycsb.b', 'YCSB B (95% reads), ops/s', RIVALS),
+  rate('ycsb.c', 'YCSB C (only reads), ops/s', RIVALS),
+  cost('latency.p50', 'idle replication delay, cold, p50 ms', ALL),
+  cost('latency.p99', 'idle replication delay, cold, p99 ms', ALL),
+  cost('latency.warmP50', 'idle replication delay, warm, p50 ms', ALL, [0.8, 'redis']),
+  cost('latency.warmP99', 'idle replication delay, warm, p99 ms', ALL),
+  cost('latency.warmNotified', 'delay without the value, warm, p50 ms', ['redis']),
+  cost('latency.warmAcknowledged', 'acknowledgement, warm, p50 ms', ALL),
+  cost('catch-up.join', 'join of {keys} keys, ms', REDIS, [0.45, 'before']),
+  cost('join-ten-writers.join', 'join of {keys} keys from 10 writers, ms', BEFORE, [0.45, 'before']),
+  cost('catch-up.rejoin', 'restart and rejoin, ms', REDIS, [0.55, 'before']),
+  cost('catch-up.rejoinFromLaunch', 'restart and rejoin with process start, ms', REDIS),
+  cost('catch-up.memory', 'resident bytes per key, {keys} keys', REDIS, [1.1, 'redis']),
+  cost('read.memory', 'resident bytes per key, {readKeys} keys', REDIS, [1.1, 'redis']),
+  rate('leader.writes1', 'leader writes/s, 1 client', ['etcd']),
+  rate('leader.writes16', 'leader writes/s, 16 clients', ['etcd'], [1, 'etcd']),
+  rate('leader.writes256', 'leader writes/s, 256 clients', ['etcd'], [1, 'etcd']),
+  {
+    ...rate('scale.large', 'sets/s at {scaleKeys} keys, to those at {keys}', ['fsync'], [0.6, 'fsync']),
+    baseFigure: 'small',
+  },
+];
+
+/** Returns the row that compares Rumeur with one system on one figure. */
+export function toRow(compared: ComparedFigure, against: Variant): RowSpec {
+  const { scenario, figure, baseFigure, better, label, target } = compared;
+  return {
+    scenario,
+    figure,
+    baseFigure,
+    better,
+    variant: 'fsync',
+    against,
+    label: against === 'fsync' ? label : `${label}, to ${SYSTEM_NAMES[against]}`,
+    ...(target?.includes(against) && { target: target[0] }),
+  };
+}
+
+export const COMPARED_ROWS: readonly RowSpec[] = FIGURES.flatMap((figure) =>
+  figure.against.map((against) => toRow(figure, against)),
+);
+
+/** Replaces each name in braces with that size, so that a label is true for a small run too. */
+export const fillSizes = (label: string, sizes: BenchSizes): string =>
+  label.replaceAll(/\{(\w+)\}/g, (_, name: keyof BenchSizes) => sizes[name].toLocaleString('en-US'));

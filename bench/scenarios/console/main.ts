@@ -1,0 +1,101 @@
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { Command } from 'commander';
+import type { Browser } from 'playwright-core';
+import { launchChromium } from '../../../test/system/browser/chromium.js';
+import { parsePositive } from '../../../test/tools/parse-positive.js';
+import { describeMachine } from '../../harness/machine-info.js';
+import { quantile, formatNumber, formatSummary, summarize } from '../../harness/stats.js';
+
+const LOADS = 7;
+const ROWS = 6;
+
+const { peers, rate, minutes } = new Command('npm run bench -- console')
+  .description('Measures the console in Chromium: load time, and frame rate and memory under load.')
+  .option('--peers <n>', 'number of peers, all in one process', parsePositive, 50)
+  .option('--rate <n>', 'writes per second', parsePositive, 1_000)
+  .option('--minutes <n>', 'how long the page stays open', parsePositive, 1)
+  .parse()
+  .opts<{ peers: number; rate: number; minutes: number }>();
+
+const nextMessage = async <T>(child: ChildProcess): Promise<T> => ((await once(child, 'message')) as [T])[0];
+
+async function withCluster<T>(
+  count: number,
+  writes: number,
+  use: (url: string, child: ChildProcess) => Promise<T>,
+): Promise<T> {
+  const child = fork(new URL('cluster.js', import.meta.url), [count, writes].map(String), {
+    execArgv: ['--expose-gc'],
+  });
+  try {
+    return await use(await nextMessage<string>(child), child);
+  } finally {
+    child.kill();
+  }
+}
+
+/** Measures the time from navigation until the console shows the cluster map, with an empty browser cache. */
+async function load(browser: Browser, url: string): Promise<{ ms: number; bytes: number }> {
+  const page = await browser.newPage();
+  await page.addInitScript(`window.ready = new Promise((resolve) =>
+    new MutationObserver(() => document.querySelector('.map') && resolve(performance.now())).observe(document, { childList: true, subtree: true }))`);
+  await page.goto(url, { waitUntil: 'commit' });
+  const ms = await page.evaluate<number>('window.ready');
+  const bytes = await page.evaluate<number>(
+    'performance.getEntries().reduce((sum, one) => sum + (one.encodedBodySize ?? 0), 0)',
+  );
+  await page.close();
+  return { ms, bytes };
+}
+
+/** A script that returns the intervals between frames over ten seconds. */
+const FRAMES = `new Promise((resolve) => {
+  const times = [];
+  const frame = (at) => (times.push(at), at - times[0] < 10_000 ? requestAnimationFrame(frame) : resolve(times.slice(1).map((one, i) => one - times[i])));
+  requestAnimationFrame(frame);
+})`;
+
+async function watch(browser: Browser, url: string, child: ChildProcess): Promise<void> {
+  const page = await browser.newPage();
+  const devtools = await page.context().newCDPSession(page);
+  await page.goto(url);
+  await page.locator('.lanes').waitFor({ timeout: 120_000 });
+  console.log(
+    '| minute | frames/s | p99 ms | page heap MB | DOM nodes | peers heap MB | page status |\n|---|---|---|---|---|---|---|',
+  );
+  for (let row = 1; row <= ROWS; row++) {
+    await page.waitForTimeout((60_000 * minutes) / ROWS - 10_000);
+    const gaps = await page.evaluate<number[]>(FRAMES);
+    await devtools.send('HeapProfiler.collectGarbage');
+    const [{ usedSize }, { nodes }] = await Promise.all([
+      devtools.send('Runtime.getHeapUsage'),
+      devtools.send('Memory.getDOMCounters'),
+    ]);
+    const label = (await page.locator('.side h2 span').allTextContents()).join('; ');
+    child.send('heap');
+    const figures = [
+      (row * minutes) / ROWS,
+      (1_000 * gaps.length) / gaps.reduce((sum, gap) => sum + gap),
+      quantile(gaps, 0.99),
+      usedSize / 1e6,
+      nodes,
+      (await nextMessage<number>(child)) / 1e6,
+    ];
+    console.log(`| ${figures.map((figure) => formatNumber(figure)).join(' | ')} | ${label} |`);
+  }
+}
+
+const browser = await launchChromium();
+try {
+  const { cpu, cores, node } = describeMachine();
+  console.log(`${cores} cores of ${cpu}, Node ${node}, Chromium ${browser.version()} without a GPU\n`);
+  const loads = [];
+  for (let i = 0; i < LOADS; i++) loads.push(await withCluster(3, 0, (url) => load(browser, url)));
+  console.log(
+    `First page load with three newly started peers: ${loads[0]?.bytes} bytes, ready after ${formatSummary(summarize(loads.map(({ ms }) => ms)))} ms\n`,
+  );
+  await withCluster(peers, rate, (url, child) => watch(browser, url, child));
+} finally {
+  await browser.close();
+}

@@ -1,0 +1,106 @@
+import { rm } from 'node:fs/promises';
+import { SYSTEM_NAMES } from '../../systems/systems.js';
+import type { Variant } from '../../systems/bench-peer.js';
+import type { BenchClusterOptions } from '../../harness/cluster.js';
+
+/** The amount of work in one round. */
+export interface BenchSizes {
+  readonly writes: number;
+  /** The number of samples of the cold delay, and again of the warm delay. */
+  readonly latencies: number;
+  readonly keys: number;
+  /** How many of the `keys` a peer misses while it is offline. */
+  readonly missed: number;
+  /**
+   * The number of measurements in the `cli-get` scenario. Each measurement runs the CLI once and an empty
+   * Node script once.
+   */
+  readonly gets: number;
+  /** The number of set-and-delete cycles in the churn scenario. */
+  readonly churn: number;
+  /** The number of keys in the `read` scenario. */
+  readonly readKeys: number;
+  /** The number of keys in the `ycsb` scenario. */
+  readonly records: number;
+  /** The number of keys in the large cluster of the `scale` scenario. */
+  readonly scaleKeys: number;
+  /** The duration of each measurement that runs for a fixed time. */
+  readonly durationMs: number;
+}
+
+/** The metrics of one variant in one round, by name. */
+export type BenchMetrics = Readonly<Record<string, number>>;
+/**
+ * The metrics of all variants in one round. The variants were measured close together in time, so their
+ * metrics are comparable.
+ */
+export type BenchRound = Readonly<Partial<Record<Variant, BenchMetrics>>>;
+
+export interface BenchContext {
+  readonly sizes: BenchSizes;
+  readonly rounds: number;
+  /** The variants to measure in this scenario. */
+  readonly variants: readonly Variant[];
+  readonly beforeDir: string | undefined;
+  /** Makes an empty directory. */
+  readonly freshDir: () => Promise<string>;
+  readonly profileDir: string | undefined;
+  /** Reports the current step. */
+  readonly progress: (text: string) => void;
+  /** Reports a measurement that failed. The run continues, and ends with exit code 1. */
+  readonly reportFailure: (text: string) => void;
+}
+
+export interface BenchVerdict {
+  readonly lines: readonly string[];
+  readonly passed: boolean;
+}
+
+export interface BenchScenario {
+  readonly name: string;
+  /** Whether the scenario runs only when `--only` selects it. */
+  readonly isExtra?: boolean;
+  run(context: BenchContext): Promise<BenchRound[]>;
+  /** Returns extra report lines, and whether the scenario met its target. */
+  readonly judge?: (rounds: readonly BenchRound[]) => BenchVerdict;
+}
+
+/** The number of `set` calls that warm up the JIT compiler before measuring starts. */
+export const WARM_UP = 2000;
+/** The maximum number of `set` calls that may be awaiting acknowledgement at the same time. */
+export const IN_FLIGHT = 256;
+
+/** Returns the order of a round. Each round starts one position later than the previous round. */
+export function rotate<T>(items: readonly T[], round: number): T[] {
+  const first = round % items.length;
+  return [...items.slice(first), ...items.slice(0, first)];
+}
+
+/** Builds a scenario that runs every variant in each round, one at a time and in rotating order. */
+export function runInterleaved(
+  name: string,
+  measure: (options: BenchClusterOptions, sizes: BenchSizes) => Promise<BenchMetrics>,
+): BenchScenario {
+  const run = async (context: BenchContext): Promise<BenchRound[]> => {
+    const { sizes, rounds, variants, freshDir, profileDir, beforeDir } = context;
+    const results: BenchRound[] = [];
+    for (let round = 0; round < rounds; round++) {
+      const figures: Partial<Record<Variant, BenchMetrics>> = {};
+      for (const variant of rotate(variants, round)) {
+        const step = `${name}, round ${round + 1} of ${rounds}: ${SYSTEM_NAMES[variant]}`;
+        context.progress(step);
+        const dataDir = await freshDir();
+        try {
+          figures[variant] = await measure({ variant, dataDir, profileDir, beforeDir }, sizes);
+        } catch (error) {
+          context.reportFailure(`${step}: ${(error as Error).message}`);
+        }
+        // Otherwise the kernel would write back unflushed files while the next system is measured.
+        await rm(dataDir, { recursive: true, force: true });
+      }
+      results.push(figures);
+    }
+    return results;
+  };
+  return { name, run };
+}

@@ -1,0 +1,90 @@
+import { BenchCluster, type BenchClusterOptions } from '../../harness/cluster.js';
+import type { ResourceUsage, WriteLoad } from '../../harness/peer-driver.js';
+import { type BenchMetrics, IN_FLIGHT, runInterleaved, type BenchSizes, WARM_UP } from './scenario.js';
+
+/** The time after which a slow system stops writing. Its rate counts the writes that it has made. */
+const MAX_WRITE_MS = 4000;
+/** Long enough that no key expires during a run. */
+const TTL_MS = 3_600_000;
+
+export interface WriteRun extends Omit<WriteLoad, 'inFlight' | 'from'> {
+  /** The number of keys that each peer holds before the run. */
+  readonly held: number;
+  /** How many peers write at once. They share the keys and the writes in flight. */
+  readonly writers?: number;
+}
+
+/**
+ * Writes at the first peers of a cluster, and waits until every peer has the writes. Every system is asked
+ * for its key count, and only after the last acknowledgement, so that polling does not slow the writes.
+ */
+export async function timeWrites(
+  cluster: BenchCluster,
+  { held, writers = 1, ...run }: WriteRun,
+): Promise<BenchMetrics & { readonly keys: number }> {
+  const count = Math.ceil(run.count / writers);
+  const inFlight = Math.ceil(IN_FLIGHT / writers);
+  const readUsage = (): Promise<ResourceUsage[]> =>
+    Promise.all(cluster.peers.map((peer) => peer.call('usage')));
+  const before = await readUsage();
+  const spans = await Promise.all(
+    cluster.peers
+      .slice(0, writers)
+      .map((peer, i) => peer.call('write', { ...run, from: i * count, count, inFlight })),
+  );
+  const written = sum(spans.map((span) => span.written));
+  // Overwrites do not change the key count, so one new key marks their end.
+  if (run.isOverwrite) await cluster.at(0).call('load', { prefix: 'e', from: held, count: 1 });
+  const keys = held + (run.isOverwrite ? 1 : written);
+  const last = await cluster.waitForKeys(keys);
+  const after = await readUsage();
+  const perSet = (name: keyof ResourceUsage): number[] =>
+    after.map((usage, i) => (usage[name] - (before[i]?.[name] ?? NaN)) / written);
+  const [writerMs = NaN, ...receiversMs] = perSet('cpuMs');
+  for (const [i, span] of spans.entries()) {
+    const load = { prefix: run.prefix, from: i * count, count: span.written };
+    const expected = run.isOverwrite ? { ...load, overwriteStep: 1 } : load;
+    await Promise.all(cluster.peers.map((peer) => peer.call('verify', expected)));
+  }
+  const begin = Math.min(...spans.map((span) => span.begin));
+  return {
+    keys,
+    acknowledged: (1000 * written) / (Math.max(...spans.map(({ end }) => end)) - begin),
+    replicated: (1000 * written) / (last - begin),
+    // Divide by two, because each byte is counted by both its sender and its receiver.
+    bytes: sum(perSet('wireBytes')) / 2,
+    cpu: 1000 * (writerMs + sum(receiversMs)),
+    writerCpu: 1000 * writerMs,
+    receiverCpu: (1000 * sum(receiversMs)) / receiversMs.length,
+  };
+}
+
+const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
+
+/** Measures write throughput in a new cluster of three peers. */
+export const measureWrites = (
+  options: BenchClusterOptions,
+  { writes }: Pick<BenchSizes, 'writes'>,
+  kind: Pick<WriteRun, 'ttlMs' | 'writers'> = {},
+): Promise<BenchMetrics> =>
+  BenchCluster.with(options, 3, async (cluster) => {
+    const { keys } = await timeWrites(cluster, { ...kind, prefix: 'u', count: WARM_UP, held: 0 });
+    return timeWrites(cluster, { ...kind, prefix: 'w', count: writes, held: keys, maxMs: MAX_WRITE_MS });
+  });
+
+export const write = runInterleaved('write', measureWrites);
+
+export const writeTtl = runInterleaved('write-ttl', (options, sizes) =>
+  measureWrites(options, sizes, { ttlMs: TTL_MS }),
+);
+
+export const threeWriters = runInterleaved('three-writers', (options, sizes) =>
+  measureWrites(options, sizes, { writers: 3 }),
+);
+
+export const overwrite = runInterleaved('overwrite', (options, { writes }) =>
+  BenchCluster.with(options, 3, async (cluster) => {
+    const { keys } = await timeWrites(cluster, { prefix: 'w', count: writes, held: 0 });
+    return timeWrites(cluster, { prefix: 'w', count: writes, held: keys, isOverwrite: true });
+  }),
+);

@@ -1,0 +1,300 @@
+import type { BroadcastMode } from '../../../simulator/experiment/cluster-setup.js';
+import { buildLossRates } from '../../../simulator/experiment/cluster-setup.js';
+import { runCrash } from '../../../simulator/experiment/mass-crash.js';
+import { runSteady, type SteadyOptions } from '../../../simulator/experiment/steady-state.js';
+import type { RunMetrics, Metric, ExperimentRow, ExperimentRun, ExperimentTable } from './markdown-table.js';
+
+const BOTH: Readonly<Record<string, BroadcastMode>> = {
+  trees: { kind: 'tree' },
+  flooding: { kind: 'flood' },
+};
+
+const fixed =
+  (digits: number) =>
+  (value: number): string =>
+    value.toFixed(digits);
+/** Formats a percentage, rounded down so that an incomplete result never shows as 100%. */
+const percent = (share: number): string =>
+  share === 1 ? '100%' : `${(Math.floor(share * 1000) / 10).toFixed(1)}%`;
+/**
+ * Rounds to two significant digits. Any further digits are noise that varies with every edit to the replica
+ * code.
+ */
+const formatApproximate = (count: number): string => String(Number(count.toPrecision(2)));
+const micros = (millis: number): string => `${(millis * 1000).toFixed(1)} us`;
+const seconds = (millis: number): string => `${(millis / 1000).toFixed(1)} s`;
+
+const meanMetric = (name: string, show: Metric['format']): Metric => ({
+  name,
+  aggregate: 'mean',
+  format: show,
+});
+const maxMetric = (name: string, show: Metric['format']): Metric => ({
+  name,
+  aggregate: 'max',
+  format: show,
+});
+const minMetric = (name: string, show: Metric['format']): Metric => ({
+  name,
+  aggregate: 'min',
+  format: show,
+});
+
+/**
+ * An anti-entropy interval so long that anti-entropy does not run during the writes. Jitter can halve the
+ * interval, but even half of it is longer than the write phase.
+ */
+const NO_ROUND_MS = 60_000;
+
+/** Flooding builds no trees, so it needs no warm-up. */
+const countWarmUpWrites = ({ kind }: BroadcastMode, writes: number): number => (kind === 'tree' ? writes : 0);
+
+/** @param quick Uses smaller clusters, so that all experiments finish within a minute. */
+export const buildExperiments = (quick: boolean): readonly ExperimentTable[] => [
+  redundancy(quick),
+  hops(quick),
+  crash(quick),
+  loss(quick),
+  prune(quick),
+  speed(quick),
+];
+
+function redundancy(quick: boolean): ExperimentTable {
+  const [mesh, large, graph] = quick ? [16, 30, 60] : [16, 51, 200];
+  const row = (label: string, peers: number, degree: SteadyOptions['degree']): ExperimentRow => ({
+    label,
+    goal: '<= 0.1',
+    run: (run) => {
+      const warmUp = countWarmUpWrites(run.strategy, 5);
+      const { steady } = runSteady({ ...run, peers, degree, writers: peers, warmUp, writes: 2 });
+      const { window, traffic } = steady;
+      return {
+        redundancy: window.redundancy,
+        'push bytes / minimum': traffic.pushBytes / window.minBytes,
+        'total bytes / minimum': traffic.bytes / window.minBytes,
+      };
+    },
+  });
+  return {
+    name: 'redundancy',
+    title: 'Redundancy and bytes',
+    note: 'Every peer writes once per second. Two writes per peer are measured, after five warm-up writes that build the trees. Redundancy is the number of writes received divided by the number needed, minus 1. The minimum is one push of each write to each peer.',
+    strategies: BOTH,
+    metrics: [
+      maxMetric('redundancy', fixed(2)),
+      meanMetric('push bytes / minimum', fixed(1)),
+      meanMetric('total bytes / minimum', fixed(1)),
+    ],
+    rows: [
+      row(`mesh of ${mesh}`, mesh, 'mesh'),
+      row(`mesh of ${large}`, large, 'mesh'),
+      row(`${graph} at degree 5`, graph, 5),
+      row(`${graph} at degree 8`, graph, 8),
+    ],
+  };
+}
+
+function hops(quick: boolean): ExperimentTable {
+  const row = (peers: number, degree: number, goal: string): ExperimentRow => ({
+    label: `${peers} at degree ${degree}`,
+    goal,
+    once: peers > 1000,
+    run: (run) => {
+      const writers = peers > 1000 ? 5 : 10;
+      const warmUp = countWarmUpWrites(run.strategy, 5);
+      const { steady } = runSteady({ ...run, peers, degree, writers, warmUp, writes: 4 });
+      const { last, max: longest, mean: average } = steady.window.hops;
+      return { 'last delivery': last, 'max hops': longest, 'mean hops': average };
+    },
+  });
+  const rows = quick
+    ? [row(300, 5, 'none')]
+    : [...[5, 6, 8].map((degree) => row(1000, degree, '<= 12')), row(10_000, 5, '<= 15')];
+  return {
+    name: 'hops',
+    title: 'Hops',
+    note: 'Ten peers write once per second (five in the largest cluster). Four writes per writer are measured, after five warm-up writes. "Last delivery" is the number of hops to the farthest peer, averaged over the writes. "Max hops" is the highest count of any write.',
+    strategies: BOTH,
+    metrics: [
+      meanMetric('last delivery', fixed(1)),
+      maxMetric('max hops', fixed(0)),
+      meanMetric('mean hops', fixed(1)),
+    ],
+    rows,
+  };
+}
+
+function crash(quick: boolean): ExperimentTable {
+  const peers = quick ? 60 : 1000;
+  const row = (peers: number, share: number, silent: boolean, goal: string): ExperimentRow => ({
+    label: `${share * 100}% of ${peers}${silent ? ', silent' : ''}`,
+    goal,
+    once: true,
+    run: (run) => measureCrash(run, peers, share, silent),
+  });
+  return {
+    name: 'crash',
+    title: 'Crashes',
+    note: 'Peers join one by one, each with one seed, and discover the others. Some then crash at once, while ten survivors write. The survivors write again 30 s later, after the overlay has healed. The minimum anti-entropy interval is 1 s. In a silent crash, connections are not closed. Percentages are the share of survivors that have the writes.',
+    strategies: BOTH,
+    layout: 'rows',
+    metrics: [
+      minMetric('after 1 s', percent),
+      minMetric('after 2 s', percent),
+      minMetric('eventually', percent),
+      maxMetric('time to reach all', seconds),
+      minMetric('after healing, by push', percent),
+      minMetric('after healing, total', percent),
+    ],
+    rows: [
+      row(peers, 0.5, false, '100% after two rounds'),
+      row(peers, 0.8, false, '99.9% after healing'),
+      ...(quick ? [] : [row(300, 0.5, true, '100%')]),
+    ],
+  };
+}
+
+function measureCrash(run: ExperimentRun, peers: number, share: number, silent: boolean): RunMetrics {
+  const result = runCrash({ ...run, peers, crash: share, silent });
+  const reachedAfter = (ms: number): number | null =>
+    result.reached.find(({ afterMs }) => afterMs === ms)?.share ?? null;
+  return {
+    'after 1 s': reachedAfter(1000),
+    'after 2 s': reachedAfter(2000),
+    eventually: result.reachedInTheEnd,
+    'time to reach all': result.allMs,
+    'after healing, by push': result.healed.pushed,
+    'after healing, total': result.healed.share,
+  };
+}
+
+function loss(quick: boolean): ExperimentTable {
+  const graph = quick ? 60 : 200;
+  const row = (
+    label: string,
+    goal: string,
+    options: Pick<SteadyOptions, 'peers' | 'degree' | 'lost'>,
+  ): ExperimentRow => ({
+    label,
+    goal,
+    run: (run) => {
+      const { steady, convergenceMs } = runSteady({
+        ...run,
+        ...options,
+        writers: 16,
+        warmUp: 4,
+        writes: 8,
+        antiEntropyMs: NO_ROUND_MS,
+      });
+      return {
+        'before anti-entropy': steady.reached,
+        eventually: convergenceMs === null ? steady.window.share : 1,
+        grafts: steady.traffic.messages['graft'] ?? 0,
+        redundancy: steady.window.redundancy,
+      };
+    },
+  });
+  return {
+    name: 'loss',
+    title: 'Lost messages',
+    note: 'The network drops 2% of the push, have, graft and prune messages, while links stay up. In the last row it drops every have, graft and prune. 16 peers write. Anti-entropy starts only after the last write. Percentages are the share of (write, peer) pairs that were delivered.',
+    strategies: BOTH,
+    metrics: [
+      minMetric('before anti-entropy', percent),
+      minMetric('eventually', percent),
+      meanMetric('grafts', formatApproximate),
+      meanMetric('redundancy', fixed(2)),
+    ],
+    rows: [
+      row(`${graph} at degree 5, 2% lost`, '99.9%, then 100%', {
+        peers: graph,
+        degree: 5,
+        lost: buildLossRates(0.02),
+      }),
+      row('mesh of 16, 2% lost', '99.9%, then 100%', {
+        peers: 16,
+        degree: 'mesh',
+        lost: buildLossRates(0.02),
+      }),
+      row(`${graph} at degree 5, every have, graft and prune lost`, '100%', {
+        peers: graph,
+        degree: 5,
+        lost: { have: 1, graft: 1, prune: 1 },
+      }),
+    ],
+  };
+}
+
+function prune(quick: boolean): ExperimentTable {
+  const [peers, degree] = quick ? [60, 6] : [200, 6];
+  const row = (pruneAfter: number, size: number, lost?: number): ExperimentRow => ({
+    label: `${size} peers${lost === undefined ? '' : `, ${lost * 100}% lost`}: after ${pruneAfter}`,
+    goal: 'none',
+    run: ({ seed, progress }) => {
+      const strategy = { kind: 'tree', pruneAfter } as const;
+      const options = { seed, strategy, peers: size, degree, writers: size / 4, progress };
+      const messages = lost === undefined ? {} : { lost: buildLossRates(lost) };
+      const { warmUp, steady } = runSteady({ ...options, ...messages, warmUp: 6, writes: 12 });
+      return {
+        'warm-up redundancy': warmUp.window.redundancy,
+        'steady redundancy': steady.window.redundancy,
+        'warm-up prunes': warmUp.traffic.messages['prune'] ?? 0,
+        'steady prunes': steady.traffic.messages['prune'] ?? 0,
+        'steady grafts': steady.traffic.messages['graft'] ?? 0,
+        'last delivery': steady.window.hops.last,
+        'bytes / minimum': warmUp.traffic.bytes / warmUp.window.minBytes,
+      };
+    },
+  });
+  return {
+    name: 'prune',
+    title: 'Prune threshold',
+    note: `${peers} peers without loss, and 60 peers that lose 2% of their broadcast messages, at degree ${degree}. A quarter of the peers write. Each row prunes a link after the given number of duplicate frames. The warm-up is the first six writes of each writer, and the steady state is the next twelve.`,
+    strategies: { trees: { kind: 'tree' } },
+    metrics: [
+      meanMetric('warm-up redundancy', fixed(2)),
+      meanMetric('steady redundancy', fixed(2)),
+      meanMetric('warm-up prunes', formatApproximate),
+      meanMetric('steady prunes', formatApproximate),
+      meanMetric('steady grafts', formatApproximate),
+      meanMetric('last delivery', fixed(1)),
+      meanMetric('bytes / minimum', fixed(1)),
+    ],
+    rows: [...[1, 2, 3].map((n) => row(n, peers)), ...[1, 2, 3].map((n) => row(n, 60, 0.02))],
+  };
+}
+
+function speed(quick: boolean): ExperimentTable {
+  const peers = quick ? 100 : 1000;
+  const row = (
+    label: string,
+    goal: string,
+    options: Pick<SteadyOptions, 'writers' | 'writes' | 'burst'>,
+  ): ExperimentRow => ({
+    label: `${peers} at degree 5, ${label}`,
+    goal,
+    once: true,
+    run: (run) => {
+      const before = process.cpuUsage();
+      const { steady } = runSteady({ ...run, ...options, peers, degree: 5, warmUp: 0 });
+      const { user, system } = process.cpuUsage(before);
+      const millis = (user + system) / 1000;
+      const writes = options.writers * options.writes * (options.burst ?? 1);
+      return {
+        'CPU time': steady.reached < 1 ? null : millis,
+        'per delivery': millis / (writes * (peers - 1)),
+      };
+    },
+  });
+  return {
+    name: 'speed',
+    title: 'Simulator speed',
+    note: 'The CPU cost of a run on this machine, from the first peer to the last delivery, including building the trees. A run delivers 10,000 writes (1,000 with --quick) to every other peer. Results depend on the machine.',
+    strategies: { trees: { kind: 'tree' } },
+    metrics: [meanMetric('CPU time', seconds), meanMetric('per delivery', micros)],
+    rows: [
+      row('20 peers write 25 keys at a time', '60 s', { writers: 20, writes: quick ? 2 : 20, burst: 25 }),
+      row(`${peers / 5} peers write one key at a time`, '60 s', { writers: peers / 5, writes: 50 }),
+    ],
+  };
+}

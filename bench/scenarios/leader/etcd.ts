@@ -1,0 +1,80 @@
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { eventually } from '../../../test/tools/eventually.js';
+import { findFreePorts } from '../../../test/tools/ports.js';
+import { ServerProcess } from '../../systems/servers/server-process.js';
+import { encodeField } from './protobuf.js';
+import type { SystemUnderTest, LeaderConnection } from './system-under-test.js';
+import { GrpcClient } from './grpc.js';
+
+const buildUrl = (port = 0): string => `http://127.0.0.1:${port}`;
+
+export interface EtcdCluster extends SystemUnderTest {
+  /** Waits for a leader, and returns the client ports, starting with that of the leader. */
+  listPorts(): Promise<number[]>;
+}
+
+/** @throws Error if the program is not etcd */
+export function getEtcdVersion(program: string): string {
+  const { stdout } = spawnSync(program, ['--version'], { encoding: 'utf8' });
+  const version = /etcd Version: (\S+)/.exec(stdout)?.[1];
+  if (version === undefined) throw new Error(`cannot run '${program}': install etcd, or pass --etcd`);
+  return version;
+}
+
+/**
+ * Starts a three-member etcd cluster with default settings. The data is stored under the directory `parent`.
+ */
+export async function startEtcd(program: string, parent: string): Promise<EtcdCluster> {
+  const folder = mkdtempSync(join(parent, 'rumeur-etcd-'));
+  const ports = await findFreePorts(6);
+  const peerUrls = ports.splice(3).map((port) => buildUrl(port));
+  const members = peerUrls.map((url, i) => {
+    const flags = [
+      `--name=m${i}`,
+      `--data-dir=${join(folder, `m${i}`)}`,
+      `--listen-client-urls=${buildUrl(ports[i])}`,
+      `--advertise-client-urls=${buildUrl(ports[i])}`,
+      `--listen-peer-urls=${url}`,
+      `--initial-advertise-peer-urls=${url}`,
+      `--initial-cluster=${peerUrls.map((other, j) => `m${j}=${other}`).join()}`,
+      '--logger=zap',
+      '--log-level=error',
+    ];
+    return new ServerProcess(program, flags);
+  });
+  let leader: Promise<number> | undefined;
+  const waitForLeader = (): Promise<number> =>
+    (leader ??= eventually('etcd has a leader', () => findLeader(ports)));
+  return {
+    pids: members.flatMap(({ pid }) => pid ?? []),
+    connect: async () => connectTo(await waitForLeader()),
+    async listPorts() {
+      const first = await waitForLeader();
+      return [first, ...ports.filter((port) => port !== first)];
+    },
+    async stop() {
+      await Promise.all(members.map((member) => member.kill()));
+      rmSync(folder, { recursive: true });
+    },
+  };
+}
+
+/** Returns the leader's client port, or 0 if there is no leader. */
+async function findLeader(ports: readonly number[]): Promise<number> {
+  const metrics = await Promise.all(
+    ports.map(async (port) => (await fetch(`${buildUrl(port)}/metrics`)).text()),
+  );
+  return ports.find((_, i) => metrics[i]?.includes('\netcd_server_is_leader 1')) ?? 0;
+}
+
+function connectTo(port: number): LeaderConnection {
+  const grpc = new GrpcClient(port);
+  return {
+    set: (key, json) =>
+      grpc.call('/etcdserverpb.KV/Put', Buffer.from(encodeField(1, key) + encodeField(2, json))),
+    get: (key) => grpc.call('/etcdserverpb.KV/Range', Buffer.from(encodeField(1, key))),
+    close: () => grpc.close(),
+  };
+}

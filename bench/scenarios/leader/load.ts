@@ -1,0 +1,101 @@
+import { readFileSync } from 'node:fs';
+import { buildKey, buildValue } from '../../harness/test-data.js';
+import { quantile } from '../../harness/stats.js';
+import type { SystemUnderTest, LeaderConnection } from './system-under-test.js';
+
+const KEYS = 10_000;
+const ROWS = Array.from(
+  { length: KEYS },
+  (_, i) => [buildKey('k', i), JSON.stringify(buildValue(i))] as const,
+);
+const MAX_CONNECTIONS = 16;
+/** The length of a Linux CPU time tick, in microseconds. */
+const TICK_US = 10_000;
+
+export interface LeaderWorkload {
+  readonly kind: 'writes' | 'reads';
+  /** The number of clients. Each has one call in flight. */
+  readonly clients: number;
+}
+
+export interface LoadMetrics {
+  readonly perSecond: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+  /**
+   * CPU microseconds per call: `serversUs` for the three servers together, and `clientUs` for this process.
+   */
+  readonly serversUs: number;
+  readonly clientUs: number;
+}
+
+/**
+ * Writes all keys with many concurrent clients, and then rewrites the keys one at a time. The second pass
+ * puts each write in its own batch, so that the JIT compiler also warms up the per-batch code.
+ * @param maxMs the time limit of the second pass
+ */
+export async function fill(system: SystemUnderTest, maxMs = Infinity): Promise<void> {
+  await drive(system, { kind: 'writes', clients: 256 }, (calls) => calls < KEYS);
+  await drive(system, { kind: 'writes', clients: 1 }, (calls, ms) => calls < KEYS && ms < maxMs);
+}
+
+/** Measures a workload, after a warm-up of half the duration. */
+export async function measure(
+  system: SystemUnderTest,
+  load: LeaderWorkload,
+  seconds: number,
+): Promise<LoadMetrics> {
+  await drive(system, load, (_, ms) => ms < 500 * seconds);
+  return drive(system, load, (_, ms) => ms < 1000 * seconds);
+}
+
+async function drive(
+  system: SystemUnderTest,
+  { kind, clients }: LeaderWorkload,
+  shouldContinue: (calls: number, ms: number) => boolean,
+): Promise<LoadMetrics> {
+  const connections = await Promise.all(
+    Array.from({ length: Math.min(clients, MAX_CONNECTIONS) }, () => system.connect()),
+  );
+  const servers = cpuUs(system.pids);
+  const own = cpuUs([process.pid]);
+  const begin = performance.now();
+  const times: number[] = [];
+  let calls = 0;
+  const client = async (connection: LeaderConnection): Promise<void> => {
+    for (let at = performance.now(); shouldContinue(calls, at - begin); at = performance.now()) {
+      const [key, json] = ROWS[calls++ % KEYS] as (typeof ROWS)[number];
+      if (kind === 'writes') await connection.set(key, json);
+      else if (!(await connection.get(key)).includes(json)) throw new Error(`${key} has an unexpected value`);
+      times.push(performance.now() - at);
+    }
+  };
+  try {
+    await Promise.all(
+      Array.from({ length: clients }, (_, i) =>
+        client(connections[i % connections.length] as LeaderConnection),
+      ),
+    );
+    return {
+      perSecond: (1000 * calls) / (performance.now() - begin),
+      serversUs: (cpuUs(system.pids) - servers) / calls,
+      clientUs: (cpuUs([process.pid]) - own) / calls,
+      p50Ms: quantile(times, 0.5),
+      p99Ms: quantile(times, 0.99),
+    };
+  } finally {
+    for (const connection of connections) connection.close();
+  }
+}
+
+/** Returns the user and kernel CPU time of all threads of these processes. Works only on Linux. */
+function cpuUs(pids: readonly number[]): number {
+  if (process.platform !== 'linux') return NaN;
+  const ticks = pids.flatMap((pid) =>
+    readFileSync(`/proc/${pid}/stat`, 'utf8')
+      .replace(/^.*\) /, '')
+      .split(' ')
+      .slice(11, 13),
+  );
+  return TICK_US * ticks.reduce((sum, part) => sum + Number(part), 0);
+}

@@ -1,0 +1,109 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { WebSocket } from 'ws';
+import type { ConfigInput } from '../../../src/index.js';
+import { eventually } from '../../../test/tools/eventually.js';
+import { Cluster } from '../../../test/tools/peer-process.js';
+import { findFreePorts } from '../../../test/tools/ports.js';
+import {
+  type SystemUnderTest,
+  coalesceWrites,
+  type LeaderConnection,
+  type PendingCall,
+} from './system-under-test.js';
+
+/** Socket.IO packet prefixes. */
+const PING = '2';
+const PONG = '3';
+const CONNECT = '40';
+const EVENT = '42';
+const ACK = '43';
+
+export interface RumeurConnection extends LeaderConnection {
+  /** Sends an event. `args` is the JSON of its name and its arguments, separated by commas. */
+  call(args: string): Promise<Buffer>;
+}
+
+export interface RumeurSystem extends SystemUnderTest {
+  connect(): Promise<RumeurConnection>;
+}
+
+/**
+ * Starts three peers with default settings, with their data under `parent`.
+ * @param profile A directory for CPU profiles.
+ * @param checkout The built checkout that the peers run. Default: this one.
+ */
+export async function startRumeur(
+  buckets: ConfigInput['buckets'],
+  parent: string,
+  profile?: string,
+  checkout?: string,
+): Promise<RumeurSystem> {
+  const cluster = new Cluster(parent);
+  const ports = await findFreePorts(3);
+  const peers = ports.map((port, i) =>
+    cluster.configure(`p${i}`, { port, peers: ports.filter((other) => other !== port), buckets }),
+  );
+  const stop = async (): Promise<void> => {
+    // Use SIGTERM, because a process that gets SIGKILL does not write its CPU profile.
+    await Promise.all(peers.map((peer) => peer.kill('SIGTERM')));
+    await cluster.stop();
+  };
+  try {
+    if (profile !== undefined) {
+      for (const peer of peers) peer.flags = ['--cpu-prof', `--cpu-prof-dir=${profile}`];
+    }
+    if (checkout !== undefined) {
+      for (const peer of peers) peer.build = join(checkout, 'cli.js');
+    }
+    await Promise.all(peers.map((peer) => peer.start()));
+    await Promise.all(peers.map((peer) => peer.connected(2)));
+    const port = await eventually('one peer leads all leader buckets', async () => {
+      const all = await Promise.all(peers.map(async (peer) => Object.values((await peer.status()).buckets)));
+      return (
+        ports.find((_, i) =>
+          all[i]?.every(({ leadership }) => !leadership || leadership.role === 'leader'),
+        ) ?? 0
+      );
+    });
+    return { pids: peers.flatMap(({ pid }) => pid ?? []), connect: () => connectTo(port), stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}
+
+/** Connects over Socket.IO. Packets are encoded by hand, like the gRPC frames for etcd. */
+async function connectTo(port: number): Promise<RumeurConnection> {
+  const tcp = connect(port, '127.0.0.1');
+  const socket = new WebSocket(`ws://127.0.0.1:${port}/socket.io/?EIO=4&transport=websocket`, {
+    createConnection: () => tcp,
+  });
+  await once(socket, 'message');
+  socket.send(CONNECT);
+  await once(socket, 'message');
+  const waiting = new Map<number, PendingCall>();
+  const fail = (error: Error): void => waiting.forEach(({ reject }) => reject(error));
+  socket.on('error', fail).on('close', () => fail(new Error('connection closed')));
+  socket.on('message', (bytes: Buffer) => {
+    const text = bytes.toString();
+    if (text === PING) return socket.send(PONG);
+    if (!text.includes('[{"ok":true')) return fail(new Error(text));
+    const id = parseInt(text.slice(ACK.length));
+    waiting.get(id)?.resolve(bytes);
+    waiting.delete(id);
+  });
+  let calls = 0;
+  const call = (args: string): Promise<Buffer> => {
+    coalesceWrites(tcp);
+    socket.send(`${EVENT}${++calls}[${args}]`);
+    return new Promise((resolve, reject) => waiting.set(calls, { resolve, reject }));
+  };
+  return {
+    call,
+    set: (key, json) => call(`"set","${key}",${json}`),
+    get: (key) => call(`"get","${key}",{"consistency":"linearizable"}`),
+    close: () => socket.terminate(),
+  };
+}

@@ -1,0 +1,46 @@
+import { nanoid } from 'nanoid';
+import { DEFAULT_BUCKET, type WriterId } from '../../../src/model/base/ids.js';
+import { sealEntry } from '../../../src/model/entry.js';
+import { createStamp } from '../../../src/model/timestamp.js';
+import { openStore } from '../../../src/storage/open-store.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
+
+/**
+ * Creates the data directory of a peer that has already received `writes` writes. The writes are spread over
+ * 100 keys, and each is committed separately. They come from `writers` different writers in round-robin
+ * order.
+ * @param isCompacted Whether to compact the log afterwards, so that it holds only the current writes.
+ */
+export async function createHistory(
+  directory: string,
+  writers: number,
+  writes: number,
+  isCompacted: boolean,
+): Promise<void> {
+  const store = await (await openStore({ directory, newId: nanoid })).begin();
+  const writerIds = Array.from({ length: writers }, () => nanoid<WriterId>());
+  const begunAt = Date.now() - writes;
+  for (let n = 0; n < writes; n++) {
+    const writerId = writerIds[n % writers] as WriterId;
+    const seq = Math.floor(n / writers) + 1;
+    const entry = sealEntry({
+      writerId,
+      seq,
+      stamp: createStamp(begunAt + n),
+      key: `job${n % 100}`,
+      value: String(n),
+    });
+    const vectors = [{ bucket: DEFAULT_BUCKET, writerId, intervals: [1, seq] }];
+    store.commit({
+      frames: [Frame.of(DEFAULT_BUCKET, [entry])],
+      puts: [],
+      vectors,
+      gcWatermarks: [],
+      dropped: [],
+      members: [],
+    });
+    if (n % 1000 === 0) await store.committed();
+  }
+  if (isCompacted) await store.compact();
+  await store.close();
+}

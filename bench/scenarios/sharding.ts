@@ -1,0 +1,223 @@
+/** Compares a sharded bucket with full replication, and measures what a further peer moves. */
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { Command } from 'commander';
+import { connect } from '../../src/client/connect.js';
+import type { BucketDetails } from '../../src/contract/schemas/buckets.js';
+import type { SyncCheck } from '../../src/contract/schemas/status.js';
+import { eventually } from '../../test/tools/eventually.js';
+import { parsePositive } from '../../test/tools/parse-positive.js';
+import { Cluster, type TestPeer } from '../../test/tools/peer-process.js';
+import { BackgroundLoad, describeMachine } from '../harness/machine-info.js';
+import { formatAlignedTable } from '../report/result-table.js';
+import { buildKey, buildValue } from '../harness/test-data.js';
+
+const PEERS = 6;
+const REPLICAS = 2;
+const BUCKET = 'events';
+/** Linux reports CPU time in ticks of 10 ms. */
+const MICROS_PER_TICK = 10_000;
+const PATIENT = { withinMs: 120_000, everyMs: 250 };
+const REPORT_EVERY_CALLS = 2_000;
+const BATCH_SIZE = 100;
+
+const { writes, shards, concurrency, json } = new Command('npm run bench -- sharding')
+  .description('Measures the storage, the CPU time and the rebalancing of a sharded bucket. Needs Linux.')
+  .option(
+    '--writes <n>',
+    `single writes of about 100 bytes; a quarter as many batches of ${BATCH_SIZE} follow`,
+    parsePositive,
+    8_000,
+  )
+  .option('--shards <n>', 'shards of the bucket', parsePositive, 16)
+  .option('--concurrency <n>', 'writes in flight', parsePositive, 64)
+  .option('--json', 'print JSON instead of a table')
+  .parse()
+  .opts<Record<'writes' | 'shards' | 'concurrency', number> & { json?: true }>();
+
+const report = (step: string): void => {
+  console.error(`${process.uptime().toFixed(1).padStart(6)} s  ${step}`);
+};
+
+const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
+
+/** Returns the user and system time of all threads. They are fields 14 and 15 in proc(5). */
+function readCpuMicros({ pid }: TestPeer): number {
+  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8')
+    .replace(/^.*\) /s, '')
+    .split(' ');
+  return sum(fields.slice(11, 13).map(Number)) * MICROS_PER_TICK;
+}
+
+/** Counts the bytes of the log without the zeros that the peer has allocated at the end of a file. */
+const readLogBytes = ({ dataDir }: TestPeer): number =>
+  sum(
+    readdirSync(dataDir)
+      .map((name) => join(dataDir, name))
+      .filter((path) => path.endsWith('.log') && statSync(path).isFile())
+      .map((path) => readFileSync(path).findLastIndex((byte) => byte !== 0) + 1),
+  );
+
+const startPeer = (cluster: Cluster): Promise<TestPeer> =>
+  cluster.start(`peer${cluster.peers.length}`, {
+    port: 0,
+    peers: cluster.peers.slice(0, 1).map(({ url }) => url),
+    log: { level: 'error' },
+  });
+
+/** Waits until every peer holds a part of the bucket and no copy is moving. Returns the copies. */
+const waitForPlacement = ({ peers }: Cluster): Promise<string[]> =>
+  eventually(
+    'all copies are in place',
+    async () => {
+      const { placement } = (await peers[0]?.value('showBucket', BUCKET)) as BucketDetails;
+      const copies = placement.flatMap(({ shard, holders }) =>
+        holders.map((holder) => ({ ...holder, shard })),
+      );
+      const isSettled = copies.every(({ state, assigned }) => assigned && state === 'serving');
+      if (!isSettled || new Set(copies.map(({ id }) => id)).size < peers.length) {
+        throw new Error(JSON.stringify(copies));
+      }
+      return copies.map(({ name, shard }) => `${name} ${shard}`);
+    },
+    PATIENT,
+  );
+
+/** Uses `checkSync`, because `status` shows only the last comparison, and idle peers compare rarely. */
+async function waitForSync({ peers }: Cluster): Promise<void> {
+  for (const peer of peers) {
+    await eventually(
+      `${peer.name} is in sync`,
+      async () => ((await peer.value('checkSync')) as SyncCheck).inSync,
+      PATIENT,
+    );
+  }
+}
+
+/** Writes through the cluster client, first single keys and then batches. */
+async function measureWrites(cluster: Cluster, settings: object) {
+  const { peers } = cluster;
+  while (peers.length < PEERS) await startPeer(cluster);
+  for (const peer of peers) await peer.connected(PEERS - 1);
+  report(`${PEERS} peers are connected`);
+  await peers[0]?.value('createBucket', BUCKET, settings);
+  const copies = await waitForPlacement(cluster);
+  await waitForSync(cluster);
+  report('the bucket is in place');
+  await using db = await connect({ endpoints: peers.map(({ url }) => url), timeoutMs: 60_000 });
+  const bucket = db.bucket(BUCKET);
+  const single = await measureCalls(cluster, 'single writes', writes, (index) =>
+    bucket.set(buildKey('w', index), { ...buildValue(index) }),
+  );
+  const logBytes = peers.map(readLogBytes);
+  const keys = await Promise.all(peers.map(async (peer) => (await peer.status()).buckets[BUCKET]?.keys ?? 0));
+  // The hash tag keeps each batch within one shard.
+  const batched = await measureCalls(cluster, 'batches', Math.ceil(writes / 4), (index) =>
+    bucket.setMany(
+      Array.from({ length: BATCH_SIZE }, (_, row) => [buildKey(`{${index}}`, row), { ...buildValue(row) }]),
+    ),
+  );
+  return {
+    cpuMicrosPerWrite: single.cpuMicrosPerCall,
+    cpuMicrosPerBatchedWrite: batched.cpuMicrosPerCall / BATCH_SIZE,
+    writesPerSecond: single.callsPerSecond,
+    logBytes,
+    keys,
+    copies,
+  };
+}
+
+/** Makes `count` calls after a warm-up. The CPU time is that of all peers, until they are in sync. */
+async function measureCalls(
+  cluster: Cluster,
+  title: string,
+  count: number,
+  call: (index: number) => Promise<unknown>,
+) {
+  const warmUp = Math.ceil(count / 2);
+  let next = 0;
+  let acknowledged = 0;
+  const runUntil = async (end: number): Promise<void> => {
+    const run = async (): Promise<void> => {
+      while (next < end) {
+        await call(next++);
+        if (++acknowledged % REPORT_EVERY_CALLS === 0) {
+          report(`${acknowledged} of ${warmUp + count} ${title}`);
+        }
+      }
+    };
+    await Promise.all(Array.from({ length: concurrency }, run));
+    await waitForSync(cluster);
+  };
+  await runUntil(warmUp);
+  const begin = performance.now();
+  const cpuBefore = sum(cluster.peers.map(readCpuMicros));
+  await runUntil(warmUp + count);
+  report(`the peers are in sync after the ${title}`);
+  return {
+    cpuMicrosPerCall: (sum(cluster.peers.map(readCpuMicros)) - cpuBefore) / count,
+    callsPerSecond: (1000 * count) / (performance.now() - begin),
+  };
+}
+
+async function measureSharded(cluster: Cluster) {
+  const before = await measureWrites(cluster, { shards, replicas: REPLICAS });
+  const begin = performance.now();
+  report('adding a peer');
+  await startPeer(cluster);
+  const after = await waitForPlacement(cluster);
+  const rebalanceMs = performance.now() - begin;
+  return {
+    ...before,
+    movedCopies: after.filter((copy) => !before.copies.includes(copy)).length,
+    rebalanceMs,
+  };
+}
+
+async function withCluster<T>(title: string, measure: (cluster: Cluster) => Promise<T>): Promise<T> {
+  report(title);
+  const cluster = new Cluster();
+  return measure(cluster).finally(() => cluster.stop());
+}
+
+const others = new BackgroundLoad();
+const full = await withCluster('full replication', (cluster) => measureWrites(cluster, {}));
+const sharded = await withCluster('sharding', measureSharded);
+const fullBytes = sum(full.logBytes) / PEERS;
+const fairCopies = (shards * REPLICAS) / (PEERS + 1);
+const figures = [
+  ['keys of the fullest peer', Math.max(...sharded.keys), Math.max(...full.keys), 0.45],
+  ['log of the fullest peer, KiB', Math.max(...sharded.logBytes) / 1024, fullBytes / 1024, 0.45],
+  ['CPU of all peers per single write, µs', sharded.cpuMicrosPerWrite, full.cpuMicrosPerWrite, 0.6],
+  [
+    'CPU of all peers per batched write, µs',
+    sharded.cpuMicrosPerBatchedWrite,
+    full.cpuMicrosPerBatchedWrite,
+    0.6,
+  ],
+  ['shard copies moved by a new peer', sharded.movedCopies, fairCopies, 1.5],
+] as const;
+const machine = describeMachine();
+if (json) {
+  console.log(
+    JSON.stringify({ machine, backgroundLoad: others.share(), writes, shards, full, sharded }, null, 2),
+  );
+} else {
+  const rows = figures.map(([name, value, reference, target]) => [
+    name,
+    value.toFixed(1),
+    reference.toFixed(1),
+    (value / reference).toFixed(2),
+    `${target}: ${value / reference <= target ? 'met' : 'MISSED'}`,
+  ]);
+  console.log(`${machine.cores} cores of ${machine.cpu}, ${machine.system}, Node ${machine.node}`);
+  console.log(`${PEERS} peers, ${shards} shards, ${REPLICAS} replicas, ${writes} writes\n`);
+  console.log(
+    formatAlignedTable(['figure', 'sharded', 'full replication, or fair share', 'ratio', 'at most'], rows),
+  );
+  const rates = [sharded, full].map(({ writesPerSecond }) => writesPerSecond.toFixed(0));
+  console.log(
+    `\n${rates.join(' and ')} writes per second; the rebalancing took ${(sharded.rebalanceMs / 1000).toFixed(1)} s`,
+  );
+  others.warn();
+}

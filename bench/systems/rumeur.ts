@@ -1,0 +1,83 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import type { Peer } from '../../src/index.js';
+import type { BenchValue } from '../harness/test-data.js';
+import type { BenchPeer, BenchPeerSettings } from './bench-peer.js';
+
+const THIS_CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
+
+/** Returns the file that `import 'rumeur'` loads from a checkout. */
+export function findLibraryEntry(checkout: string): string {
+  const manifest = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')) as {
+    exports: { '.': { import: string } };
+  };
+  return join(checkout, manifest.exports['.'].import);
+}
+
+/** Imports the library as an application does, so that two builds are loaded in the same way. */
+export const importLibrary = (checkout = THIS_CHECKOUT): Promise<{ Peer: typeof Peer }> =>
+  import(pathToFileURL(findLibraryEntry(checkout)).href) as Promise<{ Peer: typeof Peer }>;
+
+/** Drives Rumeur through its public library API. */
+export class RumeurPeer implements BenchPeer {
+  readonly #peer: Peer;
+
+  private constructor(peer: Peer) {
+    this.#peer = peer;
+  }
+
+  static async open(
+    library: { Peer: typeof Peer },
+    { variant, name, peers, dataDir, config }: BenchPeerSettings,
+  ): Promise<RumeurPeer> {
+    const peer = await library.Peer.open({
+      name,
+      port: 0,
+      peers: [...peers],
+      dataDir,
+      storage: variant === 'memory' ? 'memory' : 'disk',
+      durability: variant === 'memory' || variant === 'buffered' ? variant : 'fsync',
+      log: { level: 'warn' },
+      ...config,
+    });
+    return new RumeurPeer(peer);
+  }
+
+  get url(): string {
+    return this.#peer.url;
+  }
+
+  set(key: string, value: BenchValue, ttlMs?: number): Promise<unknown> {
+    return this.#peer.set(key, { ...value }, ttlMs === undefined ? undefined : { ttlMs });
+  }
+
+  load(rows: readonly (readonly [string, BenchValue])[]): Promise<unknown> {
+    return this.#peer.setMany(rows.map(([key, value]) => [key, { ...value }]));
+  }
+
+  get(key: string): Promise<unknown> {
+    return this.#peer.get(key);
+  }
+
+  async keys(): Promise<number> {
+    return (await this.#peer.status()).buckets['default']?.keys ?? 0;
+  }
+
+  async links(): Promise<number> {
+    return (await this.#peer.getPeers()).filter(({ state }) => state === 'connected').length;
+  }
+
+  watch(prefix: string, listener: (value: BenchValue) => void): void {
+    const changes = this.#peer.watch({ prefix });
+    void (async () => {
+      for await (const { value } of changes) {
+        if (value !== undefined) listener(value as unknown as BenchValue);
+      }
+    })();
+  }
+
+  close(): Promise<void> {
+    return this.#peer.close();
+  }
+}

@@ -1,0 +1,56 @@
+import { join } from 'node:path';
+import { jetstream } from '@nats-io/jetstream';
+import { Kvm } from '@nats-io/kv';
+import { connect } from '@nats-io/transport-node';
+import { eventually } from '../../../test/tools/eventually.js';
+import { findFreePorts } from '../../../test/tools/ports.js';
+import { NATS_BUCKET } from '../nats.js';
+import { ServerProcess, type ServerGroup } from './server-process.js';
+
+const SERVERS = 3;
+/** A cluster without a leader does not answer, so the benchmark repeats the request after this time. */
+const CREATE_TIMEOUT_MS = 1000;
+
+/** Starts three NATS servers with JetStream, and creates a bucket with file storage and three replicas. */
+export async function startNatsGroup(program: string, folder: string): Promise<ServerGroup> {
+  const ports = await findFreePorts(3 * SERVERS);
+  const members = Array.from({ length: SERVERS }, (_, i) => {
+    const [port = 0, monitorPort = 0, routePort = 0] = ports.slice(3 * i);
+    return { name: `nats${i}`, port, monitorPort, route: `nats://127.0.0.1:${routePort}` };
+  });
+  const routes = members.map(({ route }) => route).join();
+  const servers = members.map(
+    ({ name, port, monitorPort, route }) =>
+      new ServerProcess(program, [
+        ...['--name', name, '--addr', '127.0.0.1', '--port', `${port}`, '--http_port', `${monitorPort}`],
+        ...['--jetstream', '--store_dir', join(folder, name)],
+        ...['--cluster_name', 'bench', '--cluster', route, '--routes', routes],
+      ]),
+  );
+  const close = async (): Promise<void> => {
+    await Promise.all(servers.map((server) => server.kill()));
+  };
+  try {
+    const leader = await eventually('the NATS bucket has a leader', () => createBucket(ports[0] ?? 0), {
+      withinMs: 60_000,
+      everyMs: 100,
+    });
+    members.sort((a, b) => Number(b.name === leader) - Number(a.name === leader));
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return { start: (position) => Promise.resolve(members[position] ?? { port: 0 }), close };
+}
+
+/** Returns the name of the server that leads the bucket. */
+async function createBucket(port: number): Promise<string | undefined> {
+  const connection = await connect({ servers: `127.0.0.1:${port}` });
+  try {
+    const buckets = new Kvm(jetstream(connection, { timeout: CREATE_TIMEOUT_MS }));
+    const bucket = await buckets.create(NATS_BUCKET, { replicas: SERVERS, history: 1 });
+    return (await bucket.status()).streamInfo.cluster?.leader;
+  } finally {
+    await connection.close();
+  }
+}
