@@ -7,8 +7,8 @@ import {
   findPartitions,
   getNamesById,
   sortByZone,
-} from '../console/network/peer-conditions.js';
-import { runHealthChecks } from '../console/network/health-checks.js';
+} from '../src/reporting/health/peer-conditions.js';
+import { runHealthChecks } from '../src/reporting/health/health-checks.js';
 import type { ClusterStatus } from '../src/contract/schemas/diagnostics.js';
 import { LAG_THRESHOLD_MS } from '../src/contract/limits.js';
 import type { Connection } from '../src/client/connection.js';

@@ -1,5 +1,5 @@
 import { pc } from '../format/colors.js';
-import { listConnectorProblems } from '../../console/network/connector-checks.js';
+import { listConnectorProblems } from '../../src/reporting/health/connector-checks.js';
 import { formatLabels } from '../../src/model/placement/selectors.js';
 import type { BucketStatus, PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/heap-pressure-levels.js';

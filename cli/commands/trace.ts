@@ -1,5 +1,5 @@
-import { isKnownTarget } from '../../console/network/bucket-checks.js';
-import { getNamesById } from '../../console/network/peer-conditions.js';
+import { isKnownTarget } from '../../src/reporting/health/bucket-checks.js';
+import { getNamesById } from '../../src/reporting/health/peer-conditions.js';
 import type { ClusterStatus, Trace } from '../../src/contract/schemas/diagnostics.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { type CommandModule, getArgument } from '../command.js';

@@ -1,7 +1,7 @@
 /** The actions of the `connector` command. They use `rumeur/connectors` through the library's client. */
 import { hostname } from 'node:os';
-import { pluralize } from '../../console/base/format.js';
-import { CONNECTOR_COLUMNS } from '../../console/network/connector-checks.js';
+import { pluralize } from '../../src/reporting/format.js';
+import { CONNECTOR_COLUMNS } from '../../src/reporting/health/connector-checks.js';
 import { loadConnectors } from '../../src/config/load-config.js';
 import * as connectors from '../../src/connectors/index.js';
 import type { Database } from '../../src/contract/database.js';

@@ -1,16 +1,15 @@
 /** The checks of `doctor`. Each is a pure function from facts to findings. */
-import { formatList } from '../../console/base/format.js';
-import { listBucketWarnings } from '../../console/network/bucket-checks.js';
-import { listConnectorProblems } from '../../console/network/connector-checks.js';
-import { type HealthCode, runHealthCheck } from '../../console/network/health-checks.js';
-import { listNames, listRespondingPeers } from '../../console/network/peer-conditions.js';
+import { formatList } from '../../src/reporting/format.js';
+import { listBucketWarnings } from '../../src/reporting/health/bucket-checks.js';
+import { listConnectorProblems } from '../../src/reporting/health/connector-checks.js';
+import { runHealthCheck } from '../../src/reporting/health/health-checks.js';
+import { listNames, listRespondingPeers } from '../../src/reporting/health/peer-conditions.js';
 import { allowsUnauthenticated } from '../../src/config/security-mode.js';
 import type { BucketWarning } from '../../src/contract/schemas/buckets.js';
 import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
 import type { PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import { isBackupOverdue } from '../../src/contract/types/health.js';
 import { isLoopbackHost, isLoopbackUrl } from '../../src/model/base/address-checks.js';
-import { MEMORY_HINT } from '../../src/model/heap-pressure-levels.js';
 import { DIAL_FAILURES } from '../../src/model/links/dial-failures.js';
 import {
   DNS_FIX,
@@ -25,28 +24,12 @@ import { formatDuration, formatSize } from '../format/units.js';
 import { buildLocalUrl } from '../target-peer.js';
 import { CHECKS, type CheckName, type Finding, type ProblemCode, report, skip } from './findings.js';
 import type { DnsEntry, Facts, RunningFacts } from './gather-facts.js';
+import { HEALTH_FIXES } from '../../src/reporting/health/health-fixes.js';
 
 /** The minimum free space. A store that is larger than this needs as much free space as it uses. */
 const MIN_FREE_BYTES = 128 * 2 ** 20;
 /** A hard disk flushes in about 10 ms. Ten times that allows only ten durable commits per second. */
 const MAX_FLUSH_MS = 100;
-
-/** The fix for each check of `status --cluster`, unless that check gives its own. */
-const CLUSTER_FIXES = {
-  PARTITION: 'open the ports of the peers in both directions; `link-refused` in a log gives other reasons',
-  PEER_READ_ONLY: 'free disk space on that peer, or check its disk; the peer resumes automatically',
-  MEMORY_LOW: MEMORY_HINT,
-  NO_LEADER: 'run `rumeur <config> voters <bucket>`, and start the missing voters',
-  VOTER_MISSING: 'run `rumeur <config> voters <bucket>`, and start the missing voters',
-  TRANSACTION_STUCK: 'give every leader bucket a majority of its voters, and connect their peers',
-  BUCKET_MISMATCH: 'give all peers the same "buckets" setting, and restart the changed peer',
-  DATA_DIFFERS: 'run `rumeur <config> verify`; if the difference remains, report a bug',
-  CLOCK_OFFSET: 'run `timedatectl set-ntp true` on that machine',
-  WRITES_FAIL: 'run the `status` command at that peer',
-  BUCKET_MOVING: 'wait; `rumeur <config> bucket show <name>` lists the holders, which must all be running',
-  PEER_BEHIND: 'run `rumeur <config> wait --synced`',
-  MEMBER_REPLACED: 'run `rumeur <config> removePeer --evict <id>`',
-} satisfies Partial<Record<HealthCode & ProblemCode, string>>;
 
 const WARNING_CODES: Partial<Record<BucketWarning['code'], ProblemCode>> = {
   conflict: 'BUCKET_CONFLICT',
@@ -141,9 +124,9 @@ function* checkStopped({ local, stopped, statusError }: Facts): Iterable<Finding
 
 function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
   const { cluster, status: own } = running;
-  for (const code of Object.keys(CLUSTER_FIXES) as (keyof typeof CLUSTER_FIXES)[]) {
+  for (const code of Object.keys(HEALTH_FIXES) as (keyof typeof HEALTH_FIXES)[]) {
     const found = runHealthCheck(code, cluster);
-    if (found) yield report(code, `${found.sentence}. ${found.detail}`, found.hint ?? CLUSTER_FIXES[code]);
+    if (found) yield report(code, `${found.sentence}. ${found.detail}`, found.hint ?? HEALTH_FIXES[code]);
   }
   for (const { code, message, hint } of listBucketWarnings(cluster)) {
     yield report(WARNING_CODES[code] ?? 'BUCKET_PLACEMENT', message, hint);

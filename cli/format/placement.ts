@@ -1,5 +1,9 @@
-import { formatList } from '../../console/base/format.js';
-import { describePlacement, describeProgress, listHolderRows } from '../../console/base/placement.js';
+import { formatList } from '../../src/reporting/format.js';
+import {
+  describePlacement,
+  describeProgress,
+  listHolderRows,
+} from '../../src/reporting/describe-placement.js';
 import type { BucketDetails, BucketWarning } from '../../src/contract/schemas/buckets.js';
 import type { WriteError } from '../../src/contract/schemas/shared-reply-fields.js';
 import type { Status } from '../../src/contract/schemas/status.js';

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { ErrorMessage } from '../base/use-action.js';
 import { usePoll } from '../base/hooks.js';
-import { formatNumber } from '../base/format.js';
+import { formatNumber } from '../../src/reporting/format.js';
 import { Form } from './form.js';
 import { REFRESH_INTERVAL_MS } from './route-state.js';
 import { type KeyProps, formatWriter } from './key-state.js';

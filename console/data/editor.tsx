@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { formatElapsed, pluralize } from '../base/format.js';
+import { formatElapsed, pluralize } from '../../src/reporting/format.js';
 import { SiblingPicker } from './sibling-picker.js';
 import {
   type EditorDraft,

@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import type { ReplacedWrite } from '../../src/contract/schemas/kv-replies.js';
 import { formatWriteId } from '../network/use-selected-write.js';
 import { href } from '../base/route.js';
-import { formatDuration } from '../base/format.js';
+import { formatDuration } from '../../src/reporting/format.js';
 import { formatPreview, formatTime, type KeyState, type KeyWrite, formatWriter } from './key-state.js';
 
 const MAX_HISTORY_ROWS = 12;

@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
 import { ErrorMessage } from '../base/use-action.js';
 import { usePoll } from '../base/hooks.js';
-import { formatElapsed, escapeKey } from '../base/format.js';
+import { formatElapsed, escapeKey } from '../../src/reporting/format.js';
 import { fetchNonEmptyPage } from './pagination.js';
 import { FIRST_PAGE, buildKeyLink, REFRESH_INTERVAL_MS, type DataRouteState } from './route-state.js';
 import { formatPreview } from './key-state.js';

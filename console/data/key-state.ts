@@ -1,6 +1,6 @@
 import type { ExplainedWrite } from '../../src/contract/schemas/kv-replies.js';
 import { RumeurError } from '../../src/model/base/errors.js';
-import { formatSize } from '../base/format.js';
+import { formatSize } from '../../src/reporting/format.js';
 import type { DataRouteState } from './route-state.js';
 import type {
   ExplainedValue,

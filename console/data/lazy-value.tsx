@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { ErrorMessage, useAction } from '../base/use-action.js';
-import { formatSize } from '../base/format.js';
+import { formatSize } from '../../src/reporting/format.js';
 import { EMPTY_DRAFT, type DraftContent, toEditable } from './editor-draft.js';
 import type { DataRouteState } from './route-state.js';
 import { type KeyState, fetchFullValue, type KeyWrite } from './key-state.js';

@@ -4,7 +4,13 @@ import { useState } from 'preact/hooks';
 import { ErrorMessage } from '../base/use-action.js';
 import { usePoll, useWidth } from '../base/hooks.js';
 import { type PageProps, updateQuery } from '../base/route.js';
-import { formatDuration, formatNumber, formatList, pluralize, formatSize } from '../base/format.js';
+import {
+  formatDuration,
+  formatNumber,
+  formatList,
+  pluralize,
+  formatSize,
+} from '../../src/reporting/format.js';
 import { type ChartFrame, LineChart, type ChartSpec, LagLanes } from './chart.js';
 
 /** The possible time spans of a chart, in samples. They correspond to one, two, five and ten minutes. */

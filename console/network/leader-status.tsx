@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import type { Leadership } from '../../src/model/consensus/leadership.js';
 import { isConnectorsBucket } from '../../src/model/placement/stored-names.js';
-import { formatNumber, formatList, pluralize } from '../base/format.js';
-import type { LeaderBucketView } from './peer-conditions.js';
+import { formatNumber, formatList, pluralize } from '../../src/reporting/format.js';
+import type { LeaderBucketView } from '../../src/reporting/health/peer-conditions.js';
 
 /** Shows each voter's own view of a leader bucket, so that a stale leader is visible too. */
 export function LeaderStatus({ leaderBucket }: { readonly leaderBucket: LeaderBucketView }): VNode {

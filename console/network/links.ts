@@ -1,7 +1,7 @@
 import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
-import { formatDuration, formatNumber } from '../base/format.js';
+import { formatDuration, formatNumber } from '../../src/reporting/format.js';
 import type { MapLink } from '../visualization/types.js';
-import { listRespondingPeers, getNamesById } from './peer-conditions.js';
+import { listRespondingPeers, getNamesById } from '../../src/reporting/health/peer-conditions.js';
 
 export interface NamedLink extends MapLink {
   readonly names: readonly [string, string];

@@ -19,12 +19,16 @@ import {
   type LeaderBucketView,
   listLeaderBuckets,
   sortByZone,
-} from './peer-conditions.js';
+} from '../../src/reporting/health/peer-conditions.js';
 import { BackupAge } from './backup-age.js';
-import { isKnownTarget } from './bucket-checks.js';
+import { isKnownTarget } from '../../src/reporting/health/bucket-checks.js';
 import { ConnectorList } from './connector-list.js';
 import { DemoChecklist } from './demo-checklist.js';
-import { type HealthFinding, runHealthChecks, type Remedy } from './health-checks.js';
+import {
+  type HealthFinding,
+  runHealthChecks,
+  type Remedy,
+} from '../../src/reporting/health/health-checks.js';
 import { LeaderStatus } from './leader-status.js';
 import { listLinks } from './links.js';
 import { PeerList } from './peer-list.js';

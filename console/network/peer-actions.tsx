@@ -7,7 +7,7 @@ import { ErrorMessage, useAction } from '../base/use-action.js';
 import { ConsoleClient } from '../base/client.js';
 import { Dialog } from '../base/dialog.js';
 import type { PageProps } from '../base/route.js';
-import { formatList, pluralize } from '../base/format.js';
+import { formatList, pluralize } from '../../src/reporting/format.js';
 
 const LABELS = { start: 'Start', stop: 'Stop', kill: 'kill -9' };
 

@@ -6,8 +6,8 @@ import { isConnectorsBucket } from '../../src/model/placement/stored-names.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { ConsoleClient } from '../base/client.js';
 import { type PageProps, updateQuery } from '../base/route.js';
-import { formatDuration, formatNumber, escapeKey } from '../base/format.js';
-import { countHolders, listOwnBuckets } from './bucket-checks.js';
+import { formatDuration, formatNumber, escapeKey } from '../../src/reporting/format.js';
+import { countHolders, listOwnBuckets } from '../../src/reporting/health/bucket-checks.js';
 import { formatWriteId } from './use-selected-write.js';
 
 const MAX_LISTED_WRITES = 4;

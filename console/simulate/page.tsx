@@ -6,7 +6,7 @@ import { parseScenario } from '../../simulator/flood-vs-tree/scenario.js';
 import { ErrorMessage } from '../base/use-action.js';
 import type { PageProps } from '../base/route.js';
 import { StatusIcon } from '../base/status-icon.js';
-import { formatDuration, pluralize } from '../base/format.js';
+import { formatDuration, pluralize } from '../../src/reporting/format.js';
 import { ScenarioForm } from './scenario-form.js';
 import { useSimulation } from './use-simulation.js';
 import { SideBySide } from './side-by-side.js';

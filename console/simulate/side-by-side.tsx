@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { BroadcastComparison } from '../../simulator/flood-vs-tree/compare.js';
 import { updateQuery } from '../base/route.js';
-import { formatDuration } from '../base/format.js';
+import { formatDuration } from '../../src/reporting/format.js';
 import { PeerMap } from '../visualization/peer-map.js';
 import { type Playhead, usePlayheadPosition, useAutoplay, usePlayhead } from '../visualization/playhead.js';
 import { Timeline } from '../visualization/timeline.js';

@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useKeys, useWidth } from '../base/hooks.js';
-import { formatDuration, formatNumber, pluralize } from '../base/format.js';
+import { formatDuration, formatNumber, pluralize } from '../../src/reporting/format.js';
 import { buildHopSegments, type HopSegment, type TimeScale } from './time-scale.js';
 import { MAX_NAMED_PEERS, MAX_NUMBERED_PEERS } from './peer-map.js';
 import type { MapArrival, MapPeer } from './types.js';

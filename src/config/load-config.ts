@@ -1,6 +1,6 @@
 import { readFile, stat } from 'node:fs/promises';
 import { basename, dirname, resolve, sep } from 'node:path';
-import type { ConnectorDefinition } from '../connectors/definition.js';
+import type { ConnectorDefinition } from '../contract/connectors/definition.js';
 import { RumeurError } from '../model/base/errors.js';
 import { parseConfig, type Config, type ConfigInput } from './config.js';
 import { EnvironmentOverrides, type EnvironmentVariables } from './environment.js';
@@ -88,7 +88,7 @@ async function resolveConnectors(
   connectors: NonNullable<Config['connectors']>,
   base: string,
 ): Promise<NonNullable<Config['connectors']>> {
-  const { parseConnector } = await import('../connectors/definition.js');
+  const { parseConnector } = await import('../contract/connectors/definition.js');
   return Object.fromEntries(
     Object.entries(connectors).map(([name, definition]) => {
       parseConnector(name, definition as ConnectorDefinition);

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import type { connectorDefinition } from '../connectors/definition.js';
+import type { connectorDefinition } from '../contract/connectors/definition.js';
 import { isHost, isWebOrigin, findUrlProblem } from '../model/base/address-checks.js';
 import {
   enumField,

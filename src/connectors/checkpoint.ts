@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import * as z from 'zod';
 import { RumeurError } from '../model/base/errors.js';
-import type { ParsedConnector } from './definition.js';
+import type { ParsedConnector } from '../contract/connectors/definition.js';
 import { createBucketFilter } from './records.js';
 
 const position = z.object({

@@ -4,10 +4,10 @@ import type { Bucket } from '../contract/database.js';
 import { type DeadLetter, deadLetter } from '../contract/schemas/connectors.js';
 import type { KeyChange } from '../contract/types/options.js';
 import { RumeurError } from '../model/base/errors.js';
-import type { ParsedConnector } from './definition.js';
+import type { ParsedConnector } from '../contract/connectors/definition.js';
 import { isAmbiguous, RetrySchedule } from './record-retries.js';
 import { toKeyText } from './records.js';
-import type { RecordKey } from './sink.js';
+import type { RecordKey } from '../contract/connectors/sink.js';
 import { toCheckpointKey, toDeadLetterPrefix } from './state-bucket.js';
 
 const MAX_CHANGES_PER_COMMIT = 200;

@@ -11,7 +11,7 @@ import {
   readStates,
   toKeyText,
 } from './records.js';
-import type { RecordKey, RejectedRecord } from './sink.js';
+import type { RecordKey, RejectedRecord } from '../contract/connectors/sink.js';
 import { retainCursor, type SourceContext, SourceFeeds, type SourcePage } from './source-feeds.js';
 import type { TargetSession } from './target.js';
 

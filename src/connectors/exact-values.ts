@@ -8,7 +8,7 @@ import { bytesFromJson, isStoredBytes } from '../contract/bytes-value.js';
 import type { Bucket, Database } from '../contract/database.js';
 import { encodeValue } from '../contract/key-value-validation.js';
 import { type BucketSchema, STORED_CODEC } from '../contract/value-codec.js';
-import type { ExactJson, ExactNumber, SinkRecord } from './sink.js';
+import type { ExactJson, ExactNumber, SinkRecord } from '../contract/connectors/sink.js';
 
 /** The limits on the result of a transform, which do not depend on the config of the peer. */
 const RESULT_LIMITS = { keyBytes: 1024, valueBytes: 2 ** 23, valueDepth: 1024 };

@@ -15,8 +15,8 @@ export type {
   ConnectorTransform,
   SourceRecord,
   TransformedRecord,
-} from './definition.js';
-export type * from './sink.js';
+} from '../contract/connectors/definition.js';
+export type * from '../contract/connectors/sink.js';
 export { runConnector, type RunConnectorOptions } from './runner.js';
 export {
   type ConnectorVerification,

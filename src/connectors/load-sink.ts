@@ -1,8 +1,8 @@
 /** Loads the code that a definition names. Each sink is a separate module, which loads its own driver. */
 import { pathToFileURL } from 'node:url';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import { type ConnectorTransform, isSink, type ParsedConnector } from './definition.js';
-import type { Sink } from './sink.js';
+import { type ConnectorTransform, isSink, type ParsedConnector } from '../contract/connectors/definition.js';
+import type { Sink } from '../contract/connectors/sink.js';
 
 /** @throws `CONFIG_INVALID` */
 export async function loadSink({ to }: ParsedConnector): Promise<Sink> {

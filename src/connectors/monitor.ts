@@ -1,5 +1,5 @@
 import type { ConnectorStatus } from '../contract/schemas/connectors.js';
-import { isSink, type ParsedConnector } from './definition.js';
+import { isSink, type ParsedConnector } from '../contract/connectors/definition.js';
 import { SecretFilter } from './secrets.js';
 
 const RATE_WINDOW_MS = 60_000;

@@ -4,7 +4,7 @@
  */
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { toKeyText } from './records.js';
-import type { RecordKey, RejectedRecord, SinkRecord } from './sink.js';
+import type { RecordKey, RejectedRecord, SinkRecord } from '../contract/connectors/sink.js';
 
 const AMBIGUOUS_CODES: readonly unknown[] = ['TARGET_FAILED', 'TARGET_INVALID', 'CONNECTOR_LOOP'];
 /** The backoff for each held record. It limits the load on a failing target to 50 records per second. */

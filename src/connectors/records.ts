@@ -6,9 +6,14 @@ import { createMatcher } from '../contract/wildcard-pattern.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { CONNECTORS_BUCKET } from '../model/base/ids.js';
 import { toUserName } from '../model/placement/stored-names.js';
-import type { ConnectorTransform, ParsedConnector, SourceRecord, TransformedRecord } from './definition.js';
+import type {
+  ConnectorTransform,
+  ParsedConnector,
+  SourceRecord,
+  TransformedRecord,
+} from '../contract/connectors/definition.js';
 import { decodeExact, encodeExact, openStoredText, toRecordContent } from './exact-values.js';
-import type { RecordKey, SinkRecord } from './sink.js';
+import type { RecordKey, SinkRecord } from '../contract/connectors/sink.js';
 
 const MAX_CONCURRENT_READS = 64;
 const RESULT_HINT = 'make it return { value } or nothing';

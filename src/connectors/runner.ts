@@ -10,13 +10,17 @@ import type { AbortOption, KeyValue } from '../contract/types/options.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { parseCheckpoint } from './checkpoint.js';
 import { ClaimedState } from './claimed-state.js';
-import { type ConnectorDefinition, parseConnector, type ParsedConnector } from './definition.js';
+import {
+  type ConnectorDefinition,
+  parseConnector,
+  type ParsedConnector,
+} from '../contract/connectors/definition.js';
 import { SinkDelivery } from './delivery.js';
 import { loadSink, loadTransform } from './load-sink.js';
 import { ConnectorMonitor } from './monitor.js';
 import { FEED_TIME_FACTOR } from './record-retries.js';
 import { RecordBuilder } from './records.js';
-import type { Sink } from './sink.js';
+import type { Sink } from '../contract/connectors/sink.js';
 import {
   type ConnectorRequestKind,
   ensureStateBucket,

@@ -5,7 +5,7 @@ import type { PeerChange } from '../contract/types/options.js';
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
 import { toQualifiedName } from '../model/placement/stored-names.js';
 import { type ConnectorCheckpoint, createCopy, type SourcePosition } from './checkpoint.js';
-import type { ParsedConnector } from './definition.js';
+import type { ParsedConnector } from '../contract/connectors/definition.js';
 import { openStoredText } from './exact-values.js';
 import type { ConnectorMonitor } from './monitor.js';
 import {
@@ -16,7 +16,7 @@ import {
   type RecordBuilder,
   type SourceState,
 } from './records.js';
-import type { CopyMarker, Sink } from './sink.js';
+import type { CopyMarker, Sink } from '../contract/connectors/sink.js';
 import { createChildController } from './target.js';
 
 /** How often the runner looks for new buckets, and retries those that it cannot read. */

@@ -1,7 +1,7 @@
 import { unlessAborted, waitAtMost, whenAborted } from '../contract/abort.js';
 import type { Database } from '../contract/database.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import type { ParsedConnector } from './definition.js';
+import type { ParsedConnector } from '../contract/connectors/definition.js';
 import {
   createBucketFilter,
   type DeliveredCursors,
@@ -9,7 +9,7 @@ import {
   readStates,
   type RecordBuilder,
 } from './records.js';
-import type { Sink, SinkSession } from './sink.js';
+import type { Sink, SinkSession } from '../contract/connectors/sink.js';
 
 const MAX_CLOSE_MS = 5000;
 /** The part of a call's time limit that the target may use. The rest is for its response. */

@@ -4,12 +4,16 @@ import type { Database } from '../contract/database.js';
 import type { AbortOption } from '../contract/types/options.js';
 import { RumeurError } from '../model/base/errors.js';
 import { getConnector, openState } from './control.js';
-import { type ConnectorDefinition, parseConnector, type ParsedConnector } from './definition.js';
+import {
+  type ConnectorDefinition,
+  parseConnector,
+  type ParsedConnector,
+} from '../contract/connectors/definition.js';
 import { openStoredText } from './exact-values.js';
 import { loadSink, loadTransform } from './load-sink.js';
 import { listSourceBuckets, RecordBuilder, type SourceState, toKeyText } from './records.js';
 import { SecretFilter } from './secrets.js';
-import type { RecordKey, SinkRecord } from './sink.js';
+import type { RecordKey, SinkRecord } from '../contract/connectors/sink.js';
 import { toRequestKey } from './state-bucket.js';
 import { TargetSession } from './target.js';
 

@@ -25,7 +25,7 @@ import type { BackupScheduler } from '../services/backup/schedule/backup-schedul
 import { type DecommissionStage, readDecommissionStage } from '../services/lifecycle/decommission-state.js';
 import { requireRealTimers } from '../net/fake-timers.js';
 import { registerInstance } from './double-open-guard.js';
-import type { FaultInjector } from '../services/diagnostics/demo-fault-interface.js';
+import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
 import type { ConnectorHost } from './connector-host.js';
 import type { DnsDiscovery } from './dns-discovery.js';
 import type { SecurityModule } from './security-module.js';

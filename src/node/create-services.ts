@@ -13,7 +13,7 @@ import {
 } from '../services/cluster/cluster-service.js';
 import { ConsensusService } from '../services/consensus/consensus-service.js';
 import { DiagnosticsService } from '../services/diagnostics/diagnostics-service.js';
-import type { FaultInjector } from '../services/diagnostics/demo-fault-interface.js';
+import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
 import { EphemeralService } from '../services/ephemeral/ephemeral-service.js';
 import { TtlTracker } from '../services/kv/ttl-tracker.js';
 import { KvService } from '../services/kv/kv-service.js';
@@ -24,7 +24,7 @@ import { PubSubService } from '../services/pubsub/pubsub-service.js';
 import type { Dispatcher } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
 import { SessionService } from '../services/sessions/session-service.js';
-import { LatencyTracker } from '../services/status/write-latency-tracker.js';
+import { LatencyTracker } from '../services/status/latency-tracker.js';
 import { StatusService } from '../services/status/status-service.js';
 import { PendingFinishes } from '../services/transactions/pending-finishes.js';
 import { WatchService } from '../services/watch/watch-service.js';

@@ -13,7 +13,7 @@ import type { ConnectorStatus } from '../contract/schemas/connectors.js';
 import type { BackupStreams } from './backup/backup-streams.js';
 import type { ClusterService } from './cluster/cluster-service.js';
 import type { ConsensusService } from './consensus/consensus-service.js';
-import type { FaultInjector } from './diagnostics/demo-fault-interface.js';
+import type { FaultInjector } from './diagnostics/fault-injector.js';
 import type { DiagnosticsService } from './diagnostics/diagnostics-service.js';
 import type { EphemeralService } from './ephemeral/ephemeral-service.js';
 import type { KvService } from './kv/kv-service.js';

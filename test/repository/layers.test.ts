@@ -19,7 +19,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   protocol: ['model'],
   replica: ['model', 'protocol'],
   storage: ['model', 'protocol', 'replica'],
-  config: ['model', 'protocol', 'connectors/definition'],
+  config: ['model', 'protocol', 'contract/connectors/definition'],
   net: ['model', 'protocol', 'config'],
   security: [
     'model',
@@ -35,7 +35,8 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   client: ['model', 'contract'],
   integrations: ['model', 'contract'],
   // The `rumeur` sink uses the public client as its driver.
-  connectors: ['model', 'contract', 'client/connect', 'tls'],
+  connectors: ['model', 'contract', 'client/connect', 'security/server-verification/trust-fingerprint'],
+  reporting: ['model', 'contract'],
   backup: ['model', 'protocol', 'contract', 'storage/disk-errors', 'storage/optional-file-features'],
   services: [
     ...['model', 'protocol', 'config', 'net', 'security', 'contract', 'backup'],
@@ -98,16 +99,15 @@ interface Source {
   readonly tree: ts.SourceFile;
 }
 
-const sources = readSources();
+const sources = readSources(SRC);
 
-function readSources(): Source[] {
-  const paths = readdirSync(SRC, { recursive: true, encoding: 'utf8' }).filter((path) =>
-    path.endsWith('.ts'),
-  );
+function readSources(folder: string): Source[] {
+  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' });
+  const paths = files.filter((path) => /\.tsx?$/.test(path));
   return paths.map((path) => {
     const tree = ts.createSourceFile(
       path,
-      readFileSync(join(SRC, path), 'utf8'),
+      readFileSync(join(folder, path), 'utf8'),
       ts.ScriptTarget.Latest,
       true,
     );
@@ -162,6 +162,23 @@ describe('the layers', () => {
         .map((target) => `${source.path} -> ${target}`);
     });
     expect(violations).toEqual([]);
+  });
+
+  test('have no rule that allows an entry point', () => {
+    const allowed = Object.values(ALLOWED_IMPORTS).flat();
+    const layers = Object.keys(ALLOWED_IMPORTS);
+    const outsideLayers = allowed.filter((entry) => !layers.some((layer) => isWithin(entry, layer)));
+    expect(outsideLayers).toEqual([]);
+  });
+
+  test.each([
+    ['cli', 'console'],
+    ['console', 'cli'],
+  ])('keep %s/ independent of %s/', (folder, forbidden) => {
+    const violations = readSources(join(ROOT, folder)).filter(({ imports }) =>
+      imports.some(({ specifier }) => specifier.includes(`../${forbidden}/`)),
+    );
+    expect(violations.map(({ path }) => path)).toEqual([]);
   });
 
   test('have acyclic import rules', () => {

@@ -1,6 +1,6 @@
 import type { EventEmitter } from 'node:events';
 import { type ErrorBody, RumeurError, toRumeurError } from '../../../src/model/base/errors.js';
-import type { FaultInjector } from '../../../src/services/diagnostics/demo-fault-interface.js';
+import type { FaultInjector } from '../../../src/services/diagnostics/fault-injector.js';
 import type { ConfigInput } from '../../../src/config/config.js';
 import type { TracedWrite } from '../../../src/protocol/messages.js';
 import type { LinkDelays } from './faulty-transport.js';

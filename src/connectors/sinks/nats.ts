@@ -5,10 +5,10 @@
 import { whenAborted } from '../../contract/abort.js';
 import { isByteArray } from '../../contract/bytes-value.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { RejectedRecord, Sink, SinkRecord, SinkSession } from '../sink.js';
+import type { RejectedRecord, Sink, SinkRecord, SinkSession } from '../../contract/connectors/sink.js';
 import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
 import { dialAbortably } from './abortable-dial.js';
-import type { NatsSinkOptions } from './options.js';
+import type { NatsSinkOptions } from '../../contract/connectors/sink-options.js';
 import { explainTlsError, readTlsOptions } from './target-tls.js';
 import { readTargetUrl } from './target-url.js';
 

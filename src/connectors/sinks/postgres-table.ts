@@ -4,8 +4,8 @@ import { getMemberText } from '../../contract/json-text.js';
 import { toHex } from '../../model/base/bytes.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { stringifyWith } from '../exact-values.js';
-import type { SinkRecord } from '../sink.js';
-import type { PostgresSinkOptions } from './options.js';
+import type { SinkRecord } from '../../contract/connectors/sink.js';
+import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.js';
 import {
   buildFitCheck,
   canChangeValue,

@@ -6,8 +6,8 @@
  * and compares one scalar at a time. The two share only the catalog's description of the columns.
  */
 import { randomUUID } from 'node:crypto';
-import type { RecordKey, SinkRecord } from '../sink.js';
-import type { PostgresSinkOptions } from './options.js';
+import type { RecordKey, SinkRecord } from '../../contract/connectors/sink.js';
+import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.js';
 import { type PostgresColumn, quote, SELECT_COLUMNS } from './postgres-columns.js';
 import type { PostgresQuery } from './postgres-query.js';
 

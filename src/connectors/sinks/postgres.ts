@@ -7,9 +7,16 @@ import { randomUUID } from 'node:crypto';
 import { addAbortListener } from 'node:events';
 import type { Client } from 'pg';
 import { assert, RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { RecordKey, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
+import type {
+  RecordKey,
+  RejectedRecord,
+  Sink,
+  SinkBatch,
+  SinkRecord,
+  SinkSession,
+} from '../../contract/connectors/sink.js';
 import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
-import type { PostgresSinkOptions } from './options.js';
+import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.js';
 import { createTimedQuery, type PostgresQuery } from './postgres-query.js';
 import { createTables, encodeRows, type PostgresStatements, readStatements } from './postgres-table.js';
 import { createRowVerifier } from './postgres-verify.js';

@@ -8,9 +8,16 @@ import { whenAborted } from '../../contract/abort.js';
 import { isByteArray } from '../../contract/bytes-value.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { isBucketName } from '../../model/base/ids.js';
-import type { RecordKey, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
+import type {
+  RecordKey,
+  RejectedRecord,
+  Sink,
+  SinkBatch,
+  SinkRecord,
+  SinkSession,
+} from '../../contract/connectors/sink.js';
 import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
-import type { RedisSinkOptions } from './options.js';
+import type { RedisSinkOptions } from '../../contract/connectors/sink-options.js';
 import { explainTlsError, readTlsOptions } from './target-tls.js';
 import { readTargetUrl } from './target-url.js';
 

@@ -8,7 +8,7 @@ import {
   type SessionRow,
   toToken,
 } from '../../model/base/session-token.js';
-import type { RumeurSinkOptions } from './options.js';
+import type { RumeurSinkOptions } from '../../contract/connectors/sink-options.js';
 
 const MAX_BARRIER_ID = 2 ** 40;
 const RETRY_MS = 1_000;

@@ -12,8 +12,15 @@ import type { KeyChange, KeyValue } from '../../contract/types/options.js';
 import { assert, type ErrorCode, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { getPolicy } from '../../model/policies/registry.js';
 import { openStoredText } from '../exact-values.js';
-import type { RecordKey, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
-import type { RumeurSinkOptions } from './options.js';
+import type {
+  RecordKey,
+  RejectedRecord,
+  Sink,
+  SinkBatch,
+  SinkRecord,
+  SinkSession,
+} from '../../contract/connectors/sink.js';
+import type { RumeurSinkOptions } from '../../contract/connectors/sink-options.js';
 import { TargetBarrier } from './rumeur-barrier.js';
 import { readPem } from './target-tls.js';
 
@@ -200,6 +207,11 @@ export class RumeurSink implements Sink {
   }
 }
 
+async function loadFingerprintTrust(fingerprint: string): Promise<{ readonly agent: object }> {
+  const { trustFingerprint } = await import('../../security/server-verification/trust-fingerprint.js');
+  return trustFingerprint(fingerprint);
+}
+
 async function connectTarget(
   { endpoints, tokenFile, caFile, fingerprint }: RumeurSinkOptions,
   { readSecret }: SinkSession,
@@ -208,7 +220,7 @@ async function connectTarget(
   const { connect } = await import('../../client/connect.js');
   const token = tokenFile === undefined ? undefined : await readSecret(tokenFile);
   const ca = caFile === undefined ? undefined : { ca: await readPem(caFile) };
-  const tls = fingerprint === undefined ? ca : (await import('../../tls.js')).trustFingerprint(fingerprint);
+  const tls = fingerprint === undefined ? ca : await loadFingerprintTrust(fingerprint);
   // The runner retries by itself, and must be able to stop between two attempts.
   return connect({ endpoints, token, tls, waitForReady: false });
 }

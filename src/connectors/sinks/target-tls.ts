@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { SinkTlsFiles } from './options.js';
+import type { SinkTlsFiles } from '../../contract/connectors/sink-options.js';
 
 const TLS_PROTOCOLS = ['https:', 'rediss:', 'tls:'];
 

@@ -12,8 +12,15 @@ import { isByteArray } from '../../contract/bytes-value.js';
 import { assert, RumeurError } from '../../model/base/errors.js';
 import { stringifyWith } from '../exact-values.js';
 import { toKeyText } from '../records.js';
-import type { CopyMarker, RejectedRecord, Sink, SinkBatch, SinkRecord, SinkSession } from '../sink.js';
-import type { WebhookSinkOptions } from './options.js';
+import type {
+  CopyMarker,
+  RejectedRecord,
+  Sink,
+  SinkBatch,
+  SinkRecord,
+  SinkSession,
+} from '../../contract/connectors/sink.js';
+import type { WebhookSinkOptions } from '../../contract/connectors/sink-options.js';
 import { explainTlsError, readTlsOptions, type TargetTlsOptions } from './target-tls.js';
 import { readTargetUrl } from './target-url.js';
 

@@ -2,7 +2,7 @@
 import { configError } from '../../config/config-errors.js';
 import { type Config, type ConfigInput, parseConfig } from '../../config/config.js';
 import { loadConfig } from '../../config/load-config.js';
-import { isSink } from '../../connectors/definition.js';
+import { isSink } from '../../contract/connectors/definition.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { hashText } from '../../model/idempotency-record-keys.js';
 

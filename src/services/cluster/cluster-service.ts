@@ -13,7 +13,7 @@ import { parseAddedPeer } from '../../config/dns-peers.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { JoinResult } from '../../model/security/join-result.js';
-import type { QueryResult } from '../diagnostics/cluster-status-query.js';
+import type { QueryResult } from '../diagnostics/cluster-query.js';
 import type { Admissions } from './invite-and-evict.js';
 import { PeerRemoval, type VoterReplacer } from './peer-removal.js';
 import { type Survey, takeSurvey } from './survey.js';

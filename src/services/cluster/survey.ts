@@ -8,7 +8,7 @@ import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
 import type { CopyState } from '../../model/placement/copy-state.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
-import type { QueryResult } from '../diagnostics/cluster-status-query.js';
+import type { QueryResult } from '../diagnostics/cluster-query.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 
 /** No further query starts after this time, so that a hostile peer cannot delay a command for longer. */

@@ -7,7 +7,7 @@ import { hasUncoveredDeletes } from '../../replica/core/bucket-state.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../protocol/limits.js';
 import type { TracedWrite } from '../../protocol/messages.js';
 import type { ProvenanceLog } from './provenance-log.js';
-import type { LocalMetrics } from './metrics-history-recorder.js';
+import type { LocalMetrics } from './metrics-recorder.js';
 import { MAX_LISTED_PEERS } from '../../contract/limits.js';
 import type {
   Checkup,

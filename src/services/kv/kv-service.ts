@@ -26,7 +26,7 @@ import type { ChangeList, Delivery, OpResult } from '../../replica/core/inputs-a
 import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.js';
-import type { LatencyTracker } from '../status/write-latency-tracker.js';
+import type { LatencyTracker } from '../status/latency-tracker.js';
 import { type BucketEngine, type KvDependencies, requireFeature } from './engines/bucket-engine.js';
 import { ConsensusEngine } from './engines/consensus-engine.js';
 import { SetEngine } from './engines/set-engine.js';

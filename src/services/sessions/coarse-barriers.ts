@@ -14,7 +14,7 @@ import { stampMillis } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
-import type { QueryResult } from '../diagnostics/cluster-status-query.js';
+import type { QueryResult } from '../diagnostics/cluster-query.js';
 import { type CoverageCheck, RowEvidence } from './row-evidence.js';
 
 const MAX_BARRIERS = 512;

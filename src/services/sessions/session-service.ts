@@ -35,7 +35,7 @@ import { VersionVector } from '../../model/vector/version-vector.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
-import type { QueryResult } from '../diagnostics/cluster-status-query.js';
+import type { QueryResult } from '../diagnostics/cluster-query.js';
 import type { ReadContext } from '../kv/reads/reader-provider.js';
 import type { StatusService } from '../status/status-service.js';
 import { type CompletedCall, findDependencies, listWrittenDots, NO_CAUSES } from './call-dependencies.js';

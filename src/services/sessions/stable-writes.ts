@@ -11,7 +11,7 @@ import { stampMillis } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { isEvicted, type MemberRecord } from '../../protocol/member-records.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
-import type { QueryResult } from '../diagnostics/cluster-status-query.js';
+import type { QueryResult } from '../diagnostics/cluster-query.js';
 
 /** How long a view is reused, in milliseconds. */
 const REFRESH_MS = 1_000;

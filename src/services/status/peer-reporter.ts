@@ -3,8 +3,8 @@ import { listStoredNames, toUserName } from '../../model/placement/stored-names.
 import { type Access, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
-import { toDisplayName } from './bucket-names.js';
-import type { Readiness } from './health.js';
+import { toDisplayName } from './display-names.js';
+import type { Readiness } from './health-checker.js';
 
 const MAX_REPORTED_PEERS = 64;
 /** How long probes without a list of peers reuse one summary. Its cost grows with the number of peers. */

@@ -12,13 +12,13 @@ import type { Keyring } from '../../security/credentials-and-trust.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.js';
 import type { BucketNames } from '../placement/bucket-names.js';
-import { nameReplication } from './bucket-names.js';
-import { HealthChecker, type Readiness, ReadinessWaiter } from './health.js';
+import { nameReplication } from './display-names.js';
+import { HealthChecker, type Readiness, ReadinessWaiter } from './health-checker.js';
 import { type PlacementReport, reportPlacement } from './placement-report.js';
 import { PeerReporter } from './peer-reporter.js';
 import { summarizeTransactions } from './pending-transactions.js';
-import { filterByBucket } from './single-bucket-status.js';
-import type { LatencyTracker } from './write-latency-tracker.js';
+import { filterByBucket } from './filter-by-bucket.js';
+import type { LatencyTracker } from './latency-tracker.js';
 
 /** The dependencies of `StatusService`. */
 export interface StatusDependencies {

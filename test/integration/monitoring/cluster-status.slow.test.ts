@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { WebSocketServer } from 'ws';
-import { runHealthChecks } from '../../../console/network/health-checks.js';
+import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
 import { type ConfigInput, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli, Cluster } from '../../tools/peer-process.js';

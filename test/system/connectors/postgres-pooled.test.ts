@@ -1,7 +1,7 @@
 /** The PostgreSQL sink behind PgBouncer, with tables that round, change and stall. */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import pg from 'pg';
-import type { SinkSession } from '../../../src/connectors/sink.js';
+import type { SinkSession } from '../../../src/contract/connectors/sink.js';
 import { eventually } from '../../tools/eventually.js';
 import { PgBouncer } from '../../tools/pgbouncer.js';
 import { Postgres } from '../../tools/postgres.js';

@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
-import type { Sink, SinkRecord, SinkSession } from '../../../src/connectors/sink.js';
+import type { Sink, SinkRecord, SinkSession } from '../../../src/contract/connectors/sink.js';
 import { PostgresSink } from '../../../src/connectors/sinks/postgres.js';
 import { Postgres } from '../../tools/postgres.js';
 import { createRecord, describeSink, WRONG_SECRET } from '../../integration/connectors/sinks/sink.suite.js';

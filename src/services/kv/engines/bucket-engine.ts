@@ -12,7 +12,7 @@ import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { Engine } from '../../../runtime/replica-engine-interface.js';
 import type { ConsensusService } from '../../consensus/consensus-service.js';
 import type { EphemeralService } from '../../ephemeral/ephemeral-service.js';
-import type { LatencyTracker } from '../../status/write-latency-tracker.js';
+import type { LatencyTracker } from '../../status/latency-tracker.js';
 import type { TtlTracker } from '../ttl-tracker.js';
 import type { ReadContext } from '../reads/reader-provider.js';
 import { toUserName } from '../../../model/placement/stored-names.js';

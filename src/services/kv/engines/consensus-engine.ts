@@ -12,7 +12,7 @@ import type {
 import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
 import type { Engine } from '../../../runtime/replica-engine-interface.js';
 import type { ConsensusBucket } from '../../consensus/consensus-bucket.js';
-import type { LatencyTracker } from '../../status/write-latency-tracker.js';
+import type { LatencyTracker } from '../../status/latency-tracker.js';
 import { type BucketEngine, requireFeature } from './bucket-engine.js';
 
 /** The engine of a leader bucket. Every write is a proposal, and reads wait for a consistent state. */

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type ConnectorDefinition, parseConnector } from '../../../../src/connectors/definition.js';
+import { type ConnectorDefinition, parseConnector } from '../../../../src/contract/connectors/definition.js';
 import {
   getConnector,
   resyncConnector,
@@ -13,7 +13,13 @@ import {
 } from '../../../../src/connectors/index.js';
 import { encodeExact, toRecordContent } from '../../../../src/connectors/exact-values.js';
 import { loadSink } from '../../../../src/connectors/load-sink.js';
-import type { RecordKey, Sink, SinkBatch, SinkRecord, SinkSession } from '../../../../src/connectors/sink.js';
+import type {
+  RecordKey,
+  Sink,
+  SinkBatch,
+  SinkRecord,
+  SinkSession,
+} from '../../../../src/contract/connectors/sink.js';
 import type { Json } from '../../../../src/contract/types/options.js';
 import { Peer, RumeurError } from '../../../../src/index.js';
 import { eventually } from '../../../tools/eventually.js';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { parseResponse, type PeerResponse } from '../../../../src/services/diagnostics/response-collector.js';
-import { MetricsRecorder } from '../../../../src/services/diagnostics/metrics-history-recorder.js';
+import { MetricsRecorder } from '../../../../src/services/diagnostics/metrics-recorder.js';
 import type { WriteArrival } from '../../../../src/contract/schemas/diagnostics.js';
 import { LagTable } from '../../../../src/services/diagnostics/lag-table.js';
 import { TraceSampler, TraceBuilder } from '../../../../src/services/diagnostics/write-tracing.js';

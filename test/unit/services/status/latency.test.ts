@@ -3,7 +3,7 @@ import {
   LatencyTracker,
   PEER_FAULTS,
   WindowedHistogram,
-} from '../../../../src/services/status/write-latency-tracker.js';
+} from '../../../../src/services/status/latency-tracker.js';
 import { ERROR_CODES, type ErrorCode, RumeurError } from '../../../../src/model/base/errors.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
 import { HTTP_STATUSES } from '../../../../src/server/http/errors.js';

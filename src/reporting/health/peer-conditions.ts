@@ -1,10 +1,10 @@
-import { DIAL_FAILURES } from '../../src/model/links/dial-failures.js';
-import type { PeerSummary, ClusterStatus, ClusterPeer } from '../../src/contract/schemas/diagnostics.js';
-import { LAG_THRESHOLD_MS } from '../../src/contract/limits.js';
-import { getOrCreate } from '../../src/model/base/collections.js';
-import type { Leadership } from '../../src/model/consensus/leadership.js';
-import type { HealthState } from '../base/health-state.js';
-import { formatDuration, formatNumber, formatElapsed, sum } from '../base/format.js';
+import { DIAL_FAILURES } from '../../model/links/dial-failures.js';
+import type { PeerSummary, ClusterStatus, ClusterPeer } from '../../contract/schemas/diagnostics.js';
+import { LAG_THRESHOLD_MS } from '../../contract/limits.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import type { Leadership } from '../../model/consensus/leadership.js';
+import type { HealthState } from './health-state.js';
+import { formatDuration, formatNumber, formatElapsed, sum } from '../format.js';
 
 /*
  * Derives the condition of each peer from the cluster status. The headline, the map and the lists all use

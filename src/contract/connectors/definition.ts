@@ -1,10 +1,10 @@
 /** The definition of a connector. The config loads this file, so it must not load the runner or a sink. */
 import * as z from 'zod';
-import { MAX_TTL_MS } from '../contract/limits.js';
-import { RumeurError } from '../model/base/errors.js';
-import { CONNECTORS_BUCKET } from '../model/base/ids.js';
+import { MAX_TTL_MS } from '../limits.js';
+import { RumeurError } from '../../model/base/errors.js';
+import { CONNECTORS_BUCKET } from '../../model/base/ids.js';
 import type { ExactJson, RecordKey, Sink } from './sink.js';
-import { sinkOptions } from './sinks/options.js';
+import { sinkOptions } from './sink-options.js';
 
 const CONNECTOR_NAME = /^[a-z0-9][a-z0-9_-]{0,63}$/;
 const HOUR_MS = 3_600_000;

@@ -1,7 +1,7 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { StatusResponse, StatusRequest } from '../../protocol/messages.js';
 import { readLocalMetrics, buildNodeSummary, type SummaryRequest } from './node-summary.js';
-import { SAMPLE_INTERVAL_MS } from './metrics-history-recorder.js';
+import { SAMPLE_INTERVAL_MS } from './metrics-recorder.js';
 import type { Fault } from '../../contract/demo-fault.js';
 import type {
   Checkup,
@@ -11,7 +11,7 @@ import type {
   Trace,
   WriteId,
 } from '../../contract/schemas/diagnostics.js';
-import type { ClusterQuery, MonitorContext, QueryResult } from './cluster-status-query.js';
+import type { ClusterQuery, MonitorContext, QueryResult } from './cluster-query.js';
 
 /** Queries the status of other peers, answers their status queries, and samples this peer's metrics. */
 export class ClusterMonitor {
@@ -71,7 +71,7 @@ export class ClusterMonitor {
 
   /** Loads the query code and its schemas on first use. */
   async #loadQuery(): Promise<ClusterQuery> {
-    const { ClusterQuery } = await import('./cluster-status-query.js');
+    const { ClusterQuery } = await import('./cluster-query.js');
     return (this.#query ??= new ClusterQuery(this.#context));
   }
 

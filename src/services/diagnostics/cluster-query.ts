@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RumeurError } from '../../model/base/errors.js';
 import type { TracedWrite } from '../../protocol/messages.js';
-import { nameClusterStatus, nameWrite } from '../status/bucket-names.js';
+import { nameClusterStatus, nameWrite } from '../status/display-names.js';
 import { omitLocalBuckets, ResponseCollector, type PeerResponse } from './response-collector.js';
-import type { MetricsRecorder } from './metrics-history-recorder.js';
+import type { MetricsRecorder } from './metrics-recorder.js';
 import { type ExpectedPeer, findMissing, LagTable } from './lag-table.js';
 import { toWriteKey, TraceSampler, TraceBuilder } from './write-tracing.js';
 import type { DemoTopology, ClusterStatus, Trace, WriteId } from '../../contract/schemas/diagnostics.js';
-import type { FaultInjector } from './demo-fault-interface.js';
+import type { FaultInjector } from './fault-injector.js';
 import type { ReplicaInput } from '../../replica/core/inputs-and-effects.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { CHECKUP_TIMEOUT_MS, Checkups, type CheckupContext } from './checkup.js';

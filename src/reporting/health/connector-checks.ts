@@ -1,6 +1,6 @@
-import type { ConnectorStatus } from '../../src/contract/schemas/connectors.js';
-import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
-import { formatDuration, formatElapsed, formatNumber, pluralize } from '../base/format.js';
+import type { ConnectorStatus } from '../../contract/schemas/connectors.js';
+import type { ClusterStatus } from '../../contract/schemas/diagnostics.js';
+import { formatDuration, formatElapsed, formatNumber, pluralize } from '../format.js';
 
 /** The same limit as in the alert `RumeurConnectorLagging`. */
 const MAX_LAG_MS = 300_000;

@@ -1,6 +1,6 @@
 /* Describes the placement of a bucket, in the same words for the console and the CLI. */
-import type { BucketDetails, PlacementSummary } from '../../src/contract/schemas/buckets.js';
-import { getOrCreate } from '../../src/model/base/collections.js';
+import type { BucketDetails, PlacementSummary } from '../contract/schemas/buckets.js';
+import { getOrCreate } from '../model/base/collections.js';
 import { pluralize } from './format.js';
 
 export function describePlacement({

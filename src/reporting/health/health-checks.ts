@@ -1,9 +1,9 @@
-import { describeReplacedMember, isBackupOverdue, toWriteError } from '../../src/contract/types/health.js';
-import type { ClusterStatus, ClusterPeer } from '../../src/contract/schemas/diagnostics.js';
-import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/heap-pressure-levels.js';
-import { describeProgress } from '../base/placement.js';
-import type { HealthState } from '../base/health-state.js';
-import { formatDuration, formatNumber, formatElapsed, formatList, pluralize, sum } from '../base/format.js';
+import { describeReplacedMember, isBackupOverdue, toWriteError } from '../../contract/types/health.js';
+import type { ClusterStatus, ClusterPeer } from '../../contract/schemas/diagnostics.js';
+import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/heap-pressure-levels.js';
+import { describeProgress } from '../describe-placement.js';
+import type { HealthState } from './health-state.js';
+import { formatDuration, formatNumber, formatElapsed, formatList, pluralize, sum } from '../format.js';
 import { listBucketWarnings, listOwnBuckets } from './bucket-checks.js';
 import { listConnectorProblems } from './connector-checks.js';
 import {

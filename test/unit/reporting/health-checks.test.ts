@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { runHealthChecks } from '../../../console/network/health-checks.js';
+import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
 import type {
   PeerSummary,
   BucketSummary,

@@ -1,6 +1,6 @@
-import type { NamedBucketWarning } from '../../src/contract/schemas/buckets.js';
-import type { BucketSummary, ClusterPeer, ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
-import { getOrCreate } from '../../src/model/base/collections.js';
+import type { NamedBucketWarning } from '../../contract/schemas/buckets.js';
+import type { BucketSummary, ClusterPeer, ClusterStatus } from '../../contract/schemas/diagnostics.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import { listRespondingPeers } from './peer-conditions.js';
 
 export interface ReportedWarning extends NamedBucketWarning {
