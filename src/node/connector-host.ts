@@ -66,7 +66,7 @@ export class ConnectorHost {
     const fields = { event: 'connector', connector: name };
     try {
       // A peer that has not caught up could create a second state bucket, or sweep keys that it lacks.
-      await unlessAborted(signal, () => dispatcher.defaultCaller.service.status.whenReady(Infinity));
+      await unlessAborted(signal, () => dispatcher.defaultCaller.services.status.whenReady(Infinity));
       this.#checkRole();
       await runConnector(this.#db, name, definition, {
         signal,

@@ -101,6 +101,7 @@ export function createServices(environment: ServiceEnvironment): Services {
       ({ RestoreService }) => new RestoreService({ ...shared, kv }),
     ));
   return {
+    engine,
     placement,
     kv,
     ephemeral,

@@ -6,8 +6,8 @@ import type { Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
 import { formatChange, STORED_CODEC } from '../contract/value-codec.js';
 import { StreamBuffer } from '../contract/stream-buffer.js';
 import { type RowChange, type FeedBatch, toCursorField } from '../contract/types/watch-and-topic-events.js';
-import { LOCAL_ROUTER } from '../services/placement/local-router.js';
-import type { Caller, Dispatcher } from '../services/dispatcher.js';
+import { createLocalRouter } from '../services/placement/local-router.js';
+import type { FullCaller, Dispatcher } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
 import { Bookmark } from '../services/watch/cursor-cache.js';
 import { openFeed, RoutedWatch, type StreamScope } from '../services/watch/routed-streams.js';
@@ -18,22 +18,24 @@ import { openFeed, RoutedWatch, type StreamScope } from '../services/watch/route
  */
 const MAX_LOCAL_PAGE_BYTES = 2 ** 20;
 
-/** @param service replaces the dispatcher's services, for example to read from a snapshot */
+/** @param services replaces the dispatcher's services, for example to read from a snapshot */
 export function createLocalInvoker(
   dispatcher: Dispatcher,
   close: () => Promise<void>,
-  service = dispatcher.defaultCaller.service,
+  services = dispatcher.defaultCaller.services,
 ): Invoker {
   // The `Database` facade in this process has already validated and encoded the values, so `encode` returns
   // them unchanged.
   const codec = { ...STORED_CODEC, encode: (text: unknown) => text as string };
-  const caller: Caller = {
-    ...dispatcher.defaultCaller,
-    service,
-    ...(service !== dispatcher.defaultCaller.service && { router: LOCAL_ROUTER }),
+  const { defaultCaller } = dispatcher;
+  const isSnapshot = services !== defaultCaller.services;
+  const caller: FullCaller = {
+    ...defaultCaller,
+    services,
+    router: isSnapshot ? createLocalRouter(services.engine) : defaultCaller.router,
     codec,
     maxPageBytes: MAX_LOCAL_PAGE_BYTES,
-    getOwner: () => service.ephemeral.embeddedOwner,
+    getOwner: () => services.ephemeral.embeddedOwner,
   };
   return {
     limits: caller.limits,
@@ -45,11 +47,11 @@ export function createLocalInvoker(
         source = opened;
         return '';
       };
-      const watches: Caller['watches'] = {
+      const watches: FullCaller['watches'] = {
         start: (bucket, prefix, _raw, since) =>
           keep(openWatch(new RoutedWatch(caller, { bucket, prefix }, since))),
         follow: (bucket, prefix, since) => keep(readFeed(caller, { bucket, prefix }, since)),
-        subscribe: (pattern) => keep(openSubscription(service, pattern)),
+        subscribe: (pattern) => keep(openSubscription(services, pattern)),
         stop: () => false,
       };
       // Only a session or a remote holder can delay the start.
@@ -92,7 +94,7 @@ const openSubscription = ({ pubsub }: Services, pattern: string): StreamSource =
   new StreamBuffer((push) => pubsub.subscribe(pattern, (one) => push({ ...one }, one.message.length)));
 
 /** Opens a change feed. It needs no buffer, because the reader pulls changes from the store on demand. */
-function readFeed(caller: Caller, scope: StreamScope, since: string): StreamSource {
+function readFeed(caller: FullCaller, scope: StreamScope, since: string): StreamSource {
   const ending = new AbortController();
   const items = flattenFeed(openFeed(caller, scope, since, ending.signal));
   return {

@@ -19,7 +19,7 @@ import {
 import { getBucket, type Options } from '../contract/shared-options.js';
 import type { Argument, InferOptions, OptionSet, ParseContext } from '../contract/parameter-builders.js';
 import type { LocalOwner } from './ephemeral/local-owner.js';
-import type { Services } from './services.js';
+import type { ServiceName, Services } from './services.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { WriteOp } from '../model/write-op.js';
 import type { WriteResult } from '../contract/types/rows.js';
@@ -48,7 +48,7 @@ export interface AuthContext {
   /** Authorizes, runs and audits an operation. @throws `UNAUTHENTICATED`, `FORBIDDEN`, `RATE_LIMITED` */
   perform(
     operation: Operation,
-    caller: Caller,
+    caller: Caller<'consensus'>,
     args: readonly unknown[],
     options: Options,
   ): MaybePromise<Reply>;
@@ -104,10 +104,13 @@ export interface RoutedCall<R = Reply> {
   runRemote(channel: Channel): Promise<R>;
 }
 
+/** The services that every route may use. */
+type RoutingService = 'engine' | 'placement' | 'sessions';
+
 /** Sends a call to the shards that it concerns, and combines their replies. */
 export type CallRouter<R> = (
   operation: Operation<R>,
-  caller: Caller,
+  caller: Caller<RoutingService>,
   args: readonly unknown[],
   options: Options,
   bucket: string,
@@ -134,9 +137,9 @@ export interface Router {
   callAdmin(call: RoutedCall['runRemote']): MaybePromise<Reply>;
 }
 
-/** The client or program that calls a handler. */
-export interface Caller extends ParseContext {
-  readonly service: Services;
+/** The client or program that calls a handler. `S` names the services that the receiving code may use. */
+export interface Caller<S extends ServiceName = never> extends ParseContext {
+  readonly services: Pick<Services, S>;
   readonly router: Router;
   readonly auth: AuthContext;
   /** Present only if the caller has a connection. */
@@ -161,6 +164,15 @@ export interface Caller extends ParseContext {
   disconnectSignal?(): AbortSignal;
 }
 
+/** A caller as a transport builds it, with all services. */
+export type FullCaller = Caller<ServiceName>;
+
+/**
+ * One operation may run another that uses other services. That is safe, because every caller derives from
+ * `Dispatcher.defaultCaller`, and only its type is narrowed.
+ */
+const widen = (caller: Caller): FullCaller => caller as FullCaller;
+
 export interface Operation<R = Reply> extends OperationSpec {
   /** Routes the call by the user's bucket name, and executes it. The options must be valid. */
   readonly run: (caller: Caller, args: readonly unknown[], options: Options) => MaybePromise<R>;
@@ -175,8 +187,8 @@ export interface Operation<R = Reply> extends OperationSpec {
   readonly ndjsonVariant?: Operation;
 }
 
-type Handler<A extends readonly Argument[], O extends OptionSet, R = Reply> = (
-  caller: Caller,
+type Handler<A extends readonly Argument[], O extends OptionSet, R, S extends ServiceName> = (
+  caller: Caller<NoInfer<S>>,
   args: { readonly [I in keyof A]: A[I] extends Argument<infer T> ? T : never },
   options: InferOptions<O>,
 ) => MaybePromise<R>;
@@ -224,16 +236,20 @@ export interface RowsReply {
   readonly value: AsyncIterable<readonly unknown[]>;
 }
 
-export interface Definition<A extends readonly Argument[], O extends OptionSet, R = Reply> extends Omit<
-  OperationSpec,
-  'args' | 'options'
-> {
+export interface Definition<
+  A extends readonly Argument[],
+  O extends OptionSet,
+  R,
+  S extends ServiceName,
+> extends Omit<OperationSpec, 'args' | 'options'> {
   readonly args?: A;
   readonly options?: O;
+  /** The services that the handler receives. The compiler rejects the use of any other. */
+  readonly uses?: readonly S[];
   /** Receives the parsed arguments and validated options. A read should return synchronously when it can. */
-  readonly handler: Handler<A, O, R>;
+  readonly handler: Handler<A, O, R, S>;
   /** Used instead of `handler` for HTTP requests. */
-  readonly httpHandler?: Handler<A, O, R>;
+  readonly httpHandler?: Handler<A, O, R, S>;
   /** Set for a scan whose pages an HTTP client can request as one NDJSON stream. */
   readonly streamsPages?: R extends Reply<readonly unknown[]> ? true : never;
   /** Replaces `Router.route` for this operation. */
@@ -254,14 +270,15 @@ export interface Definition<A extends readonly Argument[], O extends OptionSet, 
  * that the limit on bytes in flight applies. It must decode stored values with `caller.codec`.
  *
  * If the resource belongs to one bucket, `options.bucket` is the stored name of a copy that this peer serves.
- * Any other handler receives the user's name, and must resolve it with `service.placement`.
+ * Any other handler receives the user's name, and must resolve it with the placement service.
  */
 export function defineOperation<
   N extends OperationName,
   const A extends readonly Argument[] = readonly [],
   O extends OptionSet = Readonly<Record<string, never>>,
->(definition: Definition<A, O, HandlerReply<NoInfer<N>>> & MatchesMap<N, A, O>): Operation {
-  return buildOperation<A, O, HandlerReply<N>>(definition);
+  S extends ServiceName = never,
+>(definition: Definition<A, O, HandlerReply<NoInfer<N>>, S> & MatchesMap<N, A, O>): Operation {
+  return buildOperation<A, O, HandlerReply<N>, S>(definition);
 }
 
 /** Like `defineOperation`, but also accepts an operation that is not in `OperationMap`. */
@@ -269,28 +286,34 @@ export function buildOperation<
   const A extends readonly Argument[] = readonly [],
   O extends OptionSet = Readonly<Record<string, never>>,
   R extends Reply = Reply,
->({ handler, httpHandler, streamsPages, route, ...definition }: Definition<A, O, R>): Operation<R> {
+  S extends ServiceName = never,
+>({ handler, httpHandler, streamsPages, route, ...definition }: Definition<A, O, R, S>): Operation<R> {
   const spec: OperationSpec = { args: [], options: {}, ...definition };
   const needsLeader = accessesLeader(spec);
   const isRouted = !spec.isLocal && (needsLeader || accessesKeys(spec) || spec.resource === 'rangeContent');
   const access = spec.access === 'read' ? 'read' : 'write';
-  const bind = (handle: Handler<A, O, R>): Operation<R> => {
-    const execute: Operation<R>['run'] = (caller, given, options) => {
-      const args = spec.args.map((argument, i) => argument.parse(given[i], caller, options));
-      return options.session === undefined || !accessesKeys(spec)
-        ? handle(caller, args as Parameters<typeof handle>[1], options as InferOptions<O>)
-        : caller.service.sessions.run(spec, caller, args, options, handle as unknown as Operation<R>['run']);
+  const bind = (handle: Handler<A, O, R, S>): Operation<R> => {
+    // The values that `execute` passes have the types that the definition declares.
+    const handleParsed = handle as unknown as Operation<R>['run'];
+    const execute: Operation<R>['run'] = (caller, rawArgs, options) => {
+      const args = spec.args.map((argument, i) => argument.parse(rawArgs[i], caller, options));
+      const usesSession = options.session !== undefined && accessesKeys(spec);
+      if (!usesSession) return handleParsed(caller, args, options);
+      const { sessions } = widen(caller).services;
+      return sessions.run(spec, caller, args, options, handleParsed);
     };
-    const run: Operation<R>['run'] = (caller, given, options) => {
-      const { placement, consensus } = caller.service;
+    const run: Operation<R>['run'] = (narrowCaller, rawArgs, options) => {
+      const caller = widen(narrowCaller);
+      const { placement, consensus } = caller.services;
       const bucket = needsLeader ? (options.bucket ?? consensus.findDefaultName()) : getBucket(options);
-      if (bucket === undefined || placement.isPlain(bucket)) {
-        if (bucket !== undefined) placement.checkPlainAccess(bucket, access);
-        return execute(caller, given, options);
+      // The handler reports that there is no default leader bucket.
+      if (bucket === undefined) return execute(caller, rawArgs, options);
+      if (placement.isPlain(bucket)) {
+        placement.checkPlainAccess(bucket, access);
+        return execute(caller, rawArgs, options);
       }
-      return route
-        ? route(operation, caller, given, options, bucket)
-        : caller.router.route(operation, caller, given, options, bucket);
+      if (route) return route(operation, caller, rawArgs, options, bucket);
+      return caller.router.route(operation, caller, rawArgs, options, bucket);
     };
     const operation: Operation<R> = { ...spec, isRouted, execute, run: isRouted ? run : execute };
     return operation;
@@ -315,7 +338,7 @@ const MAX_STREAM_PAGE_BYTES = 2 ** 16;
  * fails before the response starts.
  */
 async function readAllPages(scan: Scan, caller: Caller, given: Options): Promise<Reply & RowsReply> {
-  const { placement, sessions } = caller.service;
+  const { placement, sessions } = widen(caller).services;
   const name = getBucket(given);
   // The qualified name keeps the scan from continuing in a new bucket of the same name.
   const bucket = placement.isPlain(name) ? name : toQualifiedName(placement.resolve(name));

@@ -5,7 +5,7 @@
  * Arguments are parsed after authorization, so the peer encodes no values for an unauthorized caller. The
  * request metrics record the outcome of every step after validation, including a rejection by the authorizer.
  *
- * A transport must authenticate its client and build a `Caller` from `defaultCaller`. It must replace at
+ * A transport must authenticate its client and build its caller from `defaultCaller`. It must replace at
  * least `auth`, because the default has all permissions. The transport then calls `auth.countRequest()`,
  * looks up the operation and calls `dispatch`. It serializes the reply itself, and must pass every error
  * through `auth.redactError()` before sending it.
@@ -29,8 +29,8 @@ import { DIAGNOSTICS_OPERATIONS } from './diagnostics/operations.js';
 import { EPHEMERAL_OPERATIONS } from './ephemeral/operations.js';
 import { KV_OPERATIONS } from './kv/operations.js';
 import { Meter } from './operation-metrics.js';
-import type { Caller, Operation } from './define-operation.js';
-import { LOCAL_ROUTER } from './placement/local-router.js';
+import type { FullCaller, Operation } from './define-operation.js';
+import { createLocalRouter } from './placement/local-router.js';
 import { PLACEMENT_OPERATIONS } from './placement/operations.js';
 import { PUBSUB_OPERATIONS } from './pubsub/operations.js';
 import { RESTORE_OPERATIONS } from './restore/operations.js';
@@ -47,7 +47,7 @@ export { ConnectionWatches, type WatchListener } from './watch/connection-watche
 export { ConnectionSession } from './sessions/connection-session.js';
 export type { LocalOwner } from './ephemeral/local-owner.js';
 export type { Services } from './services.js';
-export type { Caller, Operation, AuthContext, RowsReply } from './define-operation.js';
+export type { Caller, FullCaller, Operation, AuthContext, RowsReply } from './define-operation.js';
 
 /** All operations, in the order of the reference docs. */
 export const OPERATIONS: readonly Operation[] = [
@@ -110,16 +110,16 @@ export class Dispatcher {
   /** Measures the requests of network clients. */
   readonly meter = new Meter();
   /** A caller with all permissions and no quotas. Transports copy it and override fields. */
-  readonly defaultCaller: Caller;
+  readonly defaultCaller: FullCaller;
 
-  constructor(service: Services, limits: ValueLimits, router = LOCAL_ROUTER) {
+  constructor(services: Services, limits: ValueLimits, router = createLocalRouter(services.engine)) {
     this.defaultCaller = {
-      service,
+      services,
       router,
       limits,
       codec: WIRE_CODEC,
       auth: ALLOW_ALL,
-      write: (bucket, ops, options) => service.kv.write(bucket, ops, options),
+      write: (bucket, ops, options) => services.kv.write(bucket, ops, options),
       trackWrite: (_bytes, write) => write(),
     };
   }
@@ -129,7 +129,7 @@ export class Dispatcher {
    * @throws RumeurError, either synchronously or as a rejection
    */
   dispatch(
-    caller: Caller,
+    caller: FullCaller,
     operation: Operation,
     args: readonly unknown[],
     given?: unknown,
@@ -146,7 +146,7 @@ export class Dispatcher {
     name: N,
     args: ArgsOf<N>,
     given?: unknown,
-    caller?: Caller,
+    caller?: FullCaller,
   ): MaybePromise<ReplyOf<N, E>>;
   call(
     name: string,

@@ -1,5 +1,5 @@
 /**
- * The services of a running peer, one for each feature. Operation handlers and transports use them.
+ * The services of a running peer, one for each feature. An operation names the ones that it uses.
  * `node/create-services.ts` builds them.
  *
  * Services do not validate keys and values. The caller must do that first, with
@@ -7,6 +7,7 @@
  * also throw synchronously.
  */
 import type { DecommissionProgress } from '../contract/schemas/lock-and-admin-replies.js';
+import type { Engine } from '../runtime/replica-engine-interface.js';
 import type { Tokens } from './auth/tokens.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { ConnectorStatus } from '../contract/schemas/connectors.js';
@@ -25,7 +26,11 @@ import type { StatusService } from './status/status-service.js';
 import type { PendingFinishes } from './transactions/pending-finishes.js';
 import type { WatchService } from './watch/watch-service.js';
 
+export type ServiceName = keyof Services;
+
 export interface Services {
+  /** The replica of this peer, on which all other services build. */
+  readonly engine: Engine;
   readonly placement: PlacementService;
   readonly kv: KvService;
   readonly ephemeral: EphemeralService;

@@ -13,7 +13,7 @@ import { renderLine } from '../../contract/value-codec.js';
 import { accessesKeys, type Reply } from '../../contract/operation.js';
 import { getBucket } from '../../contract/shared-options.js';
 import type {
-  Caller,
+  FullCaller,
   Dispatcher,
   Operation,
   RowsReply,
@@ -62,7 +62,7 @@ const STREAM_SENDERS = { changes: sendChanges, messages: sendTopics };
 export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Promise<RequestListener> {
   const { limits, allowedOrigins, report, httpAuth } = options;
   const { defaultCaller, meter } = dispatcher;
-  const { service } = defaultCaller;
+  const { services } = defaultCaller;
   const app: FastifyInstance = fastify({
     // Leaves room for a batch with several values of the maximum size.
     bodyLimit: 4 * limits.valueBytes + 2 ** 20,
@@ -87,7 +87,7 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
       exposedHeaders: ['etag', 'retry-after', SESSION_HEADER],
     });
   }
-  httpAuth?.guard(app, service);
+  httpAuth?.guard(app, services);
   app.addHook('onRequest', (request, _reply, done) => {
     checkQueryEncoding(request.url);
     done();
@@ -115,9 +115,9 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
   for (const { url, items, operation } of STREAMS) {
     app.get(url, (request, reply) => STREAM_SENDERS[items](defaultCaller, operation, request, reply));
   }
-  addProbes(app, service);
-  addMetrics(app, service, { ...options, meter });
-  addDocsRoutes(app, service, options.name);
+  addProbes(app, services);
+  addMetrics(app, services, { ...options, meter });
+  addDocsRoutes(app, services, options.name);
   await app.ready();
   return (request, response) => app.routing(request, response);
 }
@@ -150,7 +150,12 @@ const reserveBodyBytes: preParsingHookHandler = (request, reply, body, next) => 
  * returned a promise or the reply (which is thenable), Fastify would add a dozen listeners to track each
  * response.
  */
-function serve(dispatcher: Dispatcher, caller: Caller, request: FastifyRequest, reply: FastifyReply): void {
+function serve(
+  dispatcher: Dispatcher,
+  caller: FullCaller,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): void {
   const response = respond(dispatcher, caller, request, reply);
   if (response instanceof Promise) {
     response.catch(
@@ -161,7 +166,7 @@ function serve(dispatcher: Dispatcher, caller: Caller, request: FastifyRequest, 
 
 function respond(
   dispatcher: Dispatcher,
-  caller: Caller,
+  caller: FullCaller,
   request: FastifyRequest,
   reply: FastifyReply,
 ): MaybePromise<unknown> {
@@ -171,7 +176,7 @@ function respond(
   const parsed = parseRequest(
     found,
     request as RequestParts,
-    (bucket) => caller.service.placement.resolve(bucket).policy.keepsSiblings,
+    (bucket) => caller.services.placement.resolve(bucket).policy.keepsSiblings,
   );
   const call = addSession(parsed, operation, request);
   if (operation.ndjsonVariant && accepts(request.raw).type(['application/json', NDJSON]) === NDJSON) {
@@ -179,7 +184,7 @@ function respond(
   }
   // Build the response context before starting the operation. `buildResponseContext` throws for an unknown
   // bucket. If the operation had already started by then, its promise would never be awaited.
-  const context = buildResponseContext(caller.service, operation, call);
+  const context = buildResponseContext(caller.services, operation, call);
   const result = execute(dispatcher, caller, operation.httpVariant ?? operation, call);
   return andThen(result, (response) => {
     setSessionHeader(reply, response);
@@ -193,7 +198,7 @@ function respond(
  */
 function execute(
   dispatcher: Dispatcher,
-  caller: Caller,
+  caller: FullCaller,
   operation: Operation,
   call: HttpCall,
 ): MaybePromise<Reply> {
@@ -212,26 +217,26 @@ function execute(
 
 /** @throws `BUCKET_UNKNOWN` */
 function buildResponseContext(
-  service: Services,
+  services: Services,
   operation: Operation,
   { subject, args, options }: HttpCall,
 ): ResponseContext {
   const hasKey = subject !== undefined && accessesKeys(operation);
-  const bucket = hasKey ? service.placement.resolve(getBucket(options)) : undefined;
+  const bucket = hasKey ? services.placement.resolve(getBucket(options)) : undefined;
   const policy = bucket?.policy;
   const hasEtag = !policy?.storesMembers && !policy?.aggregate;
   const written = operation.http?.echoesValue ? (args[1] as string | Uint8Array) : undefined;
   const stored = policy?.usesConsensus ? bucket?.stored[0] : undefined;
   // This peer may drop its copy while the call runs, which must not fail a call that has succeeded.
   const findGroup: ResponseContext['findGroup'] = () =>
-    stored && service.consensus.buckets.get(stored)?.state;
+    stored && services.consensus.buckets.get(stored)?.state;
   return { subject, hasEtag, written, findGroup };
 }
 
 /** Sends all rows as NDJSON, page by page as the client reads them. */
 async function sendRows(
   dispatcher: Dispatcher,
-  caller: Caller,
+  caller: FullCaller,
   operation: Operation,
   { args, options }: HttpCall,
   reply: FastifyReply,

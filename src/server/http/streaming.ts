@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import { formatChange, toListedValue, renderLine } from '../../contract/value-codec.js';
 import type { OperationSpec } from '../../contract/operation.js';
-import { type Caller, findStart, openFeed, resolveStreamBucket } from '../../services/dispatcher.js';
+import { type FullCaller, findStart, openFeed, resolveStreamBucket } from '../../services/dispatcher.js';
 import {
   type RowChange,
   type FeedBatch,
@@ -35,7 +35,7 @@ export const sendStream = (reply: FastifyReply, isSse: boolean, texts: AsyncIter
 
 /** `GET /changes`: the feed, as NDJSON or as server-sent events. */
 export async function sendChanges(
-  base: Caller,
+  base: FullCaller,
   operation: OperationSpec,
   request: FastifyRequest,
   reply: FastifyReply,
@@ -52,7 +52,7 @@ export async function sendChanges(
 }
 
 async function openChanges(
-  base: Caller,
+  base: FullCaller,
   operation: OperationSpec,
   request: FastifyRequest,
   reply: FastifyReply,
@@ -72,7 +72,7 @@ async function openChanges(
   };
   // This call waits for the writes of the session.
   if (session !== undefined) await findStart(caller, { bucket, prefix }, 'now', session);
-  await caller.service.watch.whenStartable(bucket, since, () => undefined);
+  await caller.services.watch.whenStartable(bucket, since, () => undefined);
   const from = (start: string): AsyncIterable<FeedBatch> =>
     openFeed(caller, { bucket, prefix }, start, controller.signal);
   const last = headers['last-event-id'];
@@ -156,7 +156,7 @@ export const getTopicPattern = ({ params }: FastifyRequest): string =>
 
 /** `GET /topics/{pattern}`: streams new messages as server-sent events or NDJSON. */
 export function sendTopics(
-  { service }: Caller,
+  { services }: FullCaller,
   operation: OperationSpec,
   request: FastifyRequest,
   reply: FastifyReply,
@@ -167,7 +167,7 @@ export function sendTopics(
   const isSse = wantsSse(request);
   const texts = new StreamBuffer<string>(
     (push) => {
-      const stop = service.pubsub.subscribe(pattern, ({ topic, message, from }) => {
+      const stop = services.pubsub.subscribe(pattern, ({ topic, message, from }) => {
         const line = renderLine({ topic, ...formatMessage(message), from });
         push(isSse ? `data: ${line}\n\n` : `${line}\n`, line.length);
       });

@@ -3,7 +3,7 @@ import type { Socket } from 'socket.io';
 import { waitAtMost } from '../../contract/abort.js';
 import { NOT_STARTED, STOPPING_EVENT } from '../../contract/client-handshake.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { type Operation, withReplayCondition } from '../../services/dispatcher.js';
+import { type Operation, type Services, withReplayCondition } from '../../services/dispatcher.js';
 
 /** How long a stopping peer waits for its cluster clients to disconnect, in milliseconds. */
 const MAX_DRAIN_MS = 3_000;
@@ -52,10 +52,14 @@ export function consumeExpiry(options: unknown): void {
 }
 
 /** Unsets the `requires` option, and returns the variant of the operation that enforces it. */
-export function consumeReplayCondition(operation: Operation, options: unknown): Operation {
+export function consumeReplayCondition(
+  placement: Services['placement'],
+  operation: Operation,
+  options: unknown,
+): Operation {
   const given = options as { requires?: unknown } | null | undefined;
   if (given?.requires !== 'leader' && given?.requires !== 'own-copy') return operation;
-  const conditional = withReplayCondition(operation, given.requires);
+  const conditional = withReplayCondition(placement, operation, given.requires);
   given.requires = undefined;
   return conditional;
 }

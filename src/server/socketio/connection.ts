@@ -3,7 +3,7 @@ import { type ErrorBody, toRumeurError, RumeurError } from '../../model/base/err
 import { estimateOpSize, type WriteOp } from '../../model/write-op.js';
 import {
   type Services,
-  type Caller,
+  type FullCaller,
   type Dispatcher,
   findOperation,
   type AuthContext,
@@ -53,10 +53,10 @@ const MAX_FREE_UPDATES = 64;
 type Ack = (body: object) => void;
 
 /** Handles the events of one client. It responds through the event's ack, or with a `failed` event. */
-export class ClientConnection implements Caller {
+export class ClientConnection implements FullCaller {
   readonly codec: ValueCodec;
-  readonly service: Services;
-  readonly router: Caller['router'];
+  readonly services: Services;
+  readonly router: FullCaller['router'];
   readonly limits: EventLimits;
   readonly auth: AuthContext;
   readonly watches: ConnectionWatches;
@@ -76,7 +76,7 @@ export class ClientConnection implements Caller {
 
   constructor(socket: Socket, auth: AuthContext, shared: ServerState) {
     this.auth = auth;
-    this.service = shared.dispatcher.defaultCaller.service;
+    this.services = shared.dispatcher.defaultCaller.services;
     this.router = shared.dispatcher.defaultCaller.router;
     this.limits = shared.limits;
     this.#shared = shared;
@@ -101,34 +101,34 @@ export class ClientConnection implements Caller {
     socket.on('disconnect', () => {
       this.watches.stopAll();
       this.#disconnected.abort();
-      if (this.#owner) this.service.ephemeral.closeOwner(this.#owner);
+      if (this.#owner) this.services.ephemeral.closeOwner(this.#owner);
     });
     if (!isLibrary) return;
     const timeoutMs: unknown = socket.handshake.auth['timeoutMs'];
     if (typeof timeoutMs === 'number' && !Number.isNaN(timeoutMs)) {
-      this.#session = new ConnectionSession(this.service.sessions, this, timeoutMs);
+      this.#session = new ConnectionSession(this.services.sessions, this, timeoutMs);
     }
     const { keyBytes, valueBytes, valueDepth } = this.limits;
     const messageBytes = maxMessageBytes(this.limits);
     socket.emit(
       LIMITS_EVENT,
       { keyBytes, valueBytes, valueDepth, messageBytes } satisfies LibraryLimits,
-      this.service.status.reporter.identity,
+      this.services.status.reporter.identity,
     );
   }
 
   getOwner(): LocalOwner {
     if (this.#owner) return this.#owner;
-    const owner = (this.#owner = this.service.ephemeral.openOwner(this.auth.callerId ?? this.#socket.id));
+    const owner = (this.#owner = this.services.ephemeral.openOwner(this.auth.callerId ?? this.#socket.id));
     // A request may run after its connection has ended, if it had to wait first.
     if (this.#socket.connected) {
       pingOwner(
         this.#socket,
-        () => owner.keys.size + this.service.ephemeral.remoteKeys.count(owner) > 0,
+        () => owner.keys.size + this.services.ephemeral.remoteKeys.count(owner) > 0,
         () => this.#outbox.terminate(),
       );
     } else {
-      this.service.ephemeral.closeOwner(owner);
+      this.services.ephemeral.closeOwner(owner);
     }
     return owner;
   }
@@ -139,7 +139,7 @@ export class ClientConnection implements Caller {
 
   write(bucket: string, ops: readonly WriteOp[], options?: Options): Promise<WriteResult[]> {
     const bytes = ops.reduce((total, op) => total + estimateOpSize(op), 0);
-    return this.trackWrite(bytes, () => this.service.kv.write(bucket, ops, options));
+    return this.trackWrite(bytes, () => this.services.kv.write(bucket, ops, options));
   }
 
   async trackWrite<T>(bytes: number, write: () => Promise<T>): Promise<T> {
@@ -186,7 +186,7 @@ export class ClientConnection implements Caller {
       const { args, options } = parseCall(operation, given);
       if (this.isClusterClient) {
         consumeExpiry(options);
-        operation = consumeReplayCondition(operation, options);
+        operation = consumeReplayCondition(this.services.placement, operation, options);
       }
       const session = usesSession(operation) ? this.#addSession(operation.name, args, options) : undefined;
       const respond = (body: Reply): void => ack?.({ ok: true, ...(session?.recordReply(body) ?? body) });
@@ -219,7 +219,7 @@ export class ClientConnection implements Caller {
 
   #probe(listsPeers: boolean, ack: Ack | undefined): void {
     if (this.#outbox.size > maxBacklogBytes(this.limits)) return this.#outbox.terminate();
-    ack?.({ ok: true, value: this.service.status.reporter.report(this.auth, listsPeers) });
+    ack?.({ ok: true, value: this.services.status.reporter.report(this.auth, listsPeers) });
   }
 
   /** @throws `OVERLOADED` */

@@ -8,13 +8,13 @@ import { formatConnectCall } from './examples.js';
  * Adds the greeting at `/`, the OpenAPI and AsyncAPI descriptions, and the reference page at `/docs`.
  * @param name the name of this peer
  */
-export function addDocsRoutes(app: FastifyInstance, service: Services, name: string): void {
+export function addDocsRoutes(app: FastifyInstance, services: Services, name: string): void {
   const getName = (request: FastifyRequest): string =>
     canReadCluster(app.getAuthContext(request)) ? name : '(withheld)';
   const getExampleBucket =
     (request: FastifyRequest) =>
     (policy: string): string => {
-      const buckets = listVisibleBuckets({ service, auth: app.getAuthContext(request) });
+      const buckets = listVisibleBuckets({ services, auth: app.getAuthContext(request) });
       return buckets.find(({ bucket }) => bucket.policy.name === policy)?.bucket.uniqueName ?? policy;
     };
   app.get('/', (request, reply) =>

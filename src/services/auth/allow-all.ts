@@ -22,11 +22,11 @@ export const canReadCluster = (auth: AuthContext): boolean => auth.isAllowed('re
  * Lists the buckets that the caller may use. It may see a bucket's statistics only if it may read
  * the whole bucket or the cluster status.
  */
-export function listVisibleBuckets({
-  service,
-  auth,
-}: Pick<Caller, 'service' | 'auth'>): { readonly bucket: ResolvedBucket; readonly mayCount: boolean }[] {
-  return service.placement.list().flatMap((bucket) => {
+export function listVisibleBuckets({ services, auth }: Pick<Caller<'placement'>, 'services' | 'auth'>): {
+  readonly bucket: ResolvedBucket;
+  readonly mayCount: boolean;
+}[] {
+  return services.placement.list().flatMap((bucket) => {
     const { name } = bucket;
     const mayCount = canReadCluster(auth) || auth.isAllowed('read', name, ALL_KEYS);
     const isAccessible = auth.isAllowed('read', name, SOME_KEY) || auth.isAllowed('write', name, SOME_KEY);

@@ -97,9 +97,9 @@ export class Authorizer implements AuthContext {
    * Checks the caller's grants. It reads no data, so a rejection does not reveal which keys exist.
    * @throws `UNAUTHENTICATED`, `FORBIDDEN`
    */
-  check(request: AccessRequest, service: Services): readonly Permission[] {
+  check(request: AccessRequest, services: Pick<Services, 'consensus'>): readonly Permission[] {
     const permissions = PERMISSION_RULES[request.operation.resource]
-      .permissions(request, service)
+      .permissions(request, services)
       .map(protectConnectors);
     const missing = permissions.find((permission) => !this.isAllowed(...permission));
     const rejection = this.#findRejection(request, missing);
@@ -127,12 +127,12 @@ export class Authorizer implements AuthContext {
 
   perform(
     operation: Operation,
-    caller: Caller,
+    caller: Caller<'consensus'>,
     args: readonly unknown[],
     options: Options,
   ): MaybePromise<Reply> {
     const request = { operation, subject: args[0], options };
-    const permissions = this.check(request, caller.service);
+    const permissions = this.check(request, caller.services);
     this.hasPerformed = true;
     const run = (): MaybePromise<Reply> =>
       this.#countPending(operation, () => operation.run(caller, args, this.#scopeIdempotencyKey(options)));

@@ -22,8 +22,9 @@ export const AUTH_OPERATIONS: readonly Operation[] = [
     resource: 'trust',
     alwaysAudited: true,
     http: { method: 'POST', path: '/tokens/{name}' },
-    handler: async ({ service }, [name], options) => ({
-      value: await service.tokens().create(name, options),
+    uses: ['tokens'],
+    handler: async ({ services }, [name], options) => ({
+      value: await services.tokens().create(name, options),
     }),
   }),
   defineOperation({
@@ -33,7 +34,8 @@ export const AUTH_OPERATIONS: readonly Operation[] = [
     access: 'admin',
     resource: 'trust',
     http: { method: 'GET', path: '/tokens' },
-    handler: ({ service }) => ({ value: service.tokens().list() }),
+    uses: ['tokens'],
+    handler: ({ services }) => ({ value: services.tokens().list() }),
   }),
   defineOperation({
     name: 'revokeToken',
@@ -45,7 +47,8 @@ export const AUTH_OPERATIONS: readonly Operation[] = [
     resource: 'trust',
     alwaysAudited: true,
     http: { method: 'DELETE', path: '/tokens/{name}' },
-    handler: async ({ service }, [name]) => ({ value: await service.tokens().revoke(name) }),
+    uses: ['tokens'],
+    handler: async ({ services }, [name]) => ({ value: await services.tokens().revoke(name) }),
   }),
   defineOperation({
     name: 'whoami',
@@ -57,6 +60,7 @@ export const AUTH_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'own',
     http: { method: 'GET', path: '/whoami' },
-    handler: ({ auth, service }) => ({ value: { ...auth.identity, now: service.ephemeral.clock() } }),
+    uses: ['ephemeral'],
+    handler: ({ auth, services }) => ({ value: { ...auth.identity, now: services.ephemeral.clock() } }),
   }),
 ];

@@ -31,7 +31,7 @@ interface Rule {
    * exist.
    */
   readonly on: string;
-  readonly permissions: (request: AccessRequest, service: Services) => Permission[];
+  readonly permissions: (request: AccessRequest, services: Pick<Services, 'consensus'>) => Permission[];
 }
 
 /**
@@ -93,8 +93,8 @@ function transactionPermissions(item: unknown, options: Options): Permission[] {
  * no default leader bucket exists. In that case, only a caller with a grant on all buckets passes
  * authorization, so only such a caller can learn that the bucket is missing.
  */
-const resolveConsensusBucket = ({ bucket }: Options, service: Services): string =>
-  bucket ?? service.consensus.findDefaultName() ?? EVERYWHERE;
+const resolveConsensusBucket = ({ bucket }: Options, services: Pick<Services, 'consensus'>): string =>
+  bucket ?? services.consensus.findDefaultName() ?? EVERYWHERE;
 
 const toTopicKeys = (pattern: unknown): Keys =>
   typeof pattern === 'string' && pattern.includes('*')
@@ -152,14 +152,14 @@ export const PERMISSION_RULES: Readonly<Record<Resource, Rule>> = {
   },
   lock: {
     on: 'the name of the lock, as a key of its bucket',
-    permissions: ({ operation, subject, options }, service) => [
-      [operation.access, resolveConsensusBucket(options, service), toKeys(subject)],
+    permissions: ({ operation, subject, options }, services) => [
+      [operation.access, resolveConsensusBucket(options, services), toKeys(subject)],
     ],
   },
   consensusBucket: {
     on: 'the whole bucket',
-    permissions: ({ operation, options }, service) => [
-      [operation.access, resolveConsensusBucket(options, service), ALL_KEYS],
+    permissions: ({ operation, options }, services) => [
+      [operation.access, resolveConsensusBucket(options, services), ALL_KEYS],
     ],
   },
   cluster: wholeBucketRule(CLUSTER),

@@ -12,6 +12,8 @@ import type { BucketName } from '../../model/base/ids.js';
 import type { Caller, Channel } from '../define-operation.js';
 import type { BackupParts } from './backup-dependencies.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
+import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { BackupStreams } from './backup-streams.js';
 
 /** How long the buckets for one holder are collected, so that one part contains them all. */
 const COLLECT_MS = 100;
@@ -26,11 +28,15 @@ interface PartRequest {
 export class PartFetcher implements BackupParts {
   readonly opened: OpenBackup[] = [];
   readonly #closed = new AbortController();
+  readonly #engine: Engine;
+  readonly #backupStreams: BackupStreams;
   readonly #caller: Caller;
   /** The requests that are still collecting buckets. */
   readonly #requests = new Map<Channel | 'local', PartRequest>();
 
-  constructor(caller: Caller) {
+  constructor(caller: Caller<'backupStreams' | 'engine'>) {
+    this.#engine = caller.services.engine;
+    this.#backupStreams = caller.services.backupStreams;
     const { signal } = this.#closed;
     setMaxListeners(0, signal);
     this.#caller = { ...caller, disconnectSignal: () => signal };
@@ -65,7 +71,7 @@ export class PartFetcher implements BackupParts {
     this.#requests.delete(holder);
     const bytes = holder === 'local' ? this.#createLocally(buckets) : this.#download(holder, buckets);
     const part = await readBackup(bytes);
-    const { catalog } = this.#caller.service.placement.engine.placement;
+    const { catalog } = this.#engine.placement;
     // A holder must not supply a bucket for which it was not asked.
     const isValid = part.header.buckets.every(
       ({ name, policy }) => buckets.includes(name) && catalog.findOwner(name)?.policy === policy,
@@ -78,7 +84,7 @@ export class PartFetcher implements BackupParts {
   }
 
   #createLocally(buckets: readonly BucketName[]): AsyncIterable<Uint8Array> {
-    const bytes = this.#caller.service.backupStreams.create({ buckets });
+    const bytes = this.#backupStreams.create({ buckets });
     this.#closed.signal.addEventListener('abort', () => void bytes.return());
     return bytes;
   }

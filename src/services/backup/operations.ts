@@ -37,10 +37,11 @@ export const BACKUP_OPERATIONS: readonly Operation[] = [
     resource: 'everything',
     alwaysAudited: true,
     http: { method: 'POST', path: '/backups' },
+    uses: ['backupStreams'],
     handler: async (caller, _args, options) => {
       // An HTTP caller has no lasting connection, so only the idle timeout ends its backup.
       const disconnected = (caller.watches ?? options.buckets) && caller.disconnectSignal?.();
-      return { value: await caller.service.backupStreams.startDownload(options, disconnected) };
+      return { value: await caller.services.backupStreams.startDownload(options, disconnected) };
     },
   }),
   defineOperation({
@@ -52,8 +53,9 @@ export const BACKUP_OPERATIONS: readonly Operation[] = [
     access: 'admin',
     resource: 'everything',
     http: { method: 'POST', path: '/backups/{id}/read' },
-    handler: async ({ service }, [id]) => ({
-      value: await (await service.backupStreams.loadDownloads()).read(id),
+    uses: ['backupStreams'],
+    handler: async ({ services }, [id]) => ({
+      value: await (await services.backupStreams.loadDownloads()).read(id),
     }),
   }),
 ];

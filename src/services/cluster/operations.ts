@@ -40,9 +40,10 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
       output: ({ linkOutcome }) =>
         z.strictObject({ success: z.literal(true), ...linkOutcome.partial().shape }),
     },
-    handler: async ({ service }, [url], { wait = false }) => {
-      await service.cluster.addPeer(String(url));
-      return { value: wait ? await service.cluster.waitForLink(String(url)) : null };
+    uses: ['cluster'],
+    handler: async ({ services }, [url], { wait = false }) => {
+      await services.cluster.addPeer(String(url));
+      return { value: wait ? await services.cluster.waitForLink(String(url)) : null };
     },
   }),
   defineOperation({
@@ -59,8 +60,9 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
       output: ({ lastCopyWarning }) =>
         z.strictObject({ success: z.literal(true), ...lastCopyWarning.partial().shape }),
     },
-    handler: async ({ service }, [peer], { evict = false }) => ({
-      value: await service.cluster.removePeer(String(peer), evict),
+    uses: ['cluster'],
+    handler: async ({ services }, [peer], { evict = false }) => ({
+      value: await services.cluster.removePeer(String(peer), evict),
     }),
   }),
   defineOperation({
@@ -76,8 +78,9 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     access: 'admin',
     resource: 'trust',
     http: { method: 'POST', path: '/peers/{peer}/decommission' },
-    handler: async ({ service }, [peer], { dryRun = false }) => ({
-      value: await service.decommission(String(peer), dryRun),
+    uses: ['decommission'],
+    handler: async ({ services }, [peer], { dryRun = false }) => ({
+      value: await services.decommission(String(peer), dryRun),
     }),
   }),
   defineOperation({
@@ -87,7 +90,8 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'cluster',
     http: { method: 'GET', path: '/peers' },
-    handler: ({ service }) => ({ value: service.cluster.getPeers() }),
+    uses: ['cluster'],
+    handler: ({ services }) => ({ value: services.cluster.getPeers() }),
   }),
   defineOperation({
     name: 'checkSync',
@@ -96,7 +100,8 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'cluster',
     http: { method: 'GET', path: '/check-sync' },
-    handler: async ({ service }) => ({ value: await service.cluster.checkSync() }),
+    uses: ['cluster'],
+    handler: async ({ services }) => ({ value: await services.cluster.checkSync() }),
   }),
   defineOperation({
     name: 'verify',
@@ -106,8 +111,9 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'everything',
     http: { method: 'GET', path: '/verify' },
+    uses: ['cluster', 'engine', 'placement'],
     handler: async (caller, _args, { peer, bucket }) => {
-      const { cluster, placement } = caller.service;
+      const { cluster, placement } = caller.services;
       const shards = bucket === undefined ? undefined : placement.resolve(bucket).stored;
       let comparisons;
       if (peer !== undefined) comparisons = await cluster.verify(peer, shards);
@@ -140,7 +146,8 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     access: 'admin',
     resource: 'trust',
     http: { method: 'POST', path: '/invitations' },
-    handler: ({ service }, _args, options) => ({ value: service.cluster.invite(options) }),
+    uses: ['cluster'],
+    handler: ({ services }, _args, options) => ({ value: services.cluster.invite(options) }),
   }),
   defineOperation({
     name: 'join',
@@ -160,6 +167,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     access: 'admin',
     resource: 'trust',
     http: { method: 'POST', path: '/join' },
-    handler: async ({ service }, [invitation]) => ({ value: await service.cluster.join(invitation) }),
+    uses: ['cluster'],
+    handler: async ({ services }, [invitation]) => ({ value: await services.cluster.join(invitation) }),
   }),
 ];

@@ -12,7 +12,8 @@ export const VERIFY_COPY = definePeerOperation({
   name: 'verifyCopy',
   options: pickOptions('bucket'),
   access: 'read',
-  handler: async ({ service: { cluster } }, _args, options) => {
+  uses: ['cluster'],
+  handler: async ({ services: { cluster } }, _args, options) => {
     const comparisons = await cluster.verify(undefined, [getBucket(options) as BucketName]);
     return { value: comparisons.map((one) => ({ ...one, comparedAt: cluster.name })) };
   },
@@ -24,14 +25,13 @@ export const VERIFY_COPY = definePeerOperation({
  * @throws RumeurError `BUCKET_UNAVAILABLE` if no shard has a reachable holder, `OVERLOADED`
  */
 export async function verifyBucket(
-  caller: Caller,
+  caller: Caller<'cluster' | 'engine'>,
   shards: readonly BucketName[],
 ): Promise<BucketComparison[]> {
-  const { cluster, placement } = caller.service;
-  const isLocal = (stored: BucketName): boolean =>
-    placement.engine.placement.getCopyState(stored) !== undefined;
+  const { cluster, engine } = caller.services;
+  const isLocal = (stored: BucketName): boolean => engine.placement.getCopyState(stored) !== undefined;
   // A peer with the role `member` may not call the holders of a bucket that is not placed on it.
-  const { relayLinks } = placement.engine.inspector;
+  const { relayLinks } = engine.inspector;
   if (!shards.every((stored) => relayLinks.maySelfUse(stored))) return cluster.verify(undefined, shards);
   // The search for a holder can take seconds, so it runs for all shards at once.
   const errors = await Promise.all(
@@ -52,9 +52,10 @@ export async function verifyBucket(
  * Compares every bucket that this peer may use. A shard without a reachable holder has the result `failed`.
  * @throws RumeurError `OVERLOADED`
  */
-export async function verifyAllBuckets(caller: Caller): Promise<BucketComparison[]> {
-  const { cluster, placement } = caller.service;
-  const { engine } = placement;
+export async function verifyAllBuckets(
+  caller: Caller<'cluster' | 'engine' | 'placement'>,
+): Promise<BucketComparison[]> {
+  const { cluster, engine, placement } = caller.services;
   const comparisons = await cluster.verify(undefined);
   for (const { stored } of placement.list()) {
     const remote = stored
@@ -85,8 +86,8 @@ async function verifyAtHolder(caller: Caller, bucket: BucketName): Promise<Bucke
   return value;
 }
 
-function describeFailure({ service }: Caller, bucket: BucketName, error: Error): BucketComparison {
-  const { placement, inspector, peerId } = service.placement.engine;
+function describeFailure({ services }: Caller<'engine'>, bucket: BucketName, error: Error): BucketComparison {
+  const { placement, inspector, peerId } = services.engine;
   const [peer = peerId] = placement.listAssigned(bucket);
   const result = { peer, bucket, outcome: 'linkDown', report: undefined } as const;
   return {

@@ -17,12 +17,11 @@ const FIRST_PAUSE_MS = 250;
  * @param keys the keys that `read` accesses. Default: any key
  */
 export const readWithConsistency = <T>(
-  service: Reads,
+  reads: Reads,
   { consistency, bucket = DEFAULT_BUCKET }: Pick<Options, 'bucket' | 'consistency'>,
   read: () => MaybePromise<T>,
   keys?: readonly string[],
-): MaybePromise<T> =>
-  consistency === 'linearizable' ? service.readBarrier(bucket, keys).then(read) : read();
+): MaybePromise<T> => (consistency === 'linearizable' ? reads.readBarrier(bucket, keys).then(read) : read());
 
 /**
  * Like `readWithConsistency`, for a read of several keys. A linearizable one sees them at one point in the
@@ -30,14 +29,14 @@ export const readWithConsistency = <T>(
  * @param read may run several times
  */
 export function readManyWithConsistency<T extends object>(
-  service: Services,
+  services: Pick<Services, 'consensus' | 'kv'>,
   { consistency, bucket = DEFAULT_BUCKET }: Pick<Options, 'bucket' | 'consistency'>,
   read: () => MaybePromise<T>,
   readSet: ReadSet,
 ): MaybePromise<T> {
   if (consistency !== 'linearizable') return read();
-  return service.kv.readBarrier(bucket, toBarrierKeys(readSet)).then(async () => {
-    const group = service.consensus.bucket(bucket);
+  return services.kv.readBarrier(bucket, toBarrierKeys(readSet)).then(async () => {
+    const group = services.consensus.bucket(bucket);
     return (await tryRead(group, read, readSet)) ?? readDuringPause(group, read, readSet);
   });
 }

@@ -68,6 +68,7 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     access: 'write',
     ...ON_LOCK,
     http: { method: 'POST', path: '/locks/{name}' },
+    uses: ['consensus'],
     handler: async (caller, [name], options) => {
       const { id = randomUUID(), mode = 'exclusive', ttlMs = LOCK_TTL_MS, timeoutMs = 0 } = options;
       const { callerId } = caller.auth;
@@ -80,7 +81,7 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
         waitedMs: options.waitedMs ?? 0,
         ...(callerId !== undefined && { caller: callerId }),
       };
-      const { locks } = caller.service.consensus.bucket(options.bucket);
+      const { locks } = caller.services.consensus.bucket(options.bucket);
       const disconnected = caller.disconnectSignal?.();
       const grant = await locks.wait(request, disconnected);
       // The client disconnected before it received the generated id, so it can neither use nor release the
@@ -101,8 +102,9 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     // too many pending requests.
     ignoresPendingLimit: true,
     http: { method: 'PUT', path: '/locks/{name}' },
-    handler: async ({ service }, [name], { bucket, id }) => ({
-      value: await service.consensus.bucket(bucket).locks.renew(name, parseLockIdentifier(id, 'id')),
+    uses: ['consensus'],
+    handler: async ({ services }, [name], { bucket, id }) => ({
+      value: await services.consensus.bucket(bucket).locks.renew(name, parseLockIdentifier(id, 'id')),
     }),
   }),
   defineOperation({
@@ -115,9 +117,10 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     ...ON_LOCK,
     ignoresPendingLimit: true,
     http: { method: 'DELETE', path: '/locks/{name}' },
-    handler: async ({ service }, [name], { bucket, id }) => ({
+    uses: ['consensus'],
+    handler: async ({ services }, [name], { bucket, id }) => ({
       value: {
-        released: await service.consensus.bucket(bucket).locks.unlock(name, parseLockIdentifier(id, 'id')),
+        released: await services.consensus.bucket(bucket).locks.unlock(name, parseLockIdentifier(id, 'id')),
       },
     }),
   }),
@@ -130,8 +133,9 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     access: 'admin',
     ...ON_LOCK,
     http: { method: 'DELETE', path: '/lock-holders/{name}' },
-    handler: async ({ service }, [name], { bucket }) => ({
-      value: { holders: await service.consensus.bucket(bucket).locks.forceUnlock(name) },
+    uses: ['consensus'],
+    handler: async ({ services }, [name], { bucket }) => ({
+      value: { holders: await services.consensus.bucket(bucket).locks.forceUnlock(name) },
     }),
   }),
   defineOperation({
@@ -143,8 +147,9 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     access: 'read',
     ...ON_BUCKET,
     http: { method: 'GET', path: '/locks' },
-    handler: async ({ service }, _args, { bucket }) => ({
-      value: await service.consensus.bucket(bucket).locks.query(),
+    uses: ['consensus'],
+    handler: async ({ services }, _args, { bucket }) => ({
+      value: await services.consensus.bucket(bucket).locks.query(),
     }),
   }),
   defineOperation({
@@ -155,8 +160,9 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     access: 'read',
     ...ON_BUCKET,
     http: { method: 'GET', path: '/voters' },
-    handler: ({ service }, _args, { bucket }) => ({
-      value: service.consensus.bucket(bucket).state.leadership,
+    uses: ['consensus'],
+    handler: ({ services }, _args, { bucket }) => ({
+      value: services.consensus.bucket(bucket).state.leadership,
     }),
   }),
   defineOperation({
@@ -168,7 +174,8 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     access: 'admin',
     ...ON_BUCKET,
     http: { method: 'PUT', path: '/voters' },
-    handler: async ({ service }, [peers], options) => ({ value: await setVoters(service, peers, options) }),
+    uses: ['cluster', 'consensus'],
+    handler: async ({ services }, [peers], options) => ({ value: await setVoters(services, peers, options) }),
   }),
   defineOperation({
     name: 'recoverQuorum',
@@ -186,6 +193,7 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     ...ON_BUCKET,
     isLocal: true,
     http: { method: 'POST', path: '/voters/recover-quorum' },
-    handler: async ({ service }, _args, options) => ({ value: await recoverQuorum(service, options) }),
+    uses: ['cluster', 'consensus', 'placement'],
+    handler: async ({ services }, _args, options) => ({ value: await recoverQuorum(services, options) }),
   }),
 ];

@@ -6,8 +6,9 @@ export const READ_VOTERS = definePeerOperation({
   name: 'readVoters',
   options: pickOptions('bucket', 'timeoutMs'),
   access: 'read',
-  handler: async ({ service }, _args, { bucket, timeoutMs }) => {
-    const group = service.consensus.bucket(bucket);
+  uses: ['consensus'],
+  handler: async ({ services }, _args, { bucket, timeoutMs }) => {
+    const group = services.consensus.bucket(bucket);
     await group.propose({ do: 'read', keys: [] }, timeoutMs);
     return { value: await group.whenReadable(() => group.state.leadership, timeoutMs) };
   },

@@ -15,7 +15,7 @@ import { invalidArgument } from '../../contract/parameter-builders.js';
  * @returns the leader and the voters after the change is committed
  */
 export async function setVoters(
-  service: Services,
+  services: Pick<Services, 'cluster' | 'consensus'>,
   given: unknown,
   { bucket }: { readonly bucket?: string | undefined },
 ): Promise<Leadership> {
@@ -23,9 +23,9 @@ export async function setVoters(
   if (names.length === 0 || names.length > MAX_VOTERS) {
     throw invalidArgument(`a bucket must have 1 to ${MAX_VOTERS} voters, got ${names.length}`);
   }
-  const group = service.consensus.bucket(bucket);
+  const group = services.consensus.bucket(bucket);
   const peers = names.map((name) => {
-    const target = service.cluster.resolvePeer(name);
+    const target = services.cluster.resolvePeer(name);
     if (isId(target)) return target as PeerId;
     throw new RumeurError('NOT_FOUND', `this peer has never been connected to ${quote(name)}`, {
       hint: 'start that peer, then connect to it with addPeer',
@@ -48,7 +48,7 @@ interface QuorumRecoveryOptions {
  * it is a dry run.
  */
 export async function recoverQuorum(
-  { cluster, consensus, placement }: Services,
+  { cluster, consensus, placement }: Pick<Services, 'cluster' | 'consensus' | 'placement'>,
   { bucket, acceptDataLoss = false, dryRun = false }: QuorumRecoveryOptions,
 ): Promise<QuorumRecoveryResult> {
   if (bucket === undefined || !(acceptDataLoss || dryRun)) {

@@ -35,14 +35,15 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'key',
     http: { method: 'GET', path: '/explain/{key}' },
-    handler: ({ service, codec }, [key], options) => {
+    uses: ['diagnostics', 'kv'],
+    handler: ({ services, codec }, [key], options) => {
       const format = ({ value, ...rest }: CurrentWrite): ExplainedValue<'json'> =>
         value === null
           ? { deleted: true, ...rest }
           : { ...(rest.omitted === undefined && codec.decodeListed(value, options)), ...rest };
       return andThen(
-        readWithConsistency(service.kv, options, () =>
-          service.diagnostics.explain(getBucket(options), key, options.maxValueBytes),
+        readWithConsistency(services.kv, options, () =>
+          services.diagnostics.explain(getBucket(options), key, options.maxValueBytes),
         ),
         ({ writes, ...rest }) => ({ value: { ...rest, writes: writes.map(format) } }),
       );
@@ -58,10 +59,11 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'everything',
     http: { method: 'GET', path: '/cluster-status' },
-    handler: async ({ service }, _args, { checkup }) => {
+    uses: ['diagnostics', 'readConnectors'],
+    handler: async ({ services }, _args, { checkup }) => {
       const [status, connectors] = await Promise.all([
-        service.diagnostics.monitor.clusterStatus(checkup),
-        service.readConnectors(),
+        services.diagnostics.monitor.clusterStatus(checkup),
+        services.readConnectors(),
       ]);
       return { value: connectors?.length === 0 ? status : { ...status, connectors } };
     },
@@ -73,8 +75,9 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'everything',
     http: { method: 'GET', path: '/node-summary' },
-    handler: ({ service }) => ({
-      value: JSON.parse(service.diagnostics.monitor.nodeSummary()) as ValueOf<'nodeSummary'>,
+    uses: ['diagnostics'],
+    handler: ({ services }) => ({
+      value: JSON.parse(services.diagnostics.monitor.nodeSummary()) as ValueOf<'nodeSummary'>,
     }),
   }),
   defineOperation({
@@ -94,8 +97,9 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'everything',
     http: { method: 'GET', path: '/trace/{version}' },
-    handler: async ({ service }, [version], options) => {
-      const { stored } = service.placement.resolve(getBucket(options));
+    uses: ['diagnostics', 'placement'],
+    handler: async ({ services }, [version], options) => {
+      const { stored } = services.placement.resolve(getBucket(options));
       const bucket = stored[options.shard ?? (stored.length > 1 ? -1 : 0)];
       if (bucket === undefined) {
         throw invalidArgument(
@@ -103,7 +107,7 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
           '`explain` returns the shard of a key',
         );
       }
-      return { value: await service.diagnostics.monitor.trace({ bucket, version }) };
+      return { value: await services.diagnostics.monitor.trace({ bucket, version }) };
     },
   }),
   defineOperation({
@@ -113,7 +117,8 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'cluster',
     http: { method: 'GET', path: '/recent-metrics' },
-    handler: ({ service }) => ({ value: service.diagnostics.monitor.recentMetrics() }),
+    uses: ['diagnostics'],
+    handler: ({ services }) => ({ value: services.diagnostics.monitor.recentMetrics() }),
   }),
   defineOperation({
     name: 'fault',
@@ -124,8 +129,9 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     access: 'admin',
     resource: 'everything',
     http: { method: 'POST', path: '/fault' },
-    handler: async ({ service }, [fault]) => ({
-      value: await service.diagnostics.monitor.injectFault(fault),
+    uses: ['diagnostics'],
+    handler: async ({ services }, [fault]) => ({
+      value: await services.diagnostics.monitor.injectFault(fault),
     }),
   }),
 ];

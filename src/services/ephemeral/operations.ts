@@ -33,7 +33,7 @@ interface EphemeralWriteOptions {
  * @throws RumeurError `ARGUMENT_INVALID`, `OVERLOADED`; for a restore, `PRECONDITION_FAILED`, `CATCHING_UP`
  */
 export function writeEphemeral(
-  caller: Caller,
+  caller: Caller<'ephemeral' | 'status'>,
   bucket: string,
   op: PutOp,
   { ephemeral, restores, idempotencyKey }: EphemeralWriteOptions,
@@ -54,7 +54,7 @@ export function writeEphemeral(
   const token = restores === undefined ? undefined : parseRestoreToken(restores);
   if (token) checkRestore(caller, bucket, op.key, token);
   const target = { bucket: bucket as BucketName, key: op.key, restores: token?.original };
-  return caller.service.ephemeral.write(caller.getOwner(), target, async (fields) => {
+  return caller.services.ephemeral.write(caller.getOwner(), target, async (fields) => {
     const reply = await write({ ...op, ...fields, lastWrite: token?.lastWrite });
     const written = reply.value;
     return { value: { ...written, restoreToken: formatRestoreToken(bucket, written, token?.original) } };
@@ -62,14 +62,19 @@ export function writeEphemeral(
 }
 
 /** Checks that this peer's copy can decide on a restore. The bucket's policy then decides. */
-function checkRestore({ service }: Caller, bucket: string, key: string, token: RestoreToken): void {
+function checkRestore(
+  { services }: Caller<'ephemeral' | 'status'>,
+  bucket: string,
+  key: string,
+  token: RestoreToken,
+): void {
   if (token.bucket !== bucket) throw createRestoreError(key, 'its bucket was deleted');
-  if (service.ephemeral.hasReceived(bucket, token.lastWrite)) return;
+  if (services.ephemeral.hasReceived(bucket, token.lastWrite)) return;
   // The first sync may show that the key was deleted.
-  const { sync } = service.status.readiness();
+  const { sync } = services.status.readiness();
   if (sync !== undefined) throw createEarlyRestoreError(key, sync);
   // A restore with a lower timestamp than the original write would lose to that write and its release.
-  if (service.ephemeral.isClockBehind(token.original.stamp)) {
+  if (services.ephemeral.isClockBehind(token.original.stamp)) {
     throw createEarlyRestoreError(key, 'the clock of this peer is behind the timestamp of the key');
   }
 }
@@ -103,15 +108,19 @@ export const CHECK_CLAIMS = definePeerOperation({
   ],
   options: pickOptions('bucket'),
   access: 'write',
-  handler: async ({ service }, [given], options) => ({
-    value: await service.ephemeral.checkClaims(getBucket(options), given),
+  uses: ['ephemeral'],
+  handler: async ({ services }, [given], options) => ({
+    value: await services.ephemeral.checkClaims(getBucket(options), given),
   }),
 });
 
 /** Lets the ephemeral service reach the holders of buckets. @param caller a caller without limits */
-export function connectRemoteKeys(caller: Caller): void {
-  caller.service.ephemeral.remoteKeys.checkClaims = async (bucket, given) =>
-    (await callHolder(CHECK_CLAIMS, caller, [given], { bucket })).value;
+export function connectRemoteKeys(caller: Caller<'ephemeral'>): void {
+  const { ephemeral } = caller.services;
+  ephemeral.remoteKeys.checkClaims = async (bucket, claimed) => {
+    const reply = await callHolder(CHECK_CLAIMS, caller, [claimed], { bucket });
+    return reply.value;
+  };
 }
 
 export const EPHEMERAL_OPERATIONS: readonly Operation[] = [

@@ -63,13 +63,14 @@ const defineCounterOperation = (name: 'incr' | 'decr', summary: string, sign: 1 
     resource: 'content',
     policies: ['counter', 'leader'],
     http: { method: 'POST', path: `/key/{key}/${name}` },
+    uses: ['kv'],
     handler: async (caller, [key, by = 1], options) => {
-      const { service } = caller;
+      const { services } = caller;
       const bucket = getBucket(options);
       const result = await caller.trackWrite(key.length, () =>
-        service.kv.increment(bucket, key, sign * by, options),
+        services.kv.increment(bucket, key, sign * by, options),
       );
-      return { value: await awaitQuorum(service.kv, bucket, key, result, options) };
+      return { value: await awaitQuorum(services.kv, bucket, key, result, options) };
     },
   });
 
@@ -82,8 +83,9 @@ export const KV_OPERATIONS: readonly Operation[] = [
     output: ({ lookup, value }) => lookup(value),
     access: 'read',
     resource: 'key',
+    uses: ['kv'],
     handler: (caller, [key], options) =>
-      readWithConsistency(caller.service.kv, options, () => readValue(caller, key, options), [key]),
+      readWithConsistency(caller.services.kv, options, () => readValue(caller, key, options), [key]),
   }),
   defineOperation({
     name: 'set',
@@ -107,6 +109,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'key',
     http: { method: 'PUT', path: '/key/{key}', echoesValue: true },
+    uses: ['ephemeral', 'kv', 'status'],
     handler: (caller, [key, value], options) => {
       const op = { key, value, ...parseWriteOptions(options) };
       if (options.lease !== undefined) return writeLeased(caller, op, options.lease, options);
@@ -127,6 +130,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'key',
     http: { method: 'DELETE', path: '/key/{key}' },
+    uses: ['kv'],
     handler: (caller, [key], options) =>
       writeOne(caller, { key, value: null, ...parseWriteOptions(options) }, options, unchanged),
   }),
@@ -139,6 +143,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'content',
     http: { method: 'POST', path: '/key/{key}/touch' },
+    uses: ['kv'],
     handler: (caller, [key], options) =>
       writeOne(caller, { key, touch: true, ...parseWriteOptions(options) }, options, unchanged),
   }),
@@ -151,12 +156,13 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'content',
     http: { method: 'POST', path: '/key/{key}/lease' },
+    uses: ['kv'],
     handler: async (caller, [key], options) => {
       const bucket = getBucket(options);
       const write = (ops: readonly PutOp[]): Promise<WriteResult[]> => caller.write(bucket, ops);
-      return {
-        value: { lease: await caller.service.kv.leases.grant(bucket, key, options.tags ?? [], write) },
-      };
+      const { kv } = caller.services;
+      const lease = await kv.leases.grant(bucket, key, options.tags ?? [], write);
+      return { value: { lease } };
     },
   }),
   defineOperation({
@@ -173,9 +179,10 @@ export const KV_OPERATIONS: readonly Operation[] = [
       sendsEntry: true,
       output: ({ row, nodeRole, siblings }) => z.union([row.extend({ nodeRole }), siblings]),
     },
+    uses: ['kv', 'placement', 'watch'],
     handler: (caller, [key], options) => {
-      checkSince(caller.service, options);
-      return readWithConsistency(caller.service.kv, options, () => readEntry(caller, key, options), [key]);
+      checkSince(caller.services, options);
+      return readWithConsistency(caller.services.kv, options, () => readEntry(caller, key, options), [key]);
     },
   }),
   defineOperation({
@@ -189,9 +196,10 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'keyList',
     http: { method: 'POST', path: '/get-many', list: 'values' },
     route: routeKeyList,
-    handler: ({ service, codec }, [keys], options) =>
+    uses: ['consensus', 'kv'],
+    handler: ({ services, codec }, [keys], options) =>
       andThen(
-        readManyWithConsistency(service, options, () => service.kv.readMany(getBucket(options), keys), {
+        readManyWithConsistency(services, options, () => services.kv.readMany(getBucket(options), keys), {
           keys,
         }),
         (texts) => ({
@@ -212,6 +220,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
       reply(z.strictObject({ count, results: z.array(z.strictObject({ ...written, ackedBy })) })),
     access: 'write',
     resource: 'keyList',
+    uses: ['kv'],
     handler: (caller, [ops], options) => writeAll(caller, ops, options, toAllWritten),
   }),
   defineOperation({
@@ -224,6 +233,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'keyList',
     http: { method: 'POST', path: '/batch' },
+    uses: ['kv'],
     handler: (caller, [ops], options) => writeAll(caller, ops, options, unchanged),
   }),
   defineOperation({
@@ -234,6 +244,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'range',
     http: { method: 'GET', path: '/keys', list: 'keys' },
+    uses: ['consensus', 'kv'],
     handler: (caller, _args, options) => readPage(caller, options, KEYS_ONLY),
     streamsPages: true,
     route: routeScan,
@@ -246,6 +257,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'range',
     http: { method: 'GET', path: '/entries', list: 'entries' },
+    uses: ['consensus', 'diagnostics', 'kv'],
     handler: (caller, _args, options) => readPage(caller, options, createEntryFormat(caller, options)),
     streamsPages: true,
     route: routeScan,
@@ -259,10 +271,11 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'range',
     http: { method: 'DELETE', path: '/keys' },
     route: routeCount,
-    handler: async ({ service, signal, auth }, _args, options) => ({
+    uses: ['kv'],
+    handler: async ({ services, signal, auth }, _args, options) => ({
       value: {
         count: await clearRange(
-          service.kv,
+          services.kv,
           getBucket(options),
           parseRange(options),
           { ...options, signal },
@@ -282,8 +295,9 @@ export const KV_OPERATIONS: readonly Operation[] = [
     policies: ['lww', 'leader'],
     http: { method: 'POST', path: '/invalidate' },
     route: routeCount,
-    handler: async ({ service, auth }, _args, options) => ({
-      value: { count: await runInvalidate(service, getBucket(options), options, auth.callerId) },
+    uses: ['kv'],
+    handler: async ({ services, auth }, _args, options) => ({
+      value: { count: await runInvalidate(services, getBucket(options), options, auth.callerId) },
     }),
   }),
   defineCounterOperation('incr', 'increments a counter and returns its new value', 1),
@@ -298,9 +312,10 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'content',
     policies: ['set', 'leader'],
     http: { method: 'POST', path: '/key/{key}/members' },
+    uses: ['kv'],
     handler: async (caller, [key, members], options) => {
       const write = (): Promise<number> =>
-        caller.service.kv.addMembers(getBucket(options), key, members, options.idempotencyKey);
+        caller.services.kv.addMembers(getBucket(options), key, members, options.idempotencyKey);
       return { value: { added: await caller.trackWrite(measureMembers(key, members), write) } };
     },
   }),
@@ -314,9 +329,10 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'content',
     policies: ['set', 'leader'],
     http: { method: 'POST', path: '/key/{key}/members/remove' },
+    uses: ['kv'],
     handler: async (caller, [key, members], options) => {
       const write = (): Promise<number> =>
-        caller.service.kv.removeMembers(getBucket(options), key, members, options.idempotencyKey);
+        caller.services.kv.removeMembers(getBucket(options), key, members, options.idempotencyKey);
       return { value: { removed: await caller.trackWrite(measureMembers(key, members), write) } };
     },
   }),
@@ -330,14 +346,15 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'key',
     policies: ['set', 'leader'],
     http: { method: 'GET', path: '/members/{key}', list: 'members' },
-    handler: ({ service }, [key], options) => {
+    uses: ['kv'],
+    handler: ({ services }, [key], options) => {
       const { after, limit = DEFAULT_PAGE_ROWS } = options;
       if (after !== undefined) checkMember(after);
       const range = after === undefined ? { limit } : { limit, after };
       const page = readWithConsistency(
-        service.kv,
+        services.kv,
         options,
-        () => service.kv.members(getBucket(options), key, range),
+        () => services.kv.members(getBucket(options), key, range),
         [key],
       );
       return andThen(page, (found) => toPageReply(found, (member) => member));
@@ -356,8 +373,9 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'own',
     http: { method: 'GET', path: '/buckets' },
+    uses: ['kv', 'placement', 'status'],
     handler: async (caller) => {
-      const notReady = caller.service.status.readiness().sync !== undefined;
+      const notReady = caller.services.status.readiness().sync !== undefined;
       const rows = listVisibleBuckets(caller).map(async ({ bucket, mayCount }) => {
         const info = mayCount ? await countKeys(caller, bucket) : { policy: bucket.policy.name };
         return [bucket.uniqueName, { ...info, ...(notReady && { notReady }) }] as const;
@@ -393,16 +411,16 @@ function checkAttachments(siblings: readonly unknown[]): void {
 }
 
 function readValue(
-  { service, codec }: Caller,
+  { services, codec }: Caller<'kv'>,
   key: string,
   options: Options,
 ): MaybePromise<HandlerReply<'get'>> {
   if (options.siblings !== true) {
-    return andThen(service.kv.read(getBucket(options), key), (text) =>
+    return andThen(services.kv.read(getBucket(options), key), (text) =>
       text === undefined ? NOT_FOUND : { value: codec.decode(text, options), found: true },
     );
   }
-  return andThen(service.kv.siblings(getBucket(options), key), ({ values, context }) => {
+  return andThen(services.kv.siblings(getBucket(options), key), ({ values, context }) => {
     const value = values.map((sibling) => codec.decode(sibling.value, options));
     checkAttachments(value);
     return { value, context: context ?? null, found: value.length > 0 };
@@ -410,18 +428,18 @@ function readValue(
 }
 
 function readEntry(
-  { service, codec }: Caller,
+  { services, codec }: Caller<'kv'>,
   key: string,
   options: Options,
 ): MaybePromise<HandlerReply<'entry'>> {
   if (options.siblings !== true) {
-    return andThen(service.kv.entry(getBucket(options), key), (row) =>
+    return andThen(services.kv.entry(getBucket(options), key), (row) =>
       row === undefined
         ? NOT_FOUND
         : { value: { ...row, value: codec.decode(row.value, options) }, found: true },
     );
   }
-  return andThen(service.kv.siblings(getBucket(options), key), ({ values, context }) => ({
+  return andThen(services.kv.siblings(getBucket(options), key), ({ values, context }) => ({
     value: {
       key,
       values: values.map(({ value, ...rest }) => ({ ...codec.decodeListed(value, options), ...rest })),
@@ -439,12 +457,15 @@ interface RowFormat<T> {
 
 const KEYS_ONLY: RowFormat<string> = { keysOnly: true, format: ({ key }) => key };
 
-function createEntryFormat({ service, codec }: Caller, options: Options): RowFormat<EntriesRow<'json'>> {
+function createEntryFormat(
+  { services, codec }: Caller<'diagnostics'>,
+  options: Options,
+): RowFormat<EntriesRow<'json'>> {
   // Cache the writers' names, because a scan returns many rows from only a few writers.
   const writers = new Map<string, string | undefined>();
   const format = ({ key, value, ...rest }: Row): EntriesRow<'json'> => {
     const writerId = parseDotWriterId(rest.version);
-    if (!writers.has(writerId)) writers.set(writerId, service.diagnostics.getWriterName(writerId));
+    if (!writers.has(writerId)) writers.set(writerId, services.diagnostics.getWriterName(writerId));
     return {
       key,
       ...(rest.omitted === undefined && codec.decodeListed(value, options)),
@@ -456,14 +477,14 @@ function createEntryFormat({ service, codec }: Caller, options: Options): RowFor
 }
 
 function readPage<T>(
-  { service, maxPageBytes = MAX_PAGE_BYTES }: Caller,
+  { services, maxPageBytes = MAX_PAGE_BYTES }: Caller<'consensus' | 'kv'>,
   options: Options,
   { keysOnly, format }: RowFormat<T>,
 ): MaybePromise<Reply<T[]>> {
   const { limit = DEFAULT_PAGE_ROWS, conflicts, maxValueBytes } = options;
   const range = { ...parseRange(options), limit, maxBytes: maxPageBytes, keysOnly, conflicts, maxValueBytes };
-  const scan = () => service.kv.scan(getBucket(options), range);
-  const page = readManyWithConsistency(service, options, scan, { range });
+  const scan = () => services.kv.scan(getBucket(options), range);
+  const page = readManyWithConsistency(services, options, scan, { range });
   return andThen(page, (found) => toPageReply(found, format));
 }
 
@@ -488,7 +509,7 @@ const toWritten = ({ version = '', timestamp = '' }: WriteResult): SetResult => 
  * Writes one key. This is the hot path, so it creates only one extra promise unless the `acks` option is set.
  */
 function writeOne<T extends Partial<SetResult>>(
-  caller: Caller,
+  caller: Caller<'kv'>,
   op: WriteOp,
   options: Options,
   format: (result: WriteResult) => T,
@@ -499,7 +520,7 @@ function writeOne<T extends Partial<SetResult>>(
     if (result === undefined) throw new RumeurError('INTERNAL', 'the write returned no result');
     const value = format(result);
     if (options.acks === undefined) return { value };
-    return andThen(awaitQuorum(caller.service.kv, bucket, op.key, value, options), (acked) => ({
+    return andThen(awaitQuorum(caller.services.kv, bucket, op.key, value, options), (acked) => ({
       value: acked,
     }));
   });
@@ -507,27 +528,29 @@ function writeOne<T extends Partial<SetResult>>(
 
 const NOT_WITH_LEASE = ['ifVersion', 'context', 'idempotencyKey', 'ephemeral', 'restores'];
 
-function writeLeased(caller: Caller, op: PutOp, lease: string, options: Options): Promise<ReplyOf<'set'>> {
+function writeLeased(
+  caller: Caller<'kv'>,
+  op: PutOp,
+  lease: string,
+  options: Options,
+): Promise<ReplyOf<'set'>> {
   const conflict = NOT_WITH_LEASE.find((name) => Reflect.get(options, name) !== undefined);
   if (conflict !== undefined) {
     throw new RumeurError('ARGUMENT_INVALID', `the options "lease" and "${conflict}" cannot be combined`, {
       hint: 'omit one of them',
     });
   }
-  return writeOne(
-    caller,
-    caller.service.kv.leases.attach(getBucket(options), op, lease),
-    options,
-    (result) => {
-      // A leader skips the write if the placeholder is gone.
-      if (result.version === undefined) throw createLeaseError(op.key);
-      return toWritten(result);
-    },
-  );
+  const { kv } = caller.services;
+  const leasedOp = kv.leases.attach(getBucket(options), op, lease);
+  return writeOne(caller, leasedOp, options, (result) => {
+    // A leader skips the write if the placeholder is gone.
+    if (result.version === undefined) throw createLeaseError(op.key);
+    return toWritten(result);
+  });
 }
 
 async function writeAll<T extends Partial<SetResult>>(
-  caller: Caller,
+  caller: Caller<'kv'>,
   ops: readonly WriteOp[],
   options: Options,
   format: (results: WriteResult[]) => T[],
@@ -535,12 +558,12 @@ async function writeAll<T extends Partial<SetResult>>(
   const bucket = getBucket(options);
   // An empty batch writes nothing, but it must still fail if the bucket is unknown. This read checks the
   // bucket.
-  if (ops.length === 0) await caller.service.kv.readMany(bucket, []);
+  if (ops.length === 0) await caller.services.kv.readMany(bucket, []);
   const results =
     ops.length === 0
       ? []
       : await caller.write(bucket, withIdempotencyKey(ops, options.idempotencyKey), options);
-  const acked = await awaitBatchQuorum(caller.service.kv, bucket, ops, format(results), options);
+  const acked = await awaitBatchQuorum(caller.services.kv, bucket, ops, format(results), options);
   return { value: { count: ops.length, results: acked } };
 }
 

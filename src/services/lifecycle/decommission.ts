@@ -38,7 +38,7 @@ interface DecommissionDependencies {
   readonly engine: Engine;
   readonly cluster: ClusterService;
   /** A caller without limits, for the calls to holders. */
-  readonly caller: Caller;
+  readonly caller: Caller<'engine'>;
   readonly state: DecommissionState;
   readonly config: Pick<Config, 'name' | 'temporary' | 'gossip'>;
   /** Absent if security is off. */

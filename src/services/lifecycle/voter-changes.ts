@@ -17,7 +17,7 @@ const MAX_EVICTION_WAIT_MS = 4_000;
 const RETRY_MS = 100;
 
 interface VoterChangeContext {
-  readonly caller: Caller;
+  readonly caller: Caller<'engine'>;
   readonly survey: Survey;
   readonly target: NamedPeer;
 }
@@ -130,7 +130,8 @@ function chooseVoters(
 ): NamedPeer[] {
   const { leader } = leadership;
   const bucket = toUserName(stored);
-  const assigned = caller.service.placement.engine.placement.listAssigned(stored);
+  const { engine } = caller.services;
+  const assigned = engine.placement.listAssigned(stored);
   const spares = survey
     .listServing(stored)
     .filter(({ id }) => assigned.includes(id) && !isVoter(leadership, id))

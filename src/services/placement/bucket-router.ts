@@ -14,7 +14,7 @@ import { routeByKey } from './route-call.js';
 export class BucketRouter implements Router, EngineListener {
   readonly route = routeByKey;
   readonly #engine: Engine;
-  readonly #getBaseCaller: () => Caller;
+  readonly #getBaseCaller: () => Caller<'ephemeral'>;
   #forwarder: Forwarder | undefined;
   #loading: Promise<Forwarder> | undefined;
   /** The number of actions that wait for the forwarder to load. */
@@ -22,7 +22,7 @@ export class BucketRouter implements Router, EngineListener {
   #calls = 0;
 
   /** @param getBaseCaller returns a caller without limits, from which the forwarded callers derive */
-  constructor(engine: Engine, getBaseCaller: () => Caller) {
+  constructor(engine: Engine, getBaseCaller: () => Caller<'ephemeral'>) {
     this.#engine = engine;
     this.#getBaseCaller = getBaseCaller;
     engine.addListener(this);
@@ -34,7 +34,38 @@ export class BucketRouter implements Router, EngineListener {
     args: readonly unknown[],
     options: Options,
   ): MaybePromise<R> {
-    return this.submit(caller, options.bucket as BucketName, createCall(operation, caller, args, options));
+    const call = this.#createCall(operation, caller, args, options);
+    return this.submit(caller, options.bucket as BucketName, call);
+  }
+
+  /** @param options `bucket` must be a stored name */
+  #createCall<R extends Reply>(
+    operation: Operation<R>,
+    caller: Caller,
+    given: readonly unknown[],
+    options: RoutingOptions,
+  ): RoutedCall<R> {
+    let formatted: unknown[] | undefined;
+    /** Validates the arguments, and converts their values to stored text. */
+    const format = (): unknown[] =>
+      (formatted ??= operation.args.map((argument, i) => {
+        const parsed = argument.parse(given[i], caller, options);
+        return argument.format ? argument.format(parsed) : parsed;
+      }));
+    return {
+      isWrite: operation.access !== 'read',
+      timeoutMs: options.timeoutMs,
+      measure: () => measureText(format()) + (options.session?.length ?? 0),
+      runLocal: () => operation.execute(caller, given, options),
+      runRemote: (channel) => {
+        if (options.staysLocal) return Promise.reject(createUnsafeReplayError());
+        const send = (): Promise<R> => channel.call(caller, operation.name, format(), options);
+        const owner = 'ephemeral' in options && options.ephemeral === true && caller.getOwner?.();
+        if (!owner) return send();
+        const { ephemeral } = this.#getBaseCaller().services;
+        return ephemeral.writeRemote(owner, options.bucket as BucketName, String(format()[0]), send);
+      },
+    };
   }
 
   submit<R extends Reply>(caller: Caller, stored: BucketName, call: RoutedCall<R>): MaybePromise<R> {
@@ -85,40 +116,6 @@ export class BucketRouter implements Router, EngineListener {
   async drain(): Promise<void> {
     await this.#forwarder?.channels.drain();
   }
-}
-
-/** @param options `bucket` must be a stored name */
-function createCall<R extends Reply>(
-  operation: Operation<R>,
-  caller: Caller,
-  given: readonly unknown[],
-  options: RoutingOptions,
-): RoutedCall<R> {
-  let formatted: unknown[] | undefined;
-  /** Validates the arguments, and converts their values to stored text. */
-  const format = (): unknown[] =>
-    (formatted ??= operation.args.map((argument, i) => {
-      const parsed = argument.parse(given[i], caller, options);
-      return argument.format ? argument.format(parsed) : parsed;
-    }));
-  return {
-    isWrite: operation.access !== 'read',
-    timeoutMs: options.timeoutMs,
-    measure: () => measureText(format()) + (options.session?.length ?? 0),
-    runLocal: () => operation.execute(caller, given, options),
-    runRemote: (channel) => {
-      if (options.staysLocal) return Promise.reject(createUnsafeReplayError());
-      const send = (): Promise<R> => channel.call(caller, operation.name, format(), options);
-      const owner = 'ephemeral' in options && options.ephemeral === true && caller.getOwner?.();
-      if (!owner) return send();
-      return caller.service.ephemeral.writeRemote(
-        owner,
-        options.bucket as BucketName,
-        String(format()[0]),
-        send,
-      );
-    },
-  };
 }
 
 /** Sums the lengths of the strings in the arguments of a call. */

@@ -16,7 +16,7 @@ import type { Caller } from '../define-operation.js';
 import { LIST_KEYS } from '../kv/operations.js';
 import type { Services } from '../services.js';
 import { checkSealable, sealBucket } from '../transactions/seal-bucket.js';
-import { withoutConnection } from '../transactions/send-step.js';
+import { type StepService, withoutConnection } from '../transactions/send-step.js';
 import { identifyBucket, isAvailable } from './describe-bucket.js';
 
 const DEFAULT_VOTERS = 3;
@@ -27,11 +27,11 @@ const MAX_HOLDER_WAIT_MS = 2_000;
 const POLL_MS = 10;
 
 export async function createBucket(
-  caller: Caller,
+  caller: Caller<'engine' | 'placement'>,
   name: string,
   options: CreateBucketOptions,
 ): Promise<BucketDetails> {
-  const { placement } = caller.service;
+  const { engine, placement } = caller.services;
   const { policy = 'lww', on = [], shards, replicas, voters, forward } = options;
   const { usesConsensus } = getPolicy(policy);
   if (!isBucketName(name) || isSystemBucket(name)) {
@@ -48,7 +48,7 @@ export async function createBucket(
   }
   if (shards === undefined && replicas !== undefined) throw createReplicasError();
   // The config of another member may declare the name. The new bucket would conflict with it there.
-  if (placement.find(name).length > 0 || placement.engine.placement.listCopies(name).length > 0) {
+  if (placement.find(name).length > 0 || engine.placement.listCopies(name).length > 0) {
     throw createExistsError(name);
   }
   const change = {
@@ -59,7 +59,7 @@ export async function createBucket(
     ...(shards !== undefined && { shards, replicas }),
     ...(usesConsensus && { voters: voters ?? DEFAULT_VOTERS, forward: forward ?? true }),
   };
-  const { definition } = await placement.engine.request({ kind: 'changeBucket', change });
+  const { definition } = await engine.request({ kind: 'changeBucket', change });
   const qualified = toQualifiedName(definition);
   await waitUntilUsable(caller, qualified, usesConsensus);
   const deadline = performance.now() + MAX_HOLDER_WAIT_MS;
@@ -71,18 +71,21 @@ const hasJoiningHolder = ({ placement }: BucketDetails): boolean =>
   placement.some(({ holders }) => holders.some(({ reachable, state }) => reachable && state !== 'serving'));
 
 /** Repeats a scan until it succeeds. A scan needs every shard, and a linearizable one needs a leader. */
-async function waitUntilUsable(caller: Caller, bucket: string, hasLeader: boolean): Promise<void> {
+async function waitUntilUsable(
+  caller: Caller<'engine' | 'placement'>,
+  bucket: string,
+  hasLeader: boolean,
+): Promise<void> {
+  const { engine, placement } = caller.services;
   const deadline = performance.now() + MAX_USABLE_WAIT_MS;
   const options = { bucket, limit: 1, ...(hasLeader && { consistency: 'linearizable' as const }) };
   for (;;) {
-    const isServed = caller.service.placement
-      .show(bucket)
-      .placement.every(({ holders }) => holders.some(isAvailable));
+    const isServed = placement.show(bucket).placement.every(({ holders }) => holders.some(isAvailable));
     try {
       await LIST_KEYS.run(caller, [], options);
       return;
     } catch (thrown) {
-      const error = caller.service.placement.engine.closedError ?? toRumeurError(thrown);
+      const error = engine.closedError ?? toRumeurError(thrown);
       // The bucket is served, but with discovery off this peer may never get a link to a holder.
       if (isServed && error.code === 'BUCKET_UNAVAILABLE') return;
       if (!error.retryable && error.code !== 'TIMEOUT') throw error;
@@ -98,7 +101,7 @@ async function waitUntilUsable(caller: Caller, bucket: string, hasLeader: boolea
 }
 
 export async function updateBucket(
-  { placement, cluster }: Services,
+  { cluster, engine, placement }: Pick<Services, 'cluster' | 'engine' | 'placement'>,
   given: string,
   options: UpdateBucketOptions & Pick<CreateBucketOptions, 'policy' | 'shards'>,
 ): Promise<BucketDetails> {
@@ -119,22 +122,22 @@ export async function updateBucket(
   }
   if (recover) {
     const survey = await cluster.survey();
-    checkCopiesAreLost(placement.engine.placement, survey, stored);
+    checkCopiesAreLost(engine.placement, survey, stored);
     if (definition && policy.usesConsensus && !options.force) {
-      checkInMemoryVotersAreGone(placement.engine, survey, definition);
+      checkInMemoryVotersAreGone(engine, survey, definition);
     }
   }
   const change = { do: 'update' as const, name, id, on: on && [...on], replicas, recover };
-  await placement.engine.request({ kind: 'changeBucket', change });
+  await engine.request({ kind: 'changeBucket', change });
   return placement.show(toQualifiedName(change));
 }
 
 export async function deleteBucket(
-  caller: Caller,
+  caller: Caller<StepService | 'kv' | 'placement'>,
   given: string,
   { dryRun = false, force = false }: DeleteBucketOptions,
 ): Promise<BucketIdentity> {
-  const { placement } = caller.service;
+  const { engine, placement } = caller.services;
   const bucket = placement.resolve(given);
   const { name, id } = bucket;
   if (name === DEFAULT_BUCKET && id === CONFIG_ID) {
@@ -143,11 +146,11 @@ export async function deleteBucket(
   const change = { do: 'delete', name, id } as const;
   const needsSeal = bucket.policy.usesConsensus && !force;
   // A seal is permanent, so every check precedes it.
-  await placement.engine.request({ kind: 'changeBucket', change: { ...change, dryRun: true } });
+  await engine.request({ kind: 'changeBucket', change: { ...change, dryRun: true } });
   if (needsSeal) await checkSealable(caller, toStoredName(bucket));
   if (dryRun) return identifyBucket(bucket);
   if (needsSeal) await sealBucket(withoutConnection(caller), toStoredName(bucket));
-  await placement.engine.request({ kind: 'changeBucket', change });
+  await engine.request({ kind: 'changeBucket', change });
   return identifyBucket(bucket);
 }
 

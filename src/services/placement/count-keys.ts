@@ -14,15 +14,16 @@ export const COUNT_KEYS = definePeerOperation({
   name: 'countKeys',
   options: pickOptions('bucket', 'timeoutMs'),
   access: 'read',
-  handler: ({ service }, _args, options) => ({ value: service.kv.describe(getBucket(options)) }),
+  uses: ['kv'],
+  handler: ({ services }, _args, options) => ({ value: services.kv.describe(getBucket(options)) }),
 });
 
 /** Returns only the policy if a shard is out of reach, because a partial sum would look like missing data. */
 export function countKeys(
-  caller: Caller,
+  caller: Caller<'kv' | 'placement'>,
   { policy, stored, definition }: ResolvedBucket,
 ): MaybePromise<BucketListing> {
-  const { placement, kv } = caller.service;
+  const { placement, kv } = caller.services;
   const [first = ''] = stored;
   if (!definition && placement.isPlain(first)) return kv.describe(first);
   const counts = stored.map(async (bucket) => {

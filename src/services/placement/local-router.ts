@@ -1,16 +1,17 @@
 import type { BucketName } from '../../model/base/ids.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { parseStoredName } from '../../model/placement/stored-names.js';
+import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { Router } from '../define-operation.js';
 import { formatShard } from './describe-bucket.js';
 import { routeByKey } from './route-call.js';
 
-/** A router that never forwards. A snapshot uses it, because a holder's reply is not part of the snapshot. */
-export const LOCAL_ROUTER: Router = {
+/** Creates a router that never forwards. A snapshot uses one, because a holder's reply is not part of it. */
+export const createLocalRouter = (engine: Engine): Router => ({
   route: routeByKey,
   run(operation, caller, args, options) {
     const stored = options.bucket as BucketName;
-    if (caller.service.placement.engine.placement.getCopyState(stored) === 'serving') {
+    if (engine.placement.getCopyState(stored) === 'serving') {
       return operation.execute(caller, args, options);
     }
     const { name, shard = null } = parseStoredName(stored);
@@ -21,4 +22,4 @@ export const LOCAL_ROUTER: Router = {
   },
   submit: (_caller, _stored, call) => call.runLocal(),
   callAdmin: () => Promise.reject(new RumeurError('PEER_UNREACHABLE', 'a snapshot never forwards a call')),
-};
+});

@@ -46,6 +46,7 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
     },
     output: ({ reply, bucketDetails }) => reply(bucketDetails),
     http: { method: 'POST', path: '/buckets/{name}' },
+    uses: ['engine', 'placement'],
     handler: async (caller, [name], options) => ({
       value: await (await import('./change-bucket.js')).createBucket(caller, name, options),
     }),
@@ -58,7 +59,8 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'cluster',
     http: { method: 'GET', path: '/buckets/{name}' },
-    handler: ({ service }, [name]) => ({ value: service.placement.show(name) }),
+    uses: ['placement'],
+    handler: ({ services }, [name]) => ({ value: services.placement.show(name) }),
   }),
   defineOperation({
     name: 'updateBucket',
@@ -79,8 +81,9 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
     },
     output: ({ reply, bucketDetails }) => reply(bucketDetails),
     http: { method: 'PUT', path: '/buckets/{name}' },
-    handler: async ({ service }, [name], options) => ({
-      value: await (await import('./change-bucket.js')).updateBucket(service, name, options),
+    uses: ['cluster', 'engine', 'placement'],
+    handler: async ({ services }, [name], options) => ({
+      value: await (await import('./change-bucket.js')).updateBucket(services, name, options),
     }),
   }),
   defineOperation({
@@ -95,6 +98,7 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
     },
     output: ({ reply, bucketIdentity }) => reply(bucketIdentity),
     http: { method: 'DELETE', path: '/buckets/{name}' },
+    uses: ['consensus', 'engine', 'kv', 'placement', 'sessions'],
     handler: async (caller, [name], options) => ({
       value: await (await import('./change-bucket.js')).deleteBucket(caller, name, options),
     }),

@@ -6,16 +6,18 @@ import type { Argument, OptionSet } from '../../contract/parameter-builders.js';
 import type { Options } from '../../contract/shared-options.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { type Caller, type Definition, buildOperation, type Operation } from '../define-operation.js';
+import type { ServiceName } from '../services.js';
 
 /** Add the result to `PEER_OPERATIONS`. */
 export const definePeerOperation = <
   const A extends readonly Argument[] = readonly [],
   O extends OptionSet = Readonly<Record<string, never>>,
   R extends Reply = Reply,
+  S extends ServiceName = never,
 >(
-  definition: Pick<Definition<A, O, R>, 'name' | 'args' | 'options' | 'access' | 'handler'>,
+  definition: Pick<Definition<A, O, R, S>, 'name' | 'args' | 'options' | 'access' | 'uses' | 'handler'>,
 ): Operation<R> =>
-  buildOperation<A, O, R>({
+  buildOperation<A, O, R, S>({
     summary: definition.name,
     output: ({ reply }) => reply(z.unknown()),
     resource: 'range',

@@ -12,12 +12,12 @@ import { RumeurError } from '../../model/base/errors.js';
  * Code that takes a name from a user must therefore go through this service. See docs/internals/placement.md.
  */
 export class PlacementService extends BucketNames {
-  readonly engine: Engine;
+  readonly #engine: Engine;
   readonly #config: Config;
 
   constructor(engine: Engine, config: Config) {
     super(engine, config);
-    this.engine = engine;
+    this.#engine = engine;
     this.#config = config;
   }
 
@@ -25,8 +25,8 @@ export class PlacementService extends BucketNames {
   show(given: string): BucketDetails {
     const [bucket] = this.find(given);
     if (!bucket) throw this.createUnknownError(given);
-    const details = describeBucket(this.engine, bucket, this.find(bucket.name));
-    const warnings = findPlacementWarnings(this.engine, this.#config, bucket, details);
+    const details = describeBucket(this.#engine, bucket, this.find(bucket.name));
+    const warnings = findPlacementWarnings(this.#engine, this.#config, bucket, details);
     return { ...details, warnings: [...details.warnings, ...warnings] };
   }
 
@@ -35,7 +35,7 @@ export class PlacementService extends BucketNames {
    * @throws `FORBIDDEN` at a peer with the role `member`, which neither sends nor receives its writes
    */
   checkPlainAccess(name: string, access: 'read' | 'write'): void {
-    if (this.engine.placement.getRole(this.engine.peerId) !== 'member') return;
+    if (this.#engine.placement.getRole(this.#engine.peerId) !== 'member') return;
     throw new RumeurError(
       'FORBIDDEN',
       `a peer with the role \`member\` cannot ${access} bucket '${name}', because it does not replicate a bucket that only config files declare`,
@@ -52,8 +52,8 @@ export class PlacementService extends BucketNames {
    */
   resolveLocal(given: string): BucketName {
     const stored = this.resolveOne(given);
-    if (this.engine.placement.getCopyState(stored) === 'serving') return stored;
-    const holders = listHolders(this.engine, stored).map(({ name, state }) => `${name} (${state})`);
+    if (this.#engine.placement.getCopyState(stored) === 'serving') return stored;
+    const holders = listHolders(this.#engine, stored).map(({ name, state }) => `${name} (${state})`);
     throw new RumeurError(
       'BUCKET_UNAVAILABLE',
       `this call needs a local copy of bucket '${given}', which this peer does not serve`,

@@ -3,6 +3,7 @@ import { CONDITION_NOT_MET, type ReplayCondition } from '../../contract/client-h
 import { getBucket, type Options } from '../../contract/shared-options.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { Operation } from '../define-operation.js';
+import type { PlacementService } from './placement-service.js';
 
 /** The options of a call in the router. A client cannot set `staysLocal`, which forbids forwarding. */
 export type RoutingOptions = Options & { readonly staysLocal?: true };
@@ -15,11 +16,15 @@ export const createUnsafeReplayError = (): RumeurError =>
   );
 
 /** Returns a variant of the operation that has no effect unless the condition holds. */
-export function withReplayCondition(operation: Operation, condition: ReplayCondition): Operation {
+export function withReplayCondition(
+  placement: PlacementService,
+  operation: Operation,
+  condition: ReplayCondition,
+): Operation {
   // A transaction names its buckets in its items, and accepts only leader buckets.
   if (operation.name === 'txn') return operation;
   const run: Operation['run'] = (caller, args, options) => {
-    const { policy } = caller.service.placement.resolve(getBucket(options));
+    const { policy } = placement.resolve(getBucket(options));
     // The leader recognizes an earlier attempt, whichever peer received it.
     if (policy.usesConsensus) return operation.run(caller, args, options);
     if (condition === 'leader') throw createUnsafeReplayError();

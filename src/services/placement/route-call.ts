@@ -39,7 +39,7 @@ function parseKeys(operation: Operation, caller: Caller, given: unknown, options
 
 /** The default route. It sends a call to the one shard of its keys. @throws `CROSS_SHARD` */
 export const routeByKey: Router['route'] = (operation, caller, args, options, name) => {
-  const { placement } = caller.service;
+  const { placement } = caller.services;
   const { stored } = placement.resolve(name);
   const run = (bucket: BucketName) => caller.router.run(operation, caller, args, { ...options, bucket });
   const [subject] = args;
@@ -63,7 +63,7 @@ export const routeByKey: Router['route'] = (operation, caller, args, options, na
 
 /** Waits for the calls of all shards, even if one fails. Returns their replies and their merged session. */
 export async function gather<R extends Reply>(
-  caller: Caller,
+  caller: Caller<'sessions'>,
   options: Options,
   isRead: boolean,
   calls: readonly ShardCall<R>[],
@@ -82,12 +82,12 @@ export async function gather<R extends Reply>(
     }
   }
   const tokens = replies.flatMap(({ session }) => session ?? []);
-  return [replies, caller.service.sessions.merge(caller, options, tokens)];
+  return [replies, caller.services.sessions.merge(caller, options, tokens)];
 }
 
 /** Routes `getMany`. Each shard answers from one consistent state of its own. */
 export const routeKeyList: CallRouter<ReplyOf<'getMany'>> = (operation, caller, args, options, name) => {
-  const { stored } = caller.service.placement.resolve(name);
+  const { stored } = caller.services.placement.resolve(name);
   if (stored.length === 1) return routeByKey(operation, caller, args, options, name);
   const keys = parseKeys(operation, caller, args[0], options);
   const groups = new Map<BucketName, string[]>();
@@ -95,7 +95,7 @@ export const routeKeyList: CallRouter<ReplyOf<'getMany'>> = (operation, caller, 
   const calls = [...groups].map(
     ([bucket, group]) =>
       () =>
-        caller.router.run(operation, caller, [group], caller.service.sessions.narrow(options, bucket)),
+        caller.router.run(operation, caller, [group], caller.services.sessions.narrow(options, bucket)),
   );
   return gather(caller, options, true, calls).then(([replies, rest]) => {
     const rows = new Map(replies.flatMap(({ value }) => value).map((row) => [getKey(row), row]));
@@ -115,13 +115,13 @@ function fanOut<R extends Reply>(
   combine: (replies: R[]) => R,
   narrow: (shards: number) => [Caller, Options] = () => [caller, options],
 ): MaybePromise<R> {
-  const shards = pickShards(caller.service.placement.resolve(name).stored, options.prefix);
+  const shards = pickShards(caller.services.placement.resolve(name).stored, options.prefix);
   if (shards.length === 1) {
     return caller.router.run(operation, caller, args, { ...options, bucket: shards[0] as BucketName });
   }
   const [partCaller, partOptions] = narrow(shards.length);
   const run = (bucket: BucketName) =>
-    caller.router.run(operation, partCaller, args, caller.service.sessions.narrow(partOptions, bucket));
+    caller.router.run(operation, partCaller, args, caller.services.sessions.narrow(partOptions, bucket));
   return gather(
     caller,
     options,

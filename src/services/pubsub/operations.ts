@@ -36,8 +36,9 @@ export const PUBSUB_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'topic',
     http: { method: 'POST', path: '/topics/{topic}' },
-    handler: ({ service }, [topic, message]) => {
-      service.pubsub.publish(topic, message);
+    uses: ['pubsub'],
+    handler: ({ services }, [topic, message]) => {
+      services.pubsub.publish(topic, message);
       return { value: null };
     },
   }),

@@ -85,8 +85,9 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
     resource: 'rangeContent',
     http: { method: 'POST', path: '/restore/check' },
     route: routeCheck,
-    handler: async ({ service }, _args, options) => {
-      const restore = await service.restore();
+    uses: ['restore'],
+    handler: async ({ services }, _args, options) => {
+      const restore = await services.restore();
       return { value: await restore.check(getBucket(options)) };
     },
   }),
@@ -107,10 +108,11 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
     resource: 'rangeContent',
     http: { method: 'POST', path: '/restore' },
     route: routeEntries,
+    uses: ['restore'],
     handler: async (caller, [entries], options) => {
       const bytes = entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-      const service = await caller.service.restore();
-      return { value: await caller.trackWrite(bytes, () => service.restore(entries, options)) };
+      const restore = await caller.services.restore();
+      return { value: await caller.trackWrite(bytes, () => restore.restore(entries, options)) };
     },
   }),
   defineOperation({
@@ -132,11 +134,12 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
     resource: 'rangeContent',
     http: { method: 'POST', path: '/restore/prune' },
     route: routePrune,
+    uses: ['restore'],
     handler: async (caller, [keys], options) => {
       checkSelectors('prune', { prefix: options.prefix }, options);
       const bytes = keys.reduce((sum, key) => sum + key.length, 0);
-      const service = await caller.service.restore();
-      return { value: await caller.trackWrite(bytes, () => service.prune(keys, options)) };
+      const restore = await caller.services.restore();
+      return { value: await caller.trackWrite(bytes, () => restore.prune(keys, options)) };
     },
   }),
 ];

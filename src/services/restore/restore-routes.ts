@@ -21,7 +21,7 @@ export const routeCheck: CallRouter<ReplyOf<'checkRestore'>> = async (
   options,
   name,
 ) => {
-  const { stored, definition } = caller.service.placement.resolve(name);
+  const { stored, definition } = caller.services.placement.resolve(name);
   const calls = stored.map((bucket) => {
     return () => caller.router.run(operation, caller, args, { ...options, bucket });
   });
@@ -44,7 +44,7 @@ export const routeEntries: CallRouter<ReplyOf<'restore'>> = async (
   options,
   name,
 ) => {
-  const { stored, policy } = caller.service.placement.resolve(name);
+  const { stored, policy } = caller.services.placement.resolve(name);
   if (stored.length === 1) return routeByKey(operation, caller, args, options, name);
   const groups = new Map<BucketName, RestoreEntry[]>();
   const entries = operation.args[0]?.parse(args[0], caller, options) as RestoreEntry[];
@@ -63,7 +63,7 @@ export const routeEntries: CallRouter<ReplyOf<'restore'>> = async (
 
 /** Each shard has its own position in the range, so the caller prunes one shard at a time. */
 export const routePrune: CallRouter<ReplyOf<'prune'>> = (operation, caller, args, options, name) => {
-  const { stored } = caller.service.placement.resolve(name);
+  const { stored } = caller.services.placement.resolve(name);
   const { shard } = options as { readonly shard?: number };
   const isAmbiguous = shard === undefined && stored.length > 1;
   const bucket = stored[shard ?? 0];

@@ -22,8 +22,9 @@ export const STATUS_OPERATIONS: readonly Operation[] = [
     output: ({ reply, status }) => reply(status),
     access: 'read',
     resource: 'cluster',
-    handler: ({ service, auth }, _args, { bucket }) =>
-      andThen(readStatus(service, auth, bucket), (value) => ({ value })),
+    uses: ['kv', 'placement', 'readConnectors', 'status'],
+    handler: ({ services, auth }, _args, { bucket }) =>
+      andThen(readStatus(services, auth, bucket), (value) => ({ value })),
     // The HTTP response has extra status fields, for compatibility with monitoring tools that were built for
     // other databases.
     http: {
@@ -41,10 +42,10 @@ export const STATUS_OPERATIONS: readonly Operation[] = [
           keys: z.array(z.string()).describe('the first 1,000 keys of the bucket, if the caller can read it'),
         }),
     },
-    httpHandler: async ({ service, auth }, _args, options) => {
+    httpHandler: async ({ services, auth }, _args, options) => {
       const listed = getBucket(options);
-      const keys = auth.isAllowed('read', listed, ALL_KEYS) ? await listKeys(service, listed) : [];
-      const status = await readStatus(service, auth, options.bucket);
+      const keys = auth.isAllowed('read', listed, ALL_KEYS) ? await listKeys(services, listed) : [];
+      const status = await readStatus(services, auth, options.bucket);
       const buckets = Object.values(status.buckets);
       const group = [status.buckets[DEFAULT_BUCKET], ...buckets].find(
         (bucket) => bucket?.leadership,
@@ -62,10 +63,14 @@ export const STATUS_OPERATIONS: readonly Operation[] = [
   }),
 ];
 
-function readStatus(service: Services, auth: AuthContext, bucket: string | undefined): MaybePromise<Status> {
-  const status = service.status.status(bucket);
+function readStatus(
+  services: Pick<Services, 'readConnectors' | 'status'>,
+  auth: AuthContext,
+  bucket: string | undefined,
+): MaybePromise<Status> {
+  const status = services.status.status(bucket);
   if (bucket !== undefined) return status;
-  return andThen(service.readConnectors(), (connectors): Status => {
+  return andThen(services.readConnectors(), (connectors): Status => {
     if (connectors === null) return { ...status, connectors };
     if (connectors.length === 0) return status;
     const mayReadErrors = auth.isAllowed('read', CONNECTORS_BUCKET, ALL_KEYS);
@@ -85,9 +90,9 @@ function redactError(connector: ConnectorStatus): ConnectorStatus {
  * Lists the first keys of a bucket. Returns an empty list if the read fails or is slow, because the status
  * must still be available when the peer has a problem.
  */
-async function listKeys(service: Services, bucket: string): Promise<string[]> {
+async function listKeys(services: Pick<Services, 'kv' | 'placement'>, bucket: string): Promise<string[]> {
   try {
-    const read = service.kv.scan(service.placement.resolveLocal(bucket), {
+    const read = services.kv.scan(services.placement.resolveLocal(bucket), {
       limit: MAX_LISTED_KEYS,
       keysOnly: true,
     });

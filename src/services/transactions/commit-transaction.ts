@@ -24,15 +24,17 @@ import { estimateOpSize } from '../../model/write-op.js';
 import type { Caller } from '../define-operation.js';
 import { LIST_KEYS } from '../kv/operations.js';
 import type { ParsedItem } from './parse-items.js';
-import { findMemberError, sendStep, withoutConnection } from './send-step.js';
+import { findMemberError, sendStep, type StepService, withoutConnection } from './send-step.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
 
 /** The interval between the attempts of a commit while a backup pauses one of its buckets. */
 const PAUSED_RETRY_MS = 25;
 
+type CommitService = StepService | 'faultInjector' | 'kv' | 'pendingFinishes' | 'placement';
+
 /** Runs an authorized transaction. The last steps may continue after the reply. */
 export function commitTransaction(
-  caller: Caller,
+  caller: Caller<CommitService>,
   items: readonly ParsedItem[],
   options: Options,
 ): Promise<ReplyOf<'txn'>> {
@@ -58,8 +60,12 @@ export function commitTransaction(
   });
 }
 
-function buildPlan(caller: Caller, items: readonly ParsedItem[], options: Options): TransactionPlan {
-  const { engine } = caller.service.placement;
+function buildPlan(
+  caller: Caller<'engine' | 'placement'>,
+  items: readonly ParsedItem[],
+  options: Options,
+): TransactionPlan {
+  const { engine } = caller.services;
   const now = Math.floor(engine.now());
   const stored = resolveBuckets(caller, new Set(items.map(({ bucket }) => bucket ?? getBucket(options))));
   const checks: InBucket<VersionCheck>[] = [];
@@ -81,8 +87,11 @@ function buildPlan(caller: Caller, items: readonly ParsedItem[], options: Option
 }
 
 /** Maps the user's names to stored names. @throws `BUCKET_UNKNOWN`, `UNSUPPORTED_BY_POLICY`, `FORBIDDEN` */
-function resolveBuckets({ service }: Caller, names: ReadonlySet<string>): Map<string, BucketName> {
-  const { placement } = service;
+function resolveBuckets(
+  { services }: Caller<'engine' | 'placement'>,
+  names: ReadonlySet<string>,
+): Map<string, BucketName> {
+  const { engine, placement } = services;
   const stored = new Map<string, BucketName>();
   for (const name of names) {
     const { policy } = placement.resolve(name);
@@ -100,7 +109,7 @@ function resolveBuckets({ service }: Caller, names: ReadonlySet<string>): Map<st
   const buckets = [...new Set(stored.values())].slice(0, MAX_TRANSACTION_BUCKETS);
   for (const from of buckets) {
     for (const to of buckets) {
-      const error = from !== to && findMemberError(placement.engine.placement, from, to);
+      const error = from !== to && findMemberError(engine.placement, from, to);
       if (error) throw error;
     }
   }
@@ -127,13 +136,13 @@ function toResult(
 class CoordinatorRun {
   /** Whether a pause has refused one of the prepares. */
   wasPaused = false;
-  readonly #caller: Caller;
+  readonly #caller: Caller<CommitService>;
   readonly #options: Options;
   readonly #tokens: string[] = [];
   /** The buckets that have not confirmed the commit. */
   readonly #unfinished: BucketName[] = [];
 
-  constructor(caller: Caller, options: Options) {
+  constructor(caller: Caller<CommitService>, options: Options) {
     this.#caller = withoutConnection(caller);
     this.#options = options;
   }
@@ -150,7 +159,7 @@ class CoordinatorRun {
     plan: TransactionPlan,
     reply: (outcome: TransactionOutcome | RumeurError) => void,
   ): Promise<void> {
-    const { faultInjector, pendingFinishes } = this.#caller.service;
+    const { faultInjector, pendingFinishes } = this.#caller.services;
     const machine = coordinate(plan);
     for (let next = machine.next(); !next.done;) {
       const { steps, outcome } = next.value;
@@ -182,7 +191,7 @@ class CoordinatorRun {
   /** Returns a token that covers all writes. @throws `OUTCOME_UNKNOWN` if a bucket cannot confirm them */
   async extendSession(isCommitted: boolean): Promise<Pick<Reply, 'session'>> {
     if (isCommitted) await Promise.all(this.#unfinished.map((bucket) => this.#waitForRecovery(bucket)));
-    return this.#caller.service.sessions.merge(this.#caller, this.#options, this.#tokens);
+    return this.#caller.services.sessions.merge(this.#caller, this.#options, this.#tokens);
   }
 
   /** A linearizable scan waits until recovery has finished the transaction in this bucket. */

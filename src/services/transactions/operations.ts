@@ -5,6 +5,7 @@ import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import { type Caller, defineOperation, type Operation } from '../define-operation.js';
 import { ITEMS } from './parse-items.js';
+import type { StepService } from './send-step.js';
 import type * as Drivers from './drivers.js';
 
 let drivers: typeof Drivers | undefined;
@@ -35,6 +36,7 @@ export const TRANSACTION_OPERATIONS: readonly Operation[] = [
     resource: 'transaction',
     policies: ['leader'],
     http: { method: 'POST', path: '/txn' },
+    uses: ['consensus', 'engine', 'faultInjector', 'kv', 'pendingFinishes', 'placement', 'sessions'],
     handler: (caller, [items], options) =>
       // Later calls start synchronously, so that a caller's next write cannot overtake its transaction.
       drivers?.commitTransaction(caller, items, options) ??
@@ -44,12 +46,12 @@ export const TRANSACTION_OPERATIONS: readonly Operation[] = [
 
 /** Recovers the transactions that a leader on this peer reports as overdue. */
 export function recoverOverdueTransactions(
-  caller: Caller,
+  caller: Caller<StepService>,
   electionTimeoutMs: number,
   onLog: (event: LogEvent) => void,
 ): void {
   let recovery: Promise<Drivers.TransactionRecovery> | undefined;
-  caller.service.placement.engine.addListener({
+  caller.services.engine.addListener({
     onDelivery(delivery) {
       if (!('overdue' in delivery)) return;
       recovery ??= loadDrivers().then(

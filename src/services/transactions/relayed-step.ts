@@ -9,7 +9,7 @@ import { isStoredName } from '../../model/placement/stored-names.js';
 import type { StepReply, TransactionStep } from '../../model/transactions/transaction-types.js';
 import type { Caller } from '../define-operation.js';
 import { definePeerOperation } from '../placement/peer-operation.js';
-import { sendStep } from './send-step.js';
+import { sendStep, type StepService } from './send-step.js';
 import { STEP_ARGUMENT, STEP_OPTIONS } from './step-operation.js';
 
 /** The limit on the steps that an admin relays for one link at a time. Each may write to the decider's log. */
@@ -17,7 +17,7 @@ const MAX_RELAYED_STEPS = 16;
 /** A finished step counts towards that limit for this many milliseconds, which also limits the rate. */
 const COOLDOWN_MS = 100;
 /** The caller id of each step that a peer is relaying. */
-const RELAYING = new WeakMap<Caller['service'], string[]>();
+const RELAYING = new WeakMap<Caller['services'], string[]>();
 
 const RESULT = z.object({
   isCommitted: z.boolean().exactOptional(),
@@ -29,6 +29,7 @@ export const RELAYED_STEP = definePeerOperation({
   args: [STEP_ARGUMENT],
   options: STEP_OPTIONS,
   access: 'write',
+  uses: ['consensus', 'engine', 'sessions'],
   handler: async (caller, [command], { bucket }) => {
     // These steps reveal no data, and affect only a transaction whose random id the sender knows.
     if ((command.do !== 'resolve' && command.do !== 'inquire') || !isStoredName(bucket)) {
@@ -38,9 +39,9 @@ export const RELAYED_STEP = definePeerOperation({
   },
 });
 
-async function relay(caller: Caller, step: TransactionStep): Promise<StepReply> {
+async function relay(caller: Caller<StepService>, step: TransactionStep): Promise<StepReply> {
   const { callerId = '' } = caller.auth;
-  const callers = getOrCreate(RELAYING, caller.service, (): string[] => []);
+  const callers = getOrCreate(RELAYING, caller.services, (): string[] => []);
   if (callers.filter((id) => id === callerId).length >= MAX_RELAYED_STEPS) {
     throw new RumeurError('OVERLOADED', 'the admin peer is relaying too many steps for this peer');
   }

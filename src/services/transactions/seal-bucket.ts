@@ -7,7 +7,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { Caller } from '../define-operation.js';
-import { sendStep } from './send-step.js';
+import { sendStep, type StepService } from './send-step.js';
 
 /** How long each of the two phases waits. That is enough for an election, or for recovery. */
 const MAX_WAIT_MS = 5_000;
@@ -19,7 +19,7 @@ const FORCE_HINT =
  * Waits until the other buckets have applied the decisions that this bucket has now. It changes nothing.
  * @throws `INVALID_STATE`
  */
-export async function checkSealable(caller: Caller, bucket: BucketName): Promise<void> {
+export async function checkSealable(caller: Caller<StepService>, bucket: BucketName): Promise<void> {
   const deadline = performance.now() + MAX_WAIT_MS;
   let awaited: readonly string[] | undefined;
   for (;;) {
@@ -37,7 +37,7 @@ export async function checkSealable(caller: Caller, bucket: BucketName): Promise
  * Seals the bucket. A seal is permanent, so call `checkSealable` before, and delete the bucket afterwards.
  * @throws `INVALID_STATE`, `OUTCOME_UNKNOWN`
  */
-export async function sealBucket(caller: Caller, bucket: BucketName): Promise<void> {
+export async function sealBucket(caller: Caller<StepService>, bucket: BucketName): Promise<void> {
   const deadline = performance.now() + MAX_WAIT_MS;
   let failure: RumeurError | undefined;
   do {
@@ -55,11 +55,11 @@ export async function sealBucket(caller: Caller, bucket: BucketName): Promise<vo
 
 /** Returns the ids of the bucket's decisions, or the reason why its leader has not answered. */
 async function sendSeal(
-  caller: Caller,
+  caller: Caller<StepService>,
   bucket: BucketName,
   { dryRun }: { dryRun: boolean },
 ): Promise<readonly string[] | RumeurError> {
-  const { engine } = caller.service.placement;
+  const { engine } = caller.services;
   const { reply } = await sendStep(
     caller,
     { bucket, command: { do: 'seal', dryRun } },

@@ -9,9 +9,13 @@ import { parseStoredName, toUserName } from '../../model/placement/stored-names.
 import type { StepReply, TransactionStep } from '../../model/transactions/transaction-types.js';
 import { createResponseSchema } from '../../protocol/forwarded-command-codec.js';
 import type { Caller, RoutedCall } from '../define-operation.js';
+import type { ServiceName } from '../services.js';
 import { proposeStep, TRANSACTION_STEP } from './step-operation.js';
 
 const RESPONSE = createResponseSchema();
+
+/** The services that `sendStep` uses. */
+export type StepService = 'consensus' | 'engine' | 'sessions';
 
 export interface SentStep {
   readonly reply: StepReply;
@@ -20,9 +24,10 @@ export interface SentStep {
 }
 
 /** Returns a caller whose steps continue if the client disconnects. */
-export function withoutConnection({ service, router, auth, limits, codec }: Caller): Caller {
-  const write: Caller['write'] = (...args) => service.kv.write(...args);
-  return { service, router, auth, limits, codec, write, trackWrite: (_bytes, run) => run() };
+export function withoutConnection<S extends ServiceName>(caller: Caller<S | 'kv'>): Caller<S | 'kv'> {
+  const { services, router, auth, limits, codec } = caller;
+  const write: Caller['write'] = (...args) => services.kv.write(...args);
+  return { services, router, auth, limits, codec, write, trackWrite: (_bytes, run) => run() };
 }
 
 /**
@@ -30,11 +35,11 @@ export function withoutConnection({ service, router, auth, limits, codec }: Call
  * becomes the reply. A `commit`, `prepare` or `decide` is sent again only if the first copy had no effect.
  */
 export async function sendStep(
-  caller: Caller,
+  caller: Caller<StepService>,
   { bucket, command }: TransactionStep,
   given: Options,
 ): Promise<SentStep> {
-  const { placement, sessions } = caller.service;
+  const { engine, sessions } = caller.services;
   const args = [command];
   const options = { ...given, bucket };
   const call: RoutedCall<Reply<CommandResult>> = {
@@ -54,7 +59,7 @@ export async function sendStep(
     const { value, session } = await caller.router.submit(caller, bucket, call);
     return { reply: value, session };
   } catch (thrown) {
-    const isDeleted = placement.engine.placement.catalog.isDeleted(parseStoredName(bucket));
+    const isDeleted = engine.placement.catalog.isDeleted(parseStoredName(bucket));
     return { reply: isDeleted ? 'deleted' : toRumeurError(thrown) };
   }
 }

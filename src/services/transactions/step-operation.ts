@@ -16,11 +16,11 @@ export const STEP_OPTIONS = pickOptions('bucket', 'timeoutMs');
 
 /** Submits a step to the leader of a bucket that this peer serves. */
 export const proposeStep = async (
-  { service }: Caller,
+  { services }: Caller<'consensus'>,
   [command]: readonly unknown[],
   { bucket, timeoutMs }: Options,
 ): Promise<Reply<CommandResult>> => ({
-  value: await service.consensus.bucket(bucket).propose(command as LeaderCommand, timeoutMs),
+  value: await services.consensus.bucket(bucket).propose(command as LeaderCommand, timeoutMs),
 });
 
 /** Runs a step for a peer that does not serve the bucket. */
@@ -29,5 +29,6 @@ export const TRANSACTION_STEP = definePeerOperation({
   args: [STEP_ARGUMENT],
   options: STEP_OPTIONS,
   access: 'write',
+  uses: ['consensus'],
   handler: (caller, args, options) => proposeStep(caller, args, options),
 });

@@ -11,10 +11,10 @@ import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
 import { LogThrottle } from '../../replica/core/rate-limits.js';
 import type { Caller } from '../define-operation.js';
 import { sendThroughAdmin } from './relayed-step.js';
-import { sendStep } from './send-step.js';
+import { sendStep, type StepService } from './send-step.js';
 
 export class TransactionRecovery {
-  readonly #caller: Caller;
+  readonly #caller: Caller<StepService>;
   readonly #timeoutMs: number;
   readonly #onLog: (event: LogEvent) => void;
   /** The records that are being recovered. `MAX_PENDING_TRANSACTIONS` bounds their number in each bucket. */
@@ -22,7 +22,7 @@ export class TransactionRecovery {
   readonly #throttle = new LogThrottle();
 
   /** @param caller a caller without limits and without a connection */
-  constructor(caller: Caller, electionTimeoutMs: number, onLog: (event: LogEvent) => void) {
+  constructor(caller: Caller<StepService>, electionTimeoutMs: number, onLog: (event: LogEvent) => void) {
     this.#caller = caller;
     this.#timeoutMs = 2 * electionTimeoutMs;
     this.#onLog = onLog;
@@ -50,7 +50,7 @@ export class TransactionRecovery {
   }
 
   async #route(step: TransactionStep, own: string): Promise<StepReply> {
-    const { placement, inspector } = this.#caller.service.placement.engine;
+    const { placement, inspector } = this.#caller.services.engine;
     if (placement.catalog.isDeleted(parseStoredName(step.bucket))) return 'deleted';
     if (!inspector.relayLinks.maySelfUse(step.bucket) && step.bucket !== own) {
       return sendThroughAdmin(this.#caller, step);

@@ -10,7 +10,7 @@ import {
 import { formatChange } from '../../contract/value-codec.js';
 import { createOverflowError } from '../../contract/stream-buffer.js';
 import type { Caller } from '../define-operation.js';
-import { openFeed, RoutedWatch } from './routed-streams.js';
+import { openFeed, RoutedWatch, type StreamService } from './routed-streams.js';
 
 /** Milliseconds between checks of a slow client's backlog. */
 const BACKLOG_POLL_MS = 50;
@@ -23,7 +23,7 @@ export interface WatchLimits {
   readonly clientBufferBytes: number;
 }
 
-type WatchClient = Caller & {
+type WatchClient = Caller<StreamService | 'pubsub'> & {
   readonly limits: WatchLimits;
   /** Whether the client expects the markers that `CLUSTER_HANDSHAKE` describes. */
   readonly isClusterClient?: boolean;
@@ -98,7 +98,7 @@ export class ConnectionWatches {
       const feed = openFeed(this.#client, { bucket, prefix }, since, controller.signal);
       if (this.#client.isClusterClient) {
         const isCursor = since !== 'now' && since !== 'start';
-        const cursor = isCursor ? since : this.#client.service.watch.cursor(bucket, prefix, since);
+        const cursor = isCursor ? since : this.#client.services.watch.cursor(bucket, prefix, since);
         this.#listener.change({ id, cursor });
       }
       this.#sendFeed(id, feed, raw).catch((thrown: unknown) => {
@@ -124,7 +124,7 @@ export class ConnectionWatches {
   /** Subscribes to the topics that match a pattern. */
   subscribe(pattern: string, raw: boolean): string {
     const id = this.#add((id) =>
-      this.#client.service.pubsub.subscribe(pattern, ({ topic, message, from }) => {
+      this.#client.services.pubsub.subscribe(pattern, ({ topic, message, from }) => {
         if (this.#listener.backlog > this.#client.limits.clientBufferBytes) return this.#overflow();
         try {
           this.#listener.message({ id, topic, message: this.#client.codec.decode(message, { raw }), from });

@@ -57,7 +57,7 @@ function checkConnected(caller: Caller): void {
 
 /** Asks a holder where the stream starts. The holder first waits for the writes of the session. */
 async function watchAtHolder(
-  caller: Caller,
+  caller: Caller<'engine' | 'sessions'>,
   { raw = false, ...options }: Options,
 ): Promise<ReplyOf<'watch'>> {
   const { prefix = '', since } = options;
@@ -94,25 +94,26 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
       path: '/changes',
       items: 'changes',
     },
+    uses: ['watch'],
     handler: (caller, _args, options) => {
       const { prefix = '', raw = false, since } = options;
       checkKeyPart(prefix, 'the prefix');
       const watches = getSubscriptions(caller);
       const bucket = getBucket(options);
       if (since !== undefined) {
-        return caller.service.watch.whenStartable(bucket, since, () => {
+        return caller.services.watch.whenStartable(bucket, since, () => {
           checkConnected(caller);
           return { value: { id: watches.follow(bucket, prefix, since, raw) } };
         });
       }
-      const cursor = caller.service.watch.cursor(bucket, prefix, 'now', 'watch');
+      const cursor = caller.services.watch.cursor(bucket, prefix, 'now', 'watch');
       return { value: { id: watches.start(bucket, prefix, raw), cursor } };
     },
     route: (operation, caller, args, options, name) => {
       const routed = { ...options, bucket: resolveStreamBucket(caller, name, options.prefix) };
-      return caller.service.placement.engine.placement.getCopyState(routed.bucket as BucketName) === 'serving'
-        ? operation.execute(caller, args, routed)
-        : watchAtHolder(caller, routed);
+      const { engine } = caller.services;
+      const isServing = engine.placement.getCopyState(routed.bucket as BucketName) === 'serving';
+      return isServing ? operation.execute(caller, args, routed) : watchAtHolder(caller, routed);
     },
   }),
   defineStopOperation('unwatch', 'ends a watch'),
@@ -140,11 +141,12 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
     access: 'admin',
     resource: 'rangeContent',
     http: { method: 'POST', path: '/consumers/{consumer}' },
-    handler: async ({ service }, [consumer], options) => {
+    uses: ['watch'],
+    handler: async ({ services }, [consumer], options) => {
       const { prefix = '', since = 'now', ttlMs = DEFAULT_HOLD_MS } = options;
       checkKeyPart(prefix, 'the prefix');
       const scope = { bucket: getBucket(options), prefix };
-      return { value: await service.watch.retain(consumer, scope, since, ttlMs) };
+      return { value: await services.watch.retain(consumer, scope, since, ttlMs) };
     },
     route: routeRetain,
   }),

@@ -20,6 +20,9 @@ import type { ReplyOf } from '../../contract/operations/operation-map.js';
 /** A stream that has started waits `maxMs` for a holder, which is enough for a restart. */
 export const HOLDER_WAIT = { maxMs: 60_000, retryMs: 100 };
 
+/** The services that a routed watch or feed uses. */
+export type StreamService = 'engine' | 'sessions' | 'watch';
+
 /** The keys that a stream reports. */
 export interface StreamScope {
   /** A stored name, or the qualified name of a bucket with several shards. See `resolveStreamBucket`. */
@@ -44,10 +47,11 @@ export const FIND_CURSOR = definePeerOperation({
   name: 'findCursor',
   options: STREAM_OPTIONS,
   access: 'read',
-  handler: ({ service }, _args, options) => {
+  uses: ['watch'],
+  handler: ({ services }, _args, options) => {
     const { prefix = '', since } = options;
     const bucket = getBucket(options);
-    const { watch } = service;
+    const { watch } = services;
     if (since === undefined) return { value: watch.startRoutedWatch(bucket, prefix) };
     if (!isPosition(since)) return { value: since };
     return watch.whenStartable(bucket, since, () => ({ value: watch.cursor(bucket, prefix, since) }));
@@ -59,6 +63,7 @@ export const PULL_FEED = definePeerOperation({
   name: 'pullFeed',
   options: STREAM_OPTIONS,
   access: 'read',
+  uses: ['engine', 'watch'],
   handler: async (caller, _args, options): Promise<Reply<FeedBatch>> => {
     const { prefix = '', since = 'now' } = options;
     const bucket = getBucket(options);
@@ -67,7 +72,7 @@ export const PULL_FEED = definePeerOperation({
     if (feed?.position !== [bucket, prefix, since].join()) {
       feed?.close();
       const ending = new AbortController();
-      const batches = caller.service.watch.changes(bucket, prefix, since, ending.signal);
+      const batches = caller.services.watch.changes(bucket, prefix, since, ending.signal);
       const cancel = whenAborted(connection, () => ending.abort());
       feed = {
         batches: batches[Symbol.asyncIterator](),
@@ -83,7 +88,7 @@ export const PULL_FEED = definePeerOperation({
     const next = await feed.batches.next();
     if (next.done === true) throw new RumeurError('CLOSED', 'the feed has ended');
     // The reader outlives a crash of this peer, and its cursor would expire if it covered a lost write.
-    await caller.service.placement.engine.whenWritten();
+    await caller.services.engine.whenWritten();
     feed.position = [bucket, prefix, next.value.cursor].join();
     return { value: next.value };
   },
@@ -97,7 +102,11 @@ const isUnavailable = (thrown: unknown): boolean => toRumeurError(thrown).code =
  * Converts a user's bucket name for `StreamScope`. A prefix with a hash tag selects one shard.
  * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`
  */
-export function resolveStreamBucket({ service: { placement } }: Caller, name: string, prefix = ''): string {
+export function resolveStreamBucket(
+  { services: { placement } }: Caller<'placement'>,
+  name: string,
+  prefix = '',
+): string {
   if (placement.isPlain(name)) placement.checkPlainAccess(name, 'read');
   const bucket = placement.resolve(name);
   const [first, second] = pickShards(bucket.stored, prefix);
@@ -105,8 +114,9 @@ export function resolveStreamBucket({ service: { placement } }: Caller, name: st
 }
 
 /** Returns the stored names of the shards, or `undefined` if `bucket` is itself a stored name. */
-function listShards({ service }: Caller, bucket: string): readonly string[] | undefined {
-  const definition = service.placement.engine.placement.catalog.findOwner(bucket as BucketName);
+function listShards(caller: Caller<'engine'>, bucket: string): readonly string[] | undefined {
+  const { engine } = caller.services;
+  const definition = engine.placement.catalog.findOwner(bucket as BucketName);
   return definition?.shards !== undefined && bucket === toQualifiedName(definition)
     ? listStoredNames(definition)
     : undefined;
@@ -118,7 +128,7 @@ function listShards({ service }: Caller, bucket: string): readonly string[] | un
  * @throws `BUCKET_UNAVAILABLE`, `SESSION_BEHIND`, `ARGUMENT_INVALID`, `CURSOR_EXPIRED`
  */
 export async function findStart(
-  caller: Caller,
+  caller: Caller<'engine' | 'sessions'>,
   scope: StreamScope,
   since: string | undefined,
   session?: string,
@@ -126,7 +136,7 @@ export async function findStart(
   const find = async (bucket: string, position = since): Promise<string> => {
     const reply = await callHolder(FIND_CURSOR, caller, [], {
       ...scope,
-      ...caller.service.sessions.narrow(session === undefined ? {} : { session }, bucket),
+      ...caller.services.sessions.narrow(session === undefined ? {} : { session }, bucket),
       ...(position !== undefined && { since: position }),
     });
     return reply.value;
@@ -165,12 +175,12 @@ export const routeRetain: CallRouter<ReplyOf<'retainChanges'>> = async (
  * `HOLDER_WAIT`, the iterator throws `BUCKET_UNAVAILABLE`, with the position in `details.cursor`.
  */
 export function openFeed(
-  caller: Caller,
+  caller: Caller<StreamService>,
   scope: StreamScope,
   since: string,
   signal: AbortSignal,
 ): AsyncIterable<FeedBatch> {
-  const { watch } = caller.service;
+  const { watch } = caller.services;
   try {
     const local = watch.changes(scope.bucket, scope.prefix, since, signal);
     return continueAtHolders(local, since === 'now' ? watch.cursor(scope.bucket, scope.prefix) : since);
@@ -197,14 +207,14 @@ export function openFeed(
 
 /** Pulls the feed of a stored bucket, or the merged feed of all shards. */
 async function* pullFeed(
-  caller: Caller,
+  caller: Caller<StreamService>,
   { bucket, prefix }: StreamScope,
   since: string,
   signal: AbortSignal,
   { hasStarted } = { hasStarted: true },
 ): AsyncGenerator<FeedBatch> {
   const shards = listShards(caller, bucket);
-  const release = caller.service.watch.reservePulls(caller.auth.callerId, shards?.length ?? 1);
+  const release = caller.services.watch.reservePulls(caller.auth.callerId, shards?.length ?? 1);
   const ending = new AbortController();
   // The reader may never resume the generator after an abort, and then `finally` would not run.
   ending.signal.addEventListener('abort', release);
@@ -276,13 +286,13 @@ async function* pullBatches(
 
 /** Like `WatchService.watch`, at any peer. Without a serving copy, it pulls the changes from holders. */
 export class RoutedWatch {
-  readonly #caller: Caller;
+  readonly #caller: Caller<StreamService>;
   readonly #scope: StreamScope;
   /** Set once the watch follows a feed. */
   #cursor: string | undefined;
 
   /** @param since the cursor from a holder, if the local copy does not serve */
-  constructor(caller: Caller, scope: StreamScope, since?: string) {
+  constructor(caller: Caller<StreamService>, scope: StreamScope, since?: string) {
     this.#caller = caller;
     this.#scope = scope;
     this.#cursor = since;
@@ -290,7 +300,8 @@ export class RoutedWatch {
 
   /** Returns a cursor that follows every change that the listener has received. */
   readonly getCursor = (): string =>
-    this.#cursor ?? this.#caller.service.watch.cursor(this.#scope.bucket, this.#scope.prefix, 'now', 'watch');
+    this.#cursor ??
+    this.#caller.services.watch.cursor(this.#scope.bucket, this.#scope.prefix, 'now', 'watch');
 
   /** Returns a function that stops the watch. */
   start(onChange: (change: RowChange) => void, onEnd: (error: RumeurError) => void): () => void {
@@ -308,9 +319,10 @@ export class RoutedWatch {
     if (this.#cursor !== undefined) {
       follow(this.#cursor);
     } else {
-      stop = this.#caller.service.watch.watch(bucket, prefix, listener, (error) => {
+      const { engine, watch } = this.#caller.services;
+      stop = watch.watch(bucket, prefix, listener, (error) => {
         // A leaving copy still has its version vector, which covers exactly the reported changes.
-        const state = this.#caller.service.placement.engine.placement.getCopyState(bucket as BucketName);
+        const state = engine.placement.getCopyState(bucket as BucketName);
         if (isUnavailable(error) && state === 'leaving') follow(this.getCursor());
         else onEnd(error);
       });

@@ -65,8 +65,7 @@ test('a member finishes a transaction in a bucket that has moved to it without t
 
 test('a holder refuses a seal that a member forwards', () => {
   const inspector = { relayLinks: { isAdmin: () => false } };
-  const caller = { service: { placement: { engine: { inspector } } } };
-  const channel = new HolderChannel(caller as never, { link: 1 } as never);
+  const channel = new HolderChannel({ inspector } as never, {} as never, { link: 1 } as never);
   const call = { name: 'transactionStep', args: [{ do: 'seal', dryRun: false }], options: {} };
   expect(() => channel.execute(call as never)).toThrow('the role "member" cannot forward');
 });

@@ -9,7 +9,7 @@ import type { Bucket, KeyValueStore } from '../../../src/contract/database.js';
 import type { Invoker } from '../../../src/contract/invoker.js';
 import { KEY, MEMBERS } from '../../../src/contract/shared-arguments.js';
 import { pickOptions } from '../../../src/contract/shared-options.js';
-import { defineOperation } from '../../../src/services/define-operation.js';
+import { type Caller, defineOperation } from '../../../src/services/define-operation.js';
 
 declare function use(value: unknown): void;
 
@@ -53,6 +53,14 @@ export function checkHandler(): void {
     handler: () => ({ value: { added: 1 } }),
   } as const;
   defineOperation(valid);
+  const countPeers = ({ services }: Caller<'cluster'>) => ({
+    value: { added: services.cluster.getPeers().length },
+  });
+  defineOperation({ ...valid, uses: ['cluster'], handler: countPeers });
+  // @ts-expect-error -- the handler uses a service that the definition does not name
+  defineOperation({ ...valid, uses: ['kv'], handler: countPeers });
+  // @ts-expect-error -- a definition without `uses` receives no service
+  defineOperation({ ...valid, handler: countPeers });
   // @ts-expect-error a renamed reply field
   defineOperation({ ...valid, handler: () => ({ value: { inserted: 1 } }) });
   // @ts-expect-error a renamed field in the documented reply

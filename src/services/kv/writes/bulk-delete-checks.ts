@@ -61,13 +61,13 @@ function parseInvalidateFilter(
  * @returns the number of matching values at this peer
  */
 export function runInvalidate(
-  service: Services,
+  services: Pick<Services, 'kv'>,
   bucket: string,
   options: OptionalFields<InvalidateFilter> & BulkDeleteOptions,
   caller?: string,
 ): Promise<number> {
   const filter = parseInvalidateFilter(options);
   return options.dryRun === true
-    ? service.kv.countMatches(bucket, filter)
-    : service.kv.invalidate(bucket, filter, caller);
+    ? services.kv.countMatches(bucket, filter)
+    : services.kv.invalidate(bucket, filter, caller);
 }

@@ -128,7 +128,11 @@ export class ChannelTable {
           hint: 'retry, or send the call to a holder',
         });
       }
-      const reply = getOrCreate(accepted, channel, () => new HolderChannel(this.#base, stream)).execute(call);
+      const reply = getOrCreate(
+        accepted,
+        channel,
+        () => new HolderChannel(this.#engine, this.#base, stream),
+      ).execute(call);
       if (!(reply instanceof Promise)) return succeed(reply);
       const done: Promise<void> = reply
         .then(succeed)

@@ -47,12 +47,14 @@ function needsAdmin(operation: Operation, [argument]: readonly unknown[]): boole
 
 /** The holder's end of a `Channel`. The forwarding peer has authorized the client, and charged its quotas. */
 export class HolderChannel {
+  readonly #engine: Engine;
   readonly #base: Caller;
   readonly #stream: RelayStream;
   readonly #closed = new AbortController();
 
   /** @param base a caller of this peer without limits */
-  constructor(base: Caller, stream: RelayStream) {
+  constructor(engine: Engine, base: Caller, stream: RelayStream) {
+    this.#engine = engine;
     this.#base = base;
     this.#stream = stream;
   }
@@ -94,14 +96,14 @@ export class HolderChannel {
   }
 
   get #links(): Engine['inspector']['relayLinks'] {
-    return this.#base.service.placement.engine.inspector.relayLinks;
+    return this.#engine.inspector.relayLinks;
   }
 
   #admit({ name, isRouted }: Operation, bucket: string | undefined): void {
     if (!isRouted || !isStoredName(bucket) || isSystemBucket(bucket)) {
       throw new RumeurError('FORBIDDEN', `a peer cannot forward this call of "${name}"`);
     }
-    if (this.#base.service.placement.engine.placement.getCopyState(bucket) !== 'serving') {
+    if (this.#engine.placement.getCopyState(bucket) !== 'serving') {
       throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder does not serve the bucket');
     }
     this.#checkLink(bucket);

@@ -57,7 +57,7 @@ test('a read that finds the link of its shard congested is repeated, but a write
       for (const error of errors.splice(0)) throw error;
       return { value: 1 };
     };
-    const caller = { service: { sessions: { merge: () => ({}) } } } as unknown as Caller;
+    const caller = { services: { sessions: { merge: () => ({}) } } } as unknown as Caller<'sessions'>;
     return gather(caller, {}, isRead, [congested, () => ({ value: 2 })]);
   };
   expect(await run(true)).toEqual([[{ value: 1 }, { value: 2 }], {}]);

@@ -11,7 +11,7 @@ async function findChargedCaller(callerId: string | undefined): Promise<unknown>
     },
   };
   const auth = { identity: { name: null }, callerId };
-  await findOperation('invalidate').execute({ service: { kv: service }, auth } as unknown as Caller, [], {
+  await findOperation('invalidate').execute({ services: { kv: service }, auth } as unknown as Caller, [], {
     tag: 'user:7',
   });
   return charged;
