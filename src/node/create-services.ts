@@ -151,7 +151,7 @@ const routeBackups = (
   getDispatcher: () => Dispatcher,
 ): Pick<BackupDependencies, 'createParts' | 'sendStep'> => ({
   async createParts() {
-    const { PartFetcher } = await import('../services/backup/fetch-parts.js');
+    const { PartFetcher } = await import('../services/backup/part-fetcher.js');
     return new PartFetcher(getDispatcher().defaultCaller);
   },
   async sendStep(step) {

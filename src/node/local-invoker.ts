@@ -9,7 +9,7 @@ import { type RowChange, type FeedBatch, toCursorField } from '../contract/types
 import { createLocalRouter } from '../services/placement/local-router.js';
 import type { FullCaller, Dispatcher } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
-import { Bookmark } from '../services/watch/cursor-cache.js';
+import { CursorCache } from '../services/watch/cursor-cache.js';
 import { openFeed, RoutedWatch, type StreamScope } from '../services/watch/routed-streams.js';
 
 /**
@@ -76,16 +76,16 @@ function deferSource(opening: Promise<StreamSource>): StreamSource {
 const toItem = (change: RowChange): StreamItem => formatChange(change, (value) => ({ value }));
 
 function openWatch(watch: RoutedWatch): StreamSource {
-  const bookmark = new Bookmark(watch.getCursor);
+  const cursorCache = new CursorCache(watch.getCursor);
   const buffer = new StreamBuffer<StreamItem>(
     (push): (() => void) => {
       const onChange = (change: RowChange): void => {
-        bookmark.countDelivery();
+        cursorCache.countDelivery();
         push(toItem(change), change.key.length + (change.value?.length ?? 0));
       };
       return watch.start(onChange, (error) => buffer.fail(error));
     },
-    { getCursor: () => bookmark.cursor },
+    { getCursor: () => cursorCache.cursor },
   );
   return buffer;
 }

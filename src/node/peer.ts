@@ -12,9 +12,9 @@ import type { PeerId } from '../model/base/ids.js';
 import { validateOptions } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
 import { createLocalInvoker } from './local-invoker.js';
-import { PeerNode } from './composition-root.js';
+import { PeerNode } from './peer-node.js';
 import type { AttachedServerConfig } from './attached-server-config.js';
-import { extractServer } from './split-open-options.js';
+import { extractServer } from './extract-server.js';
 import { createEmbeddedDatabase } from './embedded-database.js';
 
 /**

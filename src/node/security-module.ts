@@ -6,7 +6,7 @@ import type { SecurityHooks } from '../security/credential-reloader.js';
 import { Keyring } from '../security/credentials-and-trust.js';
 import { checkChannelBinding } from '../security/inbound-tls.js';
 import { PeerAuthenticator } from '../security/peer-authenticator.js';
-import { Admissions } from '../services/cluster/invite-and-evict.js';
+import { Admissions } from '../services/cluster/admissions.js';
 import { SecureListener } from '../security/secure-listener.js';
 import { createMembershipHandler } from '../security/server-verification/serve-membership-proof.js';
 import { AuditLog } from '../services/auth/audit-log.js';

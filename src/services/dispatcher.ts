@@ -28,7 +28,7 @@ import { CONSENSUS_OPERATIONS } from './consensus/operations.js';
 import { DIAGNOSTICS_OPERATIONS } from './diagnostics/operations.js';
 import { EPHEMERAL_OPERATIONS } from './ephemeral/operations.js';
 import { KV_OPERATIONS } from './kv/operations.js';
-import { Meter } from './operation-metrics.js';
+import { Meter } from './meter.js';
 import type { FullCaller, Operation } from './define-operation.js';
 import { createLocalRouter } from './placement/local-router.js';
 import { PLACEMENT_OPERATIONS } from './placement/operations.js';

@@ -1,6 +1,6 @@
 // Entry point of a playground peer: a normal peer whose links the controller can cut and delay.
 import { once } from 'node:events';
-import { PeerNode } from '../../../src/node/composition-root.js';
+import { PeerNode } from '../../../src/node/peer-node.js';
 import { parseConfig } from '../../../src/config/config.js';
 import { waitForShutdown } from '../../shutdown.js';
 import { type ControllerCalls, IpcChannel, type PeerCalls, START_TIMEOUT_MS } from './ipc-channel.js';

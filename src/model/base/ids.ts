@@ -35,7 +35,7 @@ export const TRUST_BUCKET = 'rumeur-trust' as BucketName;
 
 /**
  * The internal bucket that stores tables of writer ids. Change feed cursors refer to these tables. See
- * `services/watch/cursor-base-vectors.ts`. It also holds the few records of scheduled backups, and the holds
+ * `services/watch/writer-tables.ts`. It also holds the few records of scheduled backups, and the holds
  * of durable consumers.
  */
 export const WRITERS_BUCKET = 'rumeur-writers' as BucketName;

@@ -26,6 +26,6 @@ export async function openShared(
   config: string | ConfigInput,
   options: OpenSharedOptions = {},
 ): Promise<Database> {
-  const { openHandle } = await import('./handles.js');
+  const { openHandle } = await import('./open-handle.js');
   return traceCalls(await openHandle(config, options));
 }

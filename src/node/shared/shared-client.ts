@@ -12,8 +12,8 @@ import type { Config } from '../../config/config.js';
 import { CLUSTER_HANDSHAKE } from '../../contract/client-handshake.js';
 import type { Invoker } from '../../contract/invoker.js';
 import type { RumeurError } from '../../model/base/errors.js';
-import { OwnerElection } from './election.js';
-import { OWNER_HOST, SECRET_HEADER } from './owner.js';
+import { OwnerElection } from './owner-election.js';
+import { OWNER_HOST, SECRET_HEADER } from './shared-peer-owner.js';
 import type { OwnerRecord } from './shared-directory.js';
 
 const OUTAGE_HINT =

@@ -2,7 +2,7 @@ import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { scopeToCaller } from '../../model/idempotency-record-keys.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { type Access, covers, type Keys, SOME_KEY } from '../../model/security/grant.js';
-import { timed } from '../operation-metrics.js';
+import { timed } from '../meter.js';
 import type { Identity } from '../../contract/schemas/lock-and-admin-replies.js';
 import type { Reply } from '../../contract/operation.js';
 import type { Caller, Operation, AuthContext } from '../define-operation.js';

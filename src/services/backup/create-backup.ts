@@ -22,7 +22,7 @@ import { type BackupSnapshots, type LocalSnapshot, takeSnapshots } from './take-
 const SLICE_MS = 0.25;
 
 export interface CreateOptions extends BackupOptions {
-  /** Limits the backup to these stored buckets, and to the local copies. See `fetch-parts.ts`. */
+  /** Limits the backup to these stored buckets, and to the local copies. See `part-fetcher.ts`. */
   readonly buckets?: readonly string[];
 }
 

@@ -14,11 +14,11 @@ import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { JoinResult } from '../../model/security/join-result.js';
 import type { QueryResult } from '../diagnostics/cluster-query.js';
-import type { Admissions } from './invite-and-evict.js';
+import type { Admissions } from './admissions.js';
 import { PeerRemoval, type VoterReplacer } from './peer-removal.js';
 import { type Survey, takeSurvey } from './survey.js';
 import { resolvePeerTarget } from './peer-target.js';
-import { toBucketComparison } from './comparison-report.js';
+import { toBucketComparison } from './bucket-comparison.js';
 
 /**
  * The maximum number of comparison rounds in one `checkSync` call. A round is repeated only while writes are

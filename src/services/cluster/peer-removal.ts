@@ -10,7 +10,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
-import type { Admissions } from './invite-and-evict.js';
+import type { Admissions } from './admissions.js';
 import { findLastCopies } from './last-copies.js';
 import { getPeerTarget } from './peer-target.js';
 import { formatPeerNames, isVoter, type NamedPeer, type Survey } from './survey.js';

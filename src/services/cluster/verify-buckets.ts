@@ -6,7 +6,7 @@ import type { BucketName } from '../../model/base/ids.js';
 import type { Caller } from '../define-operation.js';
 import { COUNT_KEYS } from '../placement/count-keys.js';
 import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
-import { toBucketComparison } from './comparison-report.js';
+import { toBucketComparison } from './bucket-comparison.js';
 
 export const VERIFY_COPY = definePeerOperation({
   name: 'verifyCopy',

@@ -34,7 +34,7 @@ import { routeCount, routeKeyList, routeScan } from '../placement/route-call.js'
 import { runInvalidate } from './writes/bulk-delete-checks.js';
 import { clearRange } from './writes/clear.js';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
-import { checkSince, SINCE_OPTIONS } from '../watch/read-since.js';
+import { checkSince, SINCE_OPTIONS } from '../watch/check-since.js';
 import type { SetResult } from '../../contract/types/options.js';
 import type { EntriesRow, ReplyOf } from '../../contract/operations/operation-map.js';
 

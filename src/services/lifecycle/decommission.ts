@@ -12,7 +12,7 @@ import type { BucketName } from '../../model/base/ids.js';
 import { listStoredNames } from '../../model/placement/stored-names.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { ClusterService } from '../cluster/cluster-service.js';
-import type { Admissions } from '../cluster/invite-and-evict.js';
+import type { Admissions } from '../cluster/admissions.js';
 import type { NamedPeer, Survey } from '../cluster/survey.js';
 import type { Caller } from '../define-operation.js';
 import {

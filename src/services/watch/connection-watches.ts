@@ -1,7 +1,7 @@
 import { nanoid } from 'nanoid';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { Bookmark } from './cursor-cache.js';
+import { CursorCache } from './cursor-cache.js';
 import {
   type RowChange,
   type FeedBatch,
@@ -52,7 +52,7 @@ export class ConnectionWatches {
    * The cursors from which live watches can be resumed. Watches that started from a cursor are not listed,
    * because their change events already include a cursor.
    */
-  readonly #bookmarks = new Map<string, Bookmark>();
+  readonly #cursorCaches = new Map<string, CursorCache>();
   readonly #markerTimers = new Map<string, NodeJS.Timeout>();
 
   constructor(client: WatchClient, listener: WatchListener) {
@@ -64,15 +64,15 @@ export class ConnectionWatches {
   start(bucket: string, prefix: string, raw: boolean, since?: string): string {
     const watch = new RoutedWatch(this.#client, { bucket, prefix }, since);
     const { getCursor } = watch;
-    const bookmark = new Bookmark(getCursor);
+    const cursorCache = new CursorCache(getCursor);
     const id = this.#add((id) =>
       watch.start(
         (change) => this.#deliver(id, change, raw),
         (error) => this.#end(id, this.#client.auth.redactError(error).toBody()),
       ),
     );
-    this.#bookmarks.set(id, bookmark);
-    if (this.#client.isClusterClient) this.#sendMarkers(id, bookmark.cursor, getCursor);
+    this.#cursorCaches.set(id, cursorCache);
+    if (this.#client.isClusterClient) this.#sendMarkers(id, cursorCache.cursor, getCursor);
     return id;
   }
 
@@ -169,7 +169,7 @@ export class ConnectionWatches {
   /** Returns whether the watch existed. */
   stop(id: string): boolean {
     this.#stops.get(id)?.();
-    this.#bookmarks.delete(id);
+    this.#cursorCaches.delete(id);
     clearInterval(this.#markerTimers.get(id));
     this.#markerTimers.delete(id);
     return this.#stops.delete(id);
@@ -185,7 +185,7 @@ export class ConnectionWatches {
     if (!this.#stops.has(id)) return;
     if (this.#listener.backlog > this.#client.limits.clientBufferBytes) return this.#overflow();
     this.#send(id, change, raw, {});
-    this.#bookmarks.get(id)?.countDelivery();
+    this.#cursorCaches.get(id)?.countDelivery();
   }
 
   #send(id: string, change: RowChange, raw: boolean, more: object): void {
@@ -200,7 +200,7 @@ export class ConnectionWatches {
   #overflow(): void {
     const message = `the watches of this client have ended, because it has more than ${this.#client.limits.clientBufferBytes} unread bytes`;
     for (const id of [...this.#stops.keys()]) {
-      this.#end(id, createOverflowError(message, this.#bookmarks.get(id)?.cursor).toBody());
+      this.#end(id, createOverflowError(message, this.#cursorCaches.get(id)?.cursor).toBody());
     }
   }
 }

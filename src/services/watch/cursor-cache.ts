@@ -10,7 +10,7 @@ const CHANGES_PER_CURSOR = 1000;
  * Keeps a recent cursor from which a live watch can be resumed. All writes before that cursor have been
  * delivered.
  */
-export class Bookmark {
+export class CursorCache {
   readonly #getCursor: () => string;
   #cursor: string;
   #count = 0;

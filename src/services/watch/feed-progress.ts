@@ -15,7 +15,7 @@ import {
 } from './cursor-codec.js';
 import { ExpiryProgress } from './expiry-progress.js';
 import { OpenBatches } from './open-batches.js';
-import type { WriterTables } from './cursor-base-vectors.js';
+import type { WriterTables } from './writer-tables.js';
 
 /**
  * If a bucket has at most this many writers, a cursor lists exactly which writes its reader has received.

@@ -15,7 +15,7 @@ import type { ExpiryState } from './expiry-progress.js';
 import { FeedProgress, type FeedStart, type WritePosition } from './feed-progress.js';
 import type { BatchArrivals } from './open-batches.js';
 import { VisibilityChanges, type VisibilitySource } from './visibility-changes.js';
-import type { WriterTables } from './cursor-base-vectors.js';
+import type { WriterTables } from './writer-tables.js';
 
 /**
  * The limits of one page: the number of writes scanned, and the number of characters returned. A page is read

@@ -12,7 +12,7 @@ import { isId, type WriterId } from '../../model/base/ids.js';
 import { type Intervals, isIntervals, NO_INTERVALS } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 
-/** An immutable version vector that cursors refer to by its hash. See `cursor-base-vectors.ts`. */
+/** An immutable version vector that cursors refer to by its hash. See `writer-tables.ts`. */
 export class WriterTable {
   readonly name: string;
   readonly vector: VersionVector;

@@ -1,4 +1,4 @@
-import { streamChanges, type FeedSource } from './change-feed.js';
+import { streamChanges, type FeedSource } from './stream-changes.js';
 import { type FeedState, FeedReader } from './feed-reader.js';
 import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
 import type { ReadContext } from '../kv/reads/reader-provider.js';
@@ -18,7 +18,7 @@ import type { RetainResult } from '../../contract/types/options.js';
 import { isDelete, readRowChange, toRemovalRow } from './row-change.js';
 import type { VisibilitySource } from './visibility-changes.js';
 import { createWatchEndedError, Watchers } from './watchers.js';
-import { WriterTables } from './cursor-base-vectors.js';
+import { WriterTables } from './writer-tables.js';
 import type { ReadClock } from '../../model/ttl.js';
 import type { KvDependencies } from '../kv/engines/bucket-engine.js';
 import { type BucketName, WRITERS_BUCKET } from '../../model/base/ids.js';

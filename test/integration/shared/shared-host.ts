@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ConfigInput, Database, OpenSharedOptions } from '../../../src/index.js';
-import { openHandle } from '../../../src/node/shared/handles.js';
+import { openHandle } from '../../../src/node/shared/open-handle.js';
 import type { OwnerRecord } from '../../../src/node/shared/shared-directory.js';
 import { ROOT } from '../../tools/markdown.js';
 

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { readBackup, readHeader } from '../../../src/backup/format/read-backup.js';
 import type { ConfigInput, Peer } from '../../../src/index.js';
 import { PrepareGate } from '../../../src/replica/consensus/transactions/prepare-gate.js';
-import { PartFetcher } from '../../../src/services/backup/fetch-parts.js';
+import { PartFetcher } from '../../../src/services/backup/part-fetcher.js';
 import { waitForHolders } from '../placement/router/cluster.js';
 import { BackupCluster } from '../placement/store/cluster.js';
 import { streamBytes, takeBackup } from '../../tools/backup.js';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { listBackups } from '../../../../src/backup/targets/locations.js';
 import { type ConfigInput, parseConfig } from '../../../../src/config/config.js';
-import { PeerNode } from '../../../../src/node/composition-root.js';
+import { PeerNode } from '../../../../src/node/peer-node.js';
 import { eventually } from '../../../tools/eventually.js';
 import { cli } from '../../../tools/peer-process.js';
 

@@ -8,7 +8,7 @@ import {
   type RepairReport,
 } from '../../../../src/replica/core/repair-result.js';
 import type { BucketComparison } from '../../../../src/contract/schemas/status.js';
-import { toBucketComparison } from '../../../../src/services/cluster/comparison-report.js';
+import { toBucketComparison } from '../../../../src/services/cluster/bucket-comparison.js';
 import { getPolicy } from '../../../../src/model/policies/registry.js';
 
 const PEER = 'peer-peer-peer-peer-1' as PeerId;

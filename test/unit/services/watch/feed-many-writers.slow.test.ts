@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { cursorToText } from '../../../../src/services/watch/cursor-codec.js';
 import { type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.js';
-import { type TableStore, WriterTables } from '../../../../src/services/watch/cursor-base-vectors.js';
+import { type TableStore, WriterTables } from '../../../../src/services/watch/writer-tables.js';
 import { type WriterId, WRITERS_BUCKET } from '../../../../src/model/base/ids.js';
 import { Random } from '../../../../src/model/base/random.js';
 import { sealEntry } from '../../../../src/model/entry.js';

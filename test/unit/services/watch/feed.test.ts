@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { streamChanges } from '../../../../src/services/watch/change-feed.js';
+import { streamChanges } from '../../../../src/services/watch/stream-changes.js';
 import { cursorFromText, cursorToText } from '../../../../src/services/watch/cursor-codec.js';
 import { ChangeBuffer, type StartWatch } from '../../../../src/services/watch/change-buffer.js';
 import type { Watcher } from '../../../../src/services/watch/watchers.js';

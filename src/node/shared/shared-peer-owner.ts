@@ -12,7 +12,7 @@ import type { AddressInfo } from 'node:net';
 import process from 'node:process';
 import type { Config } from '../../config/config.js';
 import type { DirectoryLock } from '../../storage/lock/directory-lock.js';
-import { PeerNode } from '../composition-root.js';
+import { PeerNode } from '../peer-node.js';
 import { digestConfig } from './shared-config.js';
 import type { OwnerRecord, SharedDirectory } from './shared-directory.js';
 

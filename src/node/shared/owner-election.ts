@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Config } from '../../config/config.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { DirectoryLock } from '../../storage/lock/directory-lock.js';
-import { SharedPeerOwner, watchOwner } from './owner.js';
+import { SharedPeerOwner, watchOwner } from './shared-peer-owner.js';
 import { digestConfig, findMismatch } from './shared-config.js';
 import { type OwnerRecord, SharedDirectory } from './shared-directory.js';
 

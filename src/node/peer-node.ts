@@ -24,7 +24,7 @@ import { Dispatcher } from '../services/dispatcher.js';
 import type { BackupScheduler } from '../services/backup/schedule/backup-scheduler.js';
 import { type DecommissionStage, readDecommissionStage } from '../services/lifecycle/decommission-state.js';
 import { requireRealTimers } from '../net/fake-timers.js';
-import { registerInstance } from './double-open-guard.js';
+import { registerInstance } from './register-instance.js';
 import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
 import type { ConnectorHost } from './connector-host.js';
 import type { DnsDiscovery } from './dns-discovery.js';
