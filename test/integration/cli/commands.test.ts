@@ -251,7 +251,8 @@ describe('without a peer', () => {
   });
 
   test('gives up on an unresponsive server after --timeout', async () => {
-    const mute = createServer().listen(0, '127.0.0.1');
+    // A socket that nothing reads never sees the end of its input, and would keep the process alive.
+    const mute = createServer((socket) => socket.resume()).listen(0, '127.0.0.1');
     await new Promise((resolve) => mute.once('listening', resolve));
     const { port } = mute.address() as AddressInfo;
     const result = await cli(['--url', String(port), '--timeout', '300', 'get', 'k']);
