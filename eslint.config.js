@@ -1,6 +1,7 @@
 import js from '@eslint/js';
 import prettier from 'eslint-config-prettier';
 import tseslint from 'typescript-eslint';
+import { plainStatements } from './scripts/lint-rules.mjs';
 
 export default tseslint.config(
   { ignores: ['dist/', 'node_modules/', 'coverage/', 'docs/api/', 'docs/.vitepress/{cache,dist,.temp}/'] },
@@ -49,4 +50,5 @@ export default tseslint.config(
     rules: { 'no-undef': 'off', eqeqeq: 'error' },
   },
   prettier,
+  plainStatements,
 );
