@@ -10,9 +10,9 @@ export type BucketSource = Database | Bucket<unknown, never>;
  * @throws `ARGUMENT_INVALID`
  */
 export function toBucket<T>(source: BucketSource): Bucket<T> {
-  const given = Object(source) as Partial<Database>;
-  if (typeof given.bucket === 'function') return given.bucket<T>('default');
-  if (typeof given.getMany === 'function') return source as Bucket<T>;
+  const candidate = Object(source) as Partial<Database>;
+  if (typeof candidate.bucket === 'function') return candidate.bucket<T>('default');
+  if (typeof candidate.getMany === 'function') return source as Bucket<T>;
   throw new RumeurError('ARGUMENT_INVALID', 'expected a Rumeur database or one of its buckets', {
     hint: 'pass the result of `await Peer.open(...)`, `await connect(...)` or `db.bucket(name)`',
   });

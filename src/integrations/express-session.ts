@@ -1,6 +1,6 @@
 /**
  * `rumeur/express-session`: a session store in which a concurrent request cannot undo a logout.
- * `stores/session-records.ts` explains the two keys of a session.
+ * `stores/web-session-records.ts` explains the two keys of a session.
  *
  * @packageDocumentation
  */
@@ -12,7 +12,12 @@ import type { ReadOptions } from '../contract/types/options.js';
 import { RumeurError } from '../model/base/errors.js';
 import { type BucketSource, rejectUnknownOptions, toBucket } from './arguments.js';
 import { encodeId, settle, type StoreCallback, toTtl } from './stores/conversions.js';
-import { fromRecord, SessionRecords, type SessionStoreOptions, toRecord } from './stores/session-records.js';
+import {
+  fromRecord,
+  WebSessionRecords,
+  type SessionStoreOptions,
+  toRecord,
+} from './stores/web-session-records.js';
 
 type ListedSession = SessionData & { id: string };
 
@@ -37,7 +42,7 @@ export interface RumeurStoreOptions extends SessionStoreOptions, Pick<ReadOption
  */
 export class RumeurStore extends Store {
   readonly #bucket: Bucket<unknown>;
-  readonly #records: SessionRecords;
+  readonly #records: WebSessionRecords;
   readonly #activePrefix: string;
   readonly #dataPrefix: string;
   readonly #hasHashTag: boolean;
@@ -55,7 +60,7 @@ export class RumeurStore extends Store {
     rejectUnknownOptions(unknown, 'prefix, ttlMs, waitMs, consistency, hashTag');
     this.#hasHashTag = hashTag === true;
     this.#bucket = toBucket(source);
-    this.#records = new SessionRecords(this.#bucket, { ttlMs, waitMs });
+    this.#records = new WebSessionRecords(this.#bucket, { ttlMs, waitMs });
     this.#activePrefix = `${prefix}active:`;
     this.#dataPrefix = `${prefix}data:`;
     this.#readOptions = consistency && { consistency };

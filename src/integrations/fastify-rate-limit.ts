@@ -89,7 +89,8 @@ class WindowStore implements FastifyWindowStore {
   }
 
   incr(key: string, callback: StoreCallback<FastifyWindow>, timeWindow: number, max: number): void {
-    settle(this.#count(key, Math.max(1, toTtl(timeWindow)), max), callback);
+    const windowMs = Math.max(1, toTtl(timeWindow));
+    settle(this.#count(key, windowMs, max), callback);
   }
 
   read(key: string, callback: StoreCallback<FastifyWindow>): void {
@@ -108,7 +109,8 @@ class WindowStore implements FastifyWindowStore {
     // Only their order distinguishes limiters with equal settings, or with closures of the same function.
     const index = this.#childCounts.get(name) ?? 0;
     this.#childCounts.set(name, index + 1);
-    return new WindowStore(this.#bucket, `${this.#prefix}${hashId(`${name}${index}`)}:`, settings);
+    const childId = hashId(`${name}${index}`);
+    return new WindowStore(this.#bucket, `${this.#prefix}${childId}:`, settings);
   }
 
   async #count(key: string, windowMs: number, max: number): Promise<FastifyWindow> {

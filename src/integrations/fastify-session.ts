@@ -1,25 +1,25 @@
 /**
  * `rumeur/fastify-session`: a store for `@fastify/session` in which a concurrent request cannot undo a logout.
- * `stores/session-generations.ts` explains the keys of a session, and `stores/session-revisions.ts` its id.
+ * `stores/web-session-generations.ts` explains the keys of a session, and `stores/web-session-revisions.ts` its id.
  *
  * @packageDocumentation
  */
 import { type BucketSource, rejectUnknownOptions, toBucket } from './arguments.js';
 import { settle, type StoreCallback } from './stores/conversions.js';
-import { type SessionGeneration, SessionGenerations } from './stores/session-generations.js';
+import { type WebSessionGeneration, WebSessionGenerations } from './stores/web-session-generations.js';
 import {
   hasMaxAge,
-  SessionRecords,
+  WebSessionRecords,
   type SessionStoreOptions,
   toRecord,
   type WebSession,
-} from './stores/session-records.js';
+} from './stores/web-session-records.js';
 import {
   checkPluginVersion,
   getNextRevision,
   parseStoreId,
   setCookieRevision,
-} from './stores/session-revisions.js';
+} from './stores/web-session-revisions.js';
 
 export type { SessionStoreOptions };
 
@@ -62,8 +62,8 @@ class LoadMarker {
  * The methods pass the errors of the database to their callbacks. See docs/guides/without-redis.md.
  */
 export class RumeurSessionStore {
-  readonly #records: SessionRecords;
-  readonly #generations: SessionGenerations;
+  readonly #records: WebSessionRecords;
+  readonly #generations: WebSessionGenerations;
   /** The keys are saved sessions, and the markers of loaded ones. */
   readonly #states = new WeakMap<object, StoredState>();
 
@@ -72,8 +72,8 @@ export class RumeurSessionStore {
     const { prefix = 'session:', ttlMs, waitMs, ...unknown } = options;
     rejectUnknownOptions(unknown, 'prefix, ttlMs, waitMs');
     const bucket = toBucket(source);
-    this.#records = new SessionRecords(bucket, { ttlMs, waitMs });
-    this.#generations = new SessionGenerations(bucket, this.#records, prefix);
+    this.#records = new WebSessionRecords(bucket, { ttlMs, waitMs });
+    this.#generations = new WebSessionGenerations(bucket, this.#records, prefix);
   }
 
   /** Reads a session. The result is `null` if the session does not exist. The type `S` is not checked. */
@@ -106,8 +106,9 @@ export class RumeurSessionStore {
     const { id, revision } = parseStoreId(storeId);
     const record = await this.#records.load(storeId, async () => {
       const entry = await this.#generations.read(id);
-      // An earlier revision means that the login is still replicating.
-      return entry && getRevision(entry.value as RevisedRecord) >= revision ? entry : undefined;
+      if (!entry) return undefined;
+      const isLoginReplicating = getRevision(entry.value as RevisedRecord) < revision;
+      return isLoginReplicating ? undefined : entry;
     });
     // Fastify would regenerate an expired session, and fail the request if the keys expire meanwhile.
     if (!record || this.#records.getTtl(record) === 0) return null;
@@ -177,12 +178,12 @@ export class RumeurSessionStore {
   }
 
   #findState(id: string, session: FastifySession): StoredState | undefined {
-    const marker = session.__rumeur;
-    const state = this.#states.get(session) ?? (marker && this.#states.get(marker));
+    let state = this.#states.get(session);
+    if (session.__rumeur) state ??= this.#states.get(session.__rumeur);
     return state?.id === id ? state : undefined;
   }
 
-  #toGeneration(id: string, session: FastifySession, revision: number): SessionGeneration {
+  #toGeneration(id: string, session: FastifySession, revision: number): WebSessionGeneration {
     const record: RevisedRecord = { ...toRecord(session), __rumeur: revision };
     return { id, generation: getGeneration(id, session), record, ttlMs: this.#records.getTtl(session) };
   }

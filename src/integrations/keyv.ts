@@ -35,8 +35,11 @@ export class RumeurKeyvStore {
 
   async set(key: string, value: string, ttlMs?: number) {
     // A value that has already expired still replaces the previous one.
-    if (ttlMs && ttlMs < 0) await this.#bucket.delete(key);
-    else await this.#bucket.set(key, value, { ttlMs: ttlMs ? toTtl(ttlMs) : undefined });
+    if (ttlMs !== undefined && ttlMs < 0) {
+      await this.#bucket.delete(key);
+      return;
+    }
+    await this.#bucket.set(key, value, { ttlMs: ttlMs ? toTtl(ttlMs) : undefined });
   }
 
   async delete(key: string) {

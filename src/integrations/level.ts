@@ -1,6 +1,7 @@
 import { AbstractIterator, AbstractLevel } from 'abstract-level';
 import type { AbstractDatabaseOptions, AbstractIteratorOptions } from 'abstract-level';
 import type { Bucket } from '../contract/database.js';
+import type { KeyChange } from '../contract/types/options.js';
 import { type BucketSource, toBucket } from './arguments.js';
 import { getAll } from './stores/get-all.js';
 
@@ -52,18 +53,21 @@ export class RumeurLevel<K = string, V = string> extends AbstractLevel<Bytes, K,
   }
 
   async _batch(operations: { type: 'put' | 'del'; key: Bytes; value: Bytes }[]) {
-    await this.#bucket.batch(
-      operations.map(({ type, key, value }) =>
-        type === 'put' ? { key: this.#encodeKey(key), value } : { key: this.#encodeKey(key), deleted: true },
-      ),
-    );
+    const changes = operations.map((operation): KeyChange<Bytes> => {
+      const key = this.#encodeKey(operation.key);
+      return operation.type === 'put' ? { key, value: operation.value } : { key, deleted: true };
+    });
+    await this.#bucket.batch(changes);
   }
 
   async _clear(range: Range) {
-    if (range.limit < 0) await this.#bucket.clear({ ...this.#toKeyRange(range), all: this.#prefix === '' });
-    if (range.limit > 0) {
-      for await (const [key] of this.#rows({ ...range, values: false })) await this._del(key);
+    if (range.limit === 0) return;
+    const isUnlimited = range.limit < 0;
+    if (isUnlimited) {
+      await this.#bucket.clear({ ...this.#toKeyRange(range), all: this.#prefix === '' });
+      return;
     }
+    for await (const [key] of this.#rows({ ...range, values: false })) await this._del(key);
   }
 
   _iterator(range: Range) {
@@ -76,7 +80,8 @@ export class RumeurLevel<K = string, V = string> extends AbstractLevel<Bytes, K,
     const keyRange = this.#toKeyRange(range);
     if (target) {
       const key = this.#encodeKey(target);
-      if (key < (keyRange.from ?? '') || (keyRange.to !== undefined && key >= keyRange.to)) return;
+      if (keyRange.from !== undefined && key < keyRange.from) return;
+      if (keyRange.to !== undefined && key >= keyRange.to) return;
       if (reverse) keyRange.to = after(key);
       else keyRange.from = key;
     }
@@ -88,12 +93,17 @@ export class RumeurLevel<K = string, V = string> extends AbstractLevel<Bytes, K,
     }
   }
 
+  /** In the result, `from` is inclusive and `to` is exclusive. */
   #toKeyRange({ gte, gt, lte, lt }: Range) {
-    return {
-      prefix: this.#prefix,
-      from: gte ? this.#encodeKey(gte) : gt && after(this.#encodeKey(gt)),
-      to: lte ? after(this.#encodeKey(lte)) : lt && this.#encodeKey(lt),
-    };
+    let from: string | undefined;
+    if (gte) from = this.#encodeKey(gte);
+    else if (gt) from = after(this.#encodeKey(gt));
+
+    let to: string | undefined;
+    if (lte) to = after(this.#encodeKey(lte));
+    else if (lt) to = this.#encodeKey(lt);
+
+    return { prefix: this.#prefix, from, to };
   }
 
   /**

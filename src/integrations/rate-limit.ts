@@ -101,6 +101,7 @@ export class RateLimiter {
 
   /** @throws `ARGUMENT_INVALID` */
   constructor(source: BucketSource, options: RateLimiterOptions) {
+    // The copy turns missing options into an empty object, so that the error names what is missing.
     const { limit, windowMs, prefix, ...unknown } = { ...options };
     rejectUnknownOptions(unknown, 'limit, windowMs, prefix');
     this.#limit = checkInteger('limit', limit, 0);

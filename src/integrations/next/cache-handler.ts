@@ -97,7 +97,8 @@ export function createCacheHandler(
       // `res.revalidate()` replaces a page without revalidating a tag, so a failed write must expire the old page.
       if (!isStored) await store.revalidate([toStoredPageTag(pageKey)]);
       // The prerendered page must not return when its replacement expires.
-      if (await output.pages.get(key, context)) await store.revalidate([toPrerenderedPageTag(pageKey)]);
+      const prerendered = await output.pages.get(key, context);
+      if (prerendered) await store.revalidate([toPrerenderedPageTag(pageKey)]);
     }
 
     revalidateTag(tags: string | readonly string[], durations?: TagDurations): Promise<void> {
@@ -144,9 +145,10 @@ async function readPage(
 
 /** Gives a page a lifetime that has just ended, so that Next.js serves it and renders it again. */
 function markPageStale(page: NextCacheEntry): NextCacheEntry {
+  const staleAgeMs = MIN_REVALIDATE_SECONDS * 1000 + 1;
   return {
     ...page,
-    lastModified: Math.min(page.lastModified, readNextClock() - MIN_REVALIDATE_SECONDS * 1000 - 1),
+    lastModified: Math.min(page.lastModified, readNextClock() - staleAgeMs),
     cacheControl: { ...page.cacheControl, revalidate: MIN_REVALIDATE_SECONDS },
   };
 }

@@ -26,7 +26,9 @@ function createBuildStore<T>(): CacheStore<T> {
   return {
     read(key) {
       const bytes = items.get(key);
-      return Promise.resolve(bytes && (deserialize(Buffer.from(bytes)) as CacheHit<T>));
+      if (!bytes) return Promise.resolve(undefined);
+      const hit = deserialize(Buffer.from(bytes)) as CacheHit<T>;
+      return Promise.resolve(hit);
     },
     write(key, item) {
       if (totalBytes > MAX_BUILD_CACHE_BYTES) {

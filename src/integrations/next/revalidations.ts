@@ -64,7 +64,10 @@ export class Revalidations {
     }
     const at = Date.now();
     const keys = tags.flatMap((tag) => listRecordKeys(tag, at, graceMs));
-    for (const key of keys) this.#unsent.set(key, { at: Math.max(at, this.#unsent.get(key)?.at ?? 0) });
+    for (const key of keys) {
+      const previousAt = this.#unsent.get(key)?.at ?? 0;
+      this.#unsent.set(key, { at: Math.max(at, previousAt) });
+    }
     return keys;
   }
 

@@ -1,6 +1,6 @@
 /**
  * Connects one Socket.IO server to the others. All of its namespaces share one subscription and one ordered
- * stream. Each server keeps one ephemeral key, and the keys that exist are the members of the group.
+ * stream. Each server keeps one ephemeral key, and the keys that exist are the servers of the group.
  */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,10 +13,12 @@ import { decodeMessage, encodeMessage, type AdapterMessage } from './message.js'
 import { type StreamFrame, StreamReceiver, StreamSender, TICK_MS } from './ordered-stream.js';
 
 const RETRY_MS = 500;
+/** Every message carries the id of its server, so the id is short. */
+const SERVER_ID_BYTES = 6;
 /** The limit on unacknowledged publishes. Further frames are skipped, and receivers request them later. */
 const MAX_PUBLISHES = 512;
-/** How long the position in the stream of a former member is kept, in case the member returns. */
-const FORMER_MEMBER_TTL_MS = 3_600_000;
+/** How long the position in the stream of a former server is kept, in case the server returns. */
+const FORMER_SERVER_TTL_MS = 3_600_000;
 /** How long `close` waits for the delete of its key. The key is ephemeral, so it cannot stay for good. */
 const MAX_DELETE_WAIT_MS = 500;
 /**
@@ -24,6 +26,8 @@ const MAX_DELETE_WAIT_MS = 500;
  * stalled event loop, which would exceed a duration, counts as one tick.
  */
 const MAX_TICKS_WITHOUT_ECHO = 6;
+/** The recipient of a line that every server handles. */
+const ALL_SERVERS = '';
 const EMPTY: AdapterMessage = { type: 'empty', data: {} };
 
 /** A message of the topic. Without `frame` or `resend`, it asks every server for a probe. */
@@ -32,9 +36,11 @@ interface Envelope {
   /** The time since the sender started, in milliseconds. */
   readonly ageMs: number;
   readonly frame?: StreamFrame;
-  /** Asks `server` to resend a range of frames. `end` is exclusive. */
-  readonly resend?: readonly [server: string, start: number, end: number];
+  readonly resend?: ResendRequest;
 }
+
+/** Asks `server` to resend a range of frames. `end` is exclusive. */
+type ResendRequest = [server: string, start: number, end: number];
 
 export interface GroupOptions {
   readonly name: string;
@@ -56,9 +62,8 @@ export interface GroupListener {
 }
 
 export class AdapterGroup {
-  readonly id = randomBytes(6).toString('base64url');
-  /** The other servers. */
-  readonly members = new Set<string>();
+  readonly id = randomBytes(SERVER_ID_BYTES).toString('base64url');
+  readonly otherServers = new Set<string>();
   readonly #db: Database;
   readonly #options: GroupOptions;
   readonly #listener: GroupListener;
@@ -66,9 +71,9 @@ export class AdapterGroup {
   readonly #startedAt = performance.now();
   readonly #sender = new StreamSender((frame) => this.#publish({ frame }));
   readonly #receivers = new Map<string, StreamReceiver>();
-  readonly #formerReceivers = new ExpiringMap<string, StreamReceiver>(FORMER_MEMBER_TTL_MS);
+  readonly #formerReceivers = new ExpiringMap<string, StreamReceiver>(FORMER_SERVER_TTL_MS);
   readonly #requests = new Map<string, GroupRequest>();
-  /** The callbacks that wait for the first list of members, or `undefined` once that wait has ended. */
+  /** The callbacks that wait for the first list of servers, or `undefined` once that wait has ended. */
   #startWaiters: (() => void)[] | undefined = [];
   /** The last failure to use the topic, until a message of this server has come back through it. */
   #outage: RumeurError | undefined;
@@ -90,12 +95,12 @@ export class AdapterGroup {
     this.#listener = listener;
     this.#key = `${options.name}/${this.id}`;
     void this.#retry(() => this.#subscribe());
-    void this.#retry(() => this.#watchMembers());
+    void this.#retry(() => this.#watchServers());
   }
 
   /**
-   * Calls back once `members` is known, which is at once except just after the start. A server that cannot
-   * read the members continues alone, as in a partition.
+   * Calls back once `otherServers` is known, which is at once except just after the start. A server that cannot
+   * read the servers continues alone, as in a partition.
    */
   whenStarted(callback: () => void): void {
     if (this.#startWaiters) this.#startWaiters.push(callback);
@@ -106,7 +111,7 @@ export class AdapterGroup {
    * Sends a message to all other servers, or to the server `to`. It reports errors and never throws.
    * @returns the encoded message, or `undefined` if it was not sent
    */
-  send(message: AdapterMessage, to = ''): string | undefined {
+  send(message: AdapterMessage, to = ALL_SERVERS): string | undefined {
     if (this.#isStopped) return undefined;
     const encoded = encodeMessage(message);
     if (encoded instanceof RumeurError) {
@@ -118,8 +123,8 @@ export class AdapterGroup {
   }
 
   /**
-   * Sends a request to the current members. A member that leaves counts as the response `empty`.
-   * @returns the error, if the request or a response could not be sent, or a member has not responded in
+   * Sends a request to the current servers. A server that leaves counts as the response `empty`.
+   * @returns the error, if the request or a response could not be sent, or a server has not responded in
    *   time. The promise never rejects.
    */
   request(
@@ -127,10 +132,11 @@ export class AdapterGroup {
     onResponse: OnResponse = () => true,
     timeoutMs = this.#options.timeoutMs,
   ): Promise<RumeurError | undefined> {
-    const requestId = String(++this.#lastRequest);
+    this.#lastRequest++;
+    const requestId = String(this.#lastRequest);
     const encoded = encodeMessage({ ...message, data: { ...message.data, requestId } });
     if (encoded instanceof RumeurError) return Promise.resolve(encoded);
-    if (!this.#isStopped) this.#sender.write(` ${encoded}`);
+    if (!this.#isStopped) this.#sender.write(`${ALL_SERVERS} ${encoded}`);
     return new Promise((resolve) => {
       const timer = setTimeout(() => request.timeOut(this.#outage), timeoutMs);
       const request = new GroupRequest(onResponse, (error) => {
@@ -139,15 +145,16 @@ export class AdapterGroup {
         resolve(error);
       });
       this.#requests.set(requestId, request);
-      this.whenStarted(() => this.#requests.get(requestId)?.expect(this.members));
+      this.whenStarted(() => this.#requests.get(requestId)?.expect(this.otherServers));
     });
   }
 
-  /** Waits until the members have received all messages, and leaves the group. It never rejects. */
+  /** Waits until the servers have received all messages, and leaves the group. It never rejects. */
   async close(): Promise<void> {
     if (this.#isStopped) return;
     this.#isClosing = true;
-    this.report(await this.request({ type: 'goodbye', data: {} }));
+    const error = await this.request({ type: 'goodbye', data: {} });
+    this.report(error);
     this.#stop();
     await waitAtMost(this.#deleteKey(), MAX_DELETE_WAIT_MS);
   }
@@ -185,7 +192,7 @@ export class AdapterGroup {
     this.#isStopped = true;
     clearInterval(this.#timer);
     for (const stream of this.#streams) void stream.return();
-    for (const server of this.members) this.#remove(server);
+    for (const server of this.otherServers) this.#remove(server);
     this.#finishStart();
   }
 
@@ -246,12 +253,23 @@ export class AdapterGroup {
   }
 
   #receive({ from, ageMs, frame, resend }: Envelope): void {
-    if (typeof from !== 'string' || (frame && !Number.isSafeInteger(frame.seq + frame.oldest))) return;
-    if (resend?.[0] === this.id) this.#sender.resend(resend[1], resend[2]);
+    // Any client can publish to the topic, so an envelope may be malformed.
+    if (typeof from !== 'string') return;
+    if (frame && !Number.isSafeInteger(frame.seq)) return;
+    if (frame && !Number.isSafeInteger(frame.oldest)) return;
+    if (Array.isArray(resend)) this.#onResendRequest(resend);
     if (!frame && !resend) this.#sender.probe();
-    if (from === this.id) return this.#onOwnMessage();
+    if (from === this.id) {
+      this.#onOwnMessage();
+      return;
+    }
     if (!frame) return;
-    (this.#receivers.get(from) ?? this.#addReceiver(from, ageMs, frame)).receive(frame);
+    const receiver = this.#receivers.get(from) ?? this.#addReceiver(from, ageMs, frame);
+    receiver.receive(frame);
+  }
+
+  #onResendRequest([server, start, end]: ResendRequest): void {
+    if (server === this.id) this.#sender.resend(start, end);
   }
 
   /** The server joins only after it has received its own message, which proves that it can respond. */
@@ -270,22 +288,24 @@ export class AdapterGroup {
 
   #addReceiver(from: string, ageMs: number, { seq, starts }: StreamFrame): StreamReceiver {
     // This server must receive the whole stream of a server that started later.
-    const start = ageMs < performance.now() - this.#startedAt ? 0 : Math.min(seq, starts?.[this.id] ?? seq);
-    const receiver =
-      this.#formerReceivers.get(from) ??
-      new StreamReceiver(start, {
-        onLine: (line) => this.#handleLine(from, line),
-        onGap: (first, end) => this.#publish({ resend: [from, first, end] }),
-        onLoss: () => {
-          const hint = 'a partition or an overload lasted too long; have the clients reload their state';
-          this.#listener.onInterruption();
-          this.report(
-            new RumeurError('MESSAGES_LOST', `lost messages of Socket.IO server ${from}`, { hint }),
-          );
-        },
-      });
+    const hasSenderStartedLater = ageMs < performance.now() - this.#startedAt;
+    const announcedStart = starts?.[this.id] ?? seq;
+    const start = hasSenderStartedLater ? 0 : Math.min(seq, announcedStart);
+    const receiver = this.#formerReceivers.get(from) ?? this.#createReceiver(from, start);
     this.#receivers.set(from, receiver);
     return receiver;
+  }
+
+  #createReceiver(from: string, start: number): StreamReceiver {
+    return new StreamReceiver(start, {
+      onLine: (line) => this.#handleLine(from, line),
+      onGap: (first, end) => this.#publish({ resend: [from, first, end] }),
+      onLoss: () => {
+        const hint = 'a partition or an overload lasted too long; have the clients reload their state';
+        this.#listener.onInterruption();
+        this.report(new RumeurError('MESSAGES_LOST', `lost messages of Socket.IO server ${from}`, { hint }));
+      },
+    });
   }
 
   /** A line is the recipient, a space and the message. Other servers skip the line without decoding it. */
@@ -296,7 +316,8 @@ export class AdapterGroup {
       const text = line.slice(line.indexOf(' ') + 1);
       const message = decodeMessage(text);
       const { requestId } = message.data;
-      if (!isForAll && requestId !== undefined) this.#requests.get(requestId)?.receive(message, from);
+      const isResponse = !isForAll && requestId !== undefined;
+      if (isResponse) this.#requests.get(requestId)?.receive(message, from);
       else this.#handleMessage(message, from, text);
     } catch (thrown) {
       this.report(thrown);
@@ -314,22 +335,25 @@ export class AdapterGroup {
     if (message.type === 'goodbye') this.#remove(from);
   }
 
-  #watchMembers(): Promise<void> {
+  #watchServers(): Promise<void> {
     const prefix = `${this.#options.name}/`;
     // A restarted feed does not report the keys that were deleted while it was down.
-    const unconfirmed = new Set(this.#isAnnounced ? [this.id, ...this.members] : this.members);
-    return this.#read(this.#openBucket().changes({ prefix, since: 'start' }), (item) => {
+    const unconfirmed = new Set(this.otherServers);
+    if (this.#isAnnounced) unconfirmed.add(this.id);
+    const feed = this.#openBucket().changes({ prefix, since: 'start' });
+    return this.#read(feed, (item) => {
       if (item.upToDate) {
         for (const gone of unconfirmed) this.#onKeyDeleted(gone);
         unconfirmed.clear();
-        return this.#finishStart();
+        this.#finishStart();
+        return;
       }
       const server = item.key.slice(prefix.length);
       unconfirmed.delete(server);
       if (item.deleted) {
         this.#onKeyDeleted(server);
-      } else if (server !== this.id && !this.members.has(server)) {
-        this.members.add(server);
+      } else if (server !== this.id && !this.otherServers.has(server)) {
+        this.otherServers.add(server);
         this.#sender.addReceiver(server);
         this.#listener.onJoin(server);
       }
@@ -339,13 +363,13 @@ export class AdapterGroup {
   #onKeyDeleted(server: string): void {
     // A user can delete the key of this server, for example with `clear`. The next tick writes it again.
     if (server === this.id) this.#isAnnounced = false;
-    if (!this.members.has(server)) return;
+    if (!this.otherServers.has(server)) return;
     this.#listener.onInterruption();
     this.#remove(server);
   }
 
   #remove(server: string): void {
-    this.members.delete(server);
+    this.otherServers.delete(server);
     for (const request of [...this.#requests.values()]) request.receive(EMPTY, server);
   }
 
@@ -363,7 +387,7 @@ export class AdapterGroup {
 
   #tick(): void {
     this.#checkEcho();
-    // The wait for the members must end before the first requests time out.
+    // The wait for the servers must end before the first requests time out.
     if (performance.now() - this.#startedAt > this.#options.timeoutMs / 2) this.#finishStart();
     if (this.#isSubscribed) this.#announce();
     else this.#publish({});
@@ -371,7 +395,8 @@ export class AdapterGroup {
     this.#formerReceivers.sweep();
     this.#listener.onTick();
     for (const [server, receiver] of this.#receivers) {
-      if (receiver.tick() || this.members.has(server)) continue;
+      const isWaitingForFrames = receiver.tick();
+      if (isWaitingForFrames || this.otherServers.has(server)) continue;
       this.#receivers.delete(server);
       this.#formerReceivers.set(server, receiver, 0);
     }

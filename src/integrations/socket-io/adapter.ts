@@ -14,7 +14,7 @@ import {
   MessageType,
   type Session,
 } from 'socket.io-adapter';
-import { type AdapterMessage, type EventPacket, JsonEvent } from './message.js';
+import { type AdapterMessage, EVENT_PACKET_TYPE, type EventPacket, JsonEvent } from './message.js';
 import type { Recovery } from './recovery.js';
 import type { AdapterGroup } from './adapter-group.js';
 
@@ -65,7 +65,8 @@ export class RumeurAdapter extends ClusterAdapter {
   #reuseJson(): void {
     const base = this as unknown as { encoder: Encoder };
     const { encoder } = base;
-    const prefix = this.nsp.name === '/' ? '2' : `2${this.nsp.name},`;
+    const namespace = this.nsp.name === '/' ? '' : `${this.nsp.name},`;
+    const prefix = `${EVENT_PACKET_TYPE}${namespace}`;
     base.encoder = {
       encode: (packet) => (packet instanceof JsonEvent ? [prefix + packet.json] : encoder.encode(packet)),
     };
@@ -77,8 +78,10 @@ export class RumeurAdapter extends ClusterAdapter {
       this.#group.send({ type, data: { ...data, rooms: [...this.rooms.keys()] } }, from);
       return;
     }
-    if (type !== MessageType.BROADCAST || data.requestId !== undefined || !data.opts) {
-      return this.onMessage({ type, nsp, data, uid: from } as ClusterMessage);
+    const isPlainBroadcast = type === MessageType.BROADCAST && data.requestId === undefined;
+    if (!isPlainBroadcast || !data.opts) {
+      this.onMessage({ type, nsp, data, uid: from } as ClusterMessage);
+      return;
     }
     const { rooms, except, flags = {} } = data.opts;
     if (flags.local) return;
@@ -89,13 +92,15 @@ export class RumeurAdapter extends ClusterAdapter {
     this.#deliver(needsParsing ? packet.toPacket() : packet, opts, offset);
   }
 
-  override broadcast(given: EventPacket, opts: BroadcastOptions): Promise<void> {
-    const packet = this.#hasDefaultParser ? JsonEvent.from(given) : given;
+  override broadcast(original: EventPacket, opts: BroadcastOptions): Promise<void> {
+    const packet = this.#hasDefaultParser ? JsonEvent.from(original) : original;
     const { recovery } = this.#host;
-    if (recovery && packet.id === undefined && !opts.flags?.volatile) {
+    const isRecoverable = packet.id === undefined && !opts.flags?.volatile;
+    if (recovery && isRecoverable) {
       // Other servers also store a local packet, because the client may reconnect to them.
       const message = this.#build(MessageType.BROADCAST, opts, { packet, position: recovery.nextPosition });
-      const offset = recovery.storePacket(message, this.#group.id, this.#group.send(message));
+      const text = this.#group.send(message);
+      const offset = recovery.storePacket(message, this.#group.id, text);
       this.#deliver(packet, opts, offset);
     } else {
       this.#send(MessageType.BROADCAST, opts, { packet });
@@ -105,7 +110,10 @@ export class RumeurAdapter extends ClusterAdapter {
   }
 
   #deliver(packet: EventPacket, opts: BroadcastOptions, offset: string | undefined): void {
-    if (offset === undefined) return Adapter.prototype.broadcast.call(this, packet, opts);
+    if (offset === undefined) {
+      Adapter.prototype.broadcast.call(this, packet, opts);
+      return;
+    }
     // `apply` visits the sockets that the broadcast reaches. It is private only in the type declarations.
     const matcher = this as unknown as {
       apply(opts: BroadcastOptions, visit: (socket: Socket) => void): void;
@@ -121,9 +129,14 @@ export class RumeurAdapter extends ClusterAdapter {
     onClientCount: (count: number) => void,
     onAck: (response: unknown) => void,
   ): void {
-    // Socket.IO waits for one count from each server, even for a local broadcast.
-    if (opts.flags?.local) this.#group.whenStarted(() => this.#group.members.forEach(() => onClientCount(0)));
-    else void this.#collectAcks(packet, opts, onClientCount, onAck);
+    if (opts.flags?.local) {
+      // Socket.IO waits for one count from each server, even for a local broadcast.
+      this.#group.whenStarted(() => {
+        this.#group.otherServers.forEach(() => onClientCount(0));
+      });
+    } else {
+      void this.#collectAcks(packet, opts, onClientCount, onAck);
+    }
     super.broadcastWithAck(packet, toLocal(opts), onClientCount, onAck);
   }
 
@@ -134,6 +147,7 @@ export class RumeurAdapter extends ClusterAdapter {
     onAck: (response: unknown) => void,
   ): Promise<void> {
     const missingAcks = new Map<string, number>();
+    // Each server first sends the number of its clients, and then one acknowledgement for each client.
     const onResponse = ({ type, data }: AdapterMessage, from: string): boolean => {
       const missing = missingAcks.get(from);
       if (missing !== undefined) {
@@ -179,14 +193,17 @@ export class RumeurAdapter extends ClusterAdapter {
   override async fetchSockets(opts: BroadcastOptions): Promise<unknown[]> {
     const local: Promise<unknown[]> = super.fetchSockets(toLocal(opts));
     if (opts.flags?.local) return local;
-    const responses = await this.#ask(this.#build(MessageType.FETCH_SOCKETS, opts, {}), opts.flags?.timeout);
-    return [...(await local), ...responses.flatMap(({ data }) => data.sockets ?? [])];
+    const request = this.#build(MessageType.FETCH_SOCKETS, opts, {});
+    const responses = await this.#ask(request, opts.flags?.timeout);
+    const remote = responses.flatMap(({ data }) => data.sockets ?? []);
+    return [...(await local), ...remote];
   }
 
   async allRooms(): Promise<Set<string>> {
     const local = [...this.rooms.keys()];
     const responses = await this.#ask({ type: 'rooms', nsp: this.nsp.name, data: {} });
-    return new Set([...local, ...responses.flatMap(({ data }) => data.rooms ?? [])]);
+    const remote = responses.flatMap(({ data }) => data.rooms ?? []);
+    return new Set([...local, ...remote]);
   }
 
   /** Returns one response from each other server. */
@@ -208,7 +225,10 @@ export class RumeurAdapter extends ClusterAdapter {
       nsp: this.nsp.name,
       data: { packet, isJson: true },
     };
-    if (typeof packet.at(-1) !== 'function') return void this.#group.send(message);
+    if (typeof packet.at(-1) !== 'function') {
+      this.#group.send(message);
+      return;
+    }
     const callback = packet.pop() as (error: Error | null, responses: unknown[]) => void;
     const responses: unknown[] = [];
     const error = await this.#group.request(message, ({ type, data }) => {
@@ -219,7 +239,9 @@ export class RumeurAdapter extends ClusterAdapter {
   }
 
   override serverCount(): Promise<number> {
-    return new Promise((resolve) => this.#group.whenStarted(() => resolve(1 + this.#group.members.size)));
+    return new Promise((resolve) => {
+      this.#group.whenStarted(() => resolve(1 + this.#group.otherServers.size));
+    });
   }
 
   override persistSession(session: Omit<Session, 'missedPackets'>): void {
@@ -229,7 +251,7 @@ export class RumeurAdapter extends ClusterAdapter {
 
   override async restoreSession(pid: string, offset: string): Promise<Session> {
     // The declared type omits `null`, which Socket.IO expects for a session that cannot be restored.
-    return (await this.#host.recovery?.restore(this.nsp.name, pid, offset)) as Session;
+    return (await this.#host.recovery?.claim(this.nsp.name, pid, offset)) as Session;
   }
 
   override close(): Promise<void> {

@@ -13,6 +13,8 @@ import { type GroupOptions, AdapterGroup } from './adapter-group.js';
 
 /** The default error handler emits at most one warning per error code in this time. */
 const WARNING_INTERVAL_MS = 10_000;
+/** The longest delay that `setTimeout` accepts. */
+const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
 /** The options of `createAdapter`. */
 export interface AdapterOptions {
@@ -84,8 +86,8 @@ class AdapterHost implements Host {
         adapter?.receive(message, from, offset);
         return adapter !== undefined;
       },
-      onJoin: (member) => this.recovery?.sendPositions(member),
-      onInterruption: () => this.recovery?.dropSessions(),
+      onJoin: (serverId) => this.recovery?.sendPositions(serverId),
+      onInterruption: () => this.recovery?.dropSocketSessions(),
       onTick: () => this.recovery?.sweep(),
     });
     const maxDisconnectionMs = server._opts.connectionStateRecovery?.maxDisconnectionDuration;
@@ -122,7 +124,7 @@ function parseOptions(options: AdapterOptions): GroupOptions {
   if (!/^[\w.:-]{1,200}$/.test(name)) {
     throw invalid('option "name" is invalid', 'use 1 to 200 letters, digits, ".", ":", "_" or "-"');
   }
-  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs >= 2 ** 31) {
+  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_TIMEOUT_MS) {
     throw invalid('option "timeoutMs" must be a positive integer', 'specify it in milliseconds');
   }
   return { name, bucket, timeoutMs, onError };
@@ -131,7 +133,8 @@ function parseOptions(options: AdapterOptions): GroupOptions {
 function createWarner(): (error: RumeurError) => void {
   const warnedAt = new Map<string, number>();
   return ({ code, message, hint }) => {
-    if (performance.now() - (warnedAt.get(code) ?? -Infinity) < WARNING_INTERVAL_MS) return;
+    const lastWarnedAt = warnedAt.get(code) ?? -Infinity;
+    if (performance.now() - lastWarnedAt < WARNING_INTERVAL_MS) return;
     warnedAt.set(code, performance.now());
     process.emitWarning(`Socket.IO adapter: ${message}`, { type: 'RumeurWarning', code, detail: hint });
   };

@@ -1,5 +1,7 @@
 /** The limit on the total size of one map, in characters. */
 const MAX_SIZE = 32 * 2 ** 20;
+/** Many entries are dropped at once, because V8 finds the first entry of a `Map` slowly after many deletes. */
+const SIZE_AFTER_EVICTION = 0.9 * MAX_SIZE;
 /** Added to the size of each entry, so that the limit also bounds the number of entries. */
 const ENTRY_SIZE = 256;
 
@@ -25,8 +27,7 @@ export class ExpiringMap<K, V> {
     this.delete(key);
     this.#entries.set(key, { value, size: size + ENTRY_SIZE, at: performance.now() });
     this.#size += size + ENTRY_SIZE;
-    // Drop many entries at once, because V8 finds the first entry of a `Map` slowly after many deletes.
-    if (this.#size > MAX_SIZE) this.sweep(0.9 * MAX_SIZE);
+    if (this.#size > MAX_SIZE) this.sweep(SIZE_AFTER_EVICTION);
   }
 
   delete(key: K): void {

@@ -36,6 +36,9 @@ export interface AdapterMessage {
   };
 }
 
+/** `PacketType.EVENT` in the Socket.IO protocol. */
+export const EVENT_PACKET_TYPE = 2;
+
 /** A Socket.IO packet that carries an event. */
 export interface EventPacket {
   readonly type: number;
@@ -46,7 +49,7 @@ export interface EventPacket {
 
 /** An event that keeps its JSON text, so that no server has to parse it or serialise it again. */
 export class JsonEvent implements EventPacket {
-  readonly type = 2;
+  readonly type = EVENT_PACKET_TYPE;
   readonly json: string;
   #data: unknown[] | undefined;
 
@@ -58,11 +61,13 @@ export class JsonEvent implements EventPacket {
   /** Returns the packet unchanged if it has binary data or expects an acknowledgement. */
   static from(packet: EventPacket): EventPacket {
     const { id, data } = packet;
-    return id !== undefined || hasBinary(data) ? packet : new JsonEvent(JSON.stringify(data), data);
+    if (id !== undefined || hasBinary(data)) return packet;
+    return new JsonEvent(JSON.stringify(data), data);
   }
 
   get data(): unknown[] {
-    return (this.#data ??= JSON.parse(this.json) as unknown[]);
+    this.#data ??= JSON.parse(this.json) as unknown[];
+    return this.#data;
   }
 
   toPacket(): EventPacket {
@@ -102,14 +107,16 @@ const isString = (value: unknown): boolean => typeof value === 'string';
 
 function stringify({ type, nsp, data }: AdapterMessage): string {
   const { opts, position } = data;
-  if (data.packet instanceof JsonEvent && opts?.rooms.every(isString) && opts.except.every(isString)) {
+  const hasOnlyStringRooms = opts?.rooms.every(isString) && opts.except.every(isString);
+  if (opts && hasOnlyStringRooms && data.packet instanceof JsonEvent) {
     const header = [nsp, opts.rooms, opts.except, opts.flags ?? {}, position];
     return `${JSON.stringify(header)}\t${data.packet.json}`;
   }
   const { packet, isJson, ...fields } = data;
   const plain = packet instanceof JsonEvent ? packet.toPacket() : packet;
   const tagged = isJson ? tagAsJson(plain) : tagExactly(plain);
-  return JSON.stringify({ type, nsp, data: { ...(tagExactly(fields) as object), packet: tagged } });
+  const taggedFields = tagExactly(fields) as object;
+  return JSON.stringify({ type, nsp, data: { ...taggedFields, packet: tagged } });
 }
 
 export function decodeMessage(text: string): AdapterMessage {
@@ -124,9 +131,9 @@ export function decodeMessage(text: string): AdapterMessage {
   };
 }
 
-function hasBinary(given: unknown): boolean {
-  if (typeof given !== 'object' || given === null) return false;
-  const value = hasToJson(given) && !isBinary(given) ? given.toJSON() : given;
+function hasBinary(original: unknown): boolean {
+  if (typeof original !== 'object' || original === null) return false;
+  const value = hasToJson(original) && !isBinary(original) ? original.toJSON() : original;
   if (typeof value !== 'object' || value === null) return false;
   if (Array.isArray(value)) return value.some(hasBinary);
   return isBinary(value) || Object.values(value).some(hasBinary);

@@ -61,7 +61,9 @@ export class StreamSender {
     this.#pending = '';
     for (let at = 0; at < pending.length; at += MAX_FRAME_LENGTH) {
       const text = pending.slice(at, at + MAX_FRAME_LENGTH);
-      const frame = { seq: this.#next++, text, isContinued: at > 0 && pending[at - 1] !== '\n' };
+      const isContinued = at > 0 && pending[at - 1] !== '\n';
+      const frame = { seq: this.#next, text, isContinued };
+      this.#next++;
       this.#sent.set(frame.seq, frame, text.length);
       this.#send(frame);
       this.#idleTicks = 0;
@@ -81,8 +83,9 @@ export class StreamSender {
   }
 
   addReceiver(id: string): void {
-    const earlier = Object.entries(this.#starts ?? {}).slice(1 - MAX_NEW_RECEIVERS);
-    this.#starts = Object.fromEntries([...earlier, [id, this.#next]]);
+    const starts = Object.entries(this.#starts ?? {});
+    starts.push([id, this.#next]);
+    this.#starts = Object.fromEntries(starts.slice(-MAX_NEW_RECEIVERS));
     this.#startsUntil = performance.now() + RETENTION_MS;
     this.#idleTicks = 0;
     this.probe();
@@ -96,7 +99,8 @@ export class StreamSender {
     this.#sent.sweep();
     this.#resentInTick.clear();
     if (performance.now() > this.#startsUntil) this.#starts = undefined;
-    if (PROBE_TICKS.includes(++this.#idleTicks)) this.probe();
+    this.#idleTicks++;
+    if (PROBE_TICKS.includes(this.#idleTicks)) this.probe();
   }
 
   #send(frame: Omit<StreamFrame, 'oldest'>): void {
@@ -130,18 +134,31 @@ export class StreamReceiver {
   }
 
   receive(frame: StreamFrame): void {
-    const { seq, oldest, text } = frame;
-    this.#end = Math.max(this.#end, text === undefined ? seq : seq + 1);
-    const hasRoom = seq <= Math.max(this.#next, oldest) || this.#held.size < MAX_HELD_FRAMES;
-    if (text !== undefined && seq >= this.#next && hasRoom) this.#held.set(seq, frame);
-    this.#advance(oldest);
-    if (this.#next < this.#end && this.#next >= this.#requestedEnd) this.#request();
+    const isProbe = frame.text === undefined;
+    const senderNext = isProbe ? frame.seq : frame.seq + 1;
+    this.#end = Math.max(this.#end, senderNext);
+    if (!isProbe) this.#hold(frame);
+    this.#advance(frame.oldest);
+    const hasGap = this.#next < this.#end;
+    const isGapRequested = this.#next < this.#requestedEnd;
+    if (hasGap && !isGapRequested) this.#request();
+  }
+
+  #hold(frame: StreamFrame): void {
+    const isDuplicate = frame.seq < this.#next;
+    if (isDuplicate) return;
+    // A frame that is delivered at once needs no room.
+    const mustWait = frame.seq > Math.max(this.#next, frame.oldest);
+    if (mustWait && this.#held.size >= MAX_HELD_FRAMES) return;
+    this.#held.set(frame.seq, frame);
   }
 
   /** Returns whether the receiver was waiting for a frame. */
   tick(): boolean {
     if (this.#next >= this.#end) return false;
-    if (++this.#stalledTicks * TICK_MS > RETENTION_MS) this.#advance(this.#end);
+    this.#stalledTicks++;
+    const haveFramesExpired = this.#stalledTicks * TICK_MS > RETENTION_MS;
+    if (haveFramesExpired) this.#advance(this.#end);
     else if (this.#stalledTicks > 1) this.#request();
     return true;
   }
@@ -158,7 +175,8 @@ export class StreamReceiver {
       if (!frame && this.#next >= oldest) return;
       this.#stalledTicks = 0;
       if (frame) {
-        this.#held.delete(this.#next++);
+        this.#held.delete(this.#next);
+        this.#next++;
         this.#deliver(frame);
       } else {
         this.#next = Math.min(oldest, ...this.#held.keys());
@@ -176,6 +194,11 @@ export class StreamReceiver {
       if (start !== undefined) this.#listener.onLine(start + line);
       start = '';
     }
-    this.#partial = start === undefined || start.length > MAX_LINE_LENGTH ? undefined : start + rest;
+    if (start === undefined || start.length > MAX_LINE_LENGTH) {
+      // Skip the rest of a line whose start is lost, or that is too long.
+      this.#partial = undefined;
+      return;
+    }
+    this.#partial = start + rest;
   }
 }

@@ -35,11 +35,18 @@ interface Claim extends Pick<AdapterMessage['data'], 'session' | 'positions'> {
   readonly offset: string;
 }
 
+function matchesRooms(packet: StoredPacket, joinedRooms: readonly string[]): boolean {
+  const { rooms = [], except = [] } = packet.opts ?? {};
+  const isJoined = (room: string): boolean => joinedRooms.includes(room);
+  if (except.some(isJoined)) return false;
+  return rooms.length === 0 || rooms.some(isJoined);
+}
+
 export class Recovery {
   readonly #group: AdapterGroup;
   readonly #retentionMs: number;
   readonly #packets: ExpiringMap<string, StoredPacket>;
-  readonly #sessions: ExpiringMap<string, { readonly server: string; readonly text: string }>;
+  readonly #socketSessions: ExpiringMap<string, { readonly server: string; readonly text: string }>;
   /** The sessions that are restored, but whose sockets have not passed the middlewares yet. By socket id. */
   readonly #claims: ExpiringMap<string, Claim>;
   /** The last position of each sender, and when this server learned it. */
@@ -54,7 +61,7 @@ export class Recovery {
     this.#group = group;
     this.#retentionMs = maxDisconnectionMs + DETECTION_MS;
     this.#packets = new ExpiringMap(this.#retentionMs);
-    this.#sessions = new ExpiringMap(maxDisconnectionMs);
+    this.#socketSessions = new ExpiringMap(maxDisconnectionMs);
     this.#claims = new ExpiringMap(this.#retentionMs);
   }
 
@@ -63,47 +70,59 @@ export class Recovery {
   }
 
   /** Stores a packet and returns its offset. A packet that could not be encoded has no `text`. */
-  storePacket({ nsp, data: { opts, position = 0 } }: AdapterMessage, server: string, text?: string): string {
+  storePacket({ nsp, data }: AdapterMessage, server: string, text?: string): string {
+    const { opts, position = 0 } = data;
     const offset = `${server}:${position}`;
     this.#senders.set(server, { position, at: performance.now() });
     if (text !== undefined) {
-      this.#packets.set(offset, { nsp, opts, offset, index: ++this.#lastIndex, text }, text.length);
+      this.#lastIndex++;
+      this.#packets.set(offset, { nsp, opts, offset, index: this.#lastIndex, text }, text.length);
     }
     return offset;
   }
 
   recordDelivery(socket: Socket, offset: string): void {
     const history = this.#histories.get(socket);
-    if (!history) this.#histories.set(socket, [offset]);
-    else if (history.push(offset) >= 2 * MAX_HISTORY) history.splice(0, MAX_HISTORY);
+    if (!history) {
+      this.#histories.set(socket, [offset]);
+      return;
+    }
+    history.push(offset);
+    // Trimming moves the whole array, so it happens only once per `MAX_HISTORY` packets.
+    if (history.length >= 2 * MAX_HISTORY) history.splice(0, MAX_HISTORY);
   }
 
-  onMessage(
-    { type, data: { pid = '', session, positions = [] } }: AdapterMessage,
-    from: string,
-    text: string,
-  ): void {
+  onMessage({ type, data }: AdapterMessage, from: string, text: string): void {
+    const { pid = '', session, positions = [] } = data;
     if (type === 'sync') {
       this.sendPositions(from);
     } else if (type === 'session' && session) {
-      this.#sessions.set(pid, { server: from, text }, text.length);
+      this.#socketSessions.set(pid, { server: from, text }, text.length);
     } else if (type === 'session') {
-      this.#sessions.delete(pid);
+      this.#socketSessions.delete(pid);
     } else if (type === 'positions') {
-      for (const [server, position] of positions) {
-        const known = this.#senders.get(server)?.position ?? 0;
-        // Backdate the position of a former member. Otherwise, the servers would forward it forever.
-        const at = performance.now() - (server === from ? 0 : this.#retentionMs);
-        if (server === from ? position > known : known === 0) this.#senders.set(server, { position, at });
-      }
+      for (const [server, position] of positions) this.#learnPosition(server, position, from);
     }
   }
 
-  /** Sends the position of this server, and the positions of former members, which cannot send their own. */
+  #learnPosition(server: string, position: number, from: string): void {
+    const knownPosition = this.#senders.get(server)?.position ?? 0;
+    if (server === from) {
+      if (position > knownPosition) this.#senders.set(server, { position, at: performance.now() });
+      return;
+    }
+    // `server` has left the group. A forwarded position never replaces a known one.
+    if (knownPosition !== 0) return;
+    // Backdate the position. Otherwise, the servers would forward it forever.
+    this.#senders.set(server, { position, at: performance.now() - this.#retentionMs });
+  }
+
+  /** Sends the position of this server, and the positions of former servers, which cannot send their own. */
   sendPositions(to?: string): void {
-    const { id, members } = this.#group;
-    const isIncluded = (server: string): boolean =>
-      server === id || (!members.has(server) && this.#isRecent(server));
+    const isIncluded = (server: string): boolean => {
+      if (server === this.#group.id) return true;
+      return this.#hasLeft(server) && this.#isRecent(server);
+    };
     const positions = this.#listPositions().filter(([server]) => isIncluded(server));
     this.#group.send({ type: 'positions', data: { positions } }, to);
   }
@@ -120,13 +139,15 @@ export class Recovery {
   }
 
   /** Returns the session without its missed packets, which `sendMissed` sends. */
-  async restore(nsp: string, pid: string, offset: string): Promise<Session | null> {
+  async claim(nsp: string, pid: string, offset: string): Promise<Session | null> {
     // After this round trip, the session and all earlier packets have arrived, or are known to be lost.
-    if (await this.#group.request({ type: 'sync', data: {} })) return null;
-    this.#sessions.sweep();
-    const stored = this.#sessions.get(pid);
-    const message = stored && decodeMessage(stored.text);
-    if (!stored || !message?.data.session || message.nsp !== nsp) return null;
+    const error = await this.#group.request({ type: 'sync', data: {} });
+    if (error) return null;
+    this.#socketSessions.sweep();
+    const stored = this.#socketSessions.get(pid);
+    if (!stored) return null;
+    const message = decodeMessage(stored.text);
+    if (!message.data.session || message.nsp !== nsp) return null;
     const claim = { ...message.data, nsp, server: stored.server, offset };
     if (!this.#findMissed(claim)) return null;
     this.#share({ type: 'session', data: { pid } });
@@ -135,7 +156,7 @@ export class Recovery {
   }
 
   onConnect(socket: Socket): void {
-    // A gap has appeared since `restore`. The client reconnects, and then gets a new session.
+    // A gap has appeared since `claim`. The client reconnects, and then gets a new session.
     if (socket.recovered && !this.#caughtUp.has(socket)) socket.conn.close();
   }
 
@@ -160,39 +181,41 @@ export class Recovery {
   }
 
   /** Prevents recovery from all current offsets, even for sockets that still appear to be connected. */
-  dropSessions(): void {
+  dropSocketSessions(): void {
     this.#histories = new WeakMap();
-    this.#sessions.sweep(0);
+    this.#socketSessions.sweep(0);
     this.#claims.sweep(0);
   }
 
   sweep(): void {
-    for (const map of [this.#packets, this.#sessions, this.#claims]) map.sweep();
-    const { id, members } = this.#group;
+    for (const map of [this.#packets, this.#socketSessions, this.#claims]) map.sweep();
     const oldestAt = performance.now() - 2 * this.#retentionMs;
     for (const [server, { at }] of this.#senders) {
-      if (at < oldestAt && server !== id && !members.has(server)) this.#senders.delete(server);
+      if (at < oldestAt && this.#hasLeft(server)) this.#senders.delete(server);
     }
   }
 
   /** Returns the packets that the client has missed, or `undefined` if there is a gap. */
-  #findMissed({ nsp, server, offset, session, positions }: Claim): StoredPacket[] | undefined {
-    const start = session?.history.indexOf(offset) ?? -1;
-    if (!session || start < 0) return undefined;
+  #findMissed(claim: Claim): StoredPacket[] | undefined {
+    const { offset, session, positions } = claim;
+    if (!session) return undefined;
+    const start = session.history.indexOf(offset);
+    if (start < 0) return undefined;
     const inFlight = session.history.slice(start + 1).map((id) => this.#packets.get(id));
     if (!inFlight.every((packet) => packet !== undefined)) return undefined;
     const reached = new Map(positions);
-    const isJoined = (room: string): boolean => session.rooms.includes(room);
     const later: StoredPacket[] = [];
     for (const [sender, { position: last }] of this.#senders) {
-      const position = reached.get(sender) ?? (this.#isRecent(sender) ? 0 : last);
+      // A sender that the session does not list has either started since, or stopped long before.
+      const unlistedPosition = this.#isRecent(sender) ? 0 : last;
+      const position = reached.get(sender) ?? unlistedPosition;
       if (position > last) return undefined;
       for (let next = position + 1; next <= last; next++) {
         const packet = this.#packets.get(`${sender}:${next}`);
         if (!packet) return undefined;
-        const { rooms = [], except = [], flags } = packet.opts ?? {};
-        if (packet.nsp !== nsp || (flags?.local && sender !== server) || except.some(isJoined)) continue;
-        if (rooms.length === 0 || rooms.some(isJoined)) later.push(packet);
+        // A local broadcast reaches only the sockets of its sender.
+        if (packet.opts?.flags?.local && sender !== claim.server) continue;
+        if (packet.nsp === claim.nsp && matchesRooms(packet, session.rooms)) later.push(packet);
       }
     }
     return [...inFlight, ...later.sort((a, b) => a.index - b.index)];
@@ -203,8 +226,13 @@ export class Recovery {
     if (text !== undefined) this.onMessage(message, this.#group.id, text);
   }
 
+  #hasLeft(server: string): boolean {
+    return server !== this.#group.id && !this.#group.otherServers.has(server);
+  }
+
   #isRecent(server: string): boolean {
-    return (this.#senders.get(server)?.at ?? -Infinity) > performance.now() - this.#retentionMs;
+    const learnedAt = this.#senders.get(server)?.at ?? -Infinity;
+    return learnedAt > performance.now() - this.#retentionMs;
   }
 
   #listPositions(): [string, number][] {

@@ -16,8 +16,18 @@ type TaggedValue =
   | ['error', { name: string; message: string; fields: unknown }];
 
 const VIEWS: readonly (new (buffer: ArrayBuffer) => ArrayBufferView)[] = [
-  ...[Int8Array, Int16Array, Int32Array, BigInt64Array, Float32Array, Float64Array],
-  ...[Uint8Array, Uint8ClampedArray, Uint16Array, Uint32Array, BigUint64Array, DataView],
+  Int8Array,
+  Int16Array,
+  Int32Array,
+  BigInt64Array,
+  Float32Array,
+  Float64Array,
+  Uint8Array,
+  Uint8ClampedArray,
+  Uint16Array,
+  Uint32Array,
+  BigUint64Array,
+  DataView,
 ];
 
 export const isBinary = (value: unknown): value is ArrayBuffer | ArrayBufferView =>
@@ -61,7 +71,8 @@ class Tagger {
     }
     this.#ancestors.set(value, key);
     const keepsType = isBinary(value) || (this.#isExact && types.isDate(value));
-    const tagged = this.#tagContent(hasToJson(value) && !keepsType ? value.toJSON() : value);
+    const content = hasToJson(value) && !keepsType ? value.toJSON() : value;
+    const tagged = this.#tagContent(content);
     this.#ancestors.delete(value);
     return tagged;
   }
@@ -103,21 +114,21 @@ class Tagger {
     const view = ArrayBuffer.isView(value) ? value : new Uint8Array(value);
     const bytes = Buffer.from(view.buffer, view.byteOffset, view.byteLength).toString('base64');
     if (!this.#isExact || Buffer.isBuffer(value)) return ['buffer', bytes];
-    if (view !== value) return ['arrayBuffer', bytes];
+    if (!ArrayBuffer.isView(value)) return ['arrayBuffer', bytes];
     return ['view', { name: (view as Uint8Array)[Symbol.toStringTag], bytes }];
   }
 }
 
-/** Restores a tagged value. It modifies its argument, which must be the result of `JSON.parse`. */
+/** Decodes a tagged value. It modifies its argument, which must be the result of `JSON.parse`. */
 export function removeTags(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
-  if (Array.isArray(value)) return restoreType(value as TaggedValue);
+  if (Array.isArray(value)) return decodeTagged(value as TaggedValue);
   const fields = value as Record<string, unknown>;
   for (const key of Object.keys(fields)) fields[key] = removeTags(fields[key]);
   return fields;
 }
 
-function restoreType([type, content]: TaggedValue): unknown {
+function decodeTagged([type, content]: TaggedValue): unknown {
   switch (type) {
     case 'undefined':
     case 'json':

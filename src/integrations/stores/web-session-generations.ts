@@ -1,7 +1,7 @@
 /**
  * Sessions that keep their id when they are regenerated, as in `@fastify/session` 11.2.
  *
- * Each *generation* has the active key and the data key that `session-records.ts` describes. One more active
+ * Each *generation* has the active key and the data key that `web-session-records.ts` describes. One more active
  * key covers all generations, so that a logout also ends a generation that it has not seen. If two peers
  * replace one generation concurrently, either of them may have meant a logout. A session with two active
  * generations is therefore invalid.
@@ -11,10 +11,10 @@ import { MAX_LIST } from '../../contract/limits.js';
 import type { KeyChange, KeyValue } from '../../contract/types/options.js';
 import { encodeId, toTtl } from './conversions.js';
 import { hasCode } from './has-code.js';
-import { type SessionRecords, toDelete, type WebSession } from './session-records.js';
+import { type WebSessionRecords, toDelete, type WebSession } from './web-session-records.js';
 
 /** One generation of a session, as a request saves it. */
-export interface SessionGeneration {
+export interface WebSessionGeneration {
   readonly id: string;
   readonly generation: string;
   readonly record: WebSession;
@@ -28,14 +28,14 @@ export interface SessionGeneration {
 const toGenerationTtl = (ttlMs: number): number => toTtl(2 * ttlMs);
 
 /** The methods that return a boolean return false if the generation has ended. */
-export class SessionGenerations {
+export class WebSessionGenerations {
   readonly #bucket: Bucket<unknown>;
-  readonly #records: SessionRecords;
+  readonly #records: WebSessionRecords;
   readonly #prefix: string;
   /** The first read finds out the policy. */
   #mayBeLeaderBucket = true;
 
-  constructor(bucket: Bucket<unknown>, records: SessionRecords, prefix: string) {
+  constructor(bucket: Bucket<unknown>, records: WebSessionRecords, prefix: string) {
     this.#bucket = bucket;
     this.#records = records;
     this.#prefix = prefix;
@@ -53,14 +53,14 @@ export class SessionGenerations {
   }
 
   /** Starts a session, and replaces any that has the same id. */
-  async create(next: SessionGeneration): Promise<void> {
+  async create(next: WebSessionGeneration): Promise<void> {
     const active = { key: this.#getKeys(next.id).active, value: true, ttlMs: next.ttlMs };
     await this.#deleteKeys(next.id);
     await this.#bucket.batch([active, ...this.#listWrites(next)]);
   }
 
   /** Ends the generation `previous`, and starts the next one. */
-  async replace(previous: string, next: SessionGeneration): Promise<boolean> {
+  async replace(previous: string, next: WebSessionGeneration): Promise<boolean> {
     const keys = this.#getKeys(next.id);
     const changes = [
       { ...toDelete(keys.data(previous)), ifVersion: '*' },
@@ -71,14 +71,14 @@ export class SessionGenerations {
     return isReplaced && this.#records.renew(keys.active, next.ttlMs);
   }
 
-  async update(next: SessionGeneration): Promise<boolean> {
+  async update(next: WebSessionGeneration): Promise<boolean> {
     const { id, generation, record, ttlMs } = next;
     const change = { key: this.#getKeys(id).data(generation), value: record, ttlMs, ifVersion: '*' };
     const isUpdated = await this.#records.update([change]);
     return isUpdated && this.#renewActiveKeys(next);
   }
 
-  async renew(next: SessionGeneration): Promise<boolean> {
+  async renew(next: WebSessionGeneration): Promise<boolean> {
     const isRenewed = await this.#records.renew(this.#getKeys(next.id).data(next.generation), next.ttlMs);
     return isRenewed && this.#renewActiveKeys(next);
   }
@@ -89,7 +89,7 @@ export class SessionGenerations {
   }
 
   /** Call this after the write of the data key, so that an ended generation cannot shorten its successor. */
-  async #renewActiveKeys({ id, generation, ttlMs }: SessionGeneration): Promise<boolean> {
+  async #renewActiveKeys({ id, generation, ttlMs }: WebSessionGeneration): Promise<boolean> {
     const keys = this.#getKeys(id);
     const found = await Promise.all([
       this.#records.renew(keys.active, ttlMs),
@@ -103,7 +103,7 @@ export class SessionGenerations {
     if (entries.length > 0) await this.#bucket.batch(entries.map(({ key }) => toDelete(key)));
   }
 
-  #listWrites({ id, generation, record, ttlMs }: SessionGeneration): KeyChange[] {
+  #listWrites({ id, generation, record, ttlMs }: WebSessionGeneration): KeyChange[] {
     const keys = this.#getKeys(id);
     return [
       { key: keys.generation(generation), value: generation, ttlMs: toGenerationTtl(ttlMs) },

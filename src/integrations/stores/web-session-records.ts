@@ -47,7 +47,7 @@ export interface WebSession {
   };
 }
 
-export class SessionRecords {
+export class WebSessionRecords {
   readonly #waitMs: number;
   readonly #bucket: Bucket<unknown>;
   readonly #defaultTtlMs: number;
@@ -116,8 +116,10 @@ export class SessionRecords {
 
   /** Stops later reads from waiting for this id. */
   rememberMissing(id: string): void {
-    const ids = this.#missingIds.add(id);
-    if (ids.size > MAX_MISSING_IDS) ids.delete(ids.values().next().value as string);
+    this.#missingIds.add(id);
+    if (this.#missingIds.size <= MAX_MISSING_IDS) return;
+    const [oldest] = this.#missingIds;
+    this.#missingIds.delete(oldest as string);
   }
 }
 
