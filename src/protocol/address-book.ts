@@ -1,5 +1,5 @@
 import type { AddressSource } from '../model/base/addresses.js';
-import type { PeerId, SessionId } from '../model/base/ids.js';
+import type { PeerId, PeerSessionId } from '../model/base/ids.js';
 import type { Random } from '../model/base/random.js';
 import { isCanonicalUrl } from '../model/base/address-checks.js';
 import type { FailedLink } from '../model/links/link-failure.js';
@@ -48,7 +48,7 @@ export interface KnownAddress {
   /** The last neighbour that reported the address as its own. It is unverified, so dialling ignores it. */
   claimedBy?: Pick<Voter, 'peer' | 'name'>;
   /** The process that answered the last successful dial. */
-  session?: SessionId | undefined;
+  session?: PeerSessionId | undefined;
   /** Whether the address was learned since startup, and has not yet been announced to any neighbour. */
   isUnannounced: boolean;
 }
@@ -254,7 +254,7 @@ export class AddressBook {
   }
 
   /** Records that an outgoing link has completed its handshake with the peer `id`. */
-  dialSucceeded(url: string, id: PeerId, name: string, session?: SessionId): void {
+  dialSucceeded(url: string, id: PeerId, name: string, session?: PeerSessionId): void {
     const known = this.#known.get(url);
     if (!known) return;
     known.dialing = false;

@@ -1,5 +1,5 @@
 import { TokenBucket, type Rate } from '../model/base/token-bucket.js';
-import type { BucketName, LinkId, PeerId, SessionId } from '../model/base/ids.js';
+import type { BucketName, LinkId, PeerId, PeerSessionId } from '../model/base/ids.js';
 import type { CopyState } from '../model/placement/copy-state.js';
 import type { VersionVector } from '../model/vector/version-vector.js';
 import { MAX_ADDRESSES, MAX_BUCKETS, MAX_WRITER_IDS, PUSH_WINDOW_BYTES } from './limits.js';
@@ -305,7 +305,7 @@ export const pickNewerLink = (a: Link, b: Link): Link => (a.openedAt > b.openedA
 
 export interface LocalIdentity {
   readonly peer: PeerId;
-  readonly session: SessionId;
+  readonly session: PeerSessionId;
   readonly cluster: string;
   readonly protocol: readonly [min: number, max: number];
 }

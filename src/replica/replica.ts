@@ -3,7 +3,7 @@ import {
   type BucketName,
   CATALOG_BUCKET,
   type PeerId,
-  type SessionId,
+  type PeerSessionId,
   TRUST_BUCKET,
 } from '../model/base/ids.js';
 import { Random } from '../model/base/random.js';
@@ -261,7 +261,7 @@ function openCore(
     options: settings,
     self: {
       peer: stored.peerId,
-      session: random.id() as SessionId,
+      session: random.id() as PeerSessionId,
       cluster: settings.cluster,
       protocol: [PROTOCOL_MIN, PROTOCOL_MAX],
     },

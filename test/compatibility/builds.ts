@@ -20,12 +20,12 @@ export const NEXT_RELEASE: readonly Patch[] = [
   // A new message type, which is sent only to a peer that supports it.
   ['protocol/messages', 'MESSAGE_TABLE = {', '$& added: [127, record({})],'],
   [
-    'replica/overlay/overlay-link-manager',
+    'replica/overlay/overlay',
     'this.handlers = {',
     "$& added: (turn) => turn.log('info', 'added-message', 'received the new message type'),",
   ],
   [
-    'replica/overlay/overlay-link-manager',
+    'replica/overlay/overlay',
     "turn.emit({ kind: 'linked', link, hello });",
     `$& if (hello.protocol[1] > ${PROTOCOL_MAX}) turn.send(link, { type: 'added' });`,
   ],

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import type { LinkId, SessionId } from '../../src/model/base/ids.js';
+import type { LinkId, PeerSessionId } from '../../src/model/base/ids.js';
 import { highest } from '../../src/model/base/intervals.js';
 import { VersionVector } from '../../src/model/vector/version-vector.js';
 import type { RequestOutcome, Quorum } from '../../src/replica/core/inputs-and-effects.js';
@@ -263,7 +263,7 @@ test('a flood of messages with forged senders causes no duplicate delivery and n
   const flood = (n: number): PeerMessage => ({
     type: 'topic',
     peer: from.replica.core.self.peer,
-    sender: `made-up-${String(n).padStart(13, '0')}` as SessionId,
+    sender: `made-up-${String(n).padStart(13, '0')}` as PeerSessionId,
     n: 1,
     hops: 2,
     topic: 'news',

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { nanoid } from 'nanoid';
 import { WebSocket } from 'ws';
-import type { BucketName, PeerId, SessionId } from '../../src/model/base/ids.js';
+import type { BucketName, PeerId, PeerSessionId } from '../../src/model/base/ids.js';
 import { decodeMessage, encodeMessage } from '../../src/protocol/codec.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/protocol/limits.js';
 import type { Hello, PeerMessage } from '../../src/protocol/messages.js';
@@ -69,7 +69,7 @@ export class RawPeer {
       protocol: [PROTOCOL_MIN, PROTOCOL_MAX],
       cluster: TEST_CLUSTER,
       peer: nanoid<PeerId>(),
-      session: nanoid<SessionId>(),
+      session: nanoid<PeerSessionId>(),
       name: 'raw',
       url: null,
       clock: Date.now(),

@@ -6,7 +6,7 @@ export type PeerId = string & { readonly __brand: 'PeerId' };
  */
 export type WriterId = string & { readonly __brand: 'WriterId' };
 /** Identifies a peer's process. It changes on every restart. */
-export type SessionId = string & { readonly __brand: 'SessionId' };
+export type PeerSessionId = string & { readonly __brand: 'PeerSessionId' };
 export type BucketName = string & { readonly __brand: 'BucketName' };
 /** Identifies a link within one process. It is never sent to other peers. */
 export type LinkId = number & { readonly __brand: 'LinkId' };

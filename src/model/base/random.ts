@@ -33,6 +33,12 @@ export class Random {
     return this.uint32() / 2 ** 32;
   }
 
+  /** Returns a duration between 50% and 150% of `averageMs`, so that peers do not all act at once. */
+  jitter(averageMs: number): number {
+    const minShare = 0.5;
+    return averageMs * (minShare + this.float());
+  }
+
   /** An integer in [low, high], both included. */
   integer(low: number, high: number): number {
     return low + Math.floor(this.float() * (high - low + 1));

@@ -5,7 +5,7 @@ import {
   isId,
   type WriterId,
   type PeerId,
-  type SessionId,
+  type PeerSessionId,
   MAX_KEY_BYTES,
 } from '../../model/base/ids.js';
 import { type Intervals, isIntervals } from '../../model/base/intervals.js';
@@ -146,7 +146,7 @@ export const copyState = plain<CopyState>('invalid copy state', (element) =>
   COPY_STATES.includes(element as CopyState),
 );
 export const peer = plain<PeerId>('invalid id', isId);
-export const session = plain<SessionId>('invalid id', isId);
+export const session = plain<PeerSessionId>('invalid id', isId);
 export const writerId = plain<WriterId>('invalid id', isId);
 
 export const key = plain<string>('invalid key', (element) => {

@@ -33,7 +33,10 @@ export class Broadcast implements Component {
       push: (turn, link, message) => pushes.onPush(turn, link, message),
       // Push-pull: request the writes that this peer lacks, and send those that the neighbour lacks.
       have: (turn, link, message) => {
-        if (!grafts.onHave(turn, link, message) || message.onRequest) return;
+        const isAccepted = grafts.onHave(turn, link, message);
+        if (!isAccepted) return;
+        // An offer of a large value lists only that value, so it does not show what the neighbour lacks.
+        if (message.onRequest) return;
         const lacking = lazyPush.findLostDots(turn, link, message.lossTimeoutMs);
         for (const [bucket, dots] of sent.without(link, lacking)) graftHandler.enqueue(link, bucket, dots);
       },
@@ -45,8 +48,9 @@ export class Broadcast implements Component {
       wroteFrame: (turn, { bucket, frame }) => pushes.publishFrame(turn, bucket, frame),
       committed: (turn, { bucket, frame, from }) => pushes.publishFrame(turn, bucket, frame, from),
       linked: (_turn, { link, hello }) => {
-        for (const other of core.links.values()) {
-          if (other !== link && other.hello?.peer === hello.peer) broadcast.linkDown(other.id);
+        for (const existing of core.links.values()) {
+          const isReplaced = existing !== link && existing.hello?.peer === hello.peer;
+          if (isReplaced) broadcast.linkDown(existing.id);
         }
         broadcast.linkUp(link.id);
       },

@@ -106,10 +106,18 @@ export class EagerPush {
     const seqs = listSeqs(frames);
     const received = { frames, seqs, hops: push.hops, from: link };
     const newDots = subtract(seqs, bucket.vector.get(frame.writerId));
-    if (newDots.length === 0) this.#onDuplicate(turn, link, bucket, received);
-    else if (this.#applyNewWrites(turn, link, bucket, received, equal(newDots, seqs))) return;
-    if (trySpend(link.quotas.duplicates, turn.now, 1 + Math.floor(countBytes(frames) / 1024))) return;
-    turn.reportViolation(link, 'too many duplicate pushes');
+    if (newDots.length === 0) {
+      this.#onDuplicate(turn, link, bucket, received);
+    } else {
+      const isAllNew = equal(newDots, seqs);
+      const hadNewWrites = this.#applyNewWrites(turn, link, bucket, received, isAllNew);
+      if (hadNewWrites) return;
+    }
+    // A message without new writes costs one unit of the link's quota, plus one per KiB.
+    const cost = 1 + Math.floor(countBytes(frames) / 1024);
+    if (!trySpend(link.quotas.duplicates, turn.now, cost)) {
+      turn.reportViolation(link, 'too many duplicate pushes');
+    }
   }
 
   /**
@@ -124,29 +132,38 @@ export class EagerPush {
     isAllNew: boolean,
   ): boolean {
     const { frames, hops } = received;
-    const [frame] = frames;
-    const { writerId } = frame;
-    for (const one of frames) {
-      validateFrame(one);
-      checkStampsRise(one);
+    const [firstFrame] = frames;
+    const { writerId } = firstFrame;
+    for (const frame of frames) {
+      validateFrame(frame);
+      checkStampsRise(frame);
     }
-    // `subset` is `undefined` if the whole message is accepted.
-    const subset =
-      isAllNew && this.#acceptsAll(turn, bucket, received) ? undefined : this.#select(turn, bucket, frames);
+    const isAllAccepted = isAllNew && this.#acceptsAll(turn, bucket, received);
+    const subset = isAllAccepted ? undefined : this.#select(turn, bucket, frames);
     this.#count(link, countWrites(frames), subset?.duplicates ?? 0);
-    if (bucket.policy.hasTooManySiblings?.(subset?.fresh ?? collectEntries(frames)) === true) {
-      throw new MalformedMessage('too many concurrent values for one key');
+    if (bucket.policy.hasTooManySiblings) {
+      const entries = subset ? subset.fresh : collectEntries(frames);
+      if (bucket.policy.hasTooManySiblings(entries)) {
+        throw new MalformedMessage('too many concurrent values for one key');
+      }
     }
     const seqs = subset ? collectSeqs(subset.fresh) : received.seqs;
     const newDots = new VersionVector([[writerId, seqs]]);
     checkVectorGrowth(bucket.vector, newDots);
-    if (enforceWriterLimit(turn, link, bucket, newDots).size > 0) return true;
+
+    // The version vector has no room for another writer.
+    const overWriterLimit = enforceWriterLimit(turn, link, bucket, newDots);
+    if (overWriterLimit.size > 0) return true;
+    // Memory is short. Remember that the sender has the writes, so that anti-entropy pulls them later.
     if (isReplicationPaused(this.#core, bucket)) {
       mergeRemoteVector(link, bucket.name, newDots);
       return true;
     }
-    if (seqs.length > 0 && this.#wouldFragment(bucket, frame)) return true;
-    if (this.#mayBeDeleted(link, bucket, frame, seqs)) return true;
+    // The version vector has no room for another gap.
+    if (seqs.length > 0 && this.#wouldFragment(bucket, firstFrame)) return true;
+    // Applying the writes could resurrect a deleted key.
+    if (this.#mayBeDeleted(link, bucket, firstFrame, seqs)) return true;
+
     // Add only the accepted writes to the local copy of the sender's version vector. Writes with future
     // timestamps may be forged.
     addRemoteDots(link, bucket, writerId, subset?.acceptedSeqs ?? seqs);
@@ -157,7 +174,7 @@ export class EagerPush {
     if (subset) {
       for (const entry of subset.fresh) applyRemoteWrite(this.#core, turn, bucket, entry);
     } else {
-      for (const one of frames) applyRemoteFrame(this.#core, turn, bucket, one);
+      for (const frame of frames) applyRemoteFrame(this.#core, turn, bucket, frame);
     }
     turn.cover(bucket, writerId, seqs);
     this.#onNewWrites(turn, link, bucket, received);
@@ -173,13 +190,15 @@ export class EagerPush {
 
   /** Whether no write is too far in the future, and no write belongs to an incomplete atomic batch. */
   #acceptsAll(turn: Turn, { policy, vector }: BucketState, { frames, seqs }: PushedWrites): boolean {
-    const isComplete = ({ batch }: BatchRun): boolean =>
-      subtract(subtract([batch.first, batch.last], seqs), vector.get(frames[0].writerId)).length === 0;
-    return frames.every(
-      (frame) =>
-        !this.#core.clock.isBeyondHorizon(frame.maxStamp, turn.wall) &&
-        (policy.usesConsensus || frame.batchRuns.every(isComplete)),
-    );
+    const isComplete = ({ batch }: BatchRun): boolean => {
+      const notPushed = subtract([batch.first, batch.last], seqs);
+      const missing = subtract(notPushed, vector.get(frames[0].writerId));
+      return missing.length === 0;
+    };
+    return frames.every((frame) => {
+      if (this.#core.clock.isBeyondHorizon(frame.maxStamp, turn.wall)) return false;
+      return policy.usesConsensus || frame.batchRuns.every(isComplete);
+    });
   }
 
   /** Selects the writes to apply from a push message that cannot be applied as a whole. */
@@ -206,15 +225,20 @@ export class EagerPush {
     const count = countWrites(frames);
     this.#count(link, count, count);
     addRemoteDots(link, bucket, writerId, seqs);
-    if (hops === 0) return this.#lazyPush.onNeedlessRepair(turn, bucket, writerId, seqs);
+    // A resent write has not travelled along the tree, so it is no reason to prune the link.
+    if (hops === 0) {
+      this.#lazyPush.onNeedlessRepair(turn, bucket, writerId, seqs);
+      return;
+    }
     const tree = toTreeId(this.#core.placement, bucket.name, writerId);
-    if (this.#broadcast.duplicate(tree, link.id)) this.#lazyPush.prune(turn, link, bucket, writerId);
+    const shouldPrune = this.#broadcast.duplicate(tree, link.id);
+    if (shouldPrune) this.#lazyPush.prune(turn, link, bucket, writerId);
   }
 
   /** Records that a link has delivered new writes. */
   #onNewWrites(turn: Turn, link: Link, bucket: BucketState, { frames, seqs, hops }: PushedWrites): void {
     const { counters } = this.#core;
-    const [{ writerId }] = frames;
+    const { writerId } = frames[0];
     counters.usefulBytesReceived += countBytes(frames);
     if (hops > 0) {
       counters.hopsCounted++;
@@ -241,8 +265,9 @@ export class EagerPush {
   /** Whether a collected tombstone that the sender has missed may have deleted one of the new writes. */
   #mayBeDeleted(link: Link, bucket: BucketState, { writerId }: Frame, seqs: Intervals): boolean {
     const awaited = bucket.syncTarget?.awaited.get(writerId);
-    if (!awaited || equal(subtract(seqs, awaited), seqs)) return false;
-    return isOutdatedNeighbour(this.#core, link, bucket);
+    if (!awaited) return false;
+    const hasAwaitedWrites = !equal(subtract(seqs, awaited), seqs);
+    return hasAwaitedWrites && isOutdatedNeighbour(this.#core, link, bucket);
   }
 
   #count(link: Link, operations: number, duplicates: number): void {
@@ -260,23 +285,31 @@ export class EagerPush {
     const count = countWrites(frames);
     for (const frame of frames) turn.keepFrame(frame);
     const targets = listZoneTargets(this.#core, turn, bucket, from);
-    if (frames.some(isLargeValue)) return this.#lazyPush.offer(turn, bucket, writerId, seqs, targets);
-    let bytes: Uint8Array | undefined;
+    // A duplicate of a large value is expensive, so each neighbour requests it from one peer.
+    if (frames.some(isLargeValue)) {
+      this.#lazyPush.offer(turn, bucket, writerId, seqs, targets);
+      return;
+    }
     const tree = toTreeId(this.#core.placement, bucket.name, writerId);
-    const treeHops = from && isInOwnZone(this.#core, from) ? Math.min(hops, 1) : hops;
+    // A gateway reaches its whole zone directly, so its push counts as a first hop.
+    const isFromOwnZone = from !== undefined && isInOwnZone(this.#core, from);
+    const treeHops = isFromOwnZone ? Math.min(hops, 1) : hops;
     for (const id of this.#broadcast.targets(tree, from?.id, treeHops)) {
       const link = this.#core.links.get(id);
       if (link && !isZoneRouted(this.#core, link)) targets.push(link);
     }
+    const isResent = from !== undefined && hops === 0;
+    const nextHops = isResent ? 0 : Math.min(hops + 1, MAX_HOPS);
+    let bytes: Uint8Array | undefined;
     for (const link of targets) {
-      // `remoteHas` also skips a link that is listed twice.
       if (link.closing || !link.shared.has(bucket.name)) continue;
+      // The neighbour already has the writes. This also skips a link that is listed twice.
       if (remoteHas(link, bucket, writerId, seqs)) continue;
       if (!canPush(link)) {
         link.flow.lagging = true;
         this.#core.counters.pushesDropped += count;
       } else {
-        bytes ??= encodePush(frames, from && hops === 0 ? 0 : Math.min(hops + 1, MAX_HOPS));
+        bytes ??= encodePush(frames, nextHops);
         turn.sendBytes(link, bytes);
         addRemoteDots(link, bucket, writerId, seqs);
         this.#sent.add(link, bucket, writerId, seqs);

@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import type { WriterId } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
-import { atMost, type Intervals, pairs } from '../../model/base/intervals.js';
+import { atMost, highest, type Intervals, pairs } from '../../model/base/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { type BroadcastStrategy, toTreeId } from './plumtree.js';
 import { BatchCutter, estimateSize } from '../../protocol/atomic-batch-size.js';
@@ -46,12 +46,16 @@ export class GraftHandler {
     this.#core.counters.prunesReceived++;
     if (!this.#chargeQuota(turn, link, writerIds.length)) return;
     const { placement } = this.#core;
-    const buckets = [...this.#core.buckets.values()].filter((one) => name === undefined || one.name === name);
+    const buckets = [...this.#core.buckets.values()].filter(
+      (bucket) => name === undefined || bucket.name === name,
+    );
     for (const writerId of writerIds) {
       // Ignore unknown writer ids. Otherwise forged ids could displace the broadcast trees of real writers
       // from the LRU map.
       const isReal = buckets.some(({ vector }) => vector.get(writerId).length > 0);
-      if (isReal) this.#broadcast.prune(name ? toTreeId(placement, name, writerId) : writerId, link.id);
+      if (!isReal) continue;
+      const tree = name ? toTreeId(placement, name, writerId) : writerId;
+      this.#broadcast.prune(tree, link.id);
     }
   }
 
@@ -62,8 +66,10 @@ export class GraftHandler {
     for (const [name, vector] of buckets) {
       const bucket = getSharedBucket(this.#core, link, name);
       if (!bucket) continue;
-      for (const [writerId] of eager ? vector.entries() : []) {
-        this.#broadcast.graft(toTreeId(this.#core.placement, name, writerId), link.id);
+      if (eager) {
+        for (const [writerId] of vector.entries()) {
+          this.#broadcast.graft(toTreeId(this.#core.placement, name, writerId), link.id);
+        }
       }
       this.enqueue(link, bucket, vector.intersect(bucket.vector));
     }
@@ -72,22 +78,19 @@ export class GraftHandler {
   /** Charges a graft or prune to the link, and returns whether it is within the quota. */
   #chargeQuota(turn: Turn, link: Link, rows: number): boolean {
     if (trySpend(link.quotas.grafts, turn.now, GRAFT_BASE_COST + rows)) return true;
-    turn.reportViolation(
-      link,
-      'too many graft and prune messages',
-      1 + Math.floor(rows / ROWS_PER_VIOLATION),
-    );
+    const weight = 1 + Math.floor(rows / ROWS_PER_VIOLATION);
+    turn.reportViolation(link, 'too many graft and prune messages', weight);
     return false;
   }
 
   /** Queues writes to be sent on a link. */
   enqueue(link: Link, bucket: BucketState, requested: VersionVector): void {
     if (requested.size === 0) return;
-    const queued = getOrCreateVector(
-      getOrCreate(this.#pending, link, () => new Map()),
-      bucket,
-    );
-    if (queued.intervalCount() + requested.intervalCount() <= MAX_EXACT_INTERVALS) queued.merge(requested);
+    const pending = getOrCreate(this.#pending, link, () => new Map());
+    const queued = getOrCreateVector(pending, bucket);
+    // The queue is full. Anti-entropy delivers these writes instead.
+    if (queued.intervalCount() + requested.intervalCount() > MAX_EXACT_INTERVALS) return;
+    queued.merge(requested);
   }
 
   forget(link: Link, bucket: BucketState): void {
@@ -111,23 +114,26 @@ export class GraftHandler {
       if (link.closing || !first || !canPush(link)) {
         this.#pending.delete(link);
       } else if (link.quotas.graftBytes.readyAt(turn.now) <= turn.now) {
-        this.#serveOne(turn, link, pending, ...first);
+        const [bucket, requested] = first;
+        this.#serveOne(turn, link, pending, bucket, requested);
       }
     }
   }
 
   #serveOne(turn: Turn, link: Link, pending: Pending, bucket: BucketState, requested: VersionVector): void {
     const [first] = requested.entries();
-    if (!first) return void pending.delete(bucket);
-    const [writerId, set] = first;
-    const { entries, upTo } = this.#read(bucket, writerId, set);
-    requested.removeAll(writerId, [set[0] as number, upTo]);
+    if (!first) {
+      pending.delete(bucket);
+      return;
+    }
+    const [writerId, seqs] = first;
+    const { entries, upTo } = this.#read(bucket, writerId, seqs);
+    requested.removeAll(writerId, [seqs[0] as number, upTo]);
     // Mark the whole examined range as sent, including superseded writes. Superseded writes are no longer
     // stored, and without the mark they would be looked up repeatedly.
-    this.#sent.add(link, bucket, writerId, atMost(set, upTo));
-    for (const frames of groupIntoPushes(
-      Array.from(splitIntoFrames(entries), (part) => Frame.of(bucket.name, part)),
-    )) {
+    this.#sent.add(link, bucket, writerId, atMost(seqs, upTo));
+    const allFrames = Array.from(splitIntoFrames(entries), (part) => Frame.of(bucket.name, part));
+    for (const frames of groupIntoPushes(allFrames)) {
       const bytes = encodePush(frames, 0);
       const count = countWrites(frames);
       turn.sendBytes(link, bytes);
@@ -143,12 +149,12 @@ export class GraftHandler {
    * sequence number examined. It stops when the entries fill one frame, but never in the middle of an atomic
    * batch.
    */
-  #read(bucket: BucketState, writerId: WriterId, set: Intervals): { entries: Entry[]; upTo: number } {
+  #read(bucket: BucketState, writerId: WriterId, seqs: Intervals): { entries: Entry[]; upTo: number } {
     const { view } = this.#core;
     const entries: Entry[] = [];
     const cutter = new BatchCutter();
     let size = 0;
-    for (const [lo, hi] of pairs(set)) {
+    for (const [lo, hi] of pairs(seqs)) {
       for (const entry of view.dots(bucket.name, writerId, lo, hi, 'rising')) {
         size += estimateSize(entry);
         const isFull = entries.length > 0 && size > TARGET_FRAME_BYTES;
@@ -156,6 +162,6 @@ export class GraftHandler {
         entries.push(entry);
       }
     }
-    return { entries, upTo: set[set.length - 1] as number };
+    return { entries, upTo: highest(seqs) };
   }
 }

@@ -23,10 +23,14 @@ import { getOrCreateVector } from './recent-dots.js';
 const GRACE_MS = 150;
 /**
  * The response timeout and the number of attempts per link. `SMALL` applies to ordinary writes, and `LARGE`
- * to large values. Four times the round-trip time is added to each timeout.
+ * to large values.
  */
 const SMALL = { timeoutMs: 350, tries: 2 };
 const LARGE = { timeoutMs: 5_000, tries: 1 };
+/** This many round-trip times are added to each timeout. */
+const TIMEOUT_ROUND_TRIPS = 4;
+/** The round-trip time by which a link is ranked until it has been measured. */
+const MAX_RANKED_RTT_MS = 100_000;
 /**
  * If a request for a large value is still unanswered after this long, the next announcement of that value
  * triggers a new request.
@@ -70,6 +74,16 @@ type GraftRequest = Map<BucketState, VersionVector>;
 const isSameSource = (a: WriteRange, b: WriteRange): boolean =>
   a.bucket === b.bucket && a.writerId === b.writerId;
 
+const getTransitMs = ({ rttMs }: Link): number => TIMEOUT_ROUND_TRIPS * (rttMs ?? 0);
+
+const getRankedRttMs = ({ rttMs }: Link): number => Math.min(rttMs ?? Infinity, MAX_RANKED_RTT_MS);
+
+function getGraceMs(link: Link): number {
+  // Before asking another zone, give the neighbours in the local zone time to announce the write too.
+  const waitMs = isCrossZone(link) ? 2 * GRACE_MS : GRACE_MS;
+  return waitMs + (link.rttMs ?? 0);
+}
+
 /**
  * Requests writes that a neighbour has announced but that have not arrived (a Plumtree graft). It asks one
  * neighbour at a time, and adds that link to the writer's broadcast tree. Announcements are tracked per link,
@@ -93,8 +107,8 @@ export class GraftRequester {
   onHave(turn: Turn, link: Link, { buckets, onRequest: isLarge }: Have): boolean {
     this.#core.counters.havesReceived++;
     const rows = buckets.reduce((sum, [, vector]) => sum + vector.intervalCount(), HAVE_BASE_COST);
-    const isTooMuch = buckets.some(([, vector]) => hasTooManyGaps(vector));
-    if (isTooMuch || !trySpend(link.quotas.haves, turn.now, rows)) {
+    const isFragmented = buckets.some(([, vector]) => hasTooManyGaps(vector));
+    if (isFragmented || !trySpend(link.quotas.haves, turn.now, rows)) {
       turn.reportViolation(link, 'too many have messages', 1 + Math.floor(rows / ROWS_PER_VIOLATION));
       return false;
     }
@@ -102,9 +116,12 @@ export class GraftRequester {
       const bucket = getSharedBucket(this.#core, link, name);
       if (!bucket) continue;
       mergeRemoteVector(link, name, vector);
+      // This peer has no memory for the writes.
       if (isReplicationPaused(this.#core, bucket)) continue;
       const fresh = vector.minus(bucket.vector);
-      const missing = fresh.size === 0 ? fresh : fresh.minus(findOverWriterLimit(bucket.vector, fresh));
+      if (fresh.size === 0) continue;
+      // Writes over the writer limit would be refused on arrival.
+      const missing = fresh.minus(findOverWriterLimit(bucket.vector, fresh));
       for (const [writerId, set] of missing.entries()) {
         this.#addMissing(turn, link, { bucket, writerId, set, isLarge, dueAt: Infinity, tries: 0 });
       }
@@ -113,18 +130,26 @@ export class GraftRequester {
   }
 
   #addMissing({ now }: Turn, link: Link, fresh: Missing): void {
-    const { rttMs } = link;
-    const all = getOrCreate(this.#missing, link, () => []);
-    let announced = all.find((one) => one.isLarge === fresh.isLarge && isSameSource(one, fresh));
-    if (announced) announced.set = union(announced.set, fresh.set);
-    else if (all.length < MAX_MISSING_PER_LINK) all.push((announced = fresh));
-    else return;
-    // A neighbour in the local zone gets more time to announce the write too.
-    const graceMs = fresh.isLarge ? 0 : GRACE_MS * (isCrossZone(link) ? 2 : 1) + (rttMs ?? 0);
+    const tracked = getOrCreate(this.#missing, link, () => []);
+    let announced = tracked.find(
+      (missing) => missing.isLarge === fresh.isLarge && isSameSource(missing, fresh),
+    );
+    if (announced) {
+      announced.set = union(announced.set, fresh.set);
+    } else {
+      // The list is full. Anti-entropy delivers these writes instead.
+      if (tracked.length >= MAX_MISSING_PER_LINK) return;
+      announced = fresh;
+      tracked.push(announced);
+    }
+    const graceMs = fresh.isLarge ? 0 : getGraceMs(link);
     announced.dueAt = Math.min(announced.dueAt, now + graceMs);
     this.#dueAt = Math.min(this.#dueAt, announced.dueAt);
-    for (const one of fresh.isLarge ? this.#pending : []) {
-      if (isSameSource(one, fresh) && one.askedAt + LATE_MS + 4 * (rttMs ?? 0) <= now) one.until = now;
+    if (!fresh.isLarge) return;
+    // Stop waiting for late responses, so that the value is requested again.
+    for (const graft of this.#pending) {
+      const isLate = graft.askedAt + LATE_MS + getTransitMs(link) <= now;
+      if (isLate && isSameSource(graft, fresh)) graft.until = now;
     }
   }
 
@@ -134,9 +159,9 @@ export class GraftRequester {
   }
 
   forget(link: Link, bucket: BucketState): void {
-    const missing = this.#missing.get(link)?.filter((one) => one.bucket !== bucket);
+    const missing = this.#missing.get(link)?.filter((range) => range.bucket !== bucket);
     if (missing) this.#missing.set(link, missing);
-    this.#pending = this.#pending.filter((one) => one.link !== link || one.bucket !== bucket);
+    this.#pending = this.#pending.filter((graft) => graft.link !== link || graft.bucket !== bucket);
   }
 
   wake(turn: Turn): void {
@@ -147,39 +172,55 @@ export class GraftRequester {
     for (const link of this.#missing.keys()) {
       if (!links.includes(link)) this.#missing.delete(link);
     }
-    for (const link of links.sort((a, b) => this.#rankLink(a) - this.#rankLink(b))) {
-      const eager: GraftRequest = new Map<BucketState, VersionVector>();
-      const once: GraftRequest = new Map<BucketState, VersionVector>();
-      const left = (this.#missing.get(link) ?? []).filter(
-        (announced) =>
-          announced.dueAt > turn.now ||
-          this.#requestMissing(turn, link, announced, announced.isLarge ? once : eager),
-      );
-      if (left.length > 0) this.#missing.set(link, left);
-      else this.#missing.delete(link);
-      this.#sendGraft(turn, link, eager, true);
-      this.#sendGraft(turn, link, once, false);
+    links.sort((a, b) => this.#compareLinks(a, b));
+    for (const link of links) this.#requestDue(turn, link);
+    this.#dueAt = Infinity;
+    for (const tracked of this.#missing.values()) {
+      for (const { dueAt } of tracked) this.#dueAt = Math.min(this.#dueAt, dueAt);
     }
-    const dues = [...this.#missing.values()].flatMap((all) => all.map(({ dueAt }) => dueAt));
-    this.#dueAt = dues.reduce((earliest, dueAt) => Math.min(earliest, dueAt), Infinity);
+  }
+
+  /** Requests the writes that one neighbour has announced, unless they may still arrive without a request. */
+  #requestDue(turn: Turn, link: Link): void {
+    const tracked = this.#missing.get(link);
+    if (!tracked) return;
+    const small: GraftRequest = new Map();
+    const large: GraftRequest = new Map();
+    const remaining: Missing[] = [];
+    for (const announced of tracked) {
+      if (announced.dueAt <= turn.now) {
+        const request = announced.isLarge ? large : small;
+        const mayRetry = this.#requestMissing(turn, link, announced, request);
+        if (!mayRetry) continue;
+      }
+      remaining.push(announced);
+    }
+    if (remaining.length > 0) this.#missing.set(link, remaining);
+    else this.#missing.delete(link);
+    this.#sendGraft(turn, link, small, 'eager');
+    // Large values are never pushed, so a missing one does not mean that the tree is broken.
+    this.#sendGraft(turn, link, large, 'once');
   }
 
   #expireRequests(now: number): void {
     for (const { bucket, writerId, set, link, until } of this.#pending) {
-      if (until <= now && subtract(set, bucket.vector.get(writerId)).length > 0) {
-        this.#unanswered.set(link, (this.#unanswered.get(link) ?? 0) + 1);
-      }
+      if (until > now) continue;
+      const stillMissing = subtract(set, bucket.vector.get(writerId));
+      if (stillMissing.length > 0) this.#unanswered.set(link, this.#countUnanswered(link) + 1);
     }
     this.#pending = this.#pending.filter(({ until }) => until > now);
   }
 
-  /** Ranks links by unanswered requests, then by zone, then by round-trip time. Lower is better. */
-  #rankLink(link: Link): number {
-    return (
-      (this.#unanswered.get(link) ?? 0) * 1e6 +
-      (isCrossZone(link) ? 2e5 : 0) +
-      Math.min(link.rttMs ?? 1e5, 1e5)
-    );
+  #countUnanswered(link: Link): number {
+    return this.#unanswered.get(link) ?? 0;
+  }
+
+  /** Sorts the best link first: by unanswered requests, then by zone, then by round-trip time. */
+  #compareLinks(a: Link, b: Link): number {
+    const byUnanswered = this.#countUnanswered(a) - this.#countUnanswered(b);
+    if (byUnanswered !== 0) return byUnanswered;
+    if (isCrossZone(a) !== isCrossZone(b)) return isCrossZone(a) ? 1 : -1;
+    return getRankedRttMs(a) - getRankedRttMs(b);
   }
 
   /**
@@ -189,31 +230,36 @@ export class GraftRequester {
   #requestMissing(turn: Turn, link: Link, announced: Missing, request: GraftRequest): boolean {
     const { bucket, writerId, isLarge } = announced;
     const deferred = bucket.deferred.get(link.id)?.dots.get(writerId) ?? NO_INTERVALS;
-    announced.set = subtract(subtract(announced.set, bucket.vector.get(writerId)), deferred);
+    const notReceived = subtract(announced.set, bucket.vector.get(writerId));
+    announced.set = subtract(notReceived, deferred);
+    // The writes have arrived since the announcement.
     if (announced.set.length === 0) return false;
+    // So many writes are cheaper to pull as a delta.
     if (count(announced.set) > MAX_GRAFT_DOTS) {
       turn.emit({ kind: 'mayFetch' });
       return false;
     }
-    const inFlight = this.#pending.filter((one) => isSameSource(one, announced) && !one.link.closing);
+    const inFlight = this.#pending.filter((graft) => isSameSource(graft, announced) && !graft.link.closing);
     const unrequested = inFlight.reduce((rest, { set }) => subtract(rest, set), announced.set);
     const { timeoutMs, tries } = isLarge ? LARGE : SMALL;
-    const until = turn.now + timeoutMs + 4 * (link.rttMs ?? 0);
+    const until = turn.now + timeoutMs + getTransitMs(link);
     if (unrequested.length > 0) {
       getOrCreateVector(request, bucket).addAll(writerId, unrequested);
       this.#pending.push({ bucket, writerId, set: unrequested, link, askedAt: turn.now, until });
       announced.tries++;
     }
-    announced.dueAt = inFlight.reduce((earliest, one) => Math.min(earliest, one.until), until);
+    announced.dueAt = inFlight.reduce((earliest, graft) => Math.min(earliest, graft.until), until);
     return announced.tries < tries;
   }
 
-  #sendGraft(turn: Turn, link: Link, request: GraftRequest, eager: boolean): void {
+  #sendGraft(turn: Turn, link: Link, request: GraftRequest, mode: 'eager' | 'once'): void {
     if (request.size === 0) return;
+    const eager = mode === 'eager';
     const buckets = [...request].map(([{ name }, vector]) => [name, vector] as const);
     this.#core.counters.graftsSent++;
     turn.send(link, { type: 'graft', buckets, eager });
-    for (const [name, vector] of eager ? buckets : []) {
+    if (!eager) return;
+    for (const [name, vector] of buckets) {
       for (const [writerId] of vector.entries()) {
         this.#broadcast.graft(toTreeId(this.#core.placement, name, writerId), link.id);
       }

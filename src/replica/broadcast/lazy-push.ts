@@ -4,7 +4,7 @@ import { type Intervals, NO_INTERVALS, subtract } from '../../model/base/interva
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+import { activeLinks, MAX_LINKS_FACTOR, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { isZoneRouted } from './zone-routes.js';
 import { type DotsByBucket, RecentDots, filterUnknown } from './recent-dots.js';
@@ -15,6 +15,15 @@ import { type DotsByBucket, RecentDots, filterUnknown } from './recent-dots.js';
  * network.
  */
 const LOSS_TIMEOUT_MS = { min: 20, max: 1_000 };
+/** The factors by which the loss timeout adapts after a useful resend, and after a needless one. */
+const LOSS_TIMEOUT_DECREASE = 0.8;
+const LOSS_TIMEOUT_INCREASE = 1.5;
+/** The resolution of the recorded arrival times. */
+const SLICES_PER_ROUND = 5;
+/** One check for lost writes covers this many rounds, so that consecutive checks overlap. */
+const CHECKED_ROUNDS = 1.5;
+/** How often one link is checked for lost writes. Only an abusive peer sends `have` messages faster. */
+const MAX_CHECKS_PER_ROUND = 4;
 /** How long the versions of received writes are remembered. Anti-entropy recovers older lost writes. */
 const HISTORY_MS = 2_000;
 /**
@@ -48,10 +57,9 @@ export class LazyPush {
     this.#core = core;
     const { lazyPushIntervalMs, activeViewSize } = core.options;
     // Keep the versions of recent writes long enough to send every target neighbour a `have` that lists them.
-    this.#recent = new RecentDots(
-      lazyPushIntervalMs / 5,
-      Math.max(HISTORY_MS, (1.5 * activeViewSize + 2) * lazyPushIntervalMs),
-    );
+    const maxTargets = MAX_LINKS_FACTOR * activeViewSize;
+    const historyMs = Math.max(HISTORY_MS, (maxTargets + 2) * lazyPushIntervalMs);
+    this.#recent = new RecentDots(lazyPushIntervalMs / SLICES_PER_ROUND, historyMs);
   }
 
   /** Schedules a `have` for new local or received writes. */
@@ -72,18 +80,20 @@ export class LazyPush {
     seqs: Intervals,
     gateways: readonly Link[],
   ): void {
-    const dots = new Map([[bucket, new VersionVector([[writerId, seqs]])]]);
+    const offered = new VersionVector([[writerId, seqs]]);
+    const dots = new Map([[bucket, offered]]);
     for (const link of activeLinks(this.#core)) {
-      if (!isZoneRouted(this.#core, link) || gateways.includes(link)) this.#sendHave(turn, link, dots, true);
+      if (isZoneRouted(this.#core, link) && !gateways.includes(link)) continue;
+      this.#sendHave(turn, link, dots, 'offer');
     }
   }
 
   /** Schedules a `prune`, which asks the remote peer to stop pushing the writes of the given writer. */
   prune(turn: Turn, link: Link, { name }: BucketState, writerId: WriterId): void {
     const byBucket = getOrCreate(this.#prunes, link, () => new Map());
-    getOrCreate(byBucket, this.#core.placement.isPlaced(name) ? name : undefined, () => new Set()).add(
-      writerId,
-    );
+    const placedBucket = this.#core.placement.isPlaced(name) ? name : undefined;
+    const writerIds = getOrCreate(byBucket, placedBucket, () => new Set());
+    writerIds.add(writerId);
     this.#scheduleRound(turn.now);
   }
 
@@ -94,15 +104,15 @@ export class LazyPush {
 
   #scheduleRound(now: number): void {
     const { lazyPushIntervalMs } = this.#core.options;
-    if (this.#dueAt === Infinity) {
-      this.#dueAt = now + (now < this.#alertUntil ? lazyPushIntervalMs / 2 : lazyPushIntervalMs);
-    }
+    if (this.#dueAt !== Infinity) return;
+    const delayMs = now < this.#alertUntil ? lazyPushIntervalMs / 2 : lazyPushIntervalMs;
+    this.#dueAt = now + delayMs;
   }
 
   /** Called when a neighbour has sent writes that this peer had missed. */
   onRepaired({ now }: Turn, bucket: BucketState, writerId: WriterId, seqs: Intervals): void {
     this.#alertUntil = now + ALERT_MS;
-    this.#lossTimeoutMs = Math.max(LOSS_TIMEOUT_MS.min, 0.8 * this.#lossTimeoutMs);
+    this.#lossTimeoutMs = Math.max(LOSS_TIMEOUT_MS.min, LOSS_TIMEOUT_DECREASE * this.#lossTimeoutMs);
     this.#repaired.add(now, bucket, writerId, seqs);
   }
 
@@ -113,8 +123,10 @@ export class LazyPush {
    */
   onNeedlessRepair({ now }: Turn, bucket: BucketState, writerId: WriterId, seqs: Intervals): void {
     const repaired = this.#repaired.between(now - HISTORY_MS, now).get(bucket);
-    if (subtract(seqs, repaired?.get(writerId) ?? NO_INTERVALS).length > 0) {
-      this.#lossTimeoutMs = Math.min(LOSS_TIMEOUT_MS.max, 1.5 * this.#lossTimeoutMs);
+    const repairedSeqs = repaired?.get(writerId) ?? NO_INTERVALS;
+    const wereLate = subtract(seqs, repairedSeqs).length > 0;
+    if (wereLate) {
+      this.#lossTimeoutMs = Math.min(LOSS_TIMEOUT_MS.max, LOSS_TIMEOUT_INCREASE * this.#lossTimeoutMs);
     }
   }
 
@@ -127,14 +139,14 @@ export class LazyPush {
     // A peer in another zone gets a write later, from its gateway. It requests the write if the gateway
     // has failed.
     if (isZoneRouted(this.#core, link)) return new Map();
-    // Limit how often each link is checked. Only an abusive peer sends `have` messages fast enough to reach
-    // this limit.
-    if (link.rttMs === null || now - (this.#checkedAt.get(link) ?? -Infinity) < lazyPushIntervalMs / 4) {
-      return new Map();
-    }
+    // Without a round-trip time, a lost write looks the same as a write in transit.
+    if (link.rttMs === null) return new Map();
+    const checkedAt = this.#checkedAt.get(link) ?? -Infinity;
+    if (now - checkedAt < lazyPushIntervalMs / MAX_CHECKS_PER_ROUND) return new Map();
     this.#checkedAt.set(link, now);
     const until = now - link.rttMs / 2 - lossTimeoutMs;
-    return filterUnknown(link, this.#recent.between(until - 1.5 * lazyPushIntervalMs, until));
+    const since = until - CHECKED_ROUNDS * lazyPushIntervalMs;
+    return filterUnknown(link, this.#recent.between(since, until));
   }
 
   wake(turn: Turn): void {
@@ -153,7 +165,8 @@ export class LazyPush {
     const links = this.#listTargets().sort((a, b) => getSentAt(a) - getSentAt(b));
     const [next] = links;
     if (!next) return;
-    this.#sendHave(turn, next, this.#recent.between(getSentAt(next), turn.now), false);
+    const unannounced = this.#recent.between(getSentAt(next), turn.now);
+    this.#sendHave(turn, next, unannounced, 'round');
     this.#sentAt.set(next, turn.now);
     if (links.some((link) => getSentAt(link) < this.#lastWriteAt)) this.#scheduleRound(turn.now);
   }
@@ -162,10 +175,10 @@ export class LazyPush {
   #listTargets(): Link[] {
     const links = activeLinks(this.#core);
     const targets = new Set(selectTargets(this.#core, links));
-    for (const { name } of targets.size < links.length ? this.#recent.listBuckets() : []) {
-      const holders = this.#core.placement.isPlaced(name)
-        ? links.filter(({ shared }) => shared.has(name))
-        : [];
+    if (targets.size === links.length) return [...targets];
+    for (const { name } of this.#recent.listBuckets()) {
+      if (!this.#core.placement.isPlaced(name)) continue;
+      const holders = links.filter(({ shared }) => shared.has(name));
       for (const link of selectTargets(this.#core, holders)) targets.add(link);
     }
     return [...targets];
@@ -176,16 +189,18 @@ export class LazyPush {
    * list, the remote peer can work out which writes the local peer lacks. Sends nothing if the remote peer is
    * known to have all of `dots`.
    */
-  #sendHave(turn: Turn, link: Link, dots: DotsByBucket, onRequest: boolean): void {
+  #sendHave(turn: Turn, link: Link, dots: DotsByBucket, kind: 'offer' | 'round'): void {
     if (filterUnknown(link, dots).size === 0) return;
     if (!canPush(link)) {
       link.flow.lagging = true;
       return;
     }
     this.#core.counters.havesSent++;
-    const buckets = [...dots].flatMap(([{ name }, vector]) =>
-      link.shared.has(name) ? [[name, vector] as const] : [],
-    );
+    const buckets: [BucketName, VersionVector][] = [];
+    for (const [{ name }, vector] of dots) {
+      if (link.shared.has(name)) buckets.push([name, vector]);
+    }
+    const onRequest = kind === 'offer';
     turn.send(link, { type: 'have', buckets, onRequest, lossTimeoutMs: Math.round(this.#lossTimeoutMs) });
   }
 
@@ -193,6 +208,8 @@ export class LazyPush {
     return this.#dueAt;
   }
 }
+
+const getPeerId = ({ hello }: Link): string => hello?.peer ?? '';
 
 /**
  * Selects the links on which to send `have` messages. Normally all links are selected. If this peer has more
@@ -204,8 +221,9 @@ export class LazyPush {
  */
 function selectTargets(core: ReplicaCore, links: Link[]): Link[] {
   const { activeViewSize } = core.options;
-  if (links.length <= 1.5 * activeViewSize) return links;
-  const isBefore = ({ hello }: Link): boolean => hello !== undefined && hello.peer < core.self.peer;
-  const ring = links.sort((a, b) => ((a.hello?.peer ?? '') < (b.hello?.peer ?? '') ? -1 : 1));
-  return [...ring.filter((link) => !isBefore(link)), ...ring.filter(isBefore)].slice(0, activeViewSize);
+  if (links.length <= MAX_LINKS_FACTOR * activeViewSize) return links;
+  links.sort((a, b) => (getPeerId(a) < getPeerId(b) ? -1 : 1));
+  const before = links.filter((link) => getPeerId(link) < core.self.peer);
+  const after = links.slice(before.length);
+  return [...after, ...before].slice(0, activeViewSize);
 }

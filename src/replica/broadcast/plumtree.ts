@@ -115,18 +115,25 @@ export class Plumtree implements BroadcastStrategy {
   }
 
   *targets(id: TreeId, from: LinkId | undefined, hops: number): Iterable<LinkId> {
-    const known = this.#trees.get(id);
-    const tree = known?.directLink !== undefined ? known : (this.#createStar(from, hops) ?? known);
-    if (tree && tree !== known) this.#trees.set(id, tree);
+    let tree = this.#trees.get(id);
+    const isStar = tree?.directLink !== undefined;
+    const isFirstHop = from !== undefined && hops <= 1;
+    // In a full mesh, the writer reaches every peer itself.
+    if (!isStar && isFirstHop && this.#isFullMesh()) {
+      tree = this.#createStar(from);
+      this.#trees.set(id, tree);
+    }
     for (const link of this.#links) {
-      if (link !== from && link !== tree?.directLink && tree?.lazy.has(link) !== true) yield link;
+      // The sender and the writer already have the frame.
+      if (link === from || link === tree?.directLink) continue;
+      if (tree?.lazy.has(link)) continue;
+      yield link;
     }
   }
 
-  #createStar(from: LinkId | undefined, hops: number): Tree | undefined {
-    if (hops > 1 || from === undefined || !this.#isFullMesh()) return undefined;
-    const others = [...this.#links].filter((link) => link !== from);
-    return createTree(others, from);
+  #createStar(directLink: LinkId): Tree {
+    const lazy = [...this.#links].filter((link) => link !== directLink);
+    return createTree(lazy, directLink);
   }
 
   /** In a new tree, all links are eager. */

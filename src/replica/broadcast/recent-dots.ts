@@ -33,7 +33,8 @@ export class RecentDots {
     let last = this.#slices.at(-1);
     if (!last || now - last.since >= this.#sliceMs) {
       this.#slices = this.#slices.filter(({ since }) => now - since < this.#historyMs);
-      this.#slices.push((last = { dots: new Map<BucketState, VersionVector>(), since: now, until: now }));
+      last = { dots: new Map(), since: now, until: now };
+      this.#slices.push(last);
     }
     last.until = now;
     getOrCreateVector(last.dots, bucket).addAll(writerId, seqs);
@@ -64,8 +65,8 @@ export function filterUnknown(link: Link, dots: DotsByBucket): DotsByBucket {
   const rest = new Map<BucketState, VersionVector>();
   for (const [bucket, vector] of dots) {
     if (!link.shared.has(bucket.name)) continue;
-    const known = link.vectors.get(bucket.name);
-    const unknown = known ? vector.minus(known) : vector;
+    const remoteVector = link.vectors.get(bucket.name);
+    const unknown = remoteVector ? vector.minus(remoteVector) : vector;
     if (unknown.size > 0) rest.set(bucket, unknown);
   }
   return rest;
@@ -104,12 +105,16 @@ export class SentFrames {
   }
 
   forget(link: Link, bucket: BucketState): void {
-    this.#frames.set(link, this.#frames.get(link)?.filter((frame) => frame.bucket !== bucket) ?? []);
+    const frames = this.#frames.get(link) ?? [];
+    const kept = frames.filter((frame) => frame.bucket !== bucket);
+    this.#frames.set(link, kept);
   }
 
   /** Removes the versions that were already sent on the link. It modifies `dots` in place. */
   without(link: Link, dots: DotsByBucket): DotsByBucket {
-    for (const { bucket, writerId, seqs } of dots.size > 0 ? (this.#frames.get(link) ?? []) : []) {
+    const frames = this.#frames.get(link);
+    if (!frames || dots.size === 0) return dots;
+    for (const { bucket, writerId, seqs } of frames) {
       dots.get(bucket)?.removeAll(writerId, seqs);
     }
     return dots;

@@ -36,16 +36,31 @@ export function listZoneTargets(
   bucket: BucketState,
   from: Link | undefined,
 ): Link[] {
-  if (from && (!isCrossZone(from) || core.options.temporary)) return [];
-  if (from) return activeLinks(core).filter((link) => isInOwnZone(core, link));
-  const gateways = new Map<string | undefined, { link: Link; costMs: number }>();
+  if (!from) return selectGateways(core, turn, bucket);
+  // Only the peer through which a write enters the zone acts as its gateway.
+  if (!isCrossZone(from)) return [];
+  // A temporary peer is never a gateway.
+  if (core.options.temporary) return [];
+  return activeLinks(core).filter((link) => isInOwnZone(core, link));
+}
+
+function estimateDelayMs(link: Link, bucket: BucketState, now: number): number {
+  const unansweredMs = link.ping ? now - link.ping.sentAt : 0;
+  const rttMs = Math.max(link.rttMs ?? PENALTY_MS, unansweredMs);
+  const isReady = canPush(link) && link.shared.get(bucket.name) !== 'joining';
+  return isReady ? rttMs : rttMs + PENALTY_MS;
+}
+
+/** Returns the link to the fastest holder of the bucket in each other zone. */
+function selectGateways(core: ReplicaCore, turn: Turn, bucket: BucketState): Link[] {
+  const gateways = new Map<string | undefined, { link: Link; delayMs: number }>();
   for (const link of core.links.values()) {
-    if (!isZoneRouted(core, link) || link.closing || !link.shared.has(bucket.name)) continue;
-    const { rttMs, ping, hello, shared } = link;
-    const isReady = canPush(link) && shared.get(bucket.name) !== 'joining';
-    const costMs =
-      Math.max(rttMs ?? PENALTY_MS, ping ? turn.now - ping.sentAt : 0) + (isReady ? 0 : PENALTY_MS);
-    if (costMs < (gateways.get(hello?.zone)?.costMs ?? Infinity)) gateways.set(hello?.zone, { link, costMs });
+    if (!isZoneRouted(core, link)) continue;
+    if (link.closing || !link.shared.has(bucket.name)) continue;
+    const zone = link.hello?.zone;
+    const delayMs = estimateDelayMs(link, bucket, turn.now);
+    const best = gateways.get(zone);
+    if (!best || delayMs < best.delayMs) gateways.set(zone, { link, delayMs });
   }
   const links = [...gateways.values()].map(({ link }) => link);
   for (const link of links) {

@@ -1,5 +1,5 @@
 import type { RumeurError } from '../../model/base/errors.js';
-import type { BucketName, LinkId, PeerId, SessionId } from '../../model/base/ids.js';
+import type { BucketName, LinkId, PeerId, PeerSessionId } from '../../model/base/ids.js';
 import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import type { LocalOp } from '../../model/write-op.js';
@@ -119,7 +119,12 @@ export type ReplicaInput =
       readonly traced: readonly TracedWrite[];
       readonly checkupFor?: PeerId;
     }
-  | { readonly kind: 'statusResponse'; readonly to: SessionId; readonly round: number; readonly text: string }
+  | {
+      readonly kind: 'statusResponse';
+      readonly to: PeerSessionId;
+      readonly round: number;
+      readonly text: string;
+    }
   /** Submits commands to the leaders of their buckets. */
   | { readonly kind: 'commands'; readonly commands: readonly SubmittedCommand[] }
   /** A read barrier: waits until this peer may serve reads of a leader bucket. */

@@ -17,6 +17,9 @@ import type { PlacementView } from '../../model/placement/placement-view.js';
 import type { Labels } from '../../model/placement/selectors.js';
 import type { MemoryState } from '../../model/heap-pressure-levels.js';
 
+/** A partial view has at most `activeViewSize` times this many links. The spare slots are for joining peers. */
+export const MAX_LINKS_FACTOR = 1.5;
+
 /** The configuration of a replica. docs/reference/config.md describes the user-facing options. */
 export interface ReplicaOptions {
   readonly discovery: boolean;

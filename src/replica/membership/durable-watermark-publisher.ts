@@ -50,6 +50,12 @@ const MIN_GAP_MS = 100;
  */
 const MAX_OWN_WRITER_IDS = 8;
 
+/** What this peer announces when the flush with this `mark` completes. */
+interface PendingAnnouncement extends Required<Pick<MemberRecord, 'vectors' | 'copies'>> {
+  readonly mark: number;
+  readonly vectorRollbacks: number;
+}
+
 /**
  * Announces to the cluster which writes this peer has flushed to disk, as version vectors. Other peers use
  * the announcements to decide when they can garbage-collect tombstones (rule "GC consent" in
@@ -72,13 +78,7 @@ export class DurableWatermarkPublisher {
    */
   #mustRefute = false;
   readonly #refutations = new TokenBucket(0, REFUTATIONS);
-  /** The vectors to announce when the flush completes. */
-  #flushing:
-    | (Required<Pick<MemberRecord, 'vectors' | 'copies'>> & {
-        readonly mark: number;
-        readonly vectorRollbacks: number;
-      })
-    | undefined;
+  #flushing: PendingAnnouncement | undefined;
 
   constructor(core: ReplicaCore, members: MemberTable, sync: MembershipSync) {
     this.#core = core;
@@ -93,7 +93,8 @@ export class DurableWatermarkPublisher {
     const isIntervalOver = turn.now - this.#begunAt >= this.getIntervalMs();
     const hasUpdate = isIntervalOver && (this.#mustRefute || this.#hasChanged());
     if (!hasUpdate && !this.#isUrgent(turn)) return;
-    this.#begunAt = this.#publishedAt = turn.now;
+    this.#begunAt = turn.now;
+    this.#publishedAt = turn.now;
     this.#flushing = {
       mark: turn.requestFlush(this.#core),
       vectors: [...this.#core.buckets.values()].map(({ name, vector }) => [name, vector.clone()] as const),
@@ -109,21 +110,33 @@ export class DurableWatermarkPublisher {
   #isUrgent(turn: Turn): boolean {
     const { options, writerId } = this.#core;
     const own = this.#members.own;
-    if (!own || isEvicted(own) || this.#members.isBeyondHorizon(own, turn.wall)) return true;
+    // Tombstone collection does not wait for this peer.
+    if (!own || isEvicted(own)) return true;
+    // Other peers refuse a record from the future.
+    if (this.#members.isBeyondHorizon(own, turn.wall)) return true;
+    // Other peers may hold a record with a higher number, and would ignore this one.
     if (own.number < this.#getPreviousNumber(turn)) return true;
-    if (own.writerIds[0] !== writerId || own.name !== options.name || own.url !== options.url) return true;
-    if ((own.isVacating ?? false) !== this.#core.isVacating) return true;
-    if (String(own.labels ?? []) !== String(this.#labels)) return true;
-    return turn.wall - stampMillis(own.number) >= options.evictAfterMs / ANNOUNCEMENTS_BEFORE_EVICTION;
+    // The record no longer describes this peer.
+    if (own.writerIds[0] !== writerId) return true;
+    if (own.name !== options.name || own.url !== options.url) return true;
+    const { isVacating = false, labels = [] } = own;
+    if (isVacating !== this.#core.isVacating) return true;
+    if (labels.join() !== this.#labels.join()) return true;
+    // Other peers evict a member whose record is too old.
+    const ageMs = turn.wall - stampMillis(own.number);
+    return ageMs >= options.evictAfterMs / ANNOUNCEMENTS_BEFORE_EVICTION;
   }
 
   #hasChanged(): boolean {
     const { buckets } = this.#core;
     const announced = new Map(this.#members.own?.vectors);
-    const isChanged = ({ name, vector }: BucketState): boolean =>
-      announced.get(name)?.equals(vector) !== true;
-    if (String(this.#members.own?.copies ?? []) !== String(listCopyStates(this.#core))) return true;
-    return announced.size !== buckets.size || [...buckets.values()].some(isChanged);
+    const announcedCopies = this.#members.own?.copies ?? [];
+    if (announcedCopies.join() !== listCopyStates(this.#core).join()) return true;
+    if (announced.size !== buckets.size) return true;
+    for (const { name, vector } of buckets.values()) {
+      if (!announced.get(name)?.equals(vector)) return true;
+    }
+    return false;
   }
 
   /**
@@ -149,17 +162,18 @@ export class DurableWatermarkPublisher {
 
   /** The pending announcement must not report a copy that is being wiped. */
   onBucketClosed({ now }: Turn, bucket: BucketState): void {
-    this.#flushing &&= {
-      ...this.#flushing,
-      vectors: this.#flushing.vectors.filter(([name]) => name !== bucket.name),
-    };
+    if (this.#flushing) {
+      const vectors = this.#flushing.vectors.filter(([name]) => name !== bucket.name);
+      this.#flushing = { ...this.#flushing, vectors };
+    }
     this.onCopiesChanged(now);
   }
 
   /** Announces a change of the local copies early. Changes that follow closely share an announcement. */
   onCopiesChanged(now: number): void {
     const gapMs = Math.min(MIN_GAP_MS, this.#core.options.durableWatermarkIntervalMs);
-    this.#publishSoon(Math.min(this.#checkAt, Math.max(now, this.#publishedAt + gapMs)));
+    const earliestAt = Math.max(now, this.#publishedAt + gapMs);
+    this.#publishSoon(Math.min(this.#checkAt, earliestAt));
   }
 
   #publishSoon(now: number): void {
@@ -170,16 +184,20 @@ export class DurableWatermarkPublisher {
   /** Publishes the pending announcement once its flush has completed. */
   onFlushed(turn: Turn, mark: number): void {
     const flushed = this.#flushing;
-    if (flushed?.mark !== mark || this.#core.isRetiring) return;
+    if (flushed?.mark !== mark) return;
+    // An announcement would make this peer a member again.
+    if (this.#core.isRetiring) return;
     this.#flushing = undefined;
     if (flushed.vectorRollbacks !== this.#core.counters.vectorRollbacks) {
       // The version vector was rolled back during the flush, so the same versions may now belong to writes
       // that are not on disk yet. Start again with a new flush.
-      return this.#publishSoon(turn.now);
+      this.#publishSoon(turn.now);
+      return;
     }
     const own = this.#members.own;
     const valid = own && !this.#members.isBeyondHorizon(own, turn.wall) ? own : undefined;
-    const last = maxStamp(this.#getPreviousNumber(turn), valid ? getLatestStamp(valid) : STAMP_ZERO);
+    const latestInRecord = valid ? getLatestStamp(valid) : STAMP_ZERO;
+    const last = maxStamp(this.#getPreviousNumber(turn), latestInRecord);
     const record: MemberRecord = {
       peer: this.#core.self.peer,
       name: this.#core.options.name,
@@ -196,7 +214,8 @@ export class DurableWatermarkPublisher {
       const message =
         'the version vectors of this peer are too fragmented to announce, which blocks the garbage collection of tombstones';
       const level = this.#logThrottle.level('self', 'too large', turn.now);
-      return turn.log(level, 'announcement-too-large', message);
+      turn.log(level, 'announcement-too-large', message);
+      return;
     }
     this.#mustRefute = false;
     this.#members.announce(turn, record);
@@ -220,5 +239,8 @@ export class DurableWatermarkPublisher {
 const listCopyStates = ({ buckets }: ReplicaCore): NonNullable<MemberRecord['copies']> =>
   [...buckets.values()].filter(({ copy }) => copy !== 'serving').map(({ name, copy }) => [name, copy]);
 
-const listOwnWriterIds = (writerId: WriterId, own: MemberRecord | undefined): WriterId[] =>
-  [...new Set([writerId, ...(own?.writerIds ?? [])])].slice(0, MAX_OWN_WRITER_IDS);
+function listOwnWriterIds(current: WriterId, own: MemberRecord | undefined): WriterId[] {
+  const previous = own?.writerIds ?? [];
+  const distinct = new Set([current, ...previous]);
+  return [...distinct].slice(0, MAX_OWN_WRITER_IDS);
+}

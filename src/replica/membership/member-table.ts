@@ -47,7 +47,8 @@ export const sumIntervals = (records: readonly MemberRecord[]): number =>
 function pickLargest(records: readonly MemberRecord[], excess: number): MemberRecord[] {
   const victims: MemberRecord[] = [];
   let left = excess;
-  for (const record of [...records].sort((a, b) => countIntervals(b) - countIntervals(a))) {
+  const largestFirst = [...records].sort((a, b) => countIntervals(b) - countIntervals(a));
+  for (const record of largestFirst) {
     if (left <= 0) break;
     victims.push(record);
     left -= countIntervals(record);
@@ -57,8 +58,9 @@ function pickLargest(records: readonly MemberRecord[], excess: number): MemberRe
 
 /** Sorts evicted members first. Within each group, the member with the oldest announcement comes first. */
 function compareByStaleness(a: MemberRecord, b: MemberRecord): number {
-  const evicted = Number(isEvicted(b)) - Number(isEvicted(a));
-  return evicted || (a.number < b.number ? -1 : Number(a.number > b.number));
+  if (isEvicted(a) !== isEvicted(b)) return isEvicted(a) ? -1 : 1;
+  if (a.number === b.number) return 0;
+  return a.number < b.number ? -1 : 1;
 }
 
 /** A member announces itself at least this many times per `evictAfterMs`. */
@@ -130,7 +132,9 @@ export class MemberTable {
 
   /** Returns the records that have changed since the given table version, and possibly a few more. */
   changedSince(version: number): MemberRecord[] {
-    return [...this.#records.values()].slice(Math.max(0, this.size - (this.#version - version)));
+    const changes = this.#version - version;
+    const firstChanged = Math.max(0, this.size - changes);
+    return [...this.#records.values()].slice(firstChanged);
   }
 
   get size(): number {
@@ -174,9 +178,13 @@ export class MemberTable {
     const { options, placement, self } = this.#core;
     const holders = options.trustStore && new Set(placement.listCopies(bucket).map(({ peer }) => peer));
     for (const record of this.listActive()) {
-      if (record.peer !== self.peer && holders?.has(record.peer) === false) continue;
+      // In a secure cluster, a peer that may not hold the bucket must not block its tombstone collection.
+      const mayHold = !holders || record.peer === self.peer || holders.has(record.peer);
+      if (!mayHold) continue;
       const row = record.vectors.find(([name]) => name === bucket);
-      if (row) yield [record, row[1]];
+      if (!row) continue;
+      const [, vector] = row;
+      yield [record, vector];
     }
   }
 
@@ -205,11 +213,9 @@ export class MemberTable {
 
   /** Bans or readmits a peer for the whole cluster. The peer need not be a member yet. */
   setBanStamp(turn: Turn, record: MemberRecord, field: 'bannedAt' | 'readmittedAt'): MemberRecord {
-    const at = nextStamp(
-      maxStamp(record.bannedAt, record.readmittedAt),
-      turn.wall + getClockOffset(this.#core, turn),
-    );
-    const updated = { ...record, [field]: at };
+    const lastChange = maxStamp(record.bannedAt, record.readmittedAt);
+    const clusterTime = turn.wall + getClockOffset(this.#core, turn);
+    const updated = { ...record, [field]: nextStamp(lastChange, clusterTime) };
     this.#replace(turn, this.#records.get(record.peer), updated);
     return updated;
   }
@@ -226,7 +232,8 @@ export class MemberTable {
    */
   markDown(turn: Turn, peer: PeerId): void {
     const record = this.#records.get(peer);
-    if (!record || isDown(record) || peer === this.#core.self.peer) return;
+    if (!record || isDown(record)) return;
+    if (peer === this.#core.self.peer) return;
     const down = { ...record, downUpTo: record.number };
     // Do not call `#replace`, which would log the change. The failure detector already logs it in more
     // detail.
@@ -245,16 +252,22 @@ export class MemberTable {
   mergeRecord(turn: Turn, link: Link, received: MemberRecord): void {
     const record = this.#core.options.internRecord?.(received) ?? received;
     const previous = this.#records.get(record.peer);
-    if (this.#isSecondHand(link, record.peer) && (previous || !isBanned(record))) {
-      return this.mergeVersion(turn, link, record);
+    // Only the status of a neighbour is accepted from a third peer. The exception is the ban of a neighbour
+    // without a record, because there is nothing to merge that status into.
+    const bansNonMember = !previous && isBanned(record);
+    if (this.#isSecondHand(link, record.peer) && !bansNonMember) {
+      this.mergeVersion(turn, link, record);
+      return;
     }
-    const incoming = this.isBeyondHorizon(record, turn.wall) ? record : clampDownStamp(record, record.number);
+    // Timestamps from the future are left as they are, so that `#accept` refuses them.
+    const isFromFuture = this.isBeyondHorizon(record, turn.wall);
+    const incoming = isFromFuture ? record : clampDownStamp(record, record.number);
     const isSelf = record.peer === this.#core.self.peer;
-    if (isSelf && !this.isBeyondHorizon(record, turn.wall)) {
-      this.#checkOwnRecord(turn, link, record, previous);
-    }
-    const isOutdated = !previous || this.isBeyondHorizon(previous, turn.wall);
-    this.#accept(turn, link, previous, isOutdated ? incoming : mergeRecord(previous, incoming));
+    if (isSelf && !isFromFuture) this.#checkOwnRecord(turn, link, record, previous);
+    // A stored record from the future would win every merge, so it is replaced instead.
+    const canMerge = previous !== undefined && !this.isBeyondHorizon(previous, turn.wall);
+    const next = canMerge ? mergeRecord(previous, incoming) : incoming;
+    this.#accept(turn, link, previous, next);
   }
 
   /**
@@ -265,13 +278,13 @@ export class MemberTable {
     const previous = this.#records.get(version.peer);
     if (!previous) return;
     const raised = mergeStatusStamps(previous, version);
-    const isBeyondHorizon = this.isBeyondHorizon(raised, turn.wall);
-    this.#accept(
-      turn,
-      link,
-      previous,
-      isBeyondHorizon ? raised : mergeStatusStamps(previous, clampDownStamp(version, previous.number)),
-    );
+    // Timestamps from the future are left as they are, so that `#accept` refuses them.
+    if (this.isBeyondHorizon(raised, turn.wall)) {
+      this.#accept(turn, link, previous, raised);
+      return;
+    }
+    const clamped = clampDownStamp(version, previous.number);
+    this.#accept(turn, link, previous, mergeStatusStamps(previous, clamped));
   }
 
   /**
@@ -280,9 +293,8 @@ export class MemberTable {
    * neighbour.
    */
   #isSecondHand(link: Link, peer: PeerId): boolean {
-    return (
-      link.hello?.peer !== peer && peer !== this.#core.self.peer && findLink(this.#core, peer) !== undefined
-    );
+    if (peer === link.hello?.peer || peer === this.#core.self.peer) return false;
+    return findLink(this.#core, peer) !== undefined;
   }
 
   /**
@@ -291,14 +303,16 @@ export class MemberTable {
    * behind.
    */
   #checkOwnRecord(turn: Turn, link: Link, incoming: MemberRecord, own: MemberRecord | undefined): void {
-    const isForged =
-      incoming.number > this.#maxOwnNumber ||
-      (incoming.number === own?.number && formatAnnouncement(incoming) !== formatAnnouncement(own));
+    const hasUnusedNumber = incoming.number > this.#maxOwnNumber;
+    const isAltered =
+      incoming.number === own?.number && formatAnnouncement(incoming) !== formatAnnouncement(own);
+    const isForged = hasUnusedNumber || isAltered;
     if (isForged) {
       this.#log.forged(turn, link, incoming);
       turn.reportViolation(link, 'an announcement that this peer never made', FORGERY_WEIGHT);
     }
-    if (isForged || !own || incoming.number > own.number) this.#observer.contradicted(turn);
+    const isNewer = !own || incoming.number > own.number;
+    if (isForged || isNewer) this.#observer.contradicted(turn);
   }
 
   /**
@@ -309,15 +323,22 @@ export class MemberTable {
     if (next === previous) return;
     // Dropping a status change because of the rate limit is safe. A later `roster` message delivers the
     // change again.
-    if (next.number === previous?.number && !trySpend(link.quotas.memberUpdates, turn.now, 1)) return;
+    const isStatusChange = next.number === previous?.number;
+    if (isStatusChange && !trySpend(link.quotas.memberUpdates, turn.now, 1)) return;
+    // A record from the future would override the member's real announcements.
     if (this.isBeyondHorizon(next, turn.wall)) {
-      return this.#log.refused(turn, link, next, 'is from the future');
+      this.#log.refused(turn, link, next, 'is from the future');
+      return;
     }
     if (countIntervals(next) > MAX_RECORD_INTERVALS) {
-      return this.#log.refused(turn, link, next, 'is too large');
+      this.#log.refused(turn, link, next, 'is too large');
+      return;
     }
     const victims = this.#pickVictims(turn, previous, next);
-    if (!victims) return this.#log.refused(turn, link, next, 'does not fit into the member table');
+    if (!victims) {
+      this.#log.refused(turn, link, next, 'does not fit into the member table');
+      return;
+    }
     for (const victim of victims) this.#displace(turn, victim, next);
     this.#replace(turn, previous, next);
     if (next.peer === this.#core.self.peer && isDown(next)) this.#observer.contradicted(turn);
@@ -327,7 +348,8 @@ export class MemberTable {
     this.#putRecord(next);
     turn.putMember(next);
     this.#log.changed(turn, previous, next);
-    if (isBanned(next) && !(previous && isBanned(previous))) turn.emit({ kind: 'banned', peer: next.peer });
+    const wasBanned = previous !== undefined && isBanned(previous);
+    if (isBanned(next) && !wasBanned) turn.emit({ kind: 'banned', peer: next.peer });
   }
 
   /**
@@ -346,20 +368,30 @@ export class MemberTable {
     previous: MemberRecord | undefined,
     record: MemberRecord,
   ): readonly MemberRecord[] | undefined {
-    const growth = countIntervals(record) - (previous ? countIntervals(previous) : 0);
+    const previousIntervals = previous ? countIntervals(previous) : 0;
+    const growth = countIntervals(record) - previousIntervals;
     const excess = growth > 0 ? this.#intervalCount + growth - MAX_ALL_INTERVALS : 0;
     const isOneTooMany = !previous && this.size >= MAX_KEPT_MEMBERS;
     if (!isOneTooMany && excess <= 0) return [];
     const staleBefore = createStamp(wall - this.#core.options.evictAfterMs);
     const isNeighbour = this.isSelfOrLinked(record.peer);
-    if (!isNeighbour && (excess > 0 || isEvicted(record) || record.number < staleBefore)) return undefined;
-    const others = [...this.#records.values()]
-      .filter(({ peer }) => !this.isSelfOrLinked(peer))
-      .filter((other) => isNeighbour || (isEvicted(other) && other.number < staleBefore))
-      .sort(compareByStaleness);
-    const stalest = isOneTooMany ? others.splice(0, 1) : [];
-    if (isOneTooMany && stalest.length === 0) return undefined;
-    return [...stalest, ...pickLargest(others, excess - sumIntervals(stalest))];
+    if (!isNeighbour) {
+      // Only a neighbour may take the memory of other records.
+      if (excess > 0) return undefined;
+      // An inactive member is worth no more than the one that it would displace.
+      if (isEvicted(record) || record.number < staleBefore) return undefined;
+    }
+    const mayDisplace = (candidate: MemberRecord): boolean => {
+      if (this.isSelfOrLinked(candidate.peer)) return false;
+      if (isNeighbour) return true;
+      return isEvicted(candidate) && candidate.number < staleBefore;
+    };
+    const candidates = [...this.#records.values()].filter(mayDisplace).sort(compareByStaleness);
+    if (!isOneTooMany) return pickLargest(candidates, excess);
+    const stalest = candidates.shift();
+    if (!stalest) return undefined;
+    const largest = pickLargest(candidates, excess - countIntervals(stalest));
+    return [stalest, ...largest];
   }
 
   /** Returns whether any timestamp of the record is further in the future than the permitted clock drift. */
@@ -391,7 +423,8 @@ export class MemberTable {
  */
 export function evict(core: ReplicaCore, members: MemberTable, turn: Turn, target: string): MemberRecord {
   const peer = resolvePeerId(core, target);
-  const record = peer && (members.get(peer) ?? describeNonMember(core, peer));
+  let record: MemberRecord | undefined;
+  if (peer) record = members.get(peer) ?? describeNonMember(core, peer);
   if (!record) {
     const hint =
       'only a peer that has connected before can be evicted. To forget an address, remove it without evicting';
@@ -409,13 +442,13 @@ export function evict(core: ReplicaCore, members: MemberTable, turn: Turn, targe
  * needs a record in order to be evicted from the cluster.
  */
 function describeNonMember(core: ReplicaCore, peer: PeerId): MemberRecord | undefined {
-  const known = [...core.addresses.active()].find(({ record }) => record.id === peer)?.record;
+  const address = [...core.addresses.active()].find(({ record }) => record.id === peer)?.record;
   const hello = findLink(core, peer)?.hello;
-  if (!known && !hello) return undefined;
+  if (!address && !hello) return undefined;
   return createEmptyRecord({
     peer,
-    name: hello?.name ?? known?.name ?? '',
-    url: hello?.url ?? known?.url ?? null,
+    name: hello?.name ?? address?.name ?? '',
+    url: hello?.url ?? address?.url ?? null,
   });
 }
 

@@ -45,13 +45,15 @@ export class MembershipLog {
   changed(turn: Turn, previous: MemberRecord | undefined, next: MemberRecord): void {
     const before = previous && getState(previous);
     const after = getState(next);
-    if (before === after || (next.peer === this.#self && after !== 'evicted')) return;
+    if (before === after) return;
+    // This peer knows that it is up, so only its eviction is worth logging.
+    if (next.peer === this.#self && after !== 'evicted') return;
     const name = `member ${next.name}`;
     const fields = { peer: next.peer, number: stampMillis(next.number) };
-    const warn = (): 'warn' | 'debug' => this.#logThrottle.level(next.peer, after, turn.now);
+    const pickWarningLevel = (): 'warn' | 'debug' => this.#logThrottle.level(next.peer, after, turn.now);
     if (after === 'evicted') {
       turn.log(
-        warn(),
+        pickWarningLevel(),
         'member-evicted',
         `${name} was evicted: tombstone collection no longer waits for it`,
         fields,
@@ -61,7 +63,12 @@ export class MembershipLog {
     } else if (before === 'evicted') {
       turn.log('info', 'member-returned', `${name} is back: tombstone collection waits for it again`, fields);
     } else if (after === 'down') {
-      turn.log(warn(), 'member-down', `${name} is down: tombstone collection waits for it`, fields);
+      turn.log(
+        pickWarningLevel(),
+        'member-down',
+        `${name} is down: tombstone collection waits for it`,
+        fields,
+      );
     } else {
       turn.log('info', 'member-up', `${name} is up again`, fields);
     }

@@ -157,16 +157,16 @@ export class MembershipSync {
     }
     // A request costs the requester far less than the response costs this peer. To prevent abuse, do not
     // respond to a peer that has stopped reading from the link or has exceeded its rate limit.
-    if (canPush(link) && budget.readyAt(turn.now) <= turn.now) {
+    const hasBudget = budget.readyAt(turn.now) <= turn.now;
+    if (canPush(link) && hasBudget) {
       const newer = [...this.#members.all()].filter((record) =>
         hasNewerStamps(record, remoteVersions.get(record.peer)),
       );
       budget.spend(turn.now, newer.length + sumIntervals(newer));
       for (const records of splitIntoMessages(newer)) this.#send(turn, link, records);
     }
-    if (members.some((version) => hasNewerStamps(version, this.#members.get(version.peer)))) {
-      this.requestSync(turn, link);
-    }
+    const isBehind = members.some((version) => hasNewerStamps(version, this.#members.get(version.peer)));
+    if (isBehind) this.requestSync(turn, link);
   }
 
   #send(turn: Turn, link: Link, records: readonly MemberRecord[]): void {
@@ -217,10 +217,10 @@ export class MembershipSync {
    * may be incomplete.
    */
   isSettled(now: number): boolean {
-    return activeLinks(this.#core).every(
-      ({ id, openedAt }) =>
-        this.#states.get(id)?.hasResponded === true || now - openedAt >= INITIAL_SYNC_TIMEOUT_MS,
-    );
+    return activeLinks(this.#core).every(({ id, openedAt }) => {
+      if (this.#states.get(id)?.hasResponded) return true;
+      return now - openedAt >= INITIAL_SYNC_TIMEOUT_MS;
+    });
   }
 }
 

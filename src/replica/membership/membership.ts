@@ -47,7 +47,8 @@ export class Membership implements Component {
     const publisher = new DurableWatermarkPublisher(core, members, sync);
     const retirement = new Retirement(core, members, sync);
     this.#core = core;
-    this.members = core.members = members;
+    this.members = members;
+    core.members = members;
     this.#sync = sync;
     this.#publisher = publisher;
     this.#collector = new TombstoneCollector(core, members, sync, publisher);
@@ -57,7 +58,10 @@ export class Membership implements Component {
       members: (turn, link, message) => sync.onMembers(turn, link, message),
     };
     this.inputs = {
-      evict: withReply((turn, { target }) => sync.publish(turn, evict(core, members, turn, target))),
+      evict: withReply((turn, { target }) => {
+        const banned = evict(core, members, turn, target);
+        sync.publish(turn, banned);
+      }),
       vacate: (turn) => publisher.onCopiesChanged(turn.now),
       retire: (turn) => retirement.retire(turn),
       evictSelf: (turn, { request, evictsKey }) => retirement.evictSelf(turn, request, evictsKey),
@@ -66,7 +70,7 @@ export class Membership implements Component {
     this.on = {
       linked: (turn, { link, hello }) => {
         // A member that has restarted as a temporary peer makes no further announcements.
-        const record = hello.temporary && members.get(hello.peer);
+        const record = hello.temporary ? members.get(hello.peer) : undefined;
         if (record && !isEvicted(record)) members.evict(turn, record);
         this.#replaced.onLinked(turn, hello);
         sync.requestSync(turn, link);
@@ -86,7 +90,9 @@ export class Membership implements Component {
       down: (turn, { peer }) => members.markDown(turn, peer),
       readmitted: (turn, { peer }) => {
         const record = members.get(peer);
-        if (record && isBanned(record)) sync.publish(turn, members.setBanStamp(turn, record, 'readmittedAt'));
+        if (!record || !isBanned(record)) return;
+        const readmitted = members.setBanStamp(turn, record, 'readmittedAt');
+        sync.publish(turn, readmitted);
       },
     };
   }
@@ -111,11 +117,12 @@ export class Membership implements Component {
     // Do not evict members while the local clock is wrong, because a wrong clock could make every
     // announcement look stale.
     if (Math.abs(getClockOffset(this.#core, turn)) > maxClockDriftMs) return;
-    const last = createStamp(turn.wall - evictAfterMs);
+    const staleUpTo = createStamp(turn.wall - evictAfterMs);
     for (const record of this.members.listActive()) {
-      if (record.number <= last && !this.members.isSelfOrLinked(record.peer)) {
-        this.members.evict(turn, record);
-      }
+      if (record.number > staleUpTo) continue;
+      // A connected member is alive, however old its announcement is.
+      if (this.members.isSelfOrLinked(record.peer)) continue;
+      this.members.evict(turn, record);
     }
   }
 

@@ -33,28 +33,40 @@ export class ReplacedMembers {
   }
 
   onLinked({ now }: Turn, hello: Hello): void {
-    if (this.dueAt === Infinity && this.#members.listActive().some((member) => isSuccessor(member, hello))) {
-      this.dueAt = now;
+    // A check is already scheduled. An earlier one would leave a member less time to refute its report.
+    if (this.dueAt !== Infinity) return;
+    const replacesMember = this.#members.listActive().some((member) => isSuccessor(member, hello));
+    if (replacesMember) this.dueAt = now;
+  }
+
+  /** Returns the `hello` of each neighbour whose name and address identify it. */
+  #listCredibleHellos(): Hello[] {
+    const hellos: Hello[] = [];
+    for (const link of activeLinks(this.#core)) {
+      if (!link.hello?.url) continue;
+      // Peers on different machines may have the same default name and loopback address.
+      if (!isReachableFrom(link, link.hello.url)) continue;
+      // A peer with the role `member` could claim any name and address.
+      if (isRestricted(this.#core, link)) continue;
+      hellos.push(link.hello);
     }
+    return hellos;
   }
 
   wake(turn: Turn): void {
     if (turn.now < this.dueAt) return;
     const members = this.#members;
-    // Peers on different machines may have the same default name and loopback address. A peer with the role
-    // `member` could claim any name and address.
-    const hellos = activeLinks(this.#core).flatMap((link) =>
-      link.hello?.url && isReachableFrom(link, link.hello.url) && !isRestricted(this.#core, link)
-        ? link.hello
-        : [],
-    );
-    const replaced = members.listActive().filter((one) => hellos.some((hello) => isSuccessor(one, hello)));
+    const hellos = this.#listCredibleHellos();
+    const replaced = members
+      .listActive()
+      .filter((member) => hellos.some((hello) => isSuccessor(member, hello)));
     const reported = this.#reported;
     this.#reported = new Map();
     this.dueAt = replaced.length > 0 ? turn.now + this.#core.options.pingTimeoutMs : Infinity;
     for (const record of replaced) {
       if (members.isSelfOrLinked(record.peer)) continue;
-      if (reported.get(record.peer) === record.number) {
+      const isUnrefuted = reported.get(record.peer) === record.number;
+      if (isUnrefuted) {
         members.evict(turn, record);
         this.#sync.publishVersion(turn, members.get(record.peer) ?? record);
       } else {

@@ -42,24 +42,25 @@ export class Retirement {
    * unsigned ban does not pass through a peer with the role `member`.
    */
   onTrustChanged(turn: Turn): void {
-    const evictions = this.#core.options.trustStore?.state.all('evict') ?? [];
-    const retired = new Set(evictions.flatMap(({ by, statement }) => (by === statement.subject ? by : [])));
+    const trust = this.#core.options.trustStore?.state;
+    if (!trust) return;
+    const selfEvictions = trust.all('evict').filter(({ by, statement }) => by === statement.subject);
+    const retiredKeys = new Set(selfEvictions.map(({ by }) => by));
     for (const { hello, identity } of this.#core.links.values()) {
-      if (hello && identity && retired.has(identity.key) && !this.#members.isBanned(hello.peer)) {
-        this.#ban(turn, hello);
-      }
+      if (!hello || !identity) continue;
+      if (retiredKeys.has(identity.key) && !this.#members.isBanned(hello.peer)) this.#ban(turn, hello);
     }
-    const state = this.#core.options.trustStore?.state;
     for (const record of this.#members.listActive()) {
-      if (record.peer !== this.#core.self.peer && state?.isEvicted(state.findKey(record.peer) ?? '')) {
-        this.#members.evict(turn, record);
-      }
+      if (record.peer === this.#core.self.peer) continue;
+      const key = trust.findKey(record.peer);
+      if (key !== undefined && trust.isEvicted(key)) this.#members.evict(turn, record);
     }
   }
 
   #ban(turn: Turn, peer: Pick<MemberRecord, 'peer' | 'name' | 'url'>): void {
     const record = this.#members.get(peer.peer) ?? createEmptyRecord(peer);
-    this.#sync.publish(turn, this.#members.setBanStamp(turn, record, 'bannedAt'));
+    const banned = this.#members.setBanStamp(turn, record, 'bannedAt');
+    this.#sync.publish(turn, banned);
   }
 
   /** A neighbour that refuses this peer has applied its eviction. */

@@ -96,7 +96,8 @@ export class TombstoneCollector {
     }
     for (const bucket of this.#due) {
       if (turn.hasWritten) return;
-      if (!this.#sweep(turn, bucket)) this.#due.delete(bucket);
+      const hasMore = this.#sweep(turn, bucket);
+      if (!hasMore) this.#due.delete(bucket);
     }
   }
 
@@ -131,10 +132,12 @@ export class TombstoneCollector {
    * tombstone is kept for at least `evictAfterMs`.
    */
   #findCollectable(turn: Turn, bucket: BucketState): Collectable | undefined {
+    // The member table may still lack a member.
     if (!this.#sync.isSettled(turn.now)) return undefined;
     const announced = [...this.#members.listAnnouncedVectors(bucket.name)].map(([, vector]) => vector);
     const hasNoMembers = announced.length === 0;
     const vectors = hasNoMembers ? this.#listRemoteVectors(bucket) : announced;
+    // A write that this peer lacks could arrive later and resurrect a key.
     if (!vectors.every((vector) => vector.within(bucket.vector))) return undefined;
     // A hold only narrows the result. Unlike an announcement, it may cover writes that this peer lacks.
     const holds = this.#listHolds(turn, bucket);
@@ -171,28 +174,29 @@ export class TombstoneCollector {
     let scanned = 0;
     let dropped = 0;
     let upTo = bucket.droppedUpTo;
-    const horizon = this.#horizon.read(turn, this.#core.members.hasOthers || this.#core.links.size > 0);
+    const hasOtherPeers = this.#core.members.hasOthers || this.#core.links.size > 0;
+    const horizon = this.#horizon.read(turn, hasOtherPeers);
     const expiredUpTo = Math.min(horizon, collectable.heldAfter);
     for (const row of this.#scanCandidates(bucket, progress, collectable)) {
-      if (scanned++ === MAX_SCANNED_PER_TURN) break;
+      scanned++;
+      if (scanned > MAX_SCANNED_PER_TURN) break;
+      // Idempotency records have a retention of their own.
       if (isInternalRecordKey(row.key)) continue;
-      const end = getExpiry(row);
-      if (end < Infinity && end > expiredUpTo) continue;
+      const expiresAt = getExpiry(row);
+      const hasTtl = expiresAt < Infinity;
+      // A peer with a slower clock, or a durable consumer, may still read the value.
+      if (hasTtl && expiresAt > expiredUpTo) continue;
       // A slow load still needs its placeholder.
-      const isLease = bucket.policy.usesConsensus && end < Infinity && isPlaceholder(row);
-      if (isLease && end + PLACEHOLDER_RETENTION_MS > horizon) continue;
+      const isLease = bucket.policy.usesConsensus && hasTtl && isPlaceholder(row);
+      if (isLease && expiresAt + PLACEHOLDER_RETENTION_MS > horizon) continue;
       // A release proves to a returning owner that no user has deleted its key.
       if (isRelease(row) && stampMillis(row.stamp) + RESTORE_WINDOW_MS > horizon) continue;
-      if (
-        this.#isAwaited(bucket, row) ||
-        !invalidateShadowedBy(turn, bucket, row) ||
-        !turn.remove(bucket, row)
-      ) {
+      if (!this.#tryRemove(turn, bucket, row)) {
         progress.kept.add(row.writerId, row.seq, row.seq);
         continue;
       }
       dropped++;
-      turn.editRemovals(bucket).add(toRemoval(row, end));
+      turn.editRemovals(bucket).add(toRemoval(row, expiresAt));
       if (row.stamp > upTo) upTo = row.stamp;
     }
     if (dropped > 0) {
@@ -204,6 +208,15 @@ export class TombstoneCollector {
       turn.log('debug', 'tombstones-dropped', message, { remaining: bucket.tombstones });
     }
     return scanned > MAX_SCANNED_PER_TURN;
+  }
+
+  /** Returns `false` if the tombstone must be kept until a later scan. */
+  #tryRemove(turn: Turn, bucket: BucketState, tombstone: Entry): boolean {
+    if (this.#isAwaited(bucket, tombstone)) return false;
+    // The entries that the tombstone hides must not become visible without it.
+    const hidesNothing = invalidateShadowedBy(turn, bucket, tombstone);
+    if (!hidesNothing) return false;
+    return turn.remove(bucket, tombstone);
   }
 
   /**
@@ -218,7 +231,8 @@ export class TombstoneCollector {
     for (const [writerId, set] of dots.minus(seen).entries()) {
       for (const [lo, hi] of pairs(set)) {
         for (const row of this.#core.view.tombstones(bucket.name, writerId, lo, hi)) {
-          if (upTo !== undefined && row.stamp > upTo && getExpiry(row) === Infinity) {
+          const isTooRecent = upTo !== undefined && row.stamp > upTo;
+          if (isTooRecent && getExpiry(row) === Infinity) {
             kept.add(writerId, row.seq, hi);
             // A writer's timestamps rise with its sequence numbers, so its remaining tombstones are also too
             // recent. Stopping here may skip expired TTL values, which can be garbage-collected at any age.
@@ -243,7 +257,7 @@ export class TombstoneCollector {
   #isAwaited(bucket: BucketState, { context }: Entry): boolean {
     if (!context || context.within(bucket.vector)) return false;
     const missing = context.minus(bucket.vector);
-    return this.#listRemoteVectors(bucket).some((known) => known.intersect(missing).size > 0);
+    return this.#listRemoteVectors(bucket).some((vector) => vector.intersect(missing).size > 0);
   }
 }
 
@@ -286,11 +300,15 @@ export class ExpiryHorizon {
    */
   read(times: ClockReading, hasOtherMembers: boolean): number {
     const offset = getClockOffset(this.#core, times);
+    // The local clock is wrong.
     if (Math.abs(offset) > this.#core.options.maxClockDriftMs) return -Infinity;
-    const latest = times.wall + offset - MAX_RETENTION_MS;
-    const leads = listClockOffsets(this.#core, times);
-    if (leads.length === 0 && hasOtherMembers) return latest;
-    const slowest = Math.min(times.wall + Math.min(0, ...leads), times.now + this.#baseline.gap);
-    return Math.max(latest, slowest - MIN_RETENTION_MS);
+    const medianCutoff = times.wall + offset - MAX_RETENTION_MS;
+    const offsets = listClockOffsets(this.#core, times);
+    // The clocks of the other members are unknown, and may be slower.
+    if (offsets.length === 0 && hasOtherMembers) return medianCutoff;
+    const slowestPeerTime = times.wall + Math.min(0, ...offsets);
+    const timeWithoutJumps = times.now + this.#baseline.gap;
+    const slowestCutoff = Math.min(slowestPeerTime, timeWithoutJumps) - MIN_RETENTION_MS;
+    return Math.max(medianCutoff, slowestCutoff);
   }
 }

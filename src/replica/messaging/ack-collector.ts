@@ -14,7 +14,7 @@ import type { MessageHandlers, InputHandlers, EventListeners, Component } from '
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn.js';
 import { isRestricted } from '../core/member-links.js';
-import type { EphemeralBroadcast } from './transient-broadcast.js';
+import type { TransientBroadcast } from './transient-broadcast.js';
 import { AckResponder } from './ack-responder.js';
 import { isEvicted } from '../../protocol/member-records.js';
 
@@ -56,10 +56,11 @@ const toRowKey = (bucket: BucketName, writerId: WriterId): string => `${bucket} 
 const getFirstSeq = ({ request }: Waiter, writerId: WriterId): number => request.dots.get(writerId)[0] ?? 1;
 
 const hasAll = (peer: PeerId, { request, rows }: Waiter): boolean =>
-  rows.every(
-    ({ writerId, acked }) =>
-      subtract(request.dots.get(writerId), acked.get(peer) ?? NO_INTERVALS).length === 0,
-  );
+  rows.every(({ writerId, acked }) => {
+    const ackedSeqs = acked.get(peer) ?? NO_INTERVALS;
+    const missing = subtract(request.dots.get(writerId), ackedSeqs);
+    return missing.length === 0;
+  });
 
 /**
  * Waits until enough peers have a write on disk. While any caller is waiting, this component broadcasts a
@@ -69,7 +70,7 @@ const hasAll = (peer: PeerId, { request, rows }: Waiter): boolean =>
 export class AckCollector implements Component {
   readonly name = 'acks';
   readonly #core: ReplicaCore;
-  readonly #transient: EphemeralBroadcast;
+  readonly #transient: TransientBroadcast;
   readonly #responder: AckResponder;
   readonly #rows = new Map<string, Row>();
   /**
@@ -94,7 +95,7 @@ export class AckCollector implements Component {
     },
   };
 
-  constructor(core: ReplicaCore, transient: EphemeralBroadcast) {
+  constructor(core: ReplicaCore, transient: TransientBroadcast) {
     this.#core = core;
     this.#transient = transient;
     this.#responder = new AckResponder(core, (turn, ack) => this.#onAck(turn, ack));
@@ -124,14 +125,18 @@ export class AckCollector implements Component {
       this.#probes.add(waiter);
       this.#requestAt = turn.now;
     } else {
-      for (const peer of waiter.rows[0]?.acked.keys() ?? []) {
+      // Acks for earlier waiters may already cover these writes.
+      const firstRow = waiter.rows[0] as Row;
+      for (const peer of firstRow.acked.keys()) {
         if (hasAll(peer, waiter)) waiter.ackedBy.add(peer);
       }
     }
     this.#nextDeadline = Math.min(this.#nextDeadline, waiter.until);
     this.#waitCount++;
     this.#completeIfQuorumReached(turn, bucket, [waiter]);
-    if (this.#waitCount > MAX_WAITS) this.#complete(turn, waiter, findQuorumBase(this.#core, bucket), false);
+    if (this.#waitCount > MAX_WAITS) {
+      this.#complete(turn, waiter, findQuorumBase(this.#core, bucket), 'unconfirmed');
+    }
   }
 
   #addToRow(turn: Turn, waiter: Waiter, bucket: BucketName, writerId: WriterId): void {
@@ -155,7 +160,10 @@ export class AckCollector implements Component {
   /** Records an ack, or relays it if it is addressed to another peer. */
   #onAck(turn: Turn, message: AckResponse): void {
     const { to, peer, buckets } = message;
-    if (to !== this.#core.self.session) return this.#relay(turn, message);
+    if (to !== this.#core.self.session) {
+      this.#relay(turn, message);
+      return;
+    }
     // Ignore acks from non-members, because their peer ids could be forged.
     if (!isMember(this.#core, peer)) return;
     for (const [bucket, vector] of buckets) {
@@ -163,7 +171,8 @@ export class AckCollector implements Component {
       for (const [writerId, seqs] of vector.entries()) {
         const row = this.#rows.get(toRowKey(bucket, writerId));
         if (!row) continue;
-        row.acked.set(peer, union(row.acked.get(peer) ?? NO_INTERVALS, seqs));
+        const ackedBefore = row.acked.get(peer) ?? NO_INTERVALS;
+        row.acked.set(peer, union(ackedBefore, seqs));
         for (const waiter of row.waiters) {
           if (!this.#probes.has(waiter) && hasAll(peer, waiter)) confirmed.push(waiter);
         }
@@ -175,7 +184,8 @@ export class AckCollector implements Component {
 
   #relay(turn: Turn, message: AckResponse): void {
     const route = this.#findRoute(message);
-    if (route && !route.closing && trySpend(route.quotas.relayed, turn.now, 1)) turn.send(route, message);
+    if (!route || route.closing) return;
+    if (trySpend(route.quotas.relayed, turn.now, 1)) turn.send(route, message);
   }
 
   /** An ack must avoid the peers that may not hold its bucket, because the next peer would discard it. */
@@ -185,22 +195,25 @@ export class AckCollector implements Component {
     if (!parent || mayCarry(core, parent, message)) return parent;
     const links = activeLinks(core).filter((link) => mayCarry(core, link, message));
     const direct = links.find(({ hello }) => hello?.session === message.to);
+    if (direct) return direct;
     // Only the first hop may guess, which rules out a cycle.
     const isFirstHop = message.peer === core.self.peer;
-    return direct ?? (isFirstHop ? links.find((link) => !isRestricted(core, link)) : undefined);
+    if (!isFirstHop) return undefined;
+    return links.find((link) => !isRestricted(core, link));
   }
 
   #completeIfQuorumReached(turn: Turn, bucket: BucketName, waiters: readonly Waiter[]): void {
     if (waiters.length === 0) return;
     const base = findQuorumBase(this.#core, bucket);
-    for (const one of waiters) {
-      if (hasQuorum(this.#core, one, base)) this.#complete(turn, one, base, true);
+    for (const waiter of waiters) {
+      if (hasQuorum(this.#core, waiter, base)) this.#complete(turn, waiter, base, 'reached');
     }
   }
 
-  #complete(turn: Turn, waiter: Waiter, base: QuorumBase, isReached: boolean): void {
+  #complete(turn: Turn, waiter: Waiter, base: QuorumBase, outcome: 'reached' | 'unconfirmed'): void {
     if (!this.#remove(waiter)) return;
     const holders = listAcked(waiter, base);
+    const isReached = outcome === 'reached';
     turn.reply(waiter.request.request, { kind: 'confirmed', isReached, holders, members: base.size });
   }
 
@@ -240,7 +253,7 @@ export class AckCollector implements Component {
     for (const row of this.#rows.values()) {
       for (const waiter of row.waiters) {
         if (waiter.until <= turn.now) {
-          this.#complete(turn, waiter, findQuorumBase(this.#core, row.bucket), false);
+          this.#complete(turn, waiter, findQuorumBase(this.#core, row.bucket), 'unconfirmed');
         } else {
           this.#nextDeadline = Math.min(this.#nextDeadline, waiter.until);
         }
@@ -262,11 +275,16 @@ export class AckCollector implements Component {
     if (this.#rows.size === 0) return;
     // Only a limited number of entries from `#rows` fit in one ack request. Move the entries just sent to the
     // end of the map, so that the next request starts with the remaining entries.
-    const writes = [...this.#rows].slice(0, MAX_BUCKETS).map(([name, row]) => {
+    const sentRows = [...this.#rows].slice(0, MAX_BUCKETS);
+    for (const [name, row] of sentRows) {
       this.#rows.delete(name);
       this.#rows.set(name, row);
-      return { bucket: row.bucket, writerId: row.writerId, from: row.from };
-    });
+    }
+    const writes = sentRows.map(([, row]) => ({
+      bucket: row.bucket,
+      writerId: row.writerId,
+      from: row.from,
+    }));
     const request: AckRequest = {
       type: 'ackRequest',
       ...this.#transient.nextHeader(),
@@ -298,8 +316,9 @@ const createBucketClosedError = (bucket: BucketName): RumeurError =>
  * announcement.
  */
 function isMember(core: ReplicaCore, peer: PeerId): boolean {
+  if (peer === core.self.peer) return actsAsMember(core);
   const record = core.members.get(peer);
-  return peer === core.self.peer ? actsAsMember(core) : record !== undefined && !isEvicted(record);
+  return record !== undefined && !isEvicted(record);
 }
 
 /** The peers on which the `majority` and `all` quorums of a bucket are based. */
@@ -341,7 +360,8 @@ function findQuorumBase(core: ReplicaCore, bucket: BucketName): QuorumBase {
   const isPlaced = placement.isPlaced(bucket);
   let unreachedSeeds = 0;
   for (const { record } of addresses.active()) {
-    if ((isPlaced || record.source === 'dns') && members.hasOthers) continue;
+    const countsOnlyWhileAlone = isPlaced || record.source === 'dns';
+    if (countsOnlyWhileAlone && members.hasOthers) continue;
     if (record.id === undefined && !linkedAt.has(record.url)) unreachedSeeds++;
   }
   return { peers, size: peers.size + unreachedSeeds };

@@ -1,4 +1,4 @@
-import type { BucketName, SessionId } from '../../model/base/ids.js';
+import type { BucketName, PeerSessionId } from '../../model/base/ids.js';
 import { atLeast, type Intervals, NO_INTERVALS, subtract, union } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { AckRequest, AckResponse } from '../../protocol/messages.js';
@@ -36,7 +36,7 @@ interface Requester {
 }
 
 interface PendingAck {
-  readonly to: SessionId;
+  readonly to: PeerSessionId;
   readonly row: Row;
   readonly seqs: Intervals;
 }
@@ -45,11 +45,11 @@ interface PendingAck {
 export class AckResponder {
   readonly #core: ReplicaCore;
   readonly #send: (turn: Turn, ack: AckResponse) => void;
-  readonly #requesters = new Map<SessionId, Requester>();
+  readonly #requesters = new Map<PeerSessionId, Requester>();
   #rowCount = 0;
   /** The acks to send when the flush completes. */
   #flushing:
-    | { readonly mark: number; readonly vectorRollbacks: number; readonly found: readonly PendingAck[] }
+    | { readonly mark: number; readonly vectorRollbacks: number; readonly acks: readonly PendingAck[] }
     | undefined;
   /** The earliest time at which a throttled requester may be sent its pending acks. */
   nextAt = Infinity;
@@ -71,12 +71,17 @@ export class AckResponder {
     if (!actsAsMember(this.#core)) return;
     this.#removeRequester(sender);
     const rows = writes
-      .filter(({ bucket }) => (this.#core.buckets.get(bucket)?.copy ?? 'leaving') !== 'leaving')
+      .filter(({ bucket }) => this.#keepsCopy(bucket))
       .map((requested) => ({ requested, seen: undefined, acked: NO_INTERVALS }));
     if (this.#rowCount + 1 + rows.length > MAX_REQUESTED_ROWS) return;
     this.#rowCount += 1 + rows.length;
     const expiresAt = now + Math.min(timeoutMs, MAX_REQUEST_TTL_MS);
     this.#requesters.set(sender, { rows, expiresAt, throttledUntil: now });
+  }
+
+  #keepsCopy(name: BucketName): boolean {
+    const bucket = this.#core.buckets.get(name);
+    return bucket !== undefined && bucket.copy !== 'leaving';
   }
 
   /** A leaving or wiped copy acknowledges nothing, even if its flush has already started. */
@@ -87,12 +92,16 @@ export class AckResponder {
       this.#rowCount -= requester.rows.length - rows.length;
       requester.rows = rows;
     }
-    this.#flushing &&= { ...this.#flushing, found: this.#flushing.found.filter(({ row }) => isKept(row)) };
+    if (!this.#flushing) return;
+    const acks = this.#flushing.acks.filter(({ row }) => isKept(row));
+    this.#flushing = { ...this.#flushing, acks };
   }
 
-  #removeRequester(sender: SessionId): void {
+  #removeRequester(sender: PeerSessionId): void {
     const previous = this.#requesters.get(sender);
-    if (previous && this.#requesters.delete(sender)) this.#rowCount -= 1 + previous.rows.length;
+    if (!previous) return;
+    this.#requesters.delete(sender);
+    this.#rowCount -= 1 + previous.rows.length;
   }
 
   /**
@@ -102,23 +111,23 @@ export class AckResponder {
   end(turn: Turn): void {
     if (this.#requesters.size === 0 || this.#flushing) return;
     this.nextAt = Infinity;
-    const found: PendingAck[] = [];
+    const acks: PendingAck[] = [];
     for (const [to, requester] of this.#requesters) {
       if (requester.expiresAt <= turn.now || this.#core.isRetiring) {
         this.#removeRequester(to);
       } else if (requester.throttledUntil <= turn.now) {
-        this.#collectAcks(turn, to, requester, found);
+        this.#collectAcks(turn, to, requester, acks);
       } else if (requester.rows.some((row) => this.#getCovered(row) !== row.seen)) {
         this.nextAt = Math.min(this.nextAt, requester.throttledUntil);
       }
     }
-    if (found.length === 0) return;
+    if (acks.length === 0) return;
     const { vectorRollbacks } = this.#core.counters;
-    this.#flushing = { mark: turn.requestFlush(this.#core), vectorRollbacks, found };
+    this.#flushing = { mark: turn.requestFlush(this.#core), vectorRollbacks, acks };
   }
 
-  #collectAcks({ now }: Turn, to: SessionId, requester: Requester, found: PendingAck[]): void {
-    const before = found.length;
+  #collectAcks({ now }: Turn, to: PeerSessionId, requester: Requester, acks: PendingAck[]): void {
+    const before = acks.length;
     for (const row of requester.rows) {
       const covered = this.#getCovered(row);
       if (covered === row.seen) continue;
@@ -127,10 +136,10 @@ export class AckResponder {
       const isFirst = row.seen === undefined;
       row.seen = covered;
       const seqs = subtract(atLeast(covered, row.requested.from), row.acked);
-      if (isFirst || seqs.length > 0) found.push({ to, row, seqs });
+      if (isFirst || seqs.length > 0) acks.push({ to, row, seqs });
     }
     const needsThrottle = this.#core.isPartialView && to !== this.#core.self.session;
-    if (found.length > before && needsThrottle) {
+    if (acks.length > before && needsThrottle) {
       requester.throttledUntil = now + this.#core.members.listActive().length / ACKS_PER_MS;
     }
   }
@@ -150,14 +159,15 @@ export class AckResponder {
     // Discard the acks if the version vector was rolled back during the flush. The same versions may now
     // belong to writes that are not on disk yet.
     const isValid = flushed.vectorRollbacks === this.#core.counters.vectorRollbacks;
-    for (const { to, row, seqs } of flushed.found) {
+    for (const { to, row, seqs } of flushed.acks) {
       if (!isValid) {
         row.seen = undefined;
         continue;
       }
       row.acked = union(row.acked, seqs);
       const { bucket, writerId } = row.requested;
-      const buckets = [[bucket, new VersionVector([[writerId, seqs]])]] as const;
+      const acked = new VersionVector([[writerId, seqs]]);
+      const buckets = [[bucket, acked]] as const;
       this.#send(turn, { type: 'ackResponse', to, peer: this.#core.self.peer, buckets });
     }
   }

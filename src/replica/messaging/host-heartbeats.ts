@@ -1,6 +1,6 @@
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
-import type { EphemeralBroadcast } from './transient-broadcast.js';
+import type { TransientBroadcast } from './transient-broadcast.js';
 
 /**
  * Carries the heartbeats of the hosts of ephemeral keys to all peers. The caller decides which hosts are
@@ -11,7 +11,7 @@ export class HostHeartbeats implements Component {
   readonly handlers: MessageHandlers;
   readonly inputs: InputHandlers;
 
-  constructor(core: ReplicaCore, transient: EphemeralBroadcast) {
+  constructor(core: ReplicaCore, transient: TransientBroadcast) {
     this.handlers = {
       hostAlive: (turn, link, message) => {
         if (!transient.accept(turn, link, message)) return;
@@ -22,7 +22,9 @@ export class HostHeartbeats implements Component {
     this.inputs = {
       hostAlive: (turn, { host }) =>
         transient.forward(turn, { type: 'hostAlive', ...transient.nextHeader(), host }),
-      liveHosts: (_turn, { hosts }) => void (core.liveHosts = hosts),
+      liveHosts: (_turn, { hosts }) => {
+        core.liveHosts = hosts;
+      },
     };
   }
 }

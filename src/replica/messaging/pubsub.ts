@@ -1,7 +1,7 @@
 import { isJson } from '../../model/base/is-json.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
-import type { EphemeralBroadcast } from './transient-broadcast.js';
+import type { TransientBroadcast } from './transient-broadcast.js';
 
 /** Delivers topic messages to the current subscribers on all peers, at most once and without storing them. */
 export class PubSub implements Component {
@@ -9,7 +9,7 @@ export class PubSub implements Component {
   readonly handlers: MessageHandlers;
   readonly inputs: InputHandlers;
 
-  constructor(core: ReplicaCore, transient: EphemeralBroadcast) {
+  constructor(core: ReplicaCore, transient: TransientBroadcast) {
     this.handlers = {
       topic: (turn, link, message) => {
         if (!transient.accept(turn, link, message)) return;

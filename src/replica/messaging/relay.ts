@@ -30,7 +30,11 @@ export class Relay implements Component {
   readonly inputs: InputHandlers = {
     relay: (turn, { link: id, payload }) => {
       const link = this.#core.links.get(id);
-      if (!link || link.closing) return turn.deliver({ link: id, payload: null });
+      if (!link || link.closing) {
+        // A `null` payload reports that the link has closed.
+        turn.deliver({ link: id, payload: null });
+        return;
+      }
       this.#use(turn, link);
       link.relayedBytes += payload.length;
       turn.send(link, { type: 'relay', payload });
@@ -69,15 +73,16 @@ export class Relay implements Component {
   }
 
   nextWakeAt(): number {
-    return this.#pinned.size === 0 ? Infinity : (this.#pinned.values().next().value ?? Infinity);
+    if (this.#pinned.size === 0) return Infinity;
+    const [firstExpiry = Infinity] = this.#pinned.values();
+    return firstExpiry;
   }
 
   #publish(turn: Turn): void {
     const { buckets, members, options } = this.#core;
     for (const [peer, until] of this.#pinned) {
-      if (until <= turn.now || this.#pinned.size > MAX_PINNED_SHARE * options.links) {
-        this.#pinned.delete(peer);
-      }
+      const isOverLimit = this.#pinned.size > MAX_PINNED_SHARE * options.links;
+      if (until <= turn.now || isOverLimit) this.#pinned.delete(peer);
     }
     const peers = [...this.#pinned.keys()].map((peer) => {
       const { name = '', url = null } = members.get(peer) ?? {};

@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import QuickLRU from 'quick-lru';
 import { TokenBucket } from '../../model/base/token-bucket.js';
 import { getOrCreate } from '../../model/base/collections.js';
-import type { LinkId, SessionId } from '../../model/base/ids.js';
+import type { LinkId, PeerSessionId } from '../../model/base/ids.js';
 import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS, MAX_MEMBERS, MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
@@ -27,15 +27,17 @@ export class ScatterGather implements Component {
   readonly name = 'scatter-gather';
   readonly #core: ReplicaCore;
   /** For each requester, the number of its latest request and the link on which that request arrived. */
-  readonly #requesters = new QuickLRU<SessionId, { readonly round: number; readonly from: LinkId }>({
+  readonly #requesters = new QuickLRU<PeerSessionId, { readonly round: number; readonly from: LinkId }>({
     maxSize: MAX_MEMBERS,
   });
   readonly #budgets = new WeakMap<Link, TokenBucket>();
 
   readonly handlers: MessageHandlers = {
     statusRequest: (turn, link, request) => this.#onQuery(turn, link, request),
-    statusResponse: (turn, _link, response) =>
-      response.to === this.#core.self.session ? turn.deliver(response) : this.#sendBack(turn, response),
+    statusResponse: (turn, _link, response) => {
+      if (response.to === this.#core.self.session) turn.deliver(response);
+      else this.#sendBack(turn, response);
+    },
   };
 
   readonly inputs: InputHandlers = {
@@ -69,7 +71,10 @@ export class ScatterGather implements Component {
     // The responses return on the path of the request, so a `member` on that path would see their keys.
     const request = isRestricted(this.#core, link) ? { ...received, isRedacted: true } : received;
     const { sender, round, hops } = request;
-    if (sender === this.#core.self.session || round <= (this.#requesters.get(sender)?.round ?? 0)) return;
+    if (sender === this.#core.self.session) return;
+    // The request, or a newer one, has already arrived on another path.
+    const lastRound = this.#requesters.get(sender)?.round ?? 0;
+    if (round <= lastRound) return;
     const budget = getOrCreate(this.#budgets, link, () => new TokenBucket(turn.now, REQUEST_RATE));
     if (!trySpend(budget, turn.now, 1)) return;
     this.#requesters.set(sender, { round, from: link.id });
@@ -86,7 +91,8 @@ export class ScatterGather implements Component {
 
   #sendBack(turn: Turn, response: StatusResponse): void {
     const requester = this.#requesters.get(response.to);
-    const route = requester?.round === response.round ? this.#core.links.get(requester.from) : undefined;
+    if (requester?.round !== response.round) return;
+    const route = this.#core.links.get(requester.from);
     if (route && canRelay(route, turn)) turn.send(route, response);
   }
 }

@@ -1,9 +1,9 @@
-import type { SessionId } from '../../model/base/ids.js';
+import type { PeerSessionId } from '../../model/base/ids.js';
 import { add, has, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
 import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
-import type { PeerMessage, EphemeralHeader } from '../../protocol/messages.js';
+import type { PeerMessage, TransientHeader } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore, isFullMesh } from '../core/replica-core.js';
 import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
 import { trySpend } from '../core/rate-limits.js';
@@ -64,6 +64,12 @@ const createSender = (at: number): Sender => ({
   wanted: new Map(),
 });
 
+/** Marks all message numbers before the second interval as received. */
+function closeOldestGap(numbers: Intervals): Intervals {
+  const secondIntervalStart = numbers[2] as number;
+  return add(numbers, 1, secondIntervalStart);
+}
+
 /**
  * Broadcasts messages that are not stored. A sender's first messages flood all links. A peer that receives
  * duplicates keeps the link with the fewest hops as its parent, and prunes the other links. A parent is
@@ -72,10 +78,10 @@ const createSender = (at: number): Sender => ({
  * Lost messages are not resent. However, if a neighbour reports messages that this peer has missed, this peer
  * subscribes to that neighbour for future messages.
  */
-export class EphemeralBroadcast implements Component {
+export class TransientBroadcast implements Component {
   readonly name = 'transient';
   readonly #core: ReplicaCore;
-  readonly #senders = new Map<SessionId, Sender>();
+  readonly #senders = new Map<PeerSessionId, Sender>();
   #sent = 0;
   #compareAt = Infinity;
   #forgetAt = 0;
@@ -86,13 +92,14 @@ export class EphemeralBroadcast implements Component {
   constructor(core: ReplicaCore) {
     this.#core = core;
     this.handlers = {
-      seenSeqs: (turn, link, { senders }) =>
-        this.#subscribe(
-          turn,
-          link,
-          senders.filter(([id, last]) => last > (this.#senders.get(id)?.last ?? 0)).map(([id]) => id),
-          true,
-        ),
+      seenSeqs: (turn, link, { senders }) => {
+        const missed: PeerSessionId[] = [];
+        for (const [id, remoteLast] of senders) {
+          const localLast = this.#senders.get(id)?.last ?? 0;
+          if (remoteLast > localLast) missed.push(id);
+        }
+        this.#subscribe(turn, link, missed);
+      },
       subscribeSender: (_turn, link, { senders, wanted }) => {
         for (const id of senders) this.#senders.get(id)?.wanted.set(link, wanted);
       },
@@ -102,12 +109,13 @@ export class EphemeralBroadcast implements Component {
   }
 
   /** Returns the state of a sender, or `undefined` if it is new and the table is full. */
-  #get(turn: Turn, id: SessionId): Sender | undefined {
+  #get(turn: Turn, id: PeerSessionId): Sender | undefined {
     let sender = this.#senders.get(id);
     if (sender) return sender;
     if (this.#senders.size >= MAX_TRACKED_SENDERS) this.#evictIdleSenders(turn);
     if (this.#senders.size >= MAX_TRACKED_SENDERS) return undefined;
-    this.#senders.set(id, (sender = createSender(turn.now)));
+    sender = createSender(turn.now);
+    this.#senders.set(id, sender);
     return sender;
   }
 
@@ -120,32 +128,33 @@ export class EphemeralBroadcast implements Component {
   }
 
   /** Returns the header for the next local message. */
-  nextHeader(): EphemeralHeader {
+  nextHeader(): TransientHeader {
     const { peer, session } = this.#core.self;
     return { peer, sender: session, n: ++this.#sent, hops: 1 };
   }
 
   /** Records a received message, and returns whether it is new. */
-  accept(turn: Turn, link: Link, { sender: id, n, hops }: EphemeralHeader): boolean {
+  accept(turn: Turn, link: Link, { sender: id, n, hops }: TransientHeader): boolean {
     if (id === this.#core.self.session) return false;
     const sender = this.#get(turn, id);
     if (!sender) return false;
     const isNew = !has(sender.numbers, n);
-    if (hops < sender.level || sender.parent?.closing !== false) {
+    const hasParent = sender.parent !== undefined && !sender.parent.closing;
+    if (!hasParent || hops < sender.level) {
       const previous = sender.parent;
       sender.parent = link;
       sender.level = hops;
       // If this peer unsubscribed from the new parent link earlier, subscribe again. The earlier unsubscribe
       // request may still be in transit. Without a new subscription, that request would stop the publisher's
       // messages on the link.
-      if (sender.pruned.has(link)) this.#subscribe(turn, link, [id], true);
+      if (sender.pruned.has(link)) this.#subscribe(turn, link, [id]);
       if (previous && previous !== link) this.#prune(turn, previous, id, sender);
     } else if (!isNew && link !== sender.parent) {
       this.#prune(turn, link, id, sender);
     }
     if (!isNew) return false;
     sender.numbers = add(sender.numbers, n, n);
-    if (sender.numbers.length > 2 * MAX_GAPS) sender.numbers = [1, ...sender.numbers.slice(3)];
+    if (sender.numbers.length > 2 * MAX_GAPS) sender.numbers = closeOldestGap(sender.numbers);
     sender.last = Math.max(sender.last, n);
     sender.at = turn.now;
     this.#compareAt = Math.min(this.#compareAt, turn.now + COMPARE_MS);
@@ -156,16 +165,16 @@ export class EphemeralBroadcast implements Component {
    * Unsubscribes from a sender's messages on this link. The request is sent only once, although duplicates
    * that are already in transit will keep arriving.
    */
-  #prune(turn: Turn, link: Link, id: SessionId, { pruned }: Sender): void {
+  #prune(turn: Turn, link: Link, id: PeerSessionId, { pruned }: Sender): void {
     if (pruned.has(link)) return;
     pruned.add(link);
     turn.send(link, { type: 'subscribeSender', senders: [id], wanted: false });
   }
 
-  #subscribe(turn: Turn, link: Link, senders: readonly SessionId[], wanted: true): void {
+  #subscribe(turn: Turn, link: Link, senders: readonly PeerSessionId[]): void {
     if (senders.length === 0) return;
     for (const id of senders) this.#senders.get(id)?.pruned.delete(link);
-    turn.send(link, { type: 'subscribeSender', senders, wanted });
+    turn.send(link, { type: 'subscribeSender', senders, wanted: true });
   }
 
   /**
@@ -173,7 +182,7 @@ export class EphemeralBroadcast implements Component {
    * neighbours. Normal pruning then selects a new parent.
    */
   #onLinkDown(turn: Turn, link: Link): void {
-    const orphans: SessionId[] = [];
+    const orphans: PeerSessionId[] = [];
     for (const [id, sender] of this.#senders) {
       sender.wanted.delete(link);
       sender.pruned.delete(link);
@@ -182,31 +191,40 @@ export class EphemeralBroadcast implements Component {
       sender.level = Infinity;
       if (turn.now - sender.at <= QUIET_MS && orphans.length < MAX_COMPARED) orphans.push(id);
     }
-    for (const other of activeLinks(this.#core)) this.#subscribe(turn, other, orphans, true);
+    for (const neighbour of activeLinks(this.#core)) this.#subscribe(turn, neighbour, orphans);
   }
 
   /**
    * Forwards a received message, or sends a local one.
    * @param from the link that delivered the message
    */
-  forward(turn: Turn, message: Extract<PeerMessage, EphemeralHeader>, from?: Link): void {
+  forward(turn: Turn, message: Extract<PeerMessage, TransientHeader>, from?: Link): void {
     const wanted = this.#get(turn, message.sender)?.wanted;
     // In a full mesh, every peer gets the message directly from the sender.
-    const isForAll = !from || message.hops > 1 || this.#core.isPartialView || !isFullMesh(this.#core);
-    const hops = message.hops + (from ? 1 : 0);
+    const hasReachedAll = from !== undefined && message.hops <= 1 && this.#isFullMesh();
+    const hops = from ? message.hops + 1 : message.hops;
     if (hops > MAX_HOPS) return;
     // A host sends its own heartbeats even on a congested link. Skipping them would hide its keys.
     const isUrgent = !from && message.type === 'hostAlive';
+    const needsQuota = from !== undefined && message.type === 'ackRequest';
     let bytes: Uint8Array | undefined;
     for (const link of activeLinks(this.#core)) {
-      if (link === from || !(wanted?.get(link) ?? isForAll) || !(isUrgent || canPush(link))) continue;
-      if (from && message.type === 'ackRequest' && !trySpend(link.quotas.relayed, turn.now, 1)) continue;
-      turn.sendBytes(link, (bytes ??= encodeMessage({ ...message, hops })));
+      if (link === from) continue;
+      const isWanted = wanted?.get(link) ?? !hasReachedAll;
+      if (!isWanted) continue;
+      if (!isUrgent && !canPush(link)) continue;
+      if (needsQuota && !trySpend(link.quotas.relayed, turn.now, 1)) continue;
+      bytes ??= encodeMessage({ ...message, hops });
+      turn.sendBytes(link, bytes);
     }
   }
 
+  #isFullMesh(): boolean {
+    return !this.#core.isPartialView && isFullMesh(this.#core);
+  }
+
   /** Returns the link on which a sender's messages arrive. A response takes that link back. */
-  getParent(sender: SessionId): Link | undefined {
+  getParent(sender: PeerSessionId): Link | undefined {
     return this.#senders.get(sender)?.parent;
   }
 
@@ -218,8 +236,9 @@ export class EphemeralBroadcast implements Component {
   wake(turn: Turn): void {
     if (turn.now < this.#compareAt) return;
     const links = activeLinks(this.#core);
-    const link = links[this.#nextLinkIndex++ % Math.max(1, links.length)];
-    const senders: [SessionId, number][] = [];
+    const link = links.length > 0 ? links[this.#nextLinkIndex % links.length] : undefined;
+    this.#nextLinkIndex++;
+    const senders: [PeerSessionId, number][] = [];
     let isActive = false;
     for (const [id, sender] of this.#senders) {
       if (turn.now - sender.at > QUIET_MS || sender.last === 0) continue;

@@ -51,9 +51,10 @@ export class BanList {
   }
 
   #add(key: string, now: number): void {
-    const previous = this.#scores.get(key);
-    const left = previous ? Math.max(0, previous.offences - Math.floor((now - previous.at) / DECAY_MS)) : 0;
-    this.#scores.set(key, { offences: left + 1, at: now });
+    const previous = this.#scores.get(key) ?? { offences: 0, at: now };
+    const forgiven = Math.floor((now - previous.at) / DECAY_MS);
+    const remaining = Math.max(0, previous.offences - forgiven);
+    this.#scores.set(key, { offences: remaining + 1, at: now });
   }
 
   /**
@@ -63,14 +64,15 @@ export class BanList {
    */
   getRemainingBanMs(link: Link, peer: PeerId, addresses: AddressBook, now: number): number {
     const host = getRemoteHost(link);
-    const peerBanMs = computeBanMs(this.#scores.get(toPeerKey(host, peer)), PEER_BAN, now);
+    const peerKey = toPeerKey(host, peer);
+    const peerBanMs = computeBanMs(this.#scores.get(peerKey), PEER_BAN, now);
     const hostBanMs = computeBanMs(this.#scores.get(host), HOST_BAN, now);
     if (peerBanMs === 0 && hostBanMs === 0) return 0;
     let isUnknown = link.direction === 'in';
     for (const { record, isVerified } of addresses.active()) {
       if (record.id !== peer && record.url !== link.url) continue;
       if (record.source !== 'gossip') return 0;
-      isUnknown &&= !isVerified;
+      if (isVerified) isUnknown = false;
     }
     return isUnknown ? Math.max(peerBanMs, hostBanMs) : peerBanMs;
   }
@@ -80,6 +82,7 @@ const toPeerKey = (host: string, peer: PeerId): string => `${peer} ${host}`;
 
 function computeBanMs(score: Score | undefined, { freeOffences, maxMs }: BanPolicy, now: number): number {
   if (!score || score.offences <= freeOffences) return 0;
-  const pause = Math.min(maxMs, FIRST_BAN_MS * 2 ** (score.offences - freeOffences - 1));
-  return Math.max(0, score.at + pause - now);
+  const earlierBans = score.offences - freeOffences - 1;
+  const banMs = Math.min(maxMs, FIRST_BAN_MS * 2 ** earlierBans);
+  return Math.max(0, score.at + banMs - now);
 }

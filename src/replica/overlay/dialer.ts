@@ -26,12 +26,20 @@ export function explainLastFailure(
   { record, claimedBy, lastFailure }: KnownAddress,
 ): LinkFailure | undefined {
   if (!lastFailure) return undefined;
+  const admittedKeys = options.trustStore?.state.members.size ?? 0;
   return explainLinkFailure(lastFailure, {
     url: record.url,
     peer: record.id ?? claimedBy?.peer,
     ownUrl: options.temporary ? null : options.url,
-    hasMembers: (options.trustStore?.state.members.size ?? 0) > 0,
+    hasMembers: admittedKeys > 0,
   });
+}
+
+/** Returns up to `count` addresses, earliest first. The addresses that are already due keep their order. */
+function takeEarliest(candidates: KnownAddress[], count: number, now: number): KnownAddress[] {
+  if (count <= 0) return [];
+  const getDialAt = ({ dueAt }: KnownAddress): number => Math.max(dueAt, now);
+  return candidates.sort((a, b) => getDialAt(a) - getDialAt(b)).slice(0, count);
 }
 
 /**
@@ -57,8 +65,10 @@ export class Dialer {
   wake(turn: Turn): number {
     const { addresses, random } = this.#core;
     const isRenewing = this.#core.isPartialView && turn.now >= this.#renewAt;
+    // The first renewal only starts the timer.
+    const needsExtraDial = isRenewing && this.#renewAt > 0;
     let next = Infinity;
-    for (const { record, dueAt } of this.#selectAddresses(turn.now, isRenewing && this.#renewAt > 0)) {
+    for (const { record, dueAt } of this.#selectAddresses(turn.now, needsExtraDial)) {
       if (dueAt > turn.now) {
         next = Math.min(next, dueAt);
       } else {
@@ -66,7 +76,7 @@ export class Dialer {
         turn.dial(record.url);
       }
     }
-    if (isRenewing) this.#renewAt = turn.now + RENEW_MS * (0.5 + random.float());
+    if (isRenewing) this.#renewAt = turn.now + random.jitter(RENEW_MS);
     return this.#core.isPartialView ? Math.min(next, this.#renewAt) : next;
   }
 
@@ -76,26 +86,30 @@ export class Dialer {
    */
   #selectAddresses(now: number, isRenewing: boolean): KnownAddress[] {
     const { addresses, options, random } = this.#core;
-    const dialing = [...addresses.active()].filter((known) => known.dialing);
+    const dialing = [...addresses.active()].filter((address) => address.dialing);
     const idle = [...addresses.idle(linkedPeers(this.#core))];
-    const takeEarliest = (candidates: KnownAddress[], count: number): KnownAddress[] =>
-      candidates.sort((a, b) => Math.max(a.dueAt, now) - Math.max(b.dueAt, now)).slice(0, Math.max(0, count));
     if (!this.#core.isPartialView) {
       const slots = Math.min(MAX_DIALS, options.links - activeLinks(this.#core).length);
-      return takeEarliest(idle, slots - dialing.length);
+      return takeEarliest(idle, slots - dialing.length, now);
     }
     random.shuffle(idle);
-    const isUrgent = (known: KnownAddress): boolean => this.#isUrgent(known);
-    const urgent = dialing.filter(isUrgent).length;
-    const missing = this.#countMissingLinks() - (dialing.length - urgent);
-    const others = idle.filter((known) => !isUrgent(known) && this.#isCandidate(known));
-    const isUnreachedSeed = (known: KnownAddress): boolean => this.#isUnreachedSeed(known);
-    const wanted = new Set([
-      ...takeEarliest(idle.filter(isUrgent), MAX_URGENT_DIALS - urgent),
-      ...takeEarliest(idle.filter(isUnreachedSeed), 1 - dialing.filter(isUnreachedSeed).length),
-      ...takeEarliest(others, Math.max(missing, Number(isRenewing))),
-    ]);
-    return [...wanted].slice(0, Math.max(0, MAX_DIALS - dialing.length));
+    const isUrgent = (address: KnownAddress): boolean => this.#isUrgent(address);
+    const urgentDials = dialing.filter(isUrgent).length;
+    const urgent = takeEarliest(idle.filter(isUrgent), MAX_URGENT_DIALS - urgentDials, now);
+
+    // Unreached seeds are dialled one at a time.
+    const isUnreachedSeed = (address: KnownAddress): boolean => this.#isUnreachedSeed(address);
+    const seeds = dialing.some(isUnreachedSeed) ? [] : takeEarliest(idle.filter(isUnreachedSeed), 1, now);
+
+    const regularDials = dialing.length - urgentDials;
+    let missing = this.#countMissingLinks() - regularDials;
+    if (isRenewing) missing = Math.max(missing, 1);
+    const candidates = idle.filter((address) => !isUrgent(address) && this.#isCandidate(address));
+    const regular = takeEarliest(candidates, missing, now);
+
+    const wanted = new Set([...urgent, ...seeds, ...regular]);
+    const freeSlots = Math.max(0, MAX_DIALS - dialing.length);
+    return [...wanted].slice(0, freeSlots);
   }
 
   /**
@@ -103,11 +117,9 @@ export class Dialer {
    * down.
    */
   #isUrgent({ record: { id, readmits } }: KnownAddress): boolean {
-    return (
-      readmits === true ||
-      this.#core.addresses.isPinned(id) ||
-      (id !== undefined && this.#liveness.isSuspect(id))
-    );
+    if (readmits) return true;
+    if (this.#core.addresses.isPinned(id)) return true;
+    return id !== undefined && this.#liveness.isSuspect(id);
   }
 
   /**
@@ -116,11 +128,14 @@ export class Dialer {
    * join only by being dialled.
    */
   #isUnreachedSeed({ record: { id, source } }: KnownAddress): boolean {
-    return source !== 'gossip' && (id === undefined || this.#liveness.isDown(id));
+    if (source === 'gossip') return false;
+    return id === undefined || this.#liveness.isDown(id);
   }
 
   #isCandidate({ record: { id, source } }: KnownAddress): boolean {
-    return source !== 'gossip' || id === undefined || !this.#liveness.isDown(id);
+    // A seed is dialled even if its peer is down.
+    if (source !== 'gossip') return true;
+    return id === undefined || !this.#liveness.isDown(id);
   }
 
   /** Returns how many parallel dials are needed to replace the missing links in a partial view. */
@@ -138,9 +153,10 @@ export class Dialer {
     const { addresses } = this.#core;
     this.#consecutiveFailures++;
     addresses.dialFailed(url, now);
-    const known = addresses.get(url);
-    if (!known) return;
-    const isUnreachable = known.failures >= (known.isVerified ? MAX_VERIFIED_FAILURES : 1);
-    if (known.record.temporary || (this.#core.isPartialView && isUnreachable)) addresses.forget(url);
+    const address = addresses.get(url);
+    if (!address) return;
+    const maxFailures = address.isVerified ? MAX_VERIFIED_FAILURES : 1;
+    const hasFailedTooOften = this.#core.isPartialView && address.failures >= maxFailures;
+    if (address.record.temporary || hasFailedTooOften) addresses.forget(url);
   }
 }

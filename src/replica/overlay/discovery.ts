@@ -49,11 +49,14 @@ export class Discovery {
   onConnected(now: number, link: Link, { url, peer }: Hello): void {
     if (!this.#core.options.discovery || this.#core.isPartialView) return;
     if (this.#pending.length === 0) this.#forwardAt = now + BATCH_DELAY_MS;
-    for (const at of [link.url, url]) {
-      const known = this.#core.addresses.get(at ?? '');
-      if (!known?.isUnannounced || known.record.removed || known.record.id !== peer) continue;
-      known.isUnannounced = false;
-      this.#pending.push(...toPeerAddresses(known));
+    for (const peerUrl of [link.url, url]) {
+      const address = this.#core.addresses.get(peerUrl ?? '');
+      if (!address?.isUnannounced) continue;
+      if (address.record.removed) continue;
+      // A peer must not spread the address of another peer by advertising it.
+      if (address.record.id !== peer) continue;
+      address.isUnannounced = false;
+      this.#pending.push(...toPeerAddresses(address));
     }
   }
 
@@ -64,9 +67,8 @@ export class Discovery {
     const batch = this.#pending.splice(0, MAX_ADDRESSES_PER_MESSAGE);
     for (const link of activeLinks(this.#core)) {
       const addresses = batch.filter(({ id }) => id !== link.hello?.peer);
-      if (addresses.length === 0 || !trySpend(link.quotas.addressesSent, turn.now, addresses.length)) {
-        continue;
-      }
+      if (addresses.length === 0) continue;
+      if (!trySpend(link.quotas.addressesSent, turn.now, addresses.length)) continue;
       turn.send(link, { type: 'peers', addresses });
     }
     return this.#pending.length === 0 ? Infinity : turn.now;
@@ -75,13 +77,20 @@ export class Discovery {
   /** Sends known addresses to a new neighbour. */
   share(turn: Turn, link: Link, hello: Hello): void {
     if (!this.#core.options.discovery) return;
-    const isPartialView = this.#core.isPartialView;
-    const addresses = isPartialView
-      ? [...this.sampleNeighbours(SHARED_ADDRESSES / 2, link), ...this.samplePassive(SHARED_ADDRESSES / 2)]
-      : [...this.#core.addresses.active()].flatMap(toPeerAddresses).filter(({ id }) => id !== hello.peer);
+    const addresses = this.#selectShared(link, hello);
     if (addresses.length > 0) {
       turn.send(link, { type: 'peers', addresses: addresses.slice(0, MAX_ADDRESSES) });
     }
+  }
+
+  #selectShared(link: Link, { peer }: Hello): PeerAddress[] {
+    if (this.#core.isPartialView) {
+      const neighbours = this.sampleNeighbours(SHARED_ADDRESSES / 2, link);
+      const passive = this.samplePassive(SHARED_ADDRESSES / 2);
+      return [...neighbours, ...passive];
+    }
+    const all = [...this.#core.addresses.active()].flatMap(toPeerAddresses);
+    return all.filter(({ id }) => id !== peer);
   }
 
   /** Picks up to `count` random neighbours among those that can be dialled, and returns their addresses. */
@@ -99,7 +108,8 @@ export class Discovery {
     const excluded = new Set(except.map(({ url }) => url));
     const idle = [...this.#core.addresses.idle(linkedPeers(this.#core))];
     const healthy = idle.filter(({ failures, record: { url, id } }) => {
-      return failures === 0 && !excluded.has(url) && id !== undefined && !this.#liveness.isDown(id);
+      if (failures > 0 || excluded.has(url)) return false;
+      return id !== undefined && !this.#liveness.isDown(id);
     });
     this.#core.random.shuffle(healthy);
     return healthy.flatMap(toPeerAddresses).slice(0, count);
@@ -109,11 +119,13 @@ export class Discovery {
   learn(from: Link, addresses: readonly PeerAddress[]): void {
     if (!this.#core.options.discovery) return;
     const limit = this.#view.getSampleLimit();
-    const usable = addresses.filter(
-      ({ url, id }) => id !== this.#core.self.peer && isCanonicalUrl(url) && isReachableFrom(from, url),
-    );
-    for (const { url, id, name } of usable) {
-      if (!this.#core.members.isBanned(id)) this.#core.addresses.learn(url, id, name, limit);
+    for (const { url, id, name } of addresses) {
+      if (id === this.#core.self.peer) continue;
+      if (!isCanonicalUrl(url)) continue;
+      // A loopback address from another machine would lead to this machine.
+      if (!isReachableFrom(from, url)) continue;
+      if (this.#core.members.isBanned(id)) continue;
+      this.#core.addresses.learn(url, id, name, limit);
     }
   }
 }
@@ -127,7 +139,8 @@ export function toAddresses(
   id: PeerId | undefined,
   name: string | undefined,
 ): PeerAddress[] {
-  return typeof url !== 'string' || id === undefined ? [] : [{ url, id, name: name ?? '' }];
+  if (typeof url !== 'string' || id === undefined) return [];
+  return [{ url, id, name: name ?? '' }];
 }
 
 const toPeerAddresses = ({ record: { url, id, name, temporary } }: KnownAddress): PeerAddress[] =>

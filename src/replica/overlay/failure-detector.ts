@@ -93,6 +93,7 @@ export class FailureDetector implements Liveness {
     if (!hello) return;
     const { peer, name } = hello;
     const previous = this.#suspected.get(peer);
+    // The peer has been silent since it was last suspected, so that suspicion still applies.
     if (previous && previous.since > heardAt) return;
     this.#suspected.delete(peer);
     const [oldest] = this.#suspected.keys();
@@ -141,16 +142,18 @@ export class FailureDetector implements Liveness {
   }
 
   #isHeard({ peer, since }: Suspicion): boolean {
-    return (findLink(this.#core, peer)?.heardAt ?? -Infinity) >= since;
+    const link = findLink(this.#core, peer);
+    return link !== undefined && link.heardAt >= since;
   }
 
   /** Responds to a probe with the time since this peer last heard from the suspect. */
   onProbe(turn: Turn, link: Link, { id, peer }: Probe): void {
     const awake = this.#core.pauses.toAwakeTime(turn.now);
-    const other = findLink(this.#core, peer);
+    const suspectLink = findLink(this.#core, peer);
     const isSelf = peer === this.#core.self.peer;
-    const heardAt = isSelf ? awake : (other?.heardAt ?? this.#suspected.get(peer)?.heardAt);
-    if (other && awake - other.heardAt > RECENT_MS) this.#heartbeat.ping(turn, other);
+    const lastContact = suspectLink ?? this.#suspected.get(peer);
+    const heardAt = isSelf ? awake : lastContact?.heardAt;
+    if (suspectLink && awake - suspectLink.heardAt > RECENT_MS) this.#heartbeat.ping(turn, suspectLink);
     const heardMsAgo = heardAt === undefined ? null : Math.max(0, Math.round(awake - heardAt));
     turn.send(link, { type: 'probed', id, peer, heardMsAgo });
   }
@@ -160,16 +163,21 @@ export class FailureDetector implements Liveness {
     if (link.pendingProbes === 0) return 'unsolicited';
     link.pendingProbes--;
     const round = this.#suspected.get(peer)?.round;
-    if (round?.id !== id || !round.waiting.delete(link.id)) return undefined;
+    // The round has ended.
+    if (round?.id !== id) return undefined;
+    // Each probed neighbour counts once.
+    if (!round.waiting.has(link.id)) return undefined;
+    round.waiting.delete(link.id);
     round.answers++;
     if (heardMsAgo !== null) round.heardAt.push(this.#core.pauses.toAwakeTime(turn.now) - heardMsAgo);
     return undefined;
   }
 
   dialFailed(url: string): void {
-    const known = this.#core.addresses.get(url);
-    const peer = known?.isVerified === true ? known.record.id : undefined;
-    const suspicion = peer === undefined ? undefined : this.#suspected.get(peer);
+    const address = this.#core.addresses.get(url);
+    // An unverified address may be forged, so its failure proves nothing about the peer.
+    if (!address?.isVerified || address.record.id === undefined) return;
+    const suspicion = this.#suspected.get(address.record.id);
     if (suspicion) suspicion.isUnreachable = true;
   }
 
@@ -180,13 +188,18 @@ export class FailureDetector implements Liveness {
     let next = Infinity;
     for (const suspicion of this.#suspected.values()) {
       const { peer, down } = suspicion;
-      const isOver = this.#isHeard(suspicion) || (down && down.until <= awake);
-      if (isOver) this.#suspected.delete(peer);
-      else next = Math.min(next, down?.until ?? this.#advance(turn, suspicion, awake));
+      const hasVerdictExpired = down !== undefined && down.until <= awake;
+      if (this.#isHeard(suspicion) || hasVerdictExpired) {
+        this.#suspected.delete(peer);
+        continue;
+      }
+      const dueAt = down ? down.until : this.#advance(turn, suspicion, awake);
+      next = Math.min(next, dueAt);
     }
     return pauses.toMonotonicTime(next);
   }
 
+  /** Finishes or starts a probe round if that is due, and returns the awake time of the next step. */
   #advance(turn: Turn, suspicion: Suspicion, awake: number): number {
     const { peer, name, round } = suspicion;
     if (round && getRoundEnd(round) <= awake) this.#finishProbeRound(turn, suspicion, round, awake);
@@ -196,7 +209,7 @@ export class FailureDetector implements Liveness {
       turn.log(
         'info',
         'link-broken',
-        `the link to ${name} is silent, but other peers still reach it; redialling`,
+        `the link to ${name} is silent, but suspectLink peers still reach it; redialling`,
         { peer },
       );
       turn.close(link, 'link is broken: other peers still reach the peer');
@@ -208,7 +221,8 @@ export class FailureDetector implements Liveness {
       suspicion.round = this.#startProbeRound(turn, peer);
       suspicion.roundAt = awake;
     }
-    return Math.min(suspicion.round ? getRoundEnd(suspicion.round) : awake + FIRST_PAUSE_MS, closeAt);
+    const nextStepAt = suspicion.round ? getRoundEnd(suspicion.round) : awake + FIRST_PAUSE_MS;
+    return Math.min(nextStepAt, closeAt);
   }
 
   /**
@@ -225,7 +239,8 @@ export class FailureDetector implements Liveness {
     random.shuffle(witnesses);
     const waiting = new Set<LinkId>();
     for (const link of witnesses) {
-      if (waiting.size === INDIRECT_PROBES || !trySpend(link.quotas.probesSent, turn.now, 1)) continue;
+      if (waiting.size === INDIRECT_PROBES) break;
+      if (!trySpend(link.quotas.probesSent, turn.now, 1)) continue;
       link.pendingProbes++;
       waiting.add(link.id);
       turn.send(link, { type: 'probe', id, peer });
@@ -265,11 +280,13 @@ export class FailureDetector implements Liveness {
    */
   #scheduleLinkClose(suspicion: Suspicion, heardAt: number, awake: number): void {
     const link = findLink(this.#core, suspicion.peer);
-    if (!link?.ping || suspicion.closeAt < Infinity) return;
+    // Only an unanswered ping shows that the link is silent.
+    if (!link?.ping) return;
+    // Do not postpone a close that is already scheduled.
+    if (suspicion.closeAt < Infinity) return;
     const timeoutMs = this.#heartbeat.timeoutMs(link);
-    if (heardAt > Math.max(link.ping.awakeAt, link.heardAt) + timeoutMs) {
-      suspicion.closeAt = awake + timeoutMs;
-    }
+    const timedOutAt = Math.max(link.ping.awakeAt, link.heardAt) + timeoutMs;
+    if (heardAt > timedOutAt) suspicion.closeAt = awake + timeoutMs;
   }
 
   /**
@@ -277,10 +294,14 @@ export class FailureDetector implements Liveness {
    * known addresses are unreachable.
    */
   #isExpired({ peer, deadline }: Suspicion, awake: number): boolean {
-    if (awake < deadline || findLink(this.#core, peer)) return false;
+    if (awake < deadline) return false;
+    if (findLink(this.#core, peer)) return false;
+    // A dial that hangs or never starts delays the verdict by one timeout at most.
     if (awake >= deadline + this.#core.options.pingTimeoutMs) return true;
     for (const { record, failures, dialing } of this.#core.addresses.active()) {
-      if (record.id === peer && (dialing || failures === 0)) return false;
+      if (record.id !== peer) continue;
+      // The suspect may still answer at this address.
+      if (dialing || failures === 0) return false;
     }
     return true;
   }
@@ -289,7 +310,9 @@ export class FailureDetector implements Liveness {
     const { members } = this.#core;
     const { peer, name, heardAt, isUnreachable } = suspicion;
     const witnesses = result.kind === 'silent' ? result.witnesses : 0;
-    const isConfirmed = witnesses > 0 || (result.kind === 'unknown' && isUnreachable);
+    // A failed dial decides only if the neighbours respond, but know nothing about the suspect.
+    const isConfirmedByDial = result.kind === 'unknown' && isUnreachable;
+    const isConfirmed = witnesses > 0 || isConfirmedByDial;
     const wasKnown = members.isDown(peer);
     if (isConfirmed) turn.emit({ kind: 'down', peer });
     this.#markDown(suspicion, awake);
@@ -298,7 +321,7 @@ export class FailureDetector implements Liveness {
     // If other peers have already detected and logged this failure, log it only at `debug` level. The failure
     // may be old enough that those peers no longer remember the suspect.
     if (wasKnown) {
-      turn.log('debug', 'peer-down', `${message}; already reported by other peers`, fields);
+      turn.log('debug', 'peer-down', `${message}; already reported by suspectLink peers`, fields);
     } else if (isConfirmed) {
       const isMember = members.isDown(peer);
       const waiting = isMember ? '; tombstone collection waits for it' : '';
@@ -361,8 +384,9 @@ export type ProbeResult =
  */
 export function evaluateRound({ heardAt, answers }: ProbeRound, since: number): ProbeResult {
   const times = [...heardAt].sort((a, b) => a - b);
-  const lower = times[(times.length - 1) >> 1];
-  const upper = times[times.length >> 1];
+  const middle = (times.length - 1) / 2;
+  const lower = times[Math.floor(middle)];
+  const upper = times[Math.ceil(middle)];
   if (lower === undefined || upper === undefined) return { kind: answers > 0 ? 'unknown' : 'unanswered' };
   if (lower > since) return { kind: 'heard', heardAt: lower };
   return upper > since ? { kind: 'split' } : { kind: 'silent', witnesses: times.length };

@@ -17,27 +17,54 @@ const MAX_REFUSED_PEERS = 16;
 export const hasData = ({ buckets }: ReplicaCore): boolean =>
   [...buckets.values()].some(({ name, vector }) => !isSystemBucket(name) && vector.size > 0);
 
-export const reportsData = ({ buckets }: Hello): boolean =>
-  buckets.some(
-    ({ bucket, vectorHash }) =>
-      !isSystemBucket(bucket) && !equalBytes(vectorHash, new VersionVector().hash()),
+export function reportsData({ buckets }: Hello): boolean {
+  const emptyHash = new VersionVector().hash();
+  return buckets.some(
+    ({ bucket, vectorHash }) => !isSystemBucket(bucket) && !equalBytes(vectorHash, emptyHash),
   );
+}
 
 /** Whether this peer is in no cluster yet: it has no writes of other peers, and no neighbour with data. */
-export const isUnjoined = ({ generation, isRecovered, buckets, links, writerId }: ReplicaCore): boolean =>
-  !generation &&
-  isRecovered &&
-  [...buckets.values()].every(
-    ({ name, vector }) => isSystemBucket(name) || vector.size === Math.min(1, vector.get(writerId).length),
-  ) &&
-  [...links.values()].every(({ hello, closing }) => !hello || closing || !reportsData(hello));
+export function isUnjoined({ generation, isRecovered, buckets, links, writerId }: ReplicaCore): boolean {
+  if (generation || !isRecovered) return false;
+  for (const { name, vector } of buckets.values()) {
+    if (isSystemBucket(name)) continue;
+    const hasOwnWrites = vector.get(writerId).length > 0;
+    const otherWriters = hasOwnWrites ? vector.size - 1 : vector.size;
+    if (otherWriters > 0) return false;
+  }
+  for (const { hello, closing } of links.values()) {
+    if (hello && !closing && reportsData(hello)) return false;
+  }
+  return true;
+}
 
 /**
  * Returns the `emptyAt` field of a `hello`. A new peer may write before its first handshake. It can still
  * join a generation if it started empty after the backup was taken, because it has no data of the old cluster.
  */
-export const findEmptyAt = (core: ReplicaCore): number | undefined =>
-  hasData(core) && isUnjoined(core) ? (core.emptyAt ?? undefined) : undefined;
+export function findEmptyAt(core: ReplicaCore): number | undefined {
+  if (!hasData(core) || !isUnjoined(core)) return undefined;
+  return core.emptyAt ?? undefined;
+}
+
+/** Whether this peer may join the generation of the peer on `link`. */
+function mayAdopt(core: ReplicaCore, link: Link, generation: Generation): boolean {
+  // A peer with the role `member` could otherwise separate a new admin from its cluster.
+  const hasMemberRole = core.options.trustStore?.state.isRestricted ?? false;
+  if (isRestricted(core, link) && !hasMemberRole) return false;
+  if (!isUnjoined(core)) return false;
+  return !hasData(core) || wasEmptyAfter(core.emptyAt, generation.createdAt);
+}
+
+/** Whether the remote peer is new, and will therefore join the local generation. */
+function willRemoteAdopt({ generation }: ReplicaCore, hello: Hello): boolean {
+  if (!generation || hello.generation) return false;
+  return !reportsData(hello) || wasEmptyAfter(hello.emptyAt, generation.createdAt);
+}
+
+const wasEmptyAfter = (emptyAt: number | null | undefined, time: number): boolean =>
+  typeof emptyAt === 'number' && emptyAt > time;
 
 /**
  * Compares the generation in a `hello` with the local one, and adopts it if this peer is new. A remote peer
@@ -47,29 +74,20 @@ export const findEmptyAt = (core: ReplicaCore): number | undefined =>
 export function checkGeneration(core: ReplicaCore, turn: Turn, link: Link, hello: Hello): string | undefined {
   const { generation, peer, name, url } = hello;
   const dialled = link.url ?? url;
-  core.refusedPeers = core.refusedPeers.filter(
-    (other) => other.id !== peer && (other.url === null || (other.url !== dialled && other.url !== url)),
-  );
-  // A peer with the role `member` could otherwise separate a new admin from its cluster.
-  const isCredible = !isRestricted(core, link) || core.options.trustStore?.state.isRestricted === true;
-  if (
-    generation &&
-    isCredible &&
-    isUnjoined(core) &&
-    (!hasData(core) || (core.emptyAt ?? 0) > generation.createdAt)
-  ) {
-    adopt(core, turn, link, generation);
-  }
+  // This handshake replaces any earlier refusal of the same peer or address.
+  core.refusedPeers = core.refusedPeers.filter((refused) => {
+    const hasSameUrl = refused.url !== null && [dialled, url].includes(refused.url);
+    return refused.id !== peer && !hasSameUrl;
+  });
+  if (generation && mayAdopt(core, link, generation)) adopt(core, turn, link, generation);
   if (generation?.id === core.generation?.id) return undefined;
-  const mayAdopt = !reportsData(hello) || (hello.emptyAt ?? 0) > (core.generation?.createdAt ?? 0);
-  if (!generation && mayAdopt) return undefined;
+  if (willRemoteAdopt(core, hello)) return undefined;
   const reason =
     `${name} ${describeData(generation)}, but ${core.options.name} ${describeData(core.generation)}; ` +
     'stop the peer with the unwanted data, and empty its data directory';
-  const until = turn.now + REPORT_MS + core.options.dialBackoffMs[1];
-  core.refusedPeers = [...core.refusedPeers, { id: peer, name, url: dialled, reason, until }].slice(
-    -MAX_REFUSED_PEERS,
-  );
+  const [, maxBackoffMs] = core.options.dialBackoffMs;
+  const refused = { id: peer, name, url: dialled, reason, until: turn.now + REPORT_MS + maxBackoffMs };
+  core.refusedPeers = [...core.refusedPeers, refused].slice(-MAX_REFUSED_PEERS);
   return reason;
 }
 

@@ -12,6 +12,8 @@ import { countWritesFromOthers } from '../sync/remote-vectors.js';
  */
 const MAX_PING_INTERVALS = 4;
 const MIN_CHECK_INTERVAL_MS = 1_000;
+/** This many response timeouts fit in `pingTimeoutMs`, which leaves time for two pings and the probes. */
+const TIMEOUTS_PER_VERDICT = 4;
 /** The minimum interval between warnings about the local clock. */
 const CLOCK_WARNING_MS = 60_000;
 
@@ -51,9 +53,10 @@ export class Heartbeat {
   /** Pings a link ahead of its schedule, unless a ping is pending or recent. */
   check(turn: Turn, id: LinkId): void {
     const link = this.#core.links.get(id);
-    if (link?.hello && !link.closing && !link.ping && turn.now - link.pingSentAt >= MIN_CHECK_INTERVAL_MS) {
-      this.ping(turn, link);
-    }
+    if (!link?.hello || link.closing) return;
+    if (link.ping) return;
+    if (turn.now - link.pingSentAt < MIN_CHECK_INTERVAL_MS) return;
+    this.ping(turn, link);
   }
 
   /** Sends the pings that are due and handles timeouts. Returns the next wake time. */
@@ -112,8 +115,7 @@ export class Heartbeat {
 
   /** Returns the adaptive response timeout of a link. */
   timeoutMs({ rtt }: Link): number {
-    // Cap the timeout, so that two pings and the indirect probes all fit within `pingTimeoutMs`.
-    return rtt.timeoutMs(this.#core.options.pingTimeoutMs / 4);
+    return rtt.timeoutMs(this.#core.options.pingTimeoutMs / TIMEOUTS_PER_VERDICT);
   }
 
   /**
@@ -138,16 +140,20 @@ export class Heartbeat {
   onPong(turn: Turn, link: Link, message: Pong): void {
     if (link.ping?.id !== message.id) return;
     link.rttMs = Math.max(0, turn.now - link.ping.sentAt);
-    link.rtt.addSample(Math.max(0, this.#core.pauses.toAwakeTime(turn.now) - link.ping.awakeAt));
+    const awake = this.#core.pauses.toAwakeTime(turn.now);
+    link.rtt.addSample(Math.max(0, awake - link.ping.awakeAt));
     link.confirmedWrites = link.ping.writeCount;
     link.ping = undefined;
-    link.clock = { lead: message.clock + link.rttMs / 2 - turn.now, gap: turn.wall - turn.now };
+    const remoteWall = message.clock + link.rttMs / 2;
+    link.clock = { lead: remoteWall - turn.now, gap: turn.wall - turn.now };
   }
 
   #checkClockSkew(turn: Turn): void {
     const { maxClockDriftMs } = this.#core.options;
     const offset = getClockOffset(this.#core, turn);
-    if (Math.abs(offset) <= maxClockDriftMs / 2 || turn.now - this.#clockWarnedAt < CLOCK_WARNING_MS) return;
+    // Warn at half of the limit, before writes are rejected.
+    if (Math.abs(offset) <= maxClockDriftMs / 2) return;
+    if (turn.now - this.#clockWarnedAt < CLOCK_WARNING_MS) return;
     this.#clockWarnedAt = turn.now;
     const refused = Math.abs(offset) > maxClockDriftMs ? '; writes are rejected until it is corrected' : '';
     const seconds = Math.round(Math.abs(offset) / 1000);

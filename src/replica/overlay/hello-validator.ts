@@ -65,7 +65,8 @@ export class HelloValidator {
     for (const { name, vector } of large) {
       link.patches.pending.set(name, vector.clone());
     }
-    const zone = (link.zone = this.#core.placement.getLabels(self.peer)['zone']);
+    const { zone } = this.#core.placement.getLabels(self.peer);
+    link.zone = zone;
     const emptyAt = findEmptyAt(this.#core);
     return {
       type: 'hello',
@@ -108,8 +109,9 @@ export class HelloValidator {
     if (link.identity?.isGuest && !hello.temporary) {
       return { code: 'PEER_REFUSED', reason: 'the peer was admitted as a temporary peer' };
     }
-    if (link.url !== undefined && addresses.identify(link.url, hello.peer, hello.name)) {
-      turn.emit({ kind: 'readmitted', peer: hello.peer });
+    if (link.url !== undefined) {
+      const isReadmitted = addresses.identify(link.url, hello.peer, hello.name);
+      if (isReadmitted) turn.emit({ kind: 'readmitted', peer: hello.peer });
     }
     if (addresses.isRemoved(hello.url, hello.peer) || members.isBanned(hello.peer)) {
       return rejectRemoved(this.#core.options.name);
@@ -132,18 +134,22 @@ export class HelloValidator {
     const trust = this.#core.options.trustStore?.state;
     if (!trust) return undefined;
     if (identity && !isTrusted(trust, identity)) return EVICTED;
-    if (identity) return hello && usesForeignId(this.#core, link, hello) ? FOREIGN_ID : undefined;
+    if (!hello) return undefined;
+    if (identity) return usesForeignId(this.#core, link, hello) ? FOREIGN_ID : undefined;
     // The link is not authenticated, so use the remote peer's name to guess whether that peer is now a member
     // of the secure cluster. A wrong guess only costs a redial.
-    return hello && [...trust.members.values()].includes(hello.name) ? UPGRADE_TO_TLS : undefined;
+    const admittedNames = [...trust.members.values()];
+    return admittedNames.includes(hello.name) ? UPGRADE_TO_TLS : undefined;
   }
 
   /** Warns if two peers advertise the same URL, which an operator must fix. */
   reportDuplicateUrl(turn: Turn, { url, peer, name }: Hello): void {
     if (url === null) return;
     const isOwnUrl = url === this.#core.options.url;
-    const other = activeLinks(this.#core).find((one) => one.hello?.url === url && one.hello.peer !== peer);
-    const duplicate = isOwnUrl ? 'this peer' : other?.hello?.name;
+    const linkWithSameUrl = activeLinks(this.#core).find(
+      ({ hello }) => hello?.url === url && hello.peer !== peer,
+    );
+    const duplicate = isOwnUrl ? 'this peer' : linkWithSameUrl?.hello?.name;
     if (duplicate === undefined) return;
     const message = `${name} and ${duplicate} both advertise ${url}; give each peer its own advertise setting, so that other peers can reach both`;
     turn.log(this.#logThrottle.level(peer, url, turn.now), 'duplicate-advertised-url', message, {

@@ -36,8 +36,9 @@ export class HolderLinks {
     this.#version = this.#currentVersion;
     this.#dueAt = now + UPDATE_MS;
     const pinned = new Map<PeerId, AnnouncedCopy>();
-    for (const name of isPartialView ? buckets.keys() : []) {
-      const holders = placement.isPlaced(name) ? placement.listCopies(name).filter((one) => !one.isDown) : [];
+    for (const name of buckets.keys()) {
+      if (!isPartialView || !placement.isPlaced(name)) continue;
+      const holders = placement.listCopies(name).filter((copy) => !copy.isDown);
       for (const holder of selectRingNeighbours(holders, self.peer)) pinned.set(holder.peer, holder);
     }
     addresses.pin('@holders', [...pinned.values()]);
@@ -54,15 +55,17 @@ export function selectRingNeighbours<H extends Pick<AnnouncedCopy, 'peer' | 'url
   self: PeerId,
 ): H[] {
   const ring = holders.filter(({ url }) => url !== null);
+  const offsets = RING_OFFSETS.filter((offset) => offset <= ring.length);
+  // Lists the holders that a peer dials, given the index of the next holder on the ring.
   const listTargets = (successor: number): H[] =>
-    RING_OFFSETS.flatMap((offset) =>
-      offset > ring.length ? [] : (ring[(successor + offset - 1) % ring.length] ?? []),
-    );
-  const neighbours = listTargets(ring.filter(({ peer }) => peer <= self).length);
+    offsets.map((offset) => ring[(successor + offset - 1) % ring.length] as H);
+  const ownSuccessor = ring.filter(({ peer }) => peer <= self).length;
+  const neighbours = listTargets(ownSuccessor);
   let successor = 0;
   for (const holder of holders) {
     if (holder.url !== null) successor++;
-    if (listTargets(successor).some(({ peer }) => peer === self)) neighbours.push(holder);
+    const dialsSelf = listTargets(successor).some(({ peer }) => peer === self);
+    if (dialsSelf) neighbours.push(holder);
   }
   return neighbours.filter(({ peer }) => peer !== self);
 }

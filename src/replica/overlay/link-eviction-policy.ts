@@ -15,6 +15,8 @@ export const NEW_LINK_MS = 5_000;
  * seconds.
  */
 const EVICTION_RATE: Rate = { burst: 16, perMs: 1 / 2_000 };
+/** The share of a partial view that is reserved for peers without a dialable address. */
+const UNDIALABLE_SHARE = 0.25;
 
 /** The target and the maximum number of links in a partial view. */
 export interface ViewLimits {
@@ -55,7 +57,9 @@ export class LinkEvictionPolicy {
   countLinks(all: readonly Link[]): number {
     const active = this.listUnpinned(all);
     const undialable = active.filter((link) => !canBeDialled(link)).length;
-    return active.length - Math.max(0, undialable - Math.floor(this.#limits.degree / 4));
+    const reservedSlots = Math.floor(UNDIALABLE_SHARE * this.#limits.degree);
+    const dialable = active.length - undialable;
+    return dialable + Math.min(undialable, reservedSlots);
   }
 
   /** Returns the link to close to make room for a new link, or `undefined` if no link may be closed. */
@@ -64,16 +68,18 @@ export class LinkEvictionPolicy {
     const isUrgent =
       hello.links === 0 || link.direction === 'out' || this.#core.addresses.isPinned(hello.peer);
     const { dialable, undialable } = this.#listEvictable(active);
-    if (undialable.length > 0 && (isUrgent || canBeDialled(link, hello))) {
-      return trySpend(this.#undialableEvictions, now, 1) ? random.pick(undialable) : undefined;
+    const outranksUndialable = isUrgent || canBeDialled(link, hello);
+    if (outranksUndialable && undialable.length > 0) {
+      if (!trySpend(this.#undialableEvictions, now, 1)) return undefined;
+      return random.pick(undialable);
     }
-    const victims = this.#preferEstablished(
-      dialable.length > 0 ? dialable : this.#listDiscovered(active).dialable,
-      now,
-    );
-    return isUrgent && victims.length > 0 && trySpend(this.#evictions, now, 1)
-      ? random.pick(victims)
-      : undefined;
+    // The remote peer has other links, so it can look for a free slot elsewhere.
+    if (!isUrgent) return undefined;
+    // The oldest links lose their protection if there are no others.
+    const candidates = dialable.length > 0 ? dialable : this.#listDiscovered(active).dialable;
+    if (candidates.length === 0) return undefined;
+    if (!trySpend(this.#evictions, now, 1)) return undefined;
+    return random.pick(this.#preferEstablished(candidates, now));
   }
 
   /** Returns a random link to close if this peer has too many links, and `undefined` otherwise. */
@@ -94,10 +100,10 @@ export class LinkEvictionPolicy {
   #listEvictable(active: readonly Link[]): LinksByDialability {
     const { degree } = this.#limits;
     const { dialable, undialable } = this.#listDiscovered(active);
-    return {
-      dialable: dialable.slice(Math.floor(degree / 2)),
-      undialable: undialable.slice(Math.max(1, Math.floor(degree / 4))),
-    };
+    // The oldest links of each kind are protected.
+    const protectedDialable = Math.floor(degree / 2);
+    const protectedUndialable = Math.max(1, Math.floor(UNDIALABLE_SHARE * degree));
+    return { dialable: dialable.slice(protectedDialable), undialable: undialable.slice(protectedUndialable) };
   }
 
   /** Returns the unpinned links, oldest first. Links to seed peers are left out. */
@@ -126,5 +132,5 @@ interface LinksByDialability {
   readonly undialable: Link[];
 }
 
-const canBeDialled = ({ url, hello }: Link, introduced = hello): boolean =>
-  url !== undefined || typeof introduced?.url === 'string';
+const canBeDialled = (link: Link, hello = link.hello): boolean =>
+  link.url !== undefined || typeof hello?.url === 'string';

@@ -136,9 +136,8 @@ export class Overlay implements Component {
       // A single violation can be an accident, so the link is closed only when its violation budget is used
       // up.
       violation: (turn, { link, what, weight }) => {
-        if (!link.violationBudget.spend(turn.now, weight) && !link.closing) {
-          this.#ban(turn, link, `repeated abuse: ${what}`);
-        }
+        const isTolerated = link.violationBudget.spend(turn.now, weight);
+        if (!isTolerated && !link.closing) this.#ban(turn, link, `repeated abuse: ${what}`);
       },
       malformed: (turn, { link, reason }) => this.#ban(turn, link, `malformed message: ${reason}`),
       linksPinned: (_turn, { bucket, peers }) =>
@@ -154,6 +153,7 @@ export class Overlay implements Component {
     core.tables.register('links', core.options.links, () => activeLinks(core).length);
   }
 
+  /** Wraps each handler of a table, so that it clears the cached wake time. */
   #withReschedule<T extends Table>(table: T): T {
     const wrapped = Object.entries(table).map(([kind, handle]) => [
       kind,
@@ -197,26 +197,28 @@ export class Overlay implements Component {
   }
 
   #recheckTrust(turn: Turn, link: Link): void {
-    const rejection = link.closing ? undefined : this.#validator.checkTrust(link);
+    if (link.closing) return;
+    const rejection = this.#validator.checkTrust(link);
     if (rejection) this.#refuse(turn, link, rejection.code, rejection.reason, rejection.level);
   }
 
   #onHello(turn: Turn, link: Link, received: Hello): void {
     if (link.hello) throw new MalformedMessage('duplicate hello');
-    // Treat an invalid URL as no URL. Ignore the URL of a temporary peer, so that it is never stored, shared
-    // or offered to clients.
-    const url = received.temporary ? null : (received.url ?? link.identity?.url ?? null);
-    const hello = { ...received, url: url !== null && isCanonicalUrl(url) ? url : null };
+    const hello = { ...received, url: getUsableUrl(link, received) };
     const rejection = this.#validator.checkHello(turn, link, hello);
     if (rejection) {
       const level = rejection.level ?? this.#logThrottle.level(hello.peer, rejection.code, turn.now);
-      return this.#refuse(turn, link, rejection.code, rejection.reason, level);
+      this.#refuse(turn, link, rejection.code, rejection.reason, level);
+      return;
     }
     if (link.url !== undefined) this.#core.addresses.dialAnswered(link.url);
     if (hello.url !== null) this.#core.addresses.onClaimed(hello.url, hello.peer, hello.name);
     this.#discovery.learn(link, toAddresses(hello.url, hello.peer, hello.name));
-    const others = [...this.#core.links.values()].filter((l) => l.hello?.peer === hello.peer && !l.closing);
-    if (others.length === 0 && !this.#ensureSlot(turn, link, hello)) return;
+    const existingLinks = [...this.#core.links.values()].filter(
+      (existing) => existing.hello?.peer === hello.peer && !existing.closing,
+    );
+    // A second link to the same peer needs no slot, because only one of the two will remain.
+    if (existingLinks.length === 0 && !this.#ensureSlot(turn, link, hello)) return;
     link.hello = hello;
     link.partialViewPeers = hello.partialViewPeers;
     this.#validator.reportDuplicateUrl(turn, hello);
@@ -226,16 +228,16 @@ export class Overlay implements Component {
       this.#core.addresses.setTemporary(link.url, hello.temporary === true);
     }
     this.#discovery.onConnected(turn.now, link, hello);
-    for (const duplicate of findDuplicateLinks(link, others, this.#core.self.peer)) {
-      const isOtherSession = duplicate.hello?.session !== hello.session;
-      if (isOtherSession) {
+    for (const duplicate of findDuplicateLinks(link, existingLinks, this.#core.self.peer)) {
+      const isOtherProcess = duplicate.hello?.session !== hello.session;
+      if (isOtherProcess) {
         this.#refuse(turn, duplicate, 'REPLACED', 'another process uses the same peer id', 'debug');
       } else {
         this.#refuse(turn, duplicate, 'DUPLICATE', 'duplicate link to the same peer', 'debug');
       }
       if (duplicate !== link) turn.emit({ kind: 'unlinked', link: duplicate });
     }
-    if (!link.closing) this.#activate(turn, link, hello, others);
+    if (!link.closing) this.#activate(turn, link, hello, existingLinks);
   }
 
   /**
@@ -244,15 +246,15 @@ export class Overlay implements Component {
    */
   #ensureSlot(turn: Turn, link: Link, hello: Hello): boolean {
     const slot = this.views.findSlot(link, hello, turn.now);
-    if (slot === false) {
+    if (slot === 'full') {
       // Send the rejected peer other addresses to try.
       this.#discovery.share(turn, link, hello);
       const level = this.#core.isPartialView ? 'debug' : undefined;
       this.#refuse(turn, link, 'OVERLOADED', 'this peer has reached its link limit', level);
-    } else if (slot !== true) {
+    } else if (slot !== 'free') {
       this.#evictLink(turn, slot);
     }
-    return slot !== false;
+    return slot !== 'full';
   }
 
   #evictLink(turn: Turn, link: Link): void {
@@ -260,8 +262,8 @@ export class Overlay implements Component {
   }
 
   /** Makes this link the active link to its peer, replacing any older link. */
-  #activate(turn: Turn, link: Link, hello: Hello, others: readonly Link[]): void {
-    if (others.length === 0) {
+  #activate(turn: Turn, link: Link, hello: Hello, existingLinks: readonly Link[]): void {
+    if (existingLinks.length === 0) {
       turn.log(this.#pickLogLevel(this.#connectLogBudget, turn), 'connected', `connected to ${hello.name}`, {
         peer: hello.peer,
         url: hello.url ?? link.remote,
@@ -323,10 +325,10 @@ export class Overlay implements Component {
   }
 
   #recordFailure(url: string, failed: FailedLink): LinkFailure | undefined {
-    const known = this.#core.addresses.get(url);
-    if (!known) return undefined;
-    known.lastFailure = failed;
-    return explainLastFailure(this.#core, known);
+    const address = this.#core.addresses.get(url);
+    if (!address) return undefined;
+    address.lastFailure = failed;
+    return explainLastFailure(this.#core, address);
   }
 
   #ban(turn: Turn, link: Link, reason: string): void {
@@ -347,7 +349,8 @@ export class Overlay implements Component {
     turn.emit({ kind: 'unlinked', link });
     const successor = findLink(this.#core, hello.peer);
     if (successor) {
-      return turn.emit({ kind: 'resumed', link: successor, isOlder: successor.openedAt <= link.openedAt });
+      turn.emit({ kind: 'resumed', link: successor, isOlder: successor.openedAt <= link.openedAt });
+      return;
     }
     const isUsual = this.#core.isPartialView && PARTIAL_VIEW_GOODBYES.has(link.goodbye ?? '');
     if (!isUsual && !hello.temporary) {
@@ -370,12 +373,12 @@ export class Overlay implements Component {
   #onDialFailed(turn: Turn, url: string, reason: string): void {
     this.failureDetector.dialFailed(url);
     this.#dialer.failed(url, turn.now);
-    const known = this.#core.addresses.get(url);
-    const previous = known && explainLastFailure(this.#core, known);
+    const address = this.#core.addresses.get(url);
+    const previous = address && explainLastFailure(this.#core, address);
     const { message = reason, cause, fix } = this.#recordFailure(url, { reason }) ?? {};
     // An unverified address in a partial view has already left the address book, and is never logged at `info`.
-    const isFirst = known?.failures === 1;
-    const isUnverified = known?.record.source === 'gossip' && !known.isVerified;
+    const isFirst = address?.failures === 1;
+    const isUnverified = address?.record.source === 'gossip' && !address.isVerified;
     let level: 'info' | 'debug' = 'debug';
     if (isFirst && !isUnverified) level = 'info';
     else if (isFirst || cause !== previous?.cause) level = this.#pickLogLevel(this.#failureLogBudget, turn);
@@ -442,6 +445,14 @@ export class Overlay implements Component {
   }
 }
 
+function getUsableUrl(link: Link, hello: Hello): string | null {
+  // The URL of a temporary peer must never be stored, shared or offered to clients.
+  if (hello.temporary) return null;
+  const url = hello.url ?? link.identity?.url;
+  if (!url || !isCanonicalUrl(url)) return null;
+  return url;
+}
+
 /** Returns the best identifier of the remote peer: its id, the dialled URL or its host. */
 const describeRemote = (link: Link): string => link.hello?.peer ?? link.url ?? getRemoteHost(link);
 
@@ -481,8 +492,9 @@ export function removePeer(core: ReplicaCore, turn: Turn, target: string): Link[
   for (const { url, hello } of links) {
     if (url !== undefined) urls.add(url);
     // Also block the URL that the removed peer advertises, unless another peer is known at that URL.
-    const owner = addresses.get(hello?.url ?? '')?.record.id;
-    if (hello?.url && (owner === undefined || owner === id)) urls.add(hello.url);
+    if (!hello?.url) continue;
+    const owner = addresses.get(hello.url)?.record.id;
+    if (owner === undefined || owner === id) urls.add(hello.url);
   }
   addresses.remove([...urls], id);
   turn.log('info', 'peer-removed', `removed ${target}`, { id });

@@ -1,7 +1,7 @@
 import type { Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
 import type { SampleLimit } from '../../protocol/address-book.js';
-import { activeLinks, type ReplicaCore, linkedPeers } from '../core/replica-core.js';
+import { activeLinks, MAX_LINKS_FACTOR, type ReplicaCore, linkedPeers } from '../core/replica-core.js';
 import { LinkEvictionPolicy, NEW_LINK_MS } from './link-eviction-policy.js';
 import type { Liveness } from './failure-detector.js';
 
@@ -14,6 +14,9 @@ const HYSTERESIS = 0.8;
 const TRIM_MS = 1_000;
 /** Temporary peers may use this fraction of `limits.links`. The rest is reserved for permanent peers. */
 const TEMPORARY_LINK_SHARE = 0.75;
+/** A peer dials below this fraction of the target size. Inbound links fill the rest of the view. */
+const MIN_LINK_SHARE = 0.75;
+
 /**
  * Chooses between a full mesh and a partial view, and sets the size of the partial view. A partial view
  * consists of an *active view* of a few links and a *passive view* of spare addresses
@@ -52,7 +55,8 @@ export class PartialView {
 
   get maxLinks(): number {
     const { links, activeViewSize } = this.#core.options;
-    return this.#core.isPartialView ? Math.min(links, Math.ceil(1.5 * activeViewSize)) : links;
+    if (!this.#core.isPartialView) return links;
+    return Math.min(links, Math.ceil(MAX_LINKS_FACTOR * activeViewSize));
   }
 
   /**
@@ -60,15 +64,14 @@ export class PartialView {
    * peers, unless `maxLinks` is very small.
    */
   get degree(): number {
-    return Math.min(
-      this.#core.options.activeViewSize,
-      Math.max(this.maxLinks - 1, Math.min(2, this.maxLinks)),
-    );
+    const { maxLinks } = this;
+    const usableLinks = maxLinks > 2 ? maxLinks - 1 : maxLinks;
+    return Math.min(this.#core.options.activeViewSize, usableLinks);
   }
 
   /** In a partial view, this peer dials more addresses whenever it has fewer links than this. */
   get minLinks(): number {
-    return Math.ceil(0.75 * this.degree);
+    return Math.ceil(MIN_LINK_SHARE * this.degree);
   }
 
   /** The number of links that count towards the target size of the partial view. */
@@ -103,35 +106,41 @@ export class PartialView {
     this.#core.isPartialView = this.#needsPartialView(settled, this.#livePeers);
     // Do not close surplus links immediately after switching to a partial view.
     if (this.#core.isPartialView && !wasPartialView) this.#trimAt = now + TRIM_MS;
-    return Math.min(...links.filter(isNewInbound).map(({ openedAt }) => openedAt + NEW_LINK_MS + 1));
+    const settleTimes = links.filter(isNewInbound).map(({ openedAt }) => openedAt + NEW_LINK_MS + 1);
+    return Math.min(...settleTimes);
   }
 
-  #needsPartialView(links: readonly Link[], known: number): boolean {
+  #needsPartialView(links: readonly Link[], livePeers: number): boolean {
     if (!this.#core.options.discovery) return false;
     const claimed = computeMedian(links.map(({ partialViewPeers }) => partialViewPeers));
     const limit = this.#fullMeshLimit;
     const lowerLimit = HYSTERESIS * limit;
-    if (this.#core.isPartialView) return Math.max(claimed, known) >= lowerLimit;
-    return (claimed > 0 && claimed >= lowerLimit) || (known > limit && links.length >= limit / 2);
+    if (this.#core.isPartialView) return Math.max(claimed, livePeers) >= lowerLimit;
+    // Most neighbours use a partial view.
+    if (claimed > 0 && claimed >= lowerLimit) return true;
+    // Addresses can be forged, so the links must confirm that the cluster is large.
+    return livePeers > limit && links.length >= limit / 2;
   }
 
   /**
-   * Counts the distinct live peers. A peer is live if `counting` contains a link to it, or if it has a
+   * Counts the distinct live peers. A peer is live if `settled` contains a link to it, or if it has a
    * healthy address.
    */
-  #countLive(links: readonly Link[], counting = links): number {
+  #countLive(links: readonly Link[], settled: readonly Link[]): number {
     const live = new Set<string>();
     // If a neighbour advertises the same URL as an unverified address, that address almost certainly belongs
     // to the neighbour. Do not count it as a second peer.
     const linkedAt = new Set<string | null | undefined>();
-    for (const { hello } of counting) {
+    for (const { hello } of settled) {
       if (hello) live.add(hello.peer);
     }
     for (const { hello, url } of links) linkedAt.add(url).add(hello?.url);
     for (const { record, failures } of this.#core.addresses.active()) {
       const { id, url } = record;
-      if (record.temporary || (id === undefined && linkedAt.has(url))) continue;
-      if (failures === 0 && (id === undefined || !this.#liveness.isDown(id))) live.add(id ?? url);
+      if (record.temporary || failures > 0) continue;
+      if (id === undefined && linkedAt.has(url)) continue;
+      if (id !== undefined && this.#liveness.isDown(id)) continue;
+      live.add(id ?? url);
     }
     return live.size;
   }
@@ -139,35 +148,35 @@ export class PartialView {
   /**
    * Finds room for a new link. An existing link is closed to make room only if the remote peer has no other
    * links, or if this peer dialled the new link.
-   * @returns `true` if a slot is free, or `false` if there is no room. If an existing link must be closed to
-   *   free a slot, returns that link.
+   * @returns `free`, `full`, or the existing link that must be closed to free a slot
    */
-  findSlot(link: Link, hello: Hello, now: number): boolean | Link {
+  findSlot(link: Link, hello: Hello, now: number): 'free' | 'full' | Link {
     const active = activeLinks(this.#core);
     const { links } = this.#core.options;
+    const isBelowLimit = active.length < links;
     if (hello.temporary) {
-      const temporary = active.filter((other) => other.hello?.temporary);
-      return active.length < links && temporary.length < TEMPORARY_LINK_SHARE * links;
+      const temporary = active.filter((existing) => existing.hello?.temporary);
+      const isWithinShare = temporary.length < TEMPORARY_LINK_SHARE * links;
+      return isBelowLimit && isWithinShare ? 'free' : 'full';
     }
-    if (active.length < links && this.#evictionPolicy.listUnpinned(active).length < this.maxLinks) {
-      return true;
-    }
-    return this.#core.isPartialView && (this.#evictionPolicy.pickVictim(link, hello, active, now) ?? false);
+    const unpinned = this.#evictionPolicy.listUnpinned(active);
+    if (isBelowLimit && unpinned.length < this.maxLinks) return 'free';
+    if (!this.#core.isPartialView) return 'full';
+    return this.#evictionPolicy.pickVictim(link, hello, active, now) ?? 'full';
   }
 
   /**
    * In a partial view, closes random surplus links one at a time.
    * @returns the next wake time
    */
-  wake(now: number, end: (link: Link) => void): number {
+  wake(now: number, closeLink: (link: Link) => void): number {
     const settledAt = this.#update(now);
-    const surplus = this.#core.isPartialView
-      ? this.#evictionPolicy.pickSurplus(activeLinks(this.#core), now)
-      : undefined;
+    if (!this.#core.isPartialView) return settledAt;
+    const surplus = this.#evictionPolicy.pickSurplus(activeLinks(this.#core), now);
     if (!surplus) return settledAt;
     if (now >= this.#trimAt) {
-      this.#trimAt = now + TRIM_MS * (0.5 + this.#core.random.float());
-      end(surplus);
+      this.#trimAt = now + this.#core.random.jitter(TRIM_MS);
+      closeLink(surplus);
     }
     return Math.min(this.#trimAt, settledAt);
   }
@@ -178,5 +187,6 @@ export class PartialView {
  */
 function computeMedian(numbers: number[]): number {
   numbers.sort((a, b) => a - b);
-  return numbers[(numbers.length - 1) >> 1] ?? 0;
+  const middle = Math.floor((numbers.length - 1) / 2);
+  return numbers[middle] ?? 0;
 }

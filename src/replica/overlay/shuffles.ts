@@ -56,7 +56,7 @@ export class Shuffles {
   wake(turn: Turn): number {
     if (!this.#core.isPartialView) return Infinity;
     if (turn.now < this.#dueAt) return this.#dueAt;
-    this.#dueAt = turn.now + SHUFFLE_MS * (0.5 + this.#core.random.float());
+    this.#dueAt = turn.now + this.#core.random.jitter(SHUFFLE_MS);
     const link = this.#core.random.pick(this.#listLinksWithQuota(turn.now));
     if (!link) return this.#dueAt;
     const { options, self } = this.#core;
@@ -92,10 +92,12 @@ export class Shuffles {
 
   onShuffle(turn: Turn, link: Link, { id, hops, partialViewPeers, addresses }: Shuffle): void {
     link.partialViewPeers = partialViewPeers;
-    const others = this.#listLinksWithQuota(turn.now).filter((other) => other !== link);
-    const next = hops > 0 ? this.#core.random.pick(others) : undefined;
+    const onwardLinks = this.#listLinksWithQuota(turn.now).filter((candidate) => candidate !== link);
+    const next = hops > 0 ? this.#core.random.pick(onwardLinks) : undefined;
     if (next) {
-      return this.#send(turn, next, { hops: Math.min(hops, HOPS) - 1, addresses }, { link: link.id, id });
+      const hopsLeft = Math.min(hops, HOPS) - 1;
+      this.#send(turn, next, { hops: hopsLeft, addresses }, { link: link.id, id });
+      return;
     }
     const sample = this.#discovery.samplePassive(addresses.length, addresses);
     this.#discovery.learn(link, addresses);
@@ -116,10 +118,13 @@ export class Shuffles {
     if (route?.to !== link.id) return 'unsolicited';
     this.#routes.delete(id);
     link.partialViewPeers = partialViewPeers;
-    const back = route.from && this.#core.links.get(route.from.link);
+    // This peer started the shuffle.
     if (!route.from) {
       this.#discovery.learn(link, addresses);
-    } else if (back) {
+      return undefined;
+    }
+    const back = this.#core.links.get(route.from.link);
+    if (back) {
       turn.send(back, {
         type: 'shuffled',
         id: route.from.id,

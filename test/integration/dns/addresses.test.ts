@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { parseConfig } from '../../../src/config/config.js';
 import { parseAddedPeer, parseDnsEntry } from '../../../src/config/dns-peers.js';
 import { EnvironmentOverrides } from '../../../src/config/environment.js';
-import type { SessionId } from '../../../src/model/base/ids.js';
+import type { PeerSessionId } from '../../../src/model/base/ids.js';
 import { Random } from '../../../src/model/base/random.js';
 import { AddressBook } from '../../../src/protocol/address-book.js';
 import { applySearchList } from '../../../src/net/resolve-dns-peers.js';
@@ -87,7 +87,7 @@ describe('the addresses from DNS', () => {
     subject.handle({ kind: 'resolved', urls: [ONE] });
     expect(subject.dials).toEqual([ONE]);
     subject.handle({ kind: 'linkClosed', link, reason: 'reset' });
-    subject.connect('A', { hello: { url: null, session: id('s') as SessionId } });
+    subject.connect('A', { hello: { url: null, session: id('s') as PeerSessionId } });
     subject.handle({ kind: 'resolved', urls: [ONE] });
     subject.advance(1000);
     expect(subject.dials).toEqual([ONE, ONE]);

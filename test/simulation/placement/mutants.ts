@@ -141,8 +141,8 @@ export const MUTANTS: readonly PlacementMutant[] = [
   ]),
   mutant('holders only: tombstone collection waits for every member', /not converged/, 6, [
     'replica/membership/member-table',
-    'if (row) yield [record, row[1]];',
-    'yield [record, row?.[1] ?? record.vectors[0][1].minus(record.vectors[0][1])];',
+    'if (!row) continue;',
+    'if (!row) { yield [record, record.vectors[0][1].minus(record.vectors[0][1])]; continue; }',
   ]),
   mutant('holders only: a quorum counts every member', /quorum/, 2, [
     'replica/messaging/ack-collector',
@@ -206,7 +206,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
   ]),
   mutant('fastest gateway: a slow gateway stays in use', /zone (delay|copies)/, 100, [
     ZONES,
-    'Math.max(rttMs ?? PENALTY_MS, ping ? turn.now - ping.sentAt : 0)',
+    'Math.max(link.rttMs ?? PENALTY_MS, unansweredMs)',
     '(0)',
   ]),
   mutant('own zone first: a peer catches up from any zone', /zone catch-up/, 100, [

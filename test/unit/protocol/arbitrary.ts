@@ -1,6 +1,6 @@
 import fc, { anyCharacter } from '../../tools/properties.js';
 import { Buffer } from 'node:buffer';
-import type { BucketName, WriterId, PeerId, SessionId } from '../../../src/model/base/ids.js';
+import type { BucketName, WriterId, PeerId, PeerSessionId } from '../../../src/model/base/ids.js';
 import { sealEntry, type UnsealedEntry } from '../../../src/model/entry.js';
 import type { Stamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
@@ -157,7 +157,7 @@ const fewDots = fc
   .uniqueArray(fc.tuple(writerId, seq), { selector: ([name]) => name, maxLength: 3 })
   .map((dots) => VersionVector.fromDots(dots.map(([name, at]) => ({ writerId: name, seq: at }))));
 
-const session = id.map((t) => t as SessionId);
+const session = id.map((t) => t as PeerSessionId);
 const requestedWrites = fc.uniqueArray(fc.record({ bucket, writerId, from: seq }), {
   selector: (each) => `${each.bucket} ${each.writerId}`,
   maxLength: 3,

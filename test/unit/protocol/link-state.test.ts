@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../tools/properties.js';
-import type { LinkId, PeerId, SessionId } from '../../../src/model/base/ids.js';
+import type { LinkId, PeerId, PeerSessionId } from '../../../src/model/base/ids.js';
 import {
   checkHello,
   type Link,
@@ -13,8 +13,8 @@ import type { Hello } from '../../../src/protocol/messages.js';
 
 const LOW = 'A'.repeat(21) as PeerId;
 const HIGH = 'B'.repeat(21) as PeerId;
-const NOW = 's'.repeat(21) as SessionId;
-const BEFORE = 'r'.repeat(21) as SessionId;
+const NOW = 's'.repeat(21) as PeerSessionId;
+const BEFORE = 'r'.repeat(21) as PeerSessionId;
 
 function hello(peer: PeerId, session = NOW): Hello {
   return {

@@ -1,6 +1,11 @@
 import { describe, expect, test } from '@jest/globals';
 import { toHex } from '../../../src/model/base/bytes.js';
-import { DEFAULT_BUCKET, type WriterId, type PeerId, type SessionId } from '../../../src/model/base/ids.js';
+import {
+  DEFAULT_BUCKET,
+  type WriterId,
+  type PeerId,
+  type PeerSessionId,
+} from '../../../src/model/base/ids.js';
 import { sealEntry } from '../../../src/model/entry.js';
 import { STAMP_ZERO, createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
@@ -38,7 +43,7 @@ const WIRE: readonly (readonly [PeerMessage, string])[] = [
       protocol: [2, 2],
       cluster: 'rumeur',
       peer: P,
-      session: 'SSSSSSSSSSSSSSSSSSSSS' as SessionId,
+      session: 'SSSSSSSSSSSSSSSSSSSSS' as PeerSessionId,
       name: 'one',
       url: null,
       clock: NOW,

@@ -4,7 +4,7 @@ import {
   type LinkId,
   type WriterId,
   type PeerId,
-  type SessionId,
+  type PeerSessionId,
 } from '../../../src/model/base/ids.js';
 import { type Entry, type UnsealedEntry, sealEntry } from '../../../src/model/entry.js';
 import { hashEntry } from '../../tools/hash-entry.js';
@@ -322,7 +322,7 @@ export const buildHello = (letter: string, overrides: Partial<Hello> = {}): Hell
   protocol: [PROTOCOL_MIN, PROTOCOL_MAX],
   cluster: 'test',
   peer: peerId(letter),
-  session: id(letter.toLowerCase()) as SessionId,
+  session: id(letter.toLowerCase()) as PeerSessionId,
   name: letter,
   url: null,
   clock: EPOCH,

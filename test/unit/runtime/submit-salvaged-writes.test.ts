@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
-import { DEFAULT_BUCKET, type LinkId, type PeerId, type SessionId } from '../../../src/model/base/ids.js';
+import { DEFAULT_BUCKET, type LinkId, type PeerId, type PeerSessionId } from '../../../src/model/base/ids.js';
 import { parseConfig } from '../../../src/config/config.js';
 import { sealEntry } from '../../../src/model/entry.js';
 import { createStamp } from '../../../src/model/timestamp.js';
@@ -119,7 +119,7 @@ describe('replaySalvage', () => {
     next.receive({
       ...RawPeer.buildHello({ cluster: 'rumeur' }),
       peer: nanoid<PeerId>(),
-      session: nanoid<SessionId>(),
+      session: nanoid<PeerSessionId>(),
     });
     const covered = new VersionVector([[writerId, [1, 2]]]);
     next.receive({ type: 'vectors', reply: false, buckets: [[DEFAULT_BUCKET, covered]] });

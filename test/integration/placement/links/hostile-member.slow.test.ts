@@ -3,7 +3,7 @@ import {
   type BucketName,
   CATALOG_BUCKET,
   type LinkId,
-  type SessionId,
+  type PeerSessionId,
   SYSTEM_BUCKETS,
   WRITERS_BUCKET,
 } from '../../../../src/model/base/ids.js';
@@ -147,7 +147,7 @@ test('a member cannot use the peer id of another key, or make this peer give up 
   const office = new HeadOffice();
   const { subject } = office;
   const admin = office.connect('H');
-  const session = id('z') as SessionId;
+  const session = id('z') as PeerSessionId;
   for (const peer of [peerId('H'), peerId('P'), subject.replica.peerId]) {
     expect(takeGoodbyeCodes(subject, office.connect('L', { peer, session }))).toEqual(['PEER_REFUSED']);
   }
@@ -209,7 +209,7 @@ test('an ack avoids a member that may not hold its bucket', () => {
   const { subject, paris } = office;
   const other = office.connect('L');
   const writer = office.connect('P');
-  const header = { peer: peerId('P'), sender: id('p') as SessionId, n: 1, hops: 2 };
+  const header = { peer: peerId('P'), sender: id('p') as PeerSessionId, n: 1, hops: 2 };
   const writes = [{ bucket: paris, writerId: op('p', 1, 1, 'k').writerId, from: 1 }];
   subject.receive(other, { type: 'ackRequest', ...header, writes, timeoutMs: 1000 });
   expect([other, writer].map((link) => subject.sent('ackResponse', link).length)).toEqual([0, 1]);
@@ -219,7 +219,7 @@ test('a status request that has passed through a member asks for responses witho
   const office = new HeadOffice();
   const member = office.connect('L');
   const admin = office.connect('H');
-  const query = { type: 'statusRequest', sender: id('h') as SessionId, hops: 1, traced: [] } as const;
+  const query = { type: 'statusRequest', sender: id('h') as PeerSessionId, hops: 1, traced: [] } as const;
   const forged = office.subject.receive(member, { ...query, round: 1, isRedacted: false });
   expect(forged.deliveries).toMatchObject([{ isRedacted: true }]);
   expect(office.subject.sent('statusRequest', admin)).toMatchObject([{ isRedacted: true }]);

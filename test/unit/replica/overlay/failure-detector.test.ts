@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId, SessionId } from '../../../../src/model/base/ids.js';
+import type { LinkId, PeerSessionId } from '../../../../src/model/base/ids.js';
 import { id, peerId } from '../builders.js';
 import { Neighbourhood, X } from './neighbourhood.js';
 
@@ -73,7 +73,7 @@ describe('a peer whose link has closed', () => {
     expect(fixture.isDown).toBe(true);
     expect(fixture.subject.logEvents.filter((note) => note === 'peer-down')).toHaveLength(1);
     // A new connection from peer X clears its down state, even if X has restarted in the meantime.
-    fixture.subject.connect('X', { hello: { session: id('n') as SessionId } });
+    fixture.subject.connect('X', { hello: { session: id('n') as PeerSessionId } });
     expect(fixture.isSuspect).toBe(false);
     expect(fixture.isDown).toBe(false);
   });

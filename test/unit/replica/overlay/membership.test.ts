@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import type { LinkId, PeerId, SessionId } from '../../../../src/model/base/ids.js';
+import type { LinkId, PeerId, PeerSessionId } from '../../../../src/model/base/ids.js';
 import {
   BUCKET,
   buildDigest,
@@ -31,7 +31,7 @@ describe('the handshake', () => {
     ['another protocol', { protocol: [98, 99] as const }, 'PROTOCOL_MISMATCH'],
     [
       'the local peer id in another process',
-      { peer: peerId('M'), session: '-'.repeat(21) as SessionId },
+      { peer: peerId('M'), session: '-'.repeat(21) as PeerSessionId },
       'PEER_REFUSED',
     ],
   ])('refuses a peer with %s, and redials with backoff', (_, change, code) => {
@@ -52,7 +52,7 @@ describe('the handshake', () => {
 
   test('stops one of the two processes that run under the same peer id', () => {
     const twice = { code: 'IN_USE', message: expect.stringContaining('another process') };
-    const later = { peer: peerId('M'), session: 'z'.repeat(21) as SessionId };
+    const later = { peer: peerId('M'), session: 'z'.repeat(21) as PeerSessionId };
     expect(() => new TestReplica().connect('A', { hello: later })).toThrow(expect.objectContaining(twice));
     // The replica also stops when a neighbour reports that another process has taken over the replica's peer
     // id.
@@ -158,8 +158,8 @@ describe('duplicate links', () => {
     const subject = new TestReplica();
     const former = subject.open();
     subject.advance(100);
-    const link = subject.connect('A', { hello: { session: id('n') as SessionId } });
-    subject.receive(former, buildHello('A', { session: id('f') as SessionId }));
+    const link = subject.connect('A', { hello: { session: id('n') as PeerSessionId } });
+    subject.receive(former, buildHello('A', { session: id('f') as PeerSessionId }));
     expect(takeGoodbyeCodes(subject, link)).toEqual([]);
     expect(takeGoodbyeCodes(subject, former)).toEqual(['DUPLICATE']);
   });
@@ -167,7 +167,7 @@ describe('duplicate links', () => {
   test('replaces the links of an earlier session with those of a new session', () => {
     const subject = new TestReplica();
     const old = subject.connect('A');
-    const fresh = subject.connect('A', { hello: { session: id('n') as SessionId } });
+    const fresh = subject.connect('A', { hello: { session: id('n') as PeerSessionId } });
     expect(subject.closes).toEqual([old]);
     subject.handle({ kind: 'linkClosed', link: old, reason: 'replaced' });
     expect(subject.logEvents).not.toContain('disconnected');
@@ -216,7 +216,7 @@ describe('the link limit', () => {
     subject.connect('B');
     const third = subject.connect('C');
     expect(takeGoodbyeCodes(subject, third)).toEqual(['OVERLOADED']);
-    subject.connect('B', { hello: { session: id('n') as SessionId } });
+    subject.connect('B', { hello: { session: id('n') as PeerSessionId } });
     expect(listNeighbours(subject).sort()).toEqual(['A', 'B']);
   });
 
