@@ -116,7 +116,7 @@ function replay(fs: SimFileSystem, isUnreliable: boolean): ReplayResult {
     return runToCompletion(new Replay(fs).run(isUnreliable));
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error;
-    return runToCompletion(new Replay(fs).run(true));
+    return runToCompletion(new Replay(fs).run({ startsOver: true }));
   }
 }
 

@@ -23,7 +23,8 @@ export function checkManifest(
   // under the original manifest.
   const hasSalvage = quarantined.length > 0;
   const hasData = hasSalvage || [...buckets.values()].some(({ vector }) => vector.size > 0);
-  if (hasData && former !== undefined && former !== manifest.cluster) {
+  const isOtherCluster = former !== undefined && former !== manifest.cluster;
+  if (hasData && isOtherCluster) {
     throw new RumeurError(
       'CONFIG_INVALID',
       `the cluster name in the config is '${manifest.cluster}', but the data in ${directory} belongs to cluster '${former}'`,
@@ -33,12 +34,14 @@ export function checkManifest(
     );
   }
   for (const [name, { policy }] of Object.entries(manifest.buckets)) {
-    const known = buckets.get(name as BucketName);
-    if (known?.policy === undefined || known.policy === policy) continue;
-    if (known.vector.size === 0 && !hasSalvage) continue;
+    const stored = buckets.get(name as BucketName);
+    if (stored?.policy === undefined) continue;
+    if (stored.policy === policy) continue;
+    // The policy of an empty bucket may change.
+    if (stored.vector.size === 0 && !hasSalvage) continue;
     throw new RumeurError(
       'CONFIG_INVALID',
-      `bucket '${name}' has the policy "${policy}" in the config, but its data in ${directory} was written with "${known.policy}"`,
+      `bucket '${name}' has the policy "${policy}" in the config, but its data in ${directory} was written with "${stored.policy}"`,
       {
         hint: 'restore the policy in the config. To change the policy, create a bucket with a new name, then move the data with the "export" and "import" commands',
       },

@@ -13,7 +13,8 @@ export function* loadStoredState(
   const buckets = new Map<BucketName, StoredBucket>();
   for (const [name, metadata] of state.buckets) {
     const { vector, gcWatermark, syncTarget, recentWriters, droppedUpTo, raftLog, copy } = metadata;
-    const counts = yield* totals.finish(name, raftLog !== undefined, (key) => index.get(name, key));
+    const hasLeader = raftLog !== undefined;
+    const counts = yield* totals.finish(name, hasLeader, (key) => index.get(name, key));
     buckets.set(name, {
       vector: vector.clone(),
       gcWatermark: gcWatermark.clone(),

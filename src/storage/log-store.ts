@@ -33,8 +33,8 @@ export class LogStore implements Store {
   readonly #directory: string | undefined;
   readonly #release: () => Promise<void>;
   readonly #listeners: ((error: RumeurError) => void)[] = [];
-  readonly #rejects = new Set<(error: RumeurError) => void>();
-  #timer: NodeJS.Timeout | undefined;
+  readonly #pendingRejects = new Set<(error: RumeurError) => void>();
+  #flushTimer: NodeJS.Timeout | undefined;
   #fileCheckTimer: NodeJS.Timeout | undefined;
   #failure: RumeurError | undefined;
   #closing: Promise<void> | undefined;
@@ -63,8 +63,8 @@ export class LogStore implements Store {
     assert(this.#closing === undefined, 'cannot commit to a closed store');
     if (this.#failure !== undefined) throw this.#failure;
     this.#log.commit(batch);
-    this.#timer ??= setTimeout(() => {
-      this.#timer = undefined;
+    this.#flushTimer ??= setTimeout(() => {
+      this.#flushTimer = undefined;
       this.#log.when('flushed', () => undefined);
     }, BACKGROUND_FLUSH_MS).unref();
   }
@@ -96,9 +96,9 @@ export class LogStore implements Store {
   #when(state: 'written' | 'flushed'): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     return new Promise((resolve, reject) => {
-      this.#rejects.add(reject);
+      this.#pendingRejects.add(reject);
       this.#log.when(state, () => {
-        this.#rejects.delete(reject);
+        this.#pendingRejects.delete(reject);
         resolve();
       });
     });
@@ -109,8 +109,8 @@ export class LogStore implements Store {
     if (this.#failure !== undefined) return;
     this.#failure = error;
     this.#clearTimers();
-    for (const reject of this.#rejects) reject(error);
-    this.#rejects.clear();
+    for (const reject of this.#pendingRejects) reject(error);
+    this.#pendingRejects.clear();
     for (const listener of this.#listeners.splice(0)) listener(error);
   }
 
@@ -141,15 +141,19 @@ export class LogStore implements Store {
   }
 
   async compact(): Promise<void> {
-    await runCooperatively(this.#compactAll(), () =>
-      this.backlog > MAX_UNWRITTEN_BYTES ? this.committed() : undefined,
-    );
+    const waitForDisk = (): Promise<void> | undefined =>
+      this.backlog > MAX_UNWRITTEN_BYTES ? this.committed() : undefined;
+    await runCooperatively(this.#compactAll(), waitForDisk);
     if (this.#closing === undefined) await this.flushed();
   }
 
   *#compactAll(): Generator<undefined, void> {
     const work = this.#log.compactAll();
-    while (this.#closing === undefined && this.#failure === undefined && work.next().done !== true) yield;
+    while (this.#closing === undefined && this.#failure === undefined) {
+      const step = work.next();
+      if (step.done === true) return;
+      yield;
+    }
   }
 
   /**
@@ -164,12 +168,13 @@ export class LogStore implements Store {
   }
 
   #clearTimers(): void {
-    clearTimeout(this.#timer);
+    clearTimeout(this.#flushTimer);
     clearTimeout(this.#fileCheckTimer);
   }
 
   close(): Promise<void> {
-    return (this.#closing ??= this.#close());
+    this.#closing ??= this.#close();
+    return this.#closing;
   }
 
   async #close(): Promise<void> {
@@ -177,7 +182,7 @@ export class LogStore implements Store {
     try {
       if (this.#failure !== undefined) return;
       await new Promise<void>((resolve, reject) => {
-        this.#rejects.add(reject);
+        this.#pendingRejects.add(reject);
         this.#log.close((error) => {
           if (error === undefined || error === null) resolve();
           else reject(toDiskError(error, this.#directory ?? 'memory'));

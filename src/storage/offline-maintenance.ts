@@ -85,15 +85,16 @@ export async function verifyStore(
   const lock = await lockDirectory(resolve(directory));
   const fs = new DiskFileSystem(resolve(directory));
   try {
-    const found = await runCooperatively(new Replay(fs).run(false)).catch(catchCorruption);
-    const isIntact = !(found instanceof CorruptionError);
-    const segments = isIntact
-      ? found.segments
-      : (await runCooperatively(new Replay(fs).run(true))).quarantined;
-    const problems = await runCooperatively(findProblems(fs, segments, progress));
-    // `findProblems` does not detect a missing file, so report the position from the replay error instead.
-    if (!isIntact && found.position && problems.length === 0) problems.push(found.position);
-    return { buckets: isIntact ? buildReport(found) : {}, problems };
+    const found = await runCooperatively(new Replay(fs).run()).catch(catchCorruption);
+    if (found instanceof CorruptionError) {
+      const { quarantined } = await runCooperatively(new Replay(fs).run({ startsOver: true }));
+      const problems = await runCooperatively(findProblems(fs, quarantined, progress));
+      // `findProblems` does not detect a missing file, so report the position from the replay error instead.
+      if (found.position && problems.length === 0) problems.push(found.position);
+      return { buckets: {}, problems };
+    }
+    const problems = await runCooperatively(findProblems(fs, found.segments, progress));
+    return { buckets: buildReport(found), problems };
   } catch (error) {
     throw toDiskError(error, directory);
   } finally {
@@ -118,7 +119,8 @@ export async function checkStoreOpens(directory: string, manifest: Manifest): Pr
  */
 export async function hasStoredWrites(directory: string): Promise<boolean> {
   const found = await replayReadOnly(directory);
-  const buckets = [...(found?.state.buckets ?? [])];
+  if (!found) return false;
+  const buckets = [...found.state.buckets];
   return buckets.some(([name, { vector }]) => !isSystemBucket(name) && vector.size > 0);
 }
 
@@ -126,7 +128,7 @@ async function replayReadOnly(directory: string): Promise<ReplayResult | undefin
   if (!existsSync(directory)) return undefined;
   const fs = new DiskFileSystem(resolve(directory));
   try {
-    return await runCooperatively(new Replay(fs).run(false));
+    return await runCooperatively(new Replay(fs).run());
   } catch (error) {
     throw toDiskError(error, directory);
   } finally {
@@ -149,7 +151,8 @@ function* findProblems(
   let before = 0;
   for (const [segment, length] of segments) {
     const file = segmentFileName(segment);
-    for (const { at, end, record } of new RecordReader(fs, file).all(length, true)) {
+    const reader = new RecordReader(fs, file);
+    for (const { at, end, record } of reader.all(length, 'values')) {
       if (!record) problems.push({ file, at });
       progress(before + end, total);
       yield;
@@ -160,8 +163,12 @@ function* findProblems(
 }
 
 function buildReport({ index, state }: ReplayResult): Record<string, BucketReport> {
-  const copies = [...state.buckets].flatMap(([name, { copy }]) => (copy ? name : []));
-  const buckets = [...new Set([...index.buckets, ...copies])].map((name): [string, BucketReport] => {
+  const names = new Set(index.buckets);
+  // A copy without writes is not in the index.
+  for (const [name, { copy }] of state.buckets) {
+    if (copy) names.add(name);
+  }
+  const buckets = [...names].map((name): [string, BucketReport] => {
     let keys = 0;
     let entries = 0;
     let tombstones = 0;
@@ -179,12 +186,9 @@ function buildReport({ index, state }: ReplayResult): Record<string, BucketRepor
 
 async function checkIsStore(directory: string): Promise<void> {
   const found = await stat(directory).catch(() => undefined);
-  if (
-    found?.isDirectory() === true &&
-    new DiskFileSystem(directory).list().some((name) => name.endsWith('.log'))
-  ) {
-    return;
-  }
+  const isDirectory = found?.isDirectory() ?? false;
+  const names = isDirectory ? new DiskFileSystem(directory).list() : [];
+  if (names.some((name) => name.endsWith('.log'))) return;
   throw new RumeurError('CONFIG_INVALID', `there is no store in ${directory}`, {
     hint: 'start the peer once, or pass the config that it runs with',
   });

@@ -118,11 +118,11 @@ async function replay(
 ): Promise<ReplayResult> {
   try {
     const replaying = new Replay(fs);
-    return await runCooperatively(replaying.run(false), () => checkMemory?.(replaying.indexBytes));
+    return await runCooperatively(replaying.run(), () => checkMemory?.(replaying.indexBytes));
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error;
     onCorruption?.(error);
-    return await runCooperatively(new Replay(fs).run(true));
+    return await runCooperatively(new Replay(fs).run({ startsOver: true }));
   }
 }
 
@@ -170,14 +170,14 @@ class ReadableLog implements ReadableStore {
       // If the log's content on disk is unknown, the log may be read but must not be appended to. Set it
       // aside and start a new log before writing.
       const isUnreliable = this.#setup.isUnreliable === true;
-      if (isUnreliable) this.#found = await runCooperatively(new Replay(this.#fs).run(true));
+      if (isUnreliable) this.#found = await runCooperatively(new Replay(this.#fs).run({ startsOver: true }));
       if (this.#setup.hasRunningCopy === true) {
         this.#found = { ...this.#found, isCopy: true, isUntouched: false };
       }
       if (this.#setup.manifest) recordManifest(this.#found.state, this.#setup.manifest);
       const ids = chooseIds(this.#found, this.#setup.newId);
-      const known = isUnreliable ? undefined : this.stored;
-      const stored = known ?? (await runCooperatively(loadStoredState(this.#found, ids)));
+      let stored = this.stored;
+      if (isUnreliable || !stored) stored = await runCooperatively(loadStoredState(this.#found, ids));
       return await this.#begin(ids, { ...stored, peerId: ids.peer, writerId: ids.writerId });
     } catch (error) {
       await release();

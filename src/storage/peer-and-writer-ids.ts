@@ -13,9 +13,10 @@ export function chooseIds(found: ReplayResult, newId: () => string): { peer: Pee
     assert(isId(id), 'an id must be a 21-character nanoid');
     return id;
   };
-  const own = found.isCopy ? undefined : found.ids;
-  return {
-    peer: own?.peer ?? (fresh() as PeerId),
-    writerId: (found.isUntouched ? own?.writerId : undefined) ?? (fresh() as WriterId),
-  };
+  // The original of a copied store may still use both ids.
+  if (!found.ids || found.isCopy) return { peer: fresh() as PeerId, writerId: fresh() as WriterId };
+  const { peer, writerId } = found.ids;
+  // The log may lack writes that other peers have received, and their versions must not be used again.
+  if (!found.isUntouched) return { peer, writerId: fresh() as WriterId };
+  return { peer, writerId };
 }

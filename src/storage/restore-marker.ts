@@ -23,9 +23,11 @@ export function rejectPartialRestore(fs: FileSystem, directory: string): void {
 }
 
 /** The caller must hold the lock of the directory. @throws RumeurError `DISK_FULL`, `DISK_FAILED` */
-export async function setRestoreMarker(directory: string, isSet: boolean): Promise<void> {
+export async function setRestoreMarker(directory: string, state: 'present' | 'absent'): Promise<void> {
+  const path = join(directory, MARKER);
   try {
-    await (isSet ? writeFile(join(directory, MARKER), '') : rm(join(directory, MARKER)));
+    if (state === 'present') await writeFile(path, '');
+    else await rm(path);
     await flushDirectory(directory);
   } catch (error) {
     throw toDiskError(error, directory);
@@ -45,7 +47,7 @@ export async function discardPartialRestore(directory: string): Promise<void> {
       if (parseSegmentNumber(name) !== undefined) await rm(join(directory, name));
     }
     await flushDirectory(directory);
-    await setRestoreMarker(directory, false);
+    await setRestoreMarker(directory, 'absent');
   } catch (error) {
     throw toDiskError(error, directory);
   } finally {

@@ -69,12 +69,12 @@ export async function openRebuiltStore(location: string, context: RebuildContext
   if (!fill) return empty;
   const store = await empty.begin();
   try {
-    if (directory !== undefined) await setRestoreMarker(directory, true);
+    if (directory !== undefined) await setRestoreMarker(directory, 'present');
     // An empty store may know the members of the lost cluster, which would block tombstone collection.
     store.commit({ ...EMPTY_BATCH, removedMembers: store.initial.members.map(({ peer }) => peer) });
     await fill(store);
     await store.flushed();
-    if (directory !== undefined) await setRestoreMarker(directory, false);
+    if (directory !== undefined) await setRestoreMarker(directory, 'absent');
   } finally {
     await store.close();
   }

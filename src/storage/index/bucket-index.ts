@@ -33,7 +33,8 @@ export class BucketIndex {
   /** Estimated heap bytes of the keys. */
   get keyBytes(): number {
     const ordered = this.#internalOrder.size + (this.#order?.size ?? 0);
-    return this.#slotBytes + ORDERED_KEY_BYTES * ordered + KEY_BYTES * (this.#build?.changed.size ?? 0);
+    const changed = this.#build?.changed.size ?? 0;
+    return this.#slotBytes + ORDERED_KEY_BYTES * ordered + KEY_BYTES * changed;
   }
 
   get writerIds(): Iterable<WriterId> {
@@ -52,14 +53,18 @@ export class BucketIndex {
   add(location: FrameLocation): void {
     const { writerId } = location.frame;
     let frames = this.#writerIds.get(writerId);
-    if (frames === undefined) this.#writerIds.set(writerId, (frames = new WriterFrames()));
+    if (frames === undefined) {
+      frames = new WriterFrames();
+      this.#writerIds.set(writerId, frames);
+    }
     frames.add(location);
   }
 
   /** Removes a segment's frames from the index. The segment must have no current writes left. */
   forget(segment: number): void {
     for (const [writerId, frames] of this.#writerIds) {
-      if (!frames.forget(segment)) this.#writerIds.delete(writerId);
+      const hasFramesLeft = frames.forget(segment);
+      if (!hasFramesLeft) this.#writerIds.delete(writerId);
     }
   }
 
@@ -83,20 +88,29 @@ export class BucketIndex {
 
   /** Runs one step of building the key order. Returns whether the order is complete. */
   buildOrder(): boolean {
-    if (!this.#order) this.#build = { remaining: this.slots[Symbol.iterator](), changed: new ShardedMap() };
-    this.#order ??= new SortedKeys();
-    for (let i = 0; this.#build && i < KEYS_PER_STEP; i++) {
-      const next = this.#build.remaining.next();
-      if (next.done === true) this.#build = undefined;
-      else if (!this.#build.changed.get(next.value[0])) this.#order.add(next.value[0]);
+    if (!this.#order) {
+      this.#build = { remaining: this.slots[Symbol.iterator](), changed: new ShardedMap() };
+      this.#order = new SortedKeys();
     }
-    return !this.#build;
+    if (!this.#build) return true;
+    const { remaining, changed } = this.#build;
+    for (let i = 0; i < KEYS_PER_STEP; i++) {
+      const next = remaining.next();
+      if (next.done === true) {
+        this.#build = undefined;
+        return true;
+      }
+      const [key] = next.value;
+      if (!changed.get(key)) this.#order.add(key);
+    }
+    return false;
   }
 
   /** Yields the keys of a range. First completes the key order, unless the range has an internal prefix. */
   keysWithin(range: IndexRange): Iterable<string> {
     if (isInternal(range.prefix ?? '')) return this.#internalOrder.within(range);
-    while (!this.buildOrder());
+    let isComplete = false;
+    while (!isComplete) isComplete = this.buildOrder();
     return (this.#order as SortedKeys).within(range);
   }
 }

@@ -17,6 +17,9 @@ export interface FrameLocation {
   hasSiblings: boolean;
 }
 
+const byRisingSeq = (a: Entry, b: Entry): number => a.seq - b.seq;
+const byFallingSeq = (a: Entry, b: Entry): number => b.seq - a.seq;
+
 /**
  * The frames of one writer, ordered by sequence number. Used to look up writes by version. The sequence
  * number ranges of the frames rarely overlap, because writes are appended and compacted in sequence order.
@@ -71,6 +74,7 @@ export class WriterFrames {
     open: (location: FrameLocation) => Entry[],
   ): Iterable<Entry> {
     const isRising = order === 'rising';
+    const compare = isRising ? byRisingSeq : byFallingSeq;
     const from = this.#firstReaching(lo);
     const to = this.#firstAbove(hi);
     let found: Entry[] = [];
@@ -78,13 +82,24 @@ export class WriterFrames {
       const at = isRising ? from + n : to - 1 - n;
       const opened = open(this.#frames[at] as FrameLocation);
       if (found.length === 0) found = isRising ? opened : opened.reverse();
-      else found = [...found, ...opened].sort((a, b) => (isRising ? a.seq - b.seq : b.seq - a.seq));
-      // The sequence number ranges of frames can overlap. Hold back an entry if the next frame may contain an
-      // entry that must be yielded first.
-      const next = isRising ? (this.#frames[at + 1]?.frame.first ?? Infinity) : (this.#maxSeqs[at - 1] ?? 0);
-      const waiting = found.findIndex(({ seq }) => (isRising ? seq >= next : seq <= next));
-      yield* found.splice(0, waiting < 0 ? found.length : waiting);
+      else found = [...found, ...opened].sort(compare);
+      const heldBack = this.#findHeldBack(found, at, order);
+      const readyCount = heldBack < 0 ? found.length : heldBack;
+      yield* found.splice(0, readyCount);
     }
+  }
+
+  /**
+   * The sequence number ranges of frames can overlap, so the frames that are visited after frame `at` may contain
+   * entries that must be yielded first. Returns the index of the first entry that must wait for them, or -1.
+   */
+  #findHeldBack(entries: readonly Entry[], at: number, order: DotOrder): number {
+    if (order === 'rising') {
+      const lowestRemaining = this.#frames[at + 1]?.frame.first ?? Infinity;
+      return entries.findIndex(({ seq }) => seq >= lowestRemaining);
+    }
+    const highestRemaining = this.#maxSeqs[at - 1] ?? 0;
+    return entries.findIndex(({ seq }) => seq <= highestRemaining);
   }
 
   #firstAbove(seq: number): number {

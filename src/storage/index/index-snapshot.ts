@@ -7,9 +7,12 @@ import type { FrameLocation } from './frames-by-sequence.js';
 /** The maximum number of saved keys with several entries. Each takes about 400 bytes. */
 const MAX_SAVED_CELLS = 2 ** 18;
 
-/** The states of a slot. `UNCHANGED` means that the live index still describes the slot. */
+// The states of a slot.
+/** The live index still describes the slot. */
 const UNCHANGED = 0;
+/** The key has changed since the snapshot was taken. Its former cell is read at this slot. */
 const SAVED = 1;
+/** The slot's cell has been read, or is read at another slot. */
 const SKIPPED = 2;
 
 /** The live index from which a snapshot is taken. */
@@ -83,14 +86,19 @@ export class IndexSnapshot implements StoreSnapshot {
     const cells: Cell[] = [];
     let whole: FrameLocation['frame'] | undefined;
     let keys: readonly string[] | undefined;
-    for (let i = 0, slot = base; i < frame.count; i++, slot++) {
+    for (let i = 0; i < frame.count; i++) {
+      const slot = base + i;
       const state = this.#getState(slot);
-      if (state === SKIPPED || (state === UNCHANGED && !this.#live.isCurrent(slot))) continue;
+      if (state === SKIPPED) continue;
+      // The write was superseded before the snapshot was taken.
+      if (state === UNCHANGED && !this.#live.isCurrent(slot)) continue;
       whole ??= frame.load();
-      const key = (keys ??= whole.keys())[i] as string;
-      const slots = state === UNCHANGED && hasSiblings ? this.#live.getSlots(bucket, key) : [slot];
-      const several = slots.length > 1 ? this.#live.get(bucket, key) : this.#cells.get(slot);
-      cells.push(several ?? [whole.entry(i, key)]);
+      keys ??= whole.keys();
+      const key = keys[i] as string;
+      const mayHaveLiveSiblings = state === UNCHANGED && hasSiblings;
+      const slots = mayHaveLiveSiblings ? this.#live.getSlots(bucket, key) : [slot];
+      const siblings = slots.length > 1 ? this.#live.get(bucket, key) : this.#cells.get(slot);
+      cells.push(siblings ?? [whole.entry(i, key)]);
       this.#cells.delete(slot);
       this.#setState(slots, SKIPPED);
     }

@@ -61,7 +61,8 @@ export class LogIndex implements StoreView {
   }
 
   estimateBytes(name: BucketName): number {
-    return Math.max(0, Math.round(this.#buckets.get(name)?.liveBytes ?? 0));
+    const liveBytes = this.#buckets.get(name)?.liveBytes ?? 0;
+    return Math.max(0, Math.round(liveBytes));
   }
 
   /** The number of bytes that the frames of wiped buckets still occupy in the log. */
@@ -137,21 +138,20 @@ export class LogIndex implements StoreView {
     if (typeof former === 'number') {
       this.#markSuperseded(bucket, key, former);
     } else {
-      for (const one of former) this.#markSuperseded(bucket, key, one);
+      for (const formerSlot of former) this.#markSuperseded(bucket, key, formerSlot);
     }
     bucket.slots.set(key, slot);
   }
 
   /** Adds the write in `slot` to the current writes of its key, replacing any write with the same version. */
   #addSibling(bucket: BucketIndex, key: string, slot: number): void {
-    const others = toSlotList(bucket.slots.get(key)).filter(
-      (other) => !isSameDot(this.#getDot(other), this.#getDot(slot)),
-    );
+    const current = toSlotList(bucket.slots.get(key));
+    const others = current.filter((sibling) => !isSameDot(this.#getDot(sibling), this.#getDot(slot)));
     if (others.length === 0) return this.#replace(bucket, key, slot);
     this.#keepOnly(bucket, key, others);
     const slots = [...others, slot];
     bucket.slots.set(key, slots);
-    for (const one of slots) this.#find(one).hasSiblings = true;
+    for (const sibling of slots) this.#find(sibling).hasSiblings = true;
     this.observer?.onSiblings(this.#find(slot).frame.bucket, key);
   }
 
@@ -159,7 +159,8 @@ export class LogIndex implements StoreView {
   remove(name: BucketName, key: string, dot: Dot): void {
     this.#saveKey(name, key);
     const bucket = this.#bucket(name);
-    const rest = toSlotList(bucket.slots.get(key)).filter((slot) => !isSameDot(this.#getDot(slot), dot));
+    const current = toSlotList(bucket.slots.get(key));
+    const rest = current.filter((slot) => !isSameDot(this.#getDot(slot), dot));
     this.#keepOnly(bucket, key, rest);
   }
 
@@ -174,7 +175,8 @@ export class LogIndex implements StoreView {
       const { frame, base, segment, liveCount } = location;
       for (let i = 0; i < frame.count; i++) this.#slots.markSuperseded(base + i);
       this.#liveBytes -= (frame.length * liveCount) / frame.count;
-      location.liveCount = location.tombstones = 0;
+      location.liveCount = 0;
+      location.tombstones = 0;
       this.#wipedBytes.set(segment, (this.#wipedBytes.get(segment) ?? 0) + frame.length);
     }
     this.#buckets.delete(name);
@@ -187,7 +189,8 @@ export class LogIndex implements StoreView {
     for (const slot of former) {
       if (!rest.includes(slot)) this.#markSuperseded(bucket, key, slot);
     }
-    if (rest.length > 0) bucket.slots.set(key, rest.length > 1 ? rest : (rest[0] as number));
+    if (rest.length > 1) bucket.slots.set(key, rest);
+    else if (rest.length === 1) bucket.slots.set(key, rest[0] as number);
     else if (former.length > 0) bucket.remove(key);
   }
 
@@ -206,7 +209,8 @@ export class LogIndex implements StoreView {
 
   /** Whether the write in `slot` is a current write of its key. */
   isCurrent(slot: number): boolean {
-    return slot >= (this.#bases[0] ?? Infinity) && this.#slots.isCurrent(slot);
+    const firstSlot = this.#bases[0] ?? Infinity;
+    return slot >= firstSlot && this.#slots.isCurrent(slot);
   }
 
   /** Returns the slots of the current writes of a key, in ascending order. */
@@ -280,7 +284,8 @@ export class LogIndex implements StoreView {
 
   *cells(name: BucketName, range: IndexRange): Iterable<Cell> {
     const bucket = this.#buckets.get(name);
-    for (const key of bucket?.keysWithin(range) ?? []) yield this.#cell(key, bucket?.slots.get(key) as Slots);
+    if (!bucket) return;
+    for (const key of bucket.keysWithin(range)) yield this.#cell(key, bucket.slots.get(key) as Slots);
   }
 
   buildOrder(name: BucketName): boolean {
@@ -288,24 +293,26 @@ export class LogIndex implements StoreView {
   }
 
   dots(...range: Parameters<StoreView['dots']>): Iterable<Entry> {
-    return this.#scanDots(false, ...range);
+    return this.#scanDots('all', ...range);
   }
 
   tombstones(...range: Parameters<StoreView['tombstones']>): Iterable<Entry> {
-    return this.#scanDots(true, ...range, 'rising');
+    return this.#scanDots('tombstones', ...range, 'rising');
   }
 
-  #scanDots(tombstonesOnly: boolean, ...range: Parameters<StoreView['dots']>): Iterable<Entry> {
+  #scanDots(filter: 'all' | 'tombstones', ...range: Parameters<StoreView['dots']>): Iterable<Entry> {
     const [name, writerId, lo, hi, order] = range;
     const frames = this.#buckets.get(name)?.getFrames(writerId);
-    return (
-      frames?.entries(lo, hi, order, (location) => this.#listLiveEntries(location, lo, hi, tombstonesOnly)) ??
-      []
+    if (!frames) return [];
+    const tombstonesOnly = filter === 'tombstones';
+    return frames.entries(lo, hi, order, (location) =>
+      this.#listLiveEntries(location, lo, hi, tombstonesOnly),
     );
   }
 
   #listLiveEntries(location: FrameLocation, lo: number, hi: number, tombstonesOnly: boolean): Entry[] {
-    if ((tombstonesOnly ? location.tombstones : location.liveCount) === 0) return [];
+    const candidates = tombstonesOnly ? location.tombstones : location.liveCount;
+    if (candidates === 0) return [];
     const { frame, base } = location;
     const from = frame.findIndex(lo);
     const to = frame.findIndex(hi + 1);
@@ -313,10 +320,10 @@ export class LogIndex implements StoreView {
     const { whole, keys } = this.#openFrame(frame, tombstonesOnly);
     const entries: Entry[] = [];
     for (let i = from; i < to; i++) {
-      if (!this.isCurrent(base + i) || (tombstonesOnly && isValueChecksum(this.#slots.check(base + i)))) {
-        continue;
-      }
-      entries.push(this.#buildEntry(keys[i] as string, whole, i, base + i));
+      const slot = base + i;
+      if (!this.isCurrent(slot)) continue;
+      if (tombstonesOnly && isValueChecksum(this.#slots.check(slot))) continue;
+      entries.push(this.#buildEntry(keys[i] as string, whole, i, slot));
     }
     return entries;
   }
@@ -357,12 +364,16 @@ export class LogIndex implements StoreView {
 
   #find(slot: number): FrameLocation {
     const bases = this.#bases;
-    return this.#frames[lowerBound(bases.length, (i) => (bases[i] as number) > slot) - 1] as FrameLocation;
+    const nextFrame = lowerBound(bases.length, (i) => (bases[i] as number) > slot);
+    return this.#frames[nextFrame - 1] as FrameLocation;
   }
 
   #bucket(name: BucketName): BucketIndex {
     let bucket = this.#buckets.get(name);
-    if (bucket === undefined) this.#buckets.set(name, (bucket = new BucketIndex()));
+    if (bucket === undefined) {
+      bucket = new BucketIndex();
+      this.#buckets.set(name, bucket);
+    }
     return bucket;
   }
 }

@@ -41,7 +41,8 @@ export class ReplayTotals implements IndexObserver {
     countFrameWrite(totals, by, frame, i, key, check);
     if (!isValueChecksum(check) || isInternalRecordKey(key)) return;
     totals.live += by;
-    if (key.charCodeAt(0) < FIRST_USER_KEY.charCodeAt(0)) totals.reserved += by;
+    const isReserved = key.charCodeAt(0) < FIRST_USER_KEY.charCodeAt(0);
+    if (isReserved) totals.reserved += by;
   }
 
   onSiblings(bucket: BucketName, key: string): void {
@@ -64,8 +65,11 @@ export class ReplayTotals implements IndexObserver {
     for (const key of siblingKeys) {
       if (hasLeader && key < FIRST_USER_KEY) continue;
       const cell = getCell(key);
-      keys += Number(hasLive(withoutShadowed(cell))) - cell.filter(isLive).length;
-      if (++visited % KEYS_PER_YIELD === 0) yield;
+      // Each live write of the key was counted. The key counts once, and only if it has a visible value.
+      keys -= cell.filter(isLive).length;
+      if (hasLive(withoutShadowed(cell))) keys++;
+      visited++;
+      if (visited % KEYS_PER_YIELD === 0) yield;
     }
     siblingKeys.clear();
     return { keys, tombstones, hashTree };

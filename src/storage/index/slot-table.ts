@@ -1,6 +1,11 @@
 const CHUNK_SLOTS = 2 ** 11;
 /** The highest bit of a value's end offset marks a superseded write. A frame is far smaller than 2 GiB. */
 const SUPERSEDED = 2 ** 31;
+const VALUE_END_MASK = SUPERSEDED - 1;
+
+// Each slot has two adjacent numbers in its chunk.
+const getCheckIndex = (slot: number): number => 2 * (slot % CHUNK_SLOTS);
+const getEndIndex = (slot: number): number => getCheckIndex(slot) + 1;
 
 /**
  * Stores 8 bytes for each write in the log: its checksum, the offset at which its value ends, and whether it
@@ -20,36 +25,38 @@ export class SlotTable {
 
   /** @param valueEnd the end of the value, relative to the first value of its frame */
   push(check: number, valueEnd: number): void {
-    const at = 2 * (this.#end % CHUNK_SLOTS);
-    if (at === 0) this.#chunks.push(new Uint32Array(2 * CHUNK_SLOTS));
-    const chunk = this.#findChunk(this.#end++);
-    chunk[at] = check;
-    chunk[at + 1] = valueEnd;
+    const slot = this.#end++;
+    if (slot % CHUNK_SLOTS === 0) this.#chunks.push(new Uint32Array(2 * CHUNK_SLOTS));
+    const chunk = this.#findChunk(slot);
+    chunk[getCheckIndex(slot)] = check;
+    chunk[getEndIndex(slot)] = valueEnd;
   }
 
   check(slot: number): number {
-    return this.#findChunk(slot)[2 * (slot % CHUNK_SLOTS)] as number;
+    return this.#findChunk(slot)[getCheckIndex(slot)] as number;
   }
 
   valueEnd(slot: number): number {
-    return this.#readEnd(slot) & (SUPERSEDED - 1);
+    return this.#readEnd(slot) & VALUE_END_MASK;
   }
 
   isCurrent(slot: number): boolean {
-    return this.#readEnd(slot) >>> 31 === 0;
+    return (this.#readEnd(slot) & SUPERSEDED) === 0;
   }
 
   markSuperseded(slot: number): void {
-    this.#findChunk(slot)[2 * (slot % CHUNK_SLOTS) + 1] = this.#readEnd(slot) | SUPERSEDED;
+    this.#findChunk(slot)[getEndIndex(slot)] = this.#readEnd(slot) | SUPERSEDED;
   }
 
   /** Frees the chunks below this slot. The caller must not read them again. */
   forgetBelow(slot: number): void {
-    this.#firstChunk += this.#chunks.splice(0, Math.floor(slot / CHUNK_SLOTS) - this.#firstChunk).length;
+    const firstKeptChunk = Math.floor(slot / CHUNK_SLOTS);
+    const freed = this.#chunks.splice(0, firstKeptChunk - this.#firstChunk);
+    this.#firstChunk += freed.length;
   }
 
   #readEnd(slot: number): number {
-    return this.#findChunk(slot)[2 * (slot % CHUNK_SLOTS) + 1] as number;
+    return this.#findChunk(slot)[getEndIndex(slot)] as number;
   }
 
   #findChunk(slot: number): Uint32Array {

@@ -54,6 +54,8 @@ function acquireLock(directory: string): Promise<() => Promise<void>> {
  * Node.js does not export this constant.
  */
 const O_EXLOCK = 0x20;
+/** Every user may read the holder's pid. */
+const LOCK_FILE_MODE = 0o644;
 
 /**
  * Locks the file `lock` on macOS and the BSDs. A socket lock would be unsafe on these systems, because a live
@@ -63,12 +65,13 @@ async function acquireFileLock(directory: string): Promise<() => Promise<void>> 
   const path = join(directory, 'lock');
   const { O_RDWR, O_CREAT, O_NONBLOCK } = constants;
   try {
-    const file = await open(path, O_RDWR | O_CREAT | O_NONBLOCK | O_EXLOCK, 0o644);
+    const file = await open(path, O_RDWR | O_CREAT | O_NONBLOCK | O_EXLOCK, LOCK_FILE_MODE);
     await writePid(file);
     return () => file.close();
   } catch (error) {
     if (getErrorCode(error) !== 'EAGAIN') throw error;
-    throw inUseError(directory, parsePid(await readFile(path, 'latin1').catch(() => '')));
+    const content = await readFile(path, 'latin1').catch(() => '');
+    throw inUseError(directory, parsePid(content));
   }
 }
 
@@ -113,10 +116,8 @@ async function acquireSocketLock(directory: string): Promise<() => Promise<void>
 /** Locks a directory on Windows by creating a named pipe. Only one process can own the pipe. */
 async function acquirePipeLock(directory: string): Promise<() => Promise<void>> {
   const path = (await realpath(directory)).toLowerCase();
-  return await acquireKernelName(
-    `\\\\.\\pipe\\rumeur-${createHash('sha256').update(path).digest('hex')}`,
-    directory,
-  );
+  const pathHash = createHash('sha256').update(path).digest('hex');
+  return await acquireKernelName(`\\\\.\\pipe\\rumeur-${pathHash}`, directory);
 }
 
 /**

@@ -78,7 +78,7 @@ export function inUseError(directory: string, pid: number | undefined): RumeurEr
   });
 }
 
-/** Parses the pid that a lock holder has written or sent. */
+/** Parses the pid that a lock holder has written or sent: decimal digits and a newline. */
 export function parsePid(text: string): number | undefined {
   return /^\d{1,10}\n$/.test(text) ? Number(text) : undefined;
 }

@@ -37,6 +37,10 @@ const UNSUPPORTED_CODES = new Set([
   'ENXIO',
 ]);
 const DISK_FULL_CODES = new Set(['ENOSPC', 'EDQUOT']);
+/** An id is short, because it occurs twice in a socket address, which is limited to about 100 bytes. */
+const ID_BYTES = 9;
+
+const createId = (): string => randomBytes(ID_BYTES).toString('base64url');
 
 /**
  * Creates the lock socket in the directory. Does nothing if the file system does not support sockets.
@@ -53,7 +57,7 @@ export async function createLockSocket(
   for (;;) {
     const { isAlive, pid } = await findHolder(directory, shortPath);
     if (isAlive) throw inUseError(displayPath, pid);
-    const id = randomBytes(9).toString('base64url');
+    const id = createId();
     const outcome = await tryCreateLockSocket(id, directory, shortPath);
     if (outcome === 'retry') continue;
     if (outcome === 'unsupported') return () => Promise.resolve();
@@ -79,22 +83,22 @@ async function tryCreateLockSocket(
   shortPath: string,
 ): Promise<Server | 'retry' | 'unsupported'> {
   const name = `${LOCK_FOLDER}.${id}`;
-  const own = join(directory, name);
+  const privateFolder = join(directory, name);
   let server: Server | undefined;
   try {
-    await mkdir(own);
+    await mkdir(privateFolder);
   } catch (error) {
     if (DISK_FULL_CODES.has(getErrorCode(error))) return 'unsupported';
     throw error;
   }
   try {
     server = await openLivenessSocket(join(shortPath, name, id));
-    await rename(own, join(directory, LOCK_FOLDER));
+    await rename(privateFolder, join(directory, LOCK_FOLDER));
     return server;
   } catch (error) {
     if (server !== undefined) await closeLivenessSocket(server);
-    const wasRemoved = (await ignoreMissing(stat(own))) === undefined;
-    await rm(own, { recursive: true, force: true });
+    const wasRemoved = (await ignoreMissing(stat(privateFolder))) === undefined;
+    await rm(privateFolder, { recursive: true, force: true });
     const code = getErrorCode(error);
     if (wasRemoved || RETRY_CODES.has(code)) return 'retry';
     if (UNSUPPORTED_CODES.has(code) || DISK_FULL_CODES.has(code)) return 'unsupported';
@@ -111,7 +115,7 @@ async function tryCreateLockSocket(
 async function removeStaleFolders(directory: string): Promise<void> {
   for (const name of await listFolder(directory)) {
     if (!name.startsWith(`${LOCK_FOLDER}.`)) continue;
-    const trash = join(directory, `${LOCK_FOLDER}.${randomBytes(9).toString('base64url')}`);
+    const trash = join(directory, `${LOCK_FOLDER}.${createId()}`);
     await ignoreMissing(rename(join(directory, name), trash));
     await rm(trash, { recursive: true, force: true });
   }

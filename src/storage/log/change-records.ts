@@ -8,46 +8,54 @@ import type { StoreMetadata } from '../metadata/checkpointed-store-metadata.js';
 import type { ChangeMetadata } from '../metadata/metadata-records.js';
 import { encodeRemovals } from '../metadata/stored-removals.js';
 
+/** The content of a change record. */
+interface Change {
+  readonly frames: readonly Frame[];
+  readonly metadata: ChangeMetadata;
+}
+
 /** Applies a batch to the index and the metadata. Returns the content of its change record. */
 export function commitBatch(
   index: LogIndex,
   state: StoreMetadata,
   segment: number,
   batch: StoreBatch,
-): { frames: readonly Frame[]; metadata: ChangeMetadata } {
-  const { frames, metadata }: ReturnType<typeof commitBatch> = batch.frames
+): Change {
+  const { frames, metadata }: Change = batch.frames
     ? { frames: batch.frames, metadata: {} }
     : buildChange(batch.puts);
-  if (batch.copies) state.putCopies((metadata.copyStates = batch.copies));
+  if (batch.copies) {
+    metadata.copyStates = batch.copies;
+    state.putCopies(batch.copies);
+  }
   applyChange(index, segment, frames, metadata, batch.areNew);
   for (const frame of frames) state.cover(frame);
   if (batch.removalChanges) {
     for (const change of batch.removalChanges) state.removals.apply(change, segment);
     metadata.removalChanges = batch.removalChanges.map(encodeRemovals);
   }
-  return { frames, metadata: { ...metadata, ...state.applyBatch(batch) } };
+  const stateChanges = state.applyBatch(batch);
+  return { frames, metadata: { ...metadata, ...stateChanges } };
 }
 
 /** Converts changes of keys to the frames and metadata of one change record. */
-export function buildChange(puts: readonly CellChange[]): { frames: Frame[]; metadata: ChangeMetadata } {
+export function buildChange(puts: readonly CellChange[]): Change {
   const replacing = new FrameBuilder();
   const siblings = new FrameBuilder();
   const removed: ChangeMetadata['removed'] = [];
   for (const { bucket, key, before, after } of puts) {
     const added = without(after, before);
     const replacesCell = added.length === 1 && after.length === 1;
-    for (const entry of added) (replacesCell ? replacing : siblings).add(bucket, entry);
+    const builder = replacesCell ? replacing : siblings;
+    for (const entry of added) builder.add(bucket, entry);
     if (replacesCell) continue;
     for (const { writerId, seq } of without(before, after)) removed.push([bucket, key, writerId, seq]);
   }
   const siblingFrames = siblings.frames();
-  return {
-    frames: [...replacing.frames(), ...siblingFrames],
-    metadata: {
-      ...(siblingFrames.length === 0 ? {} : { siblingFrames: siblingFrames.length }),
-      ...(removed.length === 0 ? {} : { removed }),
-    },
-  };
+  const metadata: ChangeMetadata = {};
+  if (siblingFrames.length > 0) metadata.siblingFrames = siblingFrames.length;
+  if (removed.length > 0) metadata.removed = removed;
+  return { frames: [...replacing.frames(), ...siblingFrames], metadata };
 }
 
 /**
@@ -66,7 +74,9 @@ export function applyChange(
   }
   for (const [bucket, key, writerId, seq] of removed) index.remove(bucket, key, { writerId, seq });
   const firstSiblingFrame = frames.length - siblingFrames;
-  return frames.map((frame, i) =>
-    index.addFrame(frame, segment, i >= firstSiblingFrame ? 'sibling' : isNew ? 'new' : 'replace'),
-  );
+  const replacingMode = isNew ? 'new' : 'replace';
+  return frames.map((frame, i) => {
+    const mode = i < firstSiblingFrame ? replacingMode : 'sibling';
+    return index.addFrame(frame, segment, mode);
+  });
 }

@@ -40,10 +40,12 @@ export class Compactor {
    */
   recordWrite(bytes: number, segments: number, used: number): void {
     const { slackBytes, maxSegments } = this.#limits;
-    const isNeeded = used > 2 * this.#index.liveBytes + slackBytes || segments > maxSegments;
+    const isTooLarge = used > 2 * this.#index.liveBytes + slackBytes;
+    const isNeeded = isTooLarge || segments > maxSegments;
     this.#budget = isNeeded ? this.#budget + COMPACTION_RATIO * bytes : 0;
     const { wipedBytes } = this.#index;
-    this.#isPurging ||= wipedBytes > 0 && used <= COMPACTION_RATIO * wipedBytes + slackBytes;
+    const isPurgeAffordable = used <= COMPACTION_RATIO * wipedBytes + slackBytes;
+    if (wipedBytes > 0 && isPurgeAffordable) this.#isPurging = true;
   }
 
   /**

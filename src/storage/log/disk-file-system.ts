@@ -27,6 +27,8 @@ const MAX_WRITE_PARTS = 1024;
 const DSYNC_KEY = '/';
 /** Windows can only flush a file that is open for writing. */
 const READ_FLAGS = process.platform === 'win32' ? O_RDWR : O_RDONLY;
+/** Only the owner may write. */
+const FILE_MODE = 0o644;
 /** The smallest unit that a disk loses when a sector becomes unreadable. */
 const BLOCK_BYTES = 4096;
 
@@ -67,7 +69,7 @@ export class DiskFileSystem implements FileSystem {
     const path = join(this.#directory, name);
     this.#close(DSYNC_KEY);
     this.#newest = name;
-    this.#open.set(name, openSync(path, O_RDWR | O_CREAT | O_EXCL, 0o644));
+    this.#open.set(name, openSync(path, O_RDWR | O_CREAT | O_EXCL, FILE_MODE));
     // Open it now, because the path could later refer to another file.
     if (USES_DSYNC) this.#open.set(DSYNC_KEY, openSync(path, O_WRONLY | O_DSYNC));
   }
@@ -75,16 +77,19 @@ export class DiskFileSystem implements FileSystem {
   read(name: string, at: number, length: number): Buffer {
     const fd = this.#fd(name);
     // Cap the allocation at the file size, because `length` may come from corrupt data and be huge.
-    const maxBytes =
-      length > LARGE_READ_BYTES ? Math.max(0, Math.min(length, fstatSync(fd).size - at)) : length;
-    const bytes = Buffer.allocUnsafe(maxBytes);
-    let got = 0;
-    while (got < maxBytes) {
-      const more = readSome(fd, bytes, got, maxBytes - got, at + got);
-      if (more === 0) break;
-      got += more;
+    let maxBytes = length;
+    if (length > LARGE_READ_BYTES) {
+      const available = Math.max(0, fstatSync(fd).size - at);
+      maxBytes = Math.min(length, available);
     }
-    return got === maxBytes ? bytes : bytes.subarray(0, got);
+    const bytes = Buffer.allocUnsafe(maxBytes);
+    let filled = 0;
+    while (filled < maxBytes) {
+      const bytesRead = readSome(fd, bytes, filled, maxBytes - filled, at + filled);
+      if (bytesRead === 0) break;
+      filled += bytesRead;
+    }
+    return filled === maxBytes ? bytes : bytes.subarray(0, filled);
   }
 
   append(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
@@ -94,9 +99,11 @@ export class DiskFileSystem implements FileSystem {
   appendAndFlush(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
     if (name !== this.#newest || !this.#open.has(DSYNC_KEY)) {
       const fd = this.#fd(name);
-      return this.#write(name, fd, parts, (error) =>
-        error === undefined ? fdatasync(fd, this.#trackOperation(done)) : done(error),
-      );
+      this.#write(name, fd, parts, (error) => {
+        if (error === undefined) fdatasync(fd, this.#trackOperation(done));
+        else done(error);
+      });
+      return;
     }
     const joined = parts.length > MAX_WRITE_PARTS ? [Buffer.concat(parts)] : parts;
     this.#write(name, this.#fd(DSYNC_KEY), joined, done);
@@ -107,9 +114,11 @@ export class DiskFileSystem implements FileSystem {
     const at = this.#sizes.get(name) ?? 0;
     this.#sizes.set(name, at + size);
     const end = this.#trackOperation(done);
-    writev(fd, parts as Uint8Array[], at, (error, written) =>
-      end(error ?? (written === size ? undefined : new ShortWriteError(written, size))),
-    );
+    writev(fd, parts as Uint8Array[], at, (error, written) => {
+      if (error) end(error);
+      else if (written === size) end();
+      else end(new ShortWriteError(written, size));
+    });
   }
 
   flush(name: string, done: IoCallback): void {
@@ -119,12 +128,16 @@ export class DiskFileSystem implements FileSystem {
 
   flushDirectory(done: IoCallback): void {
     // Windows does not support flushing a directory, and does not need it.
-    if (process.platform === 'win32') return void setImmediate(done);
+    if (process.platform === 'win32') {
+      setImmediate(done);
+      return;
+    }
     let fd: number;
     try {
       fd = openSync(this.#directory, O_RDONLY);
     } catch (error) {
-      return void setImmediate(() => done(error));
+      setImmediate(() => done(error));
+      return;
     }
     const end = this.#trackOperation(done);
     fsync(fd, (error) => {
@@ -161,8 +174,9 @@ export class DiskFileSystem implements FileSystem {
 
   async isStillLinked(name: string): Promise<boolean> {
     try {
-      const { ino } = fstatSync(this.#fd(name), { bigint: true });
-      return (await stat(join(this.#directory, name), { bigint: true })).ino === ino;
+      const opened = fstatSync(this.#fd(name), { bigint: true });
+      const linked = await stat(join(this.#directory, name), { bigint: true });
+      return linked.ino === opened.ino;
     } catch (error) {
       // Other disk errors will surface on the next write.
       return !MISSING_CODES.has(getErrorCode(error));
@@ -170,7 +184,8 @@ export class DiskFileSystem implements FileSystem {
   }
 
   defer(run: () => void, isUrgent = false): void {
-    (isUrgent ? queueMicrotask : setImmediate)(run);
+    if (isUrgent) queueMicrotask(run);
+    else setImmediate(run);
   }
 
   /**

@@ -41,8 +41,8 @@ export interface FileSystem {
    */
   append(name: string, parts: readonly Uint8Array[], done: IoCallback): void;
   /**
-   * A synchronous write in the sense of `O_DSYNC`: like `append`, but also flushes the appended bytes. It does not flush earlier bytes
-   * of the file. A file system omits this method if a separate flush costs nothing.
+   * A synchronous write in the sense of `O_DSYNC`: like `append`, but also flushes the appended bytes. It does
+   * not flush earlier bytes of the file. A file system omits this method if a separate flush costs nothing.
    */
   appendAndFlush?(name: string, parts: readonly Uint8Array[], done: IoCallback): void;
   flush(name: string, done: IoCallback): void;

@@ -1,9 +1,10 @@
 import { Buffer } from 'node:buffer';
 import { type WriterId, type PeerId } from '../../model/base/ids.js';
+import type { Frame } from '../../protocol/frame/write-frame.js';
 import { type StoreBatch, wipesBucket } from '../../replica/state/store-interface.js';
 import { FRAME_BYTES, type LogIndex } from '../index/log-index.js';
 import type { StoreMetadata } from '../metadata/checkpointed-store-metadata.js';
-import { LOG_FORMAT } from '../metadata/metadata-records.js';
+import { type ChangeMetadata, LOG_FORMAT } from '../metadata/metadata-records.js';
 import { encodeRemovals } from '../metadata/stored-removals.js';
 import type { CorruptionHandler } from './corruption-error.js';
 import { applyChange, commitBatch } from './change-records.js';
@@ -88,7 +89,7 @@ export class Log {
     this.#segmentBytes = limits.segmentBytes;
     this.#compactor = new Compactor(index, limits);
     this.#writer = new LogWriter(fs, replayed, limits.waitingBytes, (error, isUnreliable) =>
-      this.#fail(error, isUnreliable),
+      this.#fail(error, { isUnreliable }),
     );
     this.failOnCorruption(corruptionHandler);
     this.#segments = replayed.segments.map(([segment]) => segment);
@@ -102,7 +103,7 @@ export class Log {
    * the failed state.
    */
   failOnCorruption(corruptionHandler: CorruptionHandler): void {
-    corruptionHandler.handle = (error) => this.#fail(error, true);
+    corruptionHandler.handle = (error) => this.#fail(error, { isUnreliable: true });
   }
 
   get quarantined(): LogContents['quarantined'] {
@@ -134,9 +135,10 @@ export class Log {
     const { frames, metadata } = commitBatch(this.index, this.state, this.#segment, batch);
     this.#unmergedFrames += frames.length;
     this.#write(frames, metadata);
-    // Compaction can then process the wiped frames. The checkpoint also records the wipe a second time, which
-    // salvage needs if the change record becomes unreadable.
-    if (batch.copies?.some(wipesBucket) === true && this.index.wipedBytes > 0) this.#roll();
+    // Start a new segment after a wipe, so that compaction can process the wiped frames. Its checkpoint records
+    // the wipe a second time, which salvage needs if the change record becomes unreadable.
+    const hasWipe = batch.copies?.some(wipesBucket) ?? false;
+    if (hasWipe && this.index.wipedBytes > 0) this.#roll();
   }
 
   /** Deletes the segments that were set aside as corrupt. Call it after committing the recovered writes. */
@@ -148,7 +150,7 @@ export class Log {
     this.#roll();
   }
 
-  #write(...[frames, metadata]: Parameters<LogWriter['change']>): void {
+  #write(frames: readonly Frame[], metadata: ChangeMetadata): void {
     const bytes = this.#append(frames, metadata);
     // Compaction cannot free the removal histories. Like current writes, they may use twice their size.
     const used = this.bytes + this.waitingBytes - 2 * this.state.removals.bytes;
@@ -156,15 +158,18 @@ export class Log {
     if (this.#compactor.isDue) this.#compactSoon();
   }
 
-  #append(...[frames, metadata]: Parameters<LogWriter['change']>): number {
+  #append(frames: readonly Frame[], metadata: ChangeMetadata): number {
     const bytes = this.#writer.change(frames, metadata);
     this.#filled += bytes;
-    if (this.#filled >= Math.max(this.#segmentBytes, SEGMENT_SHARE * this.index.liveBytes)) this.#roll();
+    const fullBytes = Math.max(this.#segmentBytes, SEGMENT_SHARE * this.index.liveBytes);
+    if (this.#filled >= fullBytes) this.#roll();
     return bytes;
   }
 
+  /** Starts a new segment. */
   #roll(): void {
-    this.#segments.push(++this.#segment);
+    this.#segment++;
+    this.#segments.push(this.#segment);
     this.#filled = 0;
     const writerId = this.state.writerId as WriterId;
     this.#writer.begin(this.#segment, {
@@ -182,9 +187,10 @@ export class Log {
       this.#isCompacting = false;
       if (this.#failure !== undefined || this.#isClosing) return;
       try {
-        if (this.#compact() && this.#compactor.isDue) this.#compactSoon();
+        const hasProgressed = this.#compact();
+        if (hasProgressed && this.#compactor.isDue) this.#compactSoon();
       } catch (error) {
-        this.#fail(error, false);
+        this.#fail(error, { isUnreliable: false });
       }
     };
     // No budget limits a purge, so each step waits for the disk. Otherwise its copies would fill the memory.
@@ -225,7 +231,11 @@ export class Log {
     const last = this.#segment;
     this.#unmergedFrames = 0;
     this.#roll();
-    while ((this.#segments[0] as number) <= last && this.#compact()) yield;
+    while ((this.#segments[0] as number) <= last) {
+      const hasProgressed = this.#compact();
+      if (!hasProgressed) break;
+      yield;
+    }
     this.#roll();
   }
 
@@ -234,7 +244,7 @@ export class Log {
     this.#writer.when(state, done);
   }
 
-  #fail(error: unknown, isUnreliable: boolean): Error {
+  #fail(error: unknown, { isUnreliable }: { isUnreliable: boolean }): Error {
     if (this.#failure !== undefined) return this.#failure;
     this.#writer.end();
     this.#failure = this.#callbacks.failed(error, isUnreliable);
@@ -250,12 +260,13 @@ export class Log {
     const writer = this.#writer;
     const { current, hasEnded } = writer;
     if (hasEnded) return false;
-    const isStillLinked = (await this.#fs.isStillLinked?.(segmentFileName(current))) ?? true;
+    const name = segmentFileName(current);
+    const isStillLinked = (await this.#fs.isStillLinked?.(name)) ?? true;
     if (writer.hasEnded) return false;
     // The missing file is not an error if its segment is no longer active, because compaction may have
     // removed it.
     if (isStillLinked || current !== writer.current) return true;
-    this.#fail(new FileRemovedError(segmentFileName(current)), false);
+    this.#fail(new FileRemovedError(name), { isUnreliable: false });
     return false;
   }
 
@@ -273,15 +284,18 @@ export class Log {
 
   #markClosed(done: IoCallback): void {
     const name = closeMarkerFileName(this.#segment);
-    const then =
-      (next: () => void): IoCallback =>
-      (error) =>
-        error === undefined || error === null ? next() : done(error);
+    function onSuccess(next: () => void): IoCallback {
+      return (error) => {
+        if (error === undefined || error === null) next();
+        else done(error);
+      };
+    }
     try {
-      const metadata = Buffer.from(JSON.stringify(this.#fs.identify(segmentFileName(this.#segment))));
+      const identity = this.#fs.identify(segmentFileName(this.#segment));
+      const metadata = Buffer.from(JSON.stringify(identity));
       this.#fs.create(name);
-      const flushDirectory = then(() => this.#fs.flushDirectory(done));
-      const flush = then(() => this.#fs.flush(name, flushDirectory));
+      const flushDirectory = onSuccess(() => this.#fs.flushDirectory(done));
+      const flush = onSuccess(() => this.#fs.flush(name, flushDirectory));
       this.#fs.append(name, [metadata], flush);
     } catch (error) {
       done(error);

@@ -39,7 +39,8 @@ export class MemoryFileSystem implements FileSystem {
   read(name: string, at: number, length: number): Buffer {
     const { parts, starts, size } = this.#file(name);
     if (at >= size) return Buffer.alloc(0);
-    const i = lowerBound(starts.length, (n) => (starts[n] as number) > at) - 1;
+    const nextPart = lowerBound(starts.length, (n) => (starts[n] as number) > at);
+    const i = nextPart - 1;
     const part = parts[i];
     if (part === undefined) return Buffer.alloc(0);
     const start = at - (starts[i] as number);

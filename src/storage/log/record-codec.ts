@@ -8,7 +8,22 @@ import type { FileSystem } from './file-system.js';
 
 const MAGIC = Buffer.from('RLOG');
 const HEADER_BYTES = 32;
-const CHECKED_FROM = 8;
+
+// The offsets of the fields in a record's header. See docs/internals/log-format.md.
+const CHECKSUM_AT = 4;
+const LENGTH_AT = 8;
+const METADATA_LENGTH_AT = 12;
+const FLUSHED_LENGTH_AT = 16;
+const TYPE_AT = 24;
+/** The checksum covers everything after its own field. */
+const CHECKED_FROM = LENGTH_AT;
+
+/** The offset of a frame's total length in the frame's header. */
+const FRAME_LENGTH_AT = 8;
+/** Enough of a frame for `readHeaderSize`. */
+const FRAME_PREFIX_BYTES = 64;
+
+// The values of the type field.
 const CHECKPOINT = 1;
 const CHANGE = 2;
 
@@ -30,6 +45,9 @@ interface RecordSpan {
   readonly record: LogRecord | undefined;
 }
 
+/** What a reader reads and verifies: the headers of a record and of its frames, or the values too. */
+type Verification = 'headers' | 'values';
+
 const NO_FRAMES: readonly Frame[] = [];
 
 /**
@@ -43,20 +61,18 @@ export function encodeHeader(content: RecordContent): Buffer {
   const size = HEADER_BYTES + Buffer.byteLength(metadata);
   const bytes = Buffer.alloc(size);
   bytes.set(MAGIC);
-  bytes.writeUInt32LE(
-    frames.reduce((sum, frame) => sum + frame.length, size),
-    8,
-  );
-  bytes.writeUInt32LE(size - HEADER_BYTES, 12);
-  bytes[24] = content.kind === 'checkpoint' ? CHECKPOINT : CHANGE;
+  const length = frames.reduce((sum, frame) => sum + frame.length, size);
+  bytes.writeUInt32LE(length, LENGTH_AT);
+  bytes.writeUInt32LE(size - HEADER_BYTES, METADATA_LENGTH_AT);
+  bytes[TYPE_AT] = content.kind === 'checkpoint' ? CHECKPOINT : CHANGE;
   bytes.write(metadata, HEADER_BYTES);
   return bytes;
 }
 
 /** Sets the flushed length and the checksum of a header that will be written at offset `at` of this file. */
 export function sealHeader(header: Buffer, name: string, at: number, flushedLength: number): Buffer {
-  header.writeDoubleLE(flushedLength, 16);
-  header.writeUInt32LE(checksum(header, name, at), 4);
+  header.writeDoubleLE(flushedLength, FLUSHED_LENGTH_AT);
+  header.writeUInt32LE(checksum(header, name, at), CHECKSUM_AT);
   return header;
 }
 
@@ -68,6 +84,7 @@ export function sealHeader(header: Buffer, name: string, at: number, flushedLeng
 const checksum = (header: Buffer, name: string, at: number): number =>
   crc32(header.subarray(CHECKED_FROM), crc32(`${name} ${at}`));
 
+/** Unlike `Object.keys`, this allocates no array. */
 function isEmpty(metadata: ChangeMetadata): boolean {
   for (const _ in metadata) return false;
   return true;
@@ -86,31 +103,31 @@ export class RecordReader {
   }
 
   /**
-   * Returns the record at this offset, or `undefined` if there is no intact record. If `checksValues` is
-   * false, pass a change record to `unloadFrames` before reading its values.
-   * @param checksValues whether to read and verify the values too
+   * Returns the record at this offset, or `undefined` if there is no intact record. If only the headers are
+   * verified, pass a change record to `unloadFrames` before reading its values.
    */
-  read(at: number, checksValues: boolean): LogRecord | undefined {
+  read(at: number, verification: Verification): LogRecord | undefined {
     const header = this.#bytes(at, HEADER_BYTES);
-    if (header.length < HEADER_BYTES || !header.subarray(0, 4).equals(MAGIC)) return undefined;
-    const length = header.readUInt32LE(8);
-    const metadataLength = header.readUInt32LE(12);
-    const flushedLength = header.readDoubleLE(16);
+    if (header.length < HEADER_BYTES) return undefined;
+    if (!header.subarray(0, MAGIC.length).equals(MAGIC)) return undefined;
+    const length = header.readUInt32LE(LENGTH_AT);
+    const metadataLength = header.readUInt32LE(METADATA_LENGTH_AT);
+    const flushedLength = header.readDoubleLE(FLUSHED_LENGTH_AT);
     const size = HEADER_BYTES + metadataLength;
     // Check the type byte first. A stored value could imitate a record, but values are JSON text, which never
     // contains a valid type byte. Such a value is therefore rejected here, before it can cause a large read.
-    const isKnown = header[24] === CHECKPOINT || header[24] === CHANGE;
-    if (!isKnown || size > length) return undefined;
+    const hasValidType = header[TYPE_AT] === CHECKPOINT || header[TYPE_AT] === CHANGE;
+    if (!hasValidType || size > length) return undefined;
     const headerBytes = this.#bytes(at, size);
-    if (headerBytes.length < size || checksum(headerBytes, this.#name, at) !== headerBytes.readUInt32LE(4)) {
-      return undefined;
-    }
+    if (headerBytes.length < size) return undefined;
+    if (checksum(headerBytes, this.#name, at) !== headerBytes.readUInt32LE(CHECKSUM_AT)) return undefined;
     const metadata: unknown =
       metadataLength === 0 ? {} : JSON.parse(headerBytes.toString('utf8', HEADER_BYTES));
     const position = { at, length, flushedLength };
-    if (headerBytes[24] === CHECKPOINT) {
+    if (headerBytes[TYPE_AT] === CHECKPOINT) {
       return { kind: 'checkpoint', metadata: metadata as Checkpoint, ...position };
     }
+    const checksValues = verification === 'values';
     const frames = this.#frames(at + size, at + length, checksValues);
     return frames && { kind: 'change', metadata: metadata as ChangeMetadata, frames, ...position };
   }
@@ -127,16 +144,17 @@ export class RecordReader {
   }
 
   #frame(at: number, checksValues: boolean): Frame | undefined {
-    const size = readHeaderSize(this.#bytes(at, 64));
+    const size = readHeaderSize(this.#bytes(at, FRAME_PREFIX_BYTES));
     if (size === undefined) return undefined;
     const headerBytes = this.#bytes(at, size);
     if (headerBytes.length < size) return undefined;
-    const length = headerBytes.readUInt32LE(8);
+    const length = headerBytes.readUInt32LE(FRAME_LENGTH_AT);
     const bytes = checksValues ? this.#bytes(at, length) : headerBytes;
     if (checksValues && bytes.length < length) return undefined;
     try {
       const frame = Frame.fromHeader(bytes);
-      return checksValues && !frame.verifyChecksums() ? undefined : frame;
+      if (checksValues && !frame.verifyChecksums()) return undefined;
+      return frame;
     } catch (error) {
       if (error instanceof MalformedMessage) return undefined;
       throw error;
@@ -146,12 +164,13 @@ export class RecordReader {
   /**
    * Yields the records in the first `length` bytes of the file. A corrupt range is yielded as a span without
    * a `record` field. That span ends at the next offset where a record could start.
-   * @param checksValues see `read`
    */
   *all(length: number, checksValues: boolean): Iterable<RecordSpan> {
     for (let at = 0; at < length;) {
-      const record = this.read(at, checksValues);
-      const end = record ? at + record.length : Math.min(length, this.next(at) ?? length);
+      const record = this.read(at, verification);
+      let end: number;
+      if (record) end = at + record.length;
+      else end = Math.min(length, this.next(at) ?? length);
       yield { at, end, record };
       at = end;
     }
@@ -159,13 +178,15 @@ export class RecordReader {
 
   /** Returns the offset of the next magic number after `after`, or `undefined` if there is none. */
   next(after: number): number | undefined {
-    for (let at = after + 1; ;) {
+    let at = after + 1;
+    for (;;) {
       // Search the current buffer before reading more of the file, because the buffer may contain many more
       // magic numbers.
       if (this.#bytes(at, MAGIC.length).length < MAGIC.length) return undefined;
       const rest = this.#buffer.subarray(at - this.#bufferAt);
       const found = rest.indexOf(MAGIC);
       if (found >= 0) return at + found;
+      // A magic number may begin in the last bytes of the buffer.
       at += rest.length - MAGIC.length + 1;
     }
   }

@@ -71,10 +71,8 @@ export class Replay {
    *   corruption.
    * @throws CorruptionError; RumeurError `CONFIG_INVALID` if another version of Rumeur wrote the log
    */
-  *run(startsOver: boolean): Generator<undefined, ReplayResult, undefined> {
-    const numbers = [...new Set(this.#fs.list().map(parseSegmentNumber))]
-      .filter((n) => n !== undefined)
-      .sort((a, b) => a - b);
+  *run({ startsOver = false } = {}): Generator<undefined, ReplayResult, undefined> {
+    const numbers = this.#listFileNumbers();
     const next = (numbers.at(-1) ?? 0) + 1;
     const segments = numbers.filter((n) => this.#fs.list().includes(segmentFileName(n)));
     const newest = this.#findNewestCheckpoint(segments, startsOver);
@@ -95,18 +93,25 @@ export class Replay {
       return { ...found, segments: [], quarantined, ids: newest?.checkpoint, isCopy };
     }
     const { checkpoint, segment } = newest;
-    const list: [number, number][] = [];
+    const liveSegments: [number, number][] = [];
     this.#index.observer = found.totals;
     for (const [n, length] of checkpoint.segments) {
       yield* this.#replay(n, length);
-      list.push([n, length]);
+      liveSegments.push([n, length]);
     }
     const end = yield* this.#replay(segment, undefined);
     this.#index.observer = undefined;
-    list.push([segment, end]);
+    liveSegments.push([segment, end]);
     const isUntouched = this.#wasClosed(segment, end) && segment === numbers.at(-1);
     const ids = { peer: checkpoint.peer, writerId: this.#state.writerId ?? checkpoint.writerId };
-    return { ...found, segments: list, quarantined: this.#quarantined, ids, isUntouched, isCopy };
+    return { ...found, segments: liveSegments, quarantined: this.#quarantined, ids, isUntouched, isCopy };
+  }
+
+  /** Returns the distinct numbers of the segments and close markers, in ascending order. */
+  #listFileNumbers(): number[] {
+    const names = this.#fs.list();
+    const numbers = names.map(parseSegmentNumber).filter((n) => n !== undefined);
+    return [...new Set(numbers)].sort((a, b) => a - b);
   }
 
   /**
@@ -115,7 +120,8 @@ export class Replay {
    * docs/internals/replication.md).
    */
   *#recoverMetadata(segment: number): Generator<undefined, void> {
-    for (const { record } of new RecordReader(this.#fs, segmentFileName(segment)).all(Infinity, false)) {
+    const reader = new RecordReader(this.#fs, segmentFileName(segment));
+    for (const { record } of reader.all(Infinity, 'headers')) {
       if (record) this.#applyMetadata(record);
       yield;
     }
@@ -143,11 +149,11 @@ export class Replay {
   ): LogContents['quarantined'] {
     const former = newest?.checkpoint.segments ?? [];
     const later = segments.filter((n) => newest === undefined || n >= newest.segment);
-    const all = [
-      ...this.#quarantined,
-      ...former,
-      ...later.map((n) => [n, this.#fs.identify(segmentFileName(n)).size] as const),
-    ];
+    const laterWithSizes = later.map((n) => {
+      const { size } = this.#fs.identify(segmentFileName(n));
+      return [n, size] as const;
+    });
+    const all = [...this.#quarantined, ...former, ...laterWithSizes];
     return all.filter(([n]) => segments.includes(n));
   }
 
@@ -158,7 +164,7 @@ export class Replay {
   ): { segment: number; checkpoint: Checkpoint } | undefined {
     for (const segment of [...segments].reverse()) {
       const reader = new RecordReader(this.#fs, segmentFileName(segment));
-      const record = reader.read(0, false);
+      const record = reader.read(0, 'headers');
       if (record?.kind === 'checkpoint') return { segment, checkpoint: record.metadata };
       if (!startsOver && this.#isFlushedBeyond(reader, 0)) {
         throw missingCheckpointError(segmentFileName(segment));
@@ -177,9 +183,8 @@ export class Replay {
     const lost = numbers.find((n) => n > newest && names.includes(closeMarkerFileName(n)));
     if (lost === undefined) return;
     const name = segmentFileName(lost);
-    throw names.includes(name)
-      ? missingCheckpointError(name)
-      : new CorruptionError(`${name} is missing`, name);
+    if (names.includes(name)) throw missingCheckpointError(name);
+    throw new CorruptionError(`${name} is missing`, name);
   }
 
   /**
@@ -190,14 +195,18 @@ export class Replay {
     const name = segmentFileName(segment);
     const reader = new RecordReader(this.#fs, name);
     const size = this.#fs.list().includes(name) ? this.#fs.identify(name).size : 0;
-    if (size < (length ?? 0)) throw new CorruptionError(`${name} is truncated`, name, size);
+    const end = length ?? size;
+    if (size < end) throw new CorruptionError(`${name} is truncated`, name, size);
+    // Only the newest segment can end with a write that a crash left incomplete.
+    const isNewest = length === undefined;
+    const verification = isNewest ? 'values' : 'headers';
     const source = new SegmentFrameSource(this.#fs, segment, this.#corruptionHandler);
     let yieldAt = BYTES_PER_YIELD;
     let at = 0;
-    while (at < (length ?? size)) {
-      const record = reader.read(at, length === undefined);
+    while (at < end) {
+      const record = reader.read(at, verification);
       if (record === undefined) {
-        if (length === undefined && !this.#isFlushedBeyond(reader, at)) break;
+        if (isNewest && !this.#isFlushedBeyond(reader, at)) break;
         throw new CorruptionError(`${name} is corrupt at byte ${at}`, name, at);
       }
       this.#applyRecord(record, segment, source);
@@ -240,7 +249,7 @@ export class Replay {
    */
   #isFlushedBeyond(reader: RecordReader, at: number): boolean {
     for (let next = reader.next(at); next !== undefined; next = reader.next(next)) {
-      const record = reader.read(next, false);
+      const record = reader.read(next, 'headers');
       if (record !== undefined && record.flushedLength > at) return true;
     }
     return false;
@@ -271,7 +280,8 @@ export class Replay {
     const name = closeMarkerFileName(segment);
     if (!this.#fs.list().includes(name)) return undefined;
     try {
-      return JSON.parse(this.#fs.read(name, 0, 1024).toString()) as FileIdentity;
+      const marker = this.#fs.read(name, 0, MAX_CLOSE_MARKER_BYTES);
+      return JSON.parse(marker.toString()) as FileIdentity;
     } catch (error) {
       if (error instanceof SyntaxError) return undefined;
       throw error;
@@ -287,6 +297,7 @@ const missingCheckpointError = (name: string): CorruptionError =>
  * much heap memory.
  */
 const BYTES_PER_YIELD = 2 ** 17;
+const MAX_CLOSE_MARKER_BYTES = 1024;
 
 /**
  * Rejects a log in another format. Must run before any frame is read, because frames in another format would

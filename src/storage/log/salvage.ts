@@ -64,38 +64,46 @@ export class Salvage {
       }
       const reader = new RecordReader(this.#fs, segmentFileName(segment));
       const source = new SegmentFrameSource(this.#fs, segment, this.corruptionHandler);
-      for (const { at, record } of reader.all(length, false)) {
-        if (record?.kind === 'checkpoint') this.#applyCheckpoint(record.metadata);
-        else if (record) this.#applyRecord(record, segment, source, reader.read(at, true) !== undefined);
-        else this.unreadable++;
+      for (const { at, record } of reader.all(length, 'headers')) {
+        if (!record) {
+          this.unreadable++;
+        } else if (record.kind === 'checkpoint') {
+          this.#applyCheckpoint(record.metadata);
+        } else {
+          const isWhole = reader.read(at, 'values') !== undefined;
+          this.#applyRecord(record, segment, source, isWhole);
+        }
         yield;
       }
     }
   }
 
-  #selectIndex(isNewIncarnation: boolean): void {
-    if (isNewIncarnation || this.#indexes.length === 0) this.#indexes.push(new LogIndex());
+  /** Returns the index of the log that is being read. */
+  #getIndex(): LogIndex {
+    if (this.#indexes.length === 0) this.#indexes.push(new LogIndex());
+    return this.#indexes.at(-1) as LogIndex;
   }
 
   /** Repeats the wipes that the checkpoint shows, because their change records may be unreadable. */
   #applyCheckpoint({ segments, buckets, quarantined }: Checkpoint): void {
-    this.#selectIndex(segments.length === 0);
+    const startsNewLog = segments.length === 0;
+    if (startsNewLog) this.#indexes.push(new LogIndex());
+    const index = this.#getIndex();
     // During an earlier salvage, a bucket may have been absent because the corruption had hidden it.
     if (quarantined) return;
-    const index = this.#indexes.at(-1) as LogIndex;
-    const held = new Set(buckets.flatMap(({ name, copy }) => (copy?.state === 'dropped' ? [] : name)));
+    const heldBuckets = buckets.filter(({ copy }) => copy?.state !== 'dropped');
+    const held = new Set(heldBuckets.map(({ name }) => name));
     for (const bucket of [...index.buckets]) {
       if (!held.has(bucket)) index.wipe(bucket);
     }
   }
 
   #applyRecord(record: ChangeRecord, segment: number, source: SegmentFrameSource, isWhole: boolean): void {
-    this.#selectIndex(false);
+    const index = this.#getIndex();
     unloadFrames(record, source);
-    const index = this.#indexes.at(-1) as LogIndex;
     for (const row of record.metadata.copyStates ?? []) {
       if (wipesBucket(row)) {
-        for (const one of this.#indexes) one.wipe(row.bucket);
+        for (const logIndex of this.#indexes) logIndex.wipe(row.bucket);
       }
     }
     if (isWhole) {
@@ -111,11 +119,12 @@ export class Salvage {
    * same keys, because an older write may be the best value that can still be recovered.
    */
   #findReadableFrames({ frames }: ChangeRecord, segment: number): Frame[] {
-    const all = new LogIndex();
-    applyChange(all, segment, frames, { siblingFrames: frames.length });
+    const index = new LogIndex();
+    applyChange(index, segment, frames, { siblingFrames: frames.length });
     const readable = new FrameBuilder();
-    for (const bucket of all.buckets) {
-      for (const entry of [...all.all(bucket)].flat()) {
+    for (const bucket of index.buckets) {
+      const cells = [...index.all(bucket)];
+      for (const entry of cells.flat()) {
         if (isReadable(entry)) readable.add(bucket, entry);
         else this.unreadable++;
       }
@@ -135,12 +144,14 @@ export class Salvage {
     const sources = this.#indexes.flatMap((index) =>
       Array.from(index.buckets, (bucket) => ({ index, bucket })),
     );
-    sources.sort((a, b) => Number(isSystemBucket(b.bucket)) - Number(isSystemBucket(a.bucket)));
-    for (const { index, bucket } of sources) {
+    const systemSources = sources.filter(({ bucket }) => isSystemBucket(bucket));
+    const userSources = sources.filter(({ bucket }) => !isSystemBucket(bucket));
+    for (const { index, bucket } of [...systemSources, ...userSources]) {
       const policy = buckets?.get(bucket)?.policy ?? lww;
       const vector = new VersionVector(
         Array.from(index.writerIds(bucket), (writerId) => [writerId, ALL_SEQS]),
       );
+      // The delta for a peer with an empty version vector contains every write.
       const all = scanMissing(index, { name: bucket, vector, policy }, new VersionVector(), new Map());
       for (const entries of splitIntoParts(all)) yield { bucket, entries };
     }
@@ -152,9 +163,8 @@ function* splitIntoParts(all: Iterable<Entry>): Generator<Entry[], void> {
   let bytes = 0;
   let cutter = new BatchCutter();
   for (const entry of all) {
-    if (
-      cutter.endsBefore(entries.at(-1), entry, entries.length >= MAX_PART_ENTRIES || bytes >= MAX_PART_BYTES)
-    ) {
+    const isFull = entries.length >= MAX_PART_ENTRIES || bytes >= MAX_PART_BYTES;
+    if (cutter.endsBefore(entries.at(-1), entry, isFull)) {
       yield entries;
       entries = [];
       bytes = 0;
@@ -172,6 +182,7 @@ const estimateSize = (entry: Entry): number =>
 
 function isReadable(entry: Entry): boolean {
   try {
+    // Accessing the value loads and verifies it.
     return entry.value === null || entry.value.length > 0;
   } catch (error) {
     if (error instanceof CorruptionError) return false;

@@ -8,6 +8,7 @@ export const segmentFileName = (segment: number): string => `${segment}.log`;
 export const closeMarkerFileName = (segment: number): string => `${segment}.closed`;
 /** Returns the number in the name of a segment or close marker, or `undefined` for other files. */
 export function parseSegmentNumber(name: string): number | undefined {
+  // A number of up to 15 digits is a safe integer.
   const found = /^([1-9]\d{0,14})\.(log|closed)$/.exec(name);
   return found ? Number(found[1]) : undefined;
 }
@@ -33,9 +34,8 @@ export class SegmentFrameSource implements FrameSource {
       if (error instanceof FileRemovedError) throw error;
       return this.#corruptionHandler.raise(error);
     }
-    return bytes.length === length
-      ? bytes
-      : this.reportCorruption(`byte ${at + bytes.length}, which is missing`);
+    if (bytes.length !== length) this.reportCorruption(`byte ${at + bytes.length}, which is missing`);
+    return bytes;
   }
 
   reportCorruption(what: string): never {
@@ -48,6 +48,10 @@ export function unloadFrames(
   record: LogRecord & { readonly kind: 'change' },
   source: SegmentFrameSource,
 ): void {
+  // The frames are at the end of the record.
   let at = record.at + record.length;
-  for (const frame of record.frames.toReversed()) frame.unload(source, (at -= frame.length));
+  for (const frame of record.frames.toReversed()) {
+    at -= frame.length;
+    frame.unload(source, at);
+  }
 }

@@ -22,7 +22,7 @@ type QueueItem =
       readonly header: Buffer;
       readonly frames: readonly Frame[];
       /** Whether this record marks the recovery from a corrupt log as complete. */
-      readonly restores: boolean;
+      readonly endsRecovery: boolean;
     }
   | { readonly kind: 'checkpoint'; readonly segment: number; readonly checkpoint: DraftCheckpoint }
   /**
@@ -30,6 +30,16 @@ type QueueItem =
    * copied by records earlier in the queue.
    */
   | { readonly kind: 'retired'; readonly segment: number };
+
+/** A caller that waits until the first `upTo` items are written, or flushed. */
+interface Waiter {
+  readonly upTo: number;
+  readonly needsFlush: boolean;
+  readonly done: () => void;
+}
+
+const ALWAYS_UNRELIABLE = (): boolean => true;
+const NEVER_UNRELIABLE = (): boolean => false;
 
 /**
  * @param isUnreliable true if the content on disk is now unknown. The log must then not be continued when the
@@ -68,7 +78,7 @@ export class LogWriter {
   #queued = 0;
   #writtenUpTo = 0;
   #flushedUpTo = 0;
-  #waiters: { upTo: number; isFlushed: boolean; done: () => void }[] = [];
+  #waiters: Waiter[] = [];
 
   constructor(
     fs: FileSystem,
@@ -100,7 +110,7 @@ export class LogWriter {
   change(frames: readonly Frame[], metadata: ChangeMetadata): number {
     const header = encodeHeader({ kind: 'change', metadata, frames });
     const bytes = frames.reduce((sum, { length }) => sum + length, header.length);
-    this.#add({ kind: 'change', header, frames, restores: metadata.restored === true });
+    this.#add({ kind: 'change', header, frames, endsRecovery: metadata.restored === true });
     this.#waitingBytes += bytes;
     if (this.#waitingBytes > this.#maxWaitingBytes) this.#run();
     return bytes;
@@ -121,10 +131,11 @@ export class LogWriter {
 
   /** Calls `done` when everything queued so far is written to the operating system, or flushed to disk. */
   when(state: 'written' | 'flushed', done: () => void): void {
-    this.#waiters.push({ upTo: this.#queued, isFlushed: state === 'flushed', done });
+    this.#waiters.push({ upTo: this.#queued, needsFlush: state === 'flushed', done });
     // Defer the write, so that other commits in the same tick are written together with this commit.
     // With nothing to write, wait for a later turn, so that a caller in a loop cannot block the event loop.
-    if (!this.#busy) this.#fs.defer(() => this.#run(), this.#queue.length > 0);
+    const isUrgent = this.#queue.length > 0;
+    if (!this.#busy) this.#fs.defer(() => this.#run(), isUrgent);
   }
 
   get hasEnded(): boolean {
@@ -142,37 +153,43 @@ export class LogWriter {
     try {
       this.#startNextOperation();
     } catch (error) {
-      this.#fail(error, false);
+      this.#fail(error, { isUnreliable: false });
     }
     // Notify last, because the callbacks may queue more work.
     this.#notify(done);
   }
 
-  #notify(done: readonly { done: () => void }[]): void {
-    if (!this.#ended) {
-      for (const one of done) one.done();
-    }
+  #notify(waiters: readonly Waiter[]): void {
+    if (this.#ended) return;
+    for (const waiter of waiters) waiter.done();
   }
 
   #startNextOperation(): void {
     const isNeeded = this.#waiters.length > 0 || this.#waitingBytes > this.#maxWaitingBytes;
     if (!isNeeded) return;
     const [first] = this.#queue;
-    const isAwaited = this.#waiters.some(({ upTo, isFlushed }) => isFlushed && upTo <= this.#writtenUpTo);
-    const isNew = this.#flushed === 0 && this.#written > 0;
-    // Flush the current segment before starting the next. Otherwise a crash could leave a gap in the log.
-    const isSealed = first?.kind !== 'checkpoint' || this.#flushed === this.#written;
     if (!this.#isDirectoryFlushed) this.#flushDirectory();
-    else if (first === undefined || isAwaited || isNew || !isSealed) this.#flush();
+    else if (first === undefined || this.#mustFlushBefore(first)) this.#flush();
     else if (first.kind === 'checkpoint') this.#begin(first.segment, first.checkpoint);
     else this.#write();
   }
 
-  #takeDone(): readonly { done: () => void }[] {
-    const isDone = ({ upTo, isFlushed }: { upTo: number; isFlushed: boolean }): boolean =>
-      upTo <= (isFlushed ? this.#flushedUpTo : this.#writtenUpTo);
+  #mustFlushBefore(item: QueueItem): boolean {
+    // A caller's records are written, so it only waits for the flush.
+    if (this.#waiters.some(({ upTo, needsFlush }) => needsFlush && upTo <= this.#writtenUpTo)) return true;
+    // A segment's checkpoint is flushed before any record follows it.
+    if (this.#flushed === 0 && this.#written > 0) return true;
+    // Flush the current segment before starting the next. Otherwise a crash could leave a gap in the log.
+    return item.kind === 'checkpoint' && this.#flushed !== this.#written;
+  }
+
+  #takeDone(): readonly Waiter[] {
+    const isDone = ({ upTo, needsFlush }: Waiter): boolean => {
+      const reached = needsFlush ? this.#flushedUpTo : this.#writtenUpTo;
+      return upTo <= reached;
+    };
     const done = this.#waiters.filter(isDone);
-    if (done.length > 0) this.#waiters = this.#waiters.filter((one) => !isDone(one));
+    if (done.length > 0) this.#waiters = this.#waiters.filter((waiter) => !isDone(waiter));
     return done;
   }
 
@@ -182,8 +199,9 @@ export class LogWriter {
   }
 
   #write(): void {
-    const end = this.#queue.findIndex(({ kind }) => kind === 'checkpoint');
-    const items = this.#queue.splice(0, end < 0 ? this.#queue.length : end);
+    const nextCheckpoint = this.#queue.findIndex(({ kind }) => kind === 'checkpoint');
+    const count = nextCheckpoint < 0 ? this.#queue.length : nextCheckpoint;
+    const items = this.#queue.splice(0, count);
     const name = segmentFileName(this.current);
     const parts: Uint8Array[] = [];
     const locations: { frame: Frame; at: number }[] = [];
@@ -192,7 +210,7 @@ export class LogWriter {
       if (item.kind === 'retired') this.segments.delete(item.segment);
       if (item.kind !== 'change') continue;
       const { header } = item;
-      if (item.restores) this.quarantined = [];
+      if (item.endsRecovery) this.quarantined = [];
       parts.push(sealHeader(header, name, at, this.#flushed));
       at += header.length;
       this.#waitingBytes -= header.length;
@@ -206,21 +224,22 @@ export class LogWriter {
     const upTo = this.#writtenUpTo + items.length;
     const source = new SegmentFrameSource(this.#fs, this.current, this.#corruptionHandler);
     const isSynchronous = this.#canWriteSynchronously();
-    this.#perform(
-      (done) =>
-        isSynchronous ? this.#fs.appendAndFlush?.(name, parts, done) : this.#fs.append(name, parts, done),
-      (error) => isSynchronous && !this.#isRejectedByFullDisk(name, error),
-      () => {
-        if (isSynchronous) {
-          this.#flushed = at;
-          this.#flushedUpTo = upTo;
-        }
-        this.#written = at;
-        this.#writtenUpTo = upTo;
-        this.segments.set(this.current, at);
-        for (const one of locations) one.frame.unload(source, one.at);
-      },
-    );
+    const append = (done: IoCallback): void => {
+      if (isSynchronous) this.#fs.appendAndFlush?.(name, parts, done);
+      else this.#fs.append(name, parts, done);
+    };
+    const isUnreliable = (error: unknown): boolean =>
+      isSynchronous && !this.#isRejectedByFullDisk(name, error);
+    this.#perform(append, isUnreliable, () => {
+      if (isSynchronous) {
+        this.#flushed = at;
+        this.#flushedUpTo = upTo;
+      }
+      this.#written = at;
+      this.#writtenUpTo = upTo;
+      this.segments.set(this.current, at);
+      for (const location of locations) location.frame.unload(source, location.at);
+    });
   }
 
   /**
@@ -229,7 +248,7 @@ export class LogWriter {
    */
   #canWriteSynchronously(): boolean {
     if (this.#fs.appendAndFlush === undefined || this.#flushed !== this.#written) return false;
-    return this.#waiters.length > 0 && this.#waiters.every(({ isFlushed }) => isFlushed);
+    return this.#waiters.length > 0 && this.#waiters.every(({ needsFlush }) => needsFlush);
   }
 
   /**
@@ -237,7 +256,8 @@ export class LogWriter {
    * disk too, but the file then contains bytes that the system did not confirm.
    */
   #isRejectedByFullDisk(name: string, error: unknown): boolean {
-    const confirmed = this.#written + (error instanceof ShortWriteError ? error.written : 0);
+    const appended = error instanceof ShortWriteError ? error.written : 0;
+    const confirmed = this.#written + appended;
     try {
       return isDiskFullError(error) && this.#fs.identify(name).size === confirmed;
     } catch {
@@ -250,7 +270,7 @@ export class LogWriter {
     const upTo = this.#writtenUpTo;
     this.#perform(
       (done) => this.#fs.flush(segmentFileName(this.current), done),
-      () => true,
+      ALWAYS_UNRELIABLE,
       () => {
         const isFirst = this.#flushed === 0;
         this.#flushed = length;
@@ -264,7 +284,7 @@ export class LogWriter {
   #flushDirectory(): void {
     this.#perform(
       (done) => this.#fs.flushDirectory(done),
-      () => true,
+      ALWAYS_UNRELIABLE,
       () => (this.#isDirectoryFlushed = true),
     );
   }
@@ -281,7 +301,7 @@ export class LogWriter {
     const header = sealHeader(encodeHeader({ kind: 'checkpoint', metadata: checkpoint }), name, 0, 0);
     this.#perform(
       (done) => this.#fs.append(name, [header], done),
-      () => false,
+      NEVER_UNRELIABLE,
       () => {
         this.#queue.shift();
         this.#writtenUpTo++;
@@ -298,39 +318,37 @@ export class LogWriter {
     const isObsolete = (name: string): boolean => {
       const number = parseSegmentNumber(name);
       if (number === undefined) return false;
-      return (
-        name === closeMarkerFileName(number) ||
-        !(
-          this.segments.has(number) ||
-          this.#index.isPinned(number) ||
-          this.quarantined.some(([n]) => n === number)
-        )
-      );
+      if (name === closeMarkerFileName(number)) return true;
+      if (this.segments.has(number)) return false;
+      if (this.#index.isPinned(number)) return false;
+      return !this.quarantined.some(([segment]) => segment === number);
     };
     const obsolete = this.#fs.list().filter(isObsolete);
     if (obsolete.length > 0) this.#fs.remove(obsolete);
   }
 
+  /** @param isUnreliable whether this error of the operation leaves the content on disk unknown */
   #perform(
     operation: (done: IoCallback) => void,
     isUnreliable: (error: unknown) => boolean,
-    then: () => unknown,
+    onSuccess: () => unknown,
   ): void {
     this.#busy = true;
     operation((error) => {
       if (this.#ended) return;
       this.#busy = false;
-      if (error !== undefined && error !== null) return this.#fail(error, isUnreliable(error));
+      if (error !== undefined && error !== null)
+        return this.#fail(error, { isUnreliable: isUnreliable(error) });
       try {
-        then();
+        onSuccess();
       } catch (thrown) {
-        return this.#fail(thrown, false);
+        return this.#fail(thrown, { isUnreliable: false });
       }
       this.#run();
     });
   }
 
-  #fail(error: unknown, isUnreliable: boolean): void {
+  #fail(error: unknown, { isUnreliable }: { isUnreliable: boolean }): void {
     this.end();
     this.#onFailed(error, isUnreliable);
   }

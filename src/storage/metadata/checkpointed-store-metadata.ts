@@ -17,6 +17,7 @@ import {
   type BaseVectors,
   type ChangeMetadata,
   type Checkpoint,
+  type EncodedBucket,
   decodeMember,
   encodeMember,
   decodeSyncTarget,
@@ -86,7 +87,9 @@ export class StoreMetadata {
       }
       if (row.state === 'deleted') continue;
       const { bucket, ...copy } = row;
-      Object.assign(this.bucket(bucket), { copy, policy: copy.policy });
+      const metadata = this.bucket(bucket);
+      metadata.copy = copy;
+      metadata.policy = copy.policy;
     }
   }
 
@@ -121,14 +124,22 @@ export class StoreMetadata {
     const { vectors, gcWatermarks, dropped, clock, writerId, addresses, members, removedMembers } = batch;
     const metadata: ChangeMetadata = {};
     for (const { bucket, writerId: writer, intervals } of vectors) {
-      const known = this.bucket(bucket).vector.get(writer);
-      if (equal(known, intervals)) continue;
-      if (subtract(known, intervals).length > 0) (metadata.vectors ??= []).push([bucket, writer, intervals]);
-      else (metadata.covers ??= []).push([bucket, writer, subtract(intervals, known)]);
+      const stored = this.bucket(bucket).vector.get(writer);
+      if (equal(stored, intervals)) continue;
+      const losesVersions = subtract(stored, intervals).length > 0;
+      if (losesVersions) {
+        metadata.vectors ??= [];
+        metadata.vectors.push([bucket, writer, intervals]);
+      } else {
+        metadata.covers ??= [];
+        metadata.covers.push([bucket, writer, subtract(intervals, stored)]);
+      }
     }
     for (const { bucket, writerId: writer, intervals } of gcWatermarks) {
-      const more = subtract(intervals, this.bucket(bucket).gcWatermark.get(writer));
-      if (more.length > 0) (metadata.gcWatermarks ??= []).push([bucket, writer, more]);
+      const added = subtract(intervals, this.bucket(bucket).gcWatermark.get(writer));
+      if (added.length === 0) continue;
+      metadata.gcWatermarks ??= [];
+      metadata.gcWatermarks.push([bucket, writer, added]);
     }
     if (batch.syncTargets) {
       metadata.syncTargets = batch.syncTargets.map(({ bucket, target }) => ({
@@ -177,28 +188,17 @@ export class StoreMetadata {
     if (metadata.addresses !== undefined) this.addresses = metadata.addresses;
     for (const peer of metadata.removedMembers ?? []) this.members.delete(peer);
     for (const row of metadata.raftLogChanges ?? []) {
-      this.bucket(row.bucket).raftLog = applyRaftLogChange(this.bucket(row.bucket).raftLog, row);
+      const bucket = this.bucket(row.bucket);
+      bucket.raftLog = applyRaftLogChange(bucket.raftLog, row);
     }
   }
 
   toCheckpoint(): Pick<Checkpoint, 'clock' | 'cluster' | 'generation' | 'buckets' | 'addresses' | 'members'> {
     return {
       clock: stampToText(this.clock),
-      ...(this.cluster === undefined ? {} : { cluster: this.cluster }),
-      ...(this.generation && { generation: this.generation }),
-      buckets: [...this.buckets].map(
-        ([name, { vector, gcWatermark, syncTarget, recentWriters, droppedUpTo, policy, raftLog, copy }]) => ({
-          name,
-          vector: toVectorRows(vector),
-          gcWatermark: encodeVector(gcWatermark, vector),
-          ...(syncTarget && { syncTarget: encodeSyncTarget(syncTarget) }),
-          ...(vector.isLarge && { recentWriters: recentWriters.newest(MAX_STORED_WRITERS) }),
-          droppedUpTo: stampToText(droppedUpTo),
-          ...(policy === undefined ? {} : { policy }),
-          ...(raftLog === undefined ? {} : { raftLog }),
-          ...(copy && { copy }),
-        }),
-      ),
+      cluster: this.cluster,
+      generation: this.generation,
+      buckets: Array.from(this.buckets, ([name, bucket]) => encodeBucket(name, bucket)),
       addresses: this.addresses,
       members: this.memberRecords.map((record) => encodeMember(record, this.#getBase)),
     };
@@ -208,29 +208,7 @@ export class StoreMetadata {
   reset(checkpoint: Checkpoint): void {
     this.buckets.clear();
     this.members.clear();
-    for (const {
-      name,
-      vector: rows,
-      gcWatermark,
-      syncTarget,
-      recentWriters,
-      droppedUpTo,
-      policy,
-      raftLog,
-      copy,
-    } of checkpoint.buckets) {
-      const vector = new VersionVector(rows);
-      this.buckets.set(name, {
-        raftLog,
-        copy,
-        policy,
-        vector,
-        recentWriters: new RecentWriters(recentWriters),
-        gcWatermark: decodeVector(gcWatermark, vector),
-        syncTarget: syncTarget && decodeSyncTarget(syncTarget),
-        droppedUpTo: parseStamp(droppedUpTo),
-      });
-    }
+    for (const bucket of checkpoint.buckets) this.buckets.set(bucket.name, decodeBucket(bucket));
     for (const member of checkpoint.members) {
       this.members.set(member.peer, decodeMember(member, this.#getBase));
     }
@@ -244,4 +222,33 @@ export class StoreMetadata {
   get memberRecords(): MemberRecord[] {
     return [...this.members.values()];
   }
+}
+
+function encodeBucket(name: BucketName, bucket: BucketMetadata): EncodedBucket {
+  const { vector, syncTarget } = bucket;
+  return {
+    name,
+    vector: toVectorRows(vector),
+    gcWatermark: encodeVector(bucket.gcWatermark, vector),
+    syncTarget: syncTarget && encodeSyncTarget(syncTarget),
+    recentWriters: vector.isLarge ? bucket.recentWriters.newest(MAX_STORED_WRITERS) : undefined,
+    droppedUpTo: stampToText(bucket.droppedUpTo),
+    policy: bucket.policy,
+    raftLog: bucket.raftLog,
+    copy: bucket.copy,
+  };
+}
+
+function decodeBucket(encoded: EncodedBucket): BucketMetadata {
+  const vector = new VersionVector(encoded.vector);
+  return {
+    raftLog: encoded.raftLog,
+    copy: encoded.copy,
+    policy: encoded.policy,
+    vector,
+    recentWriters: new RecentWriters(encoded.recentWriters),
+    gcWatermark: decodeVector(encoded.gcWatermark, vector),
+    syncTarget: encoded.syncTarget && decodeSyncTarget(encoded.syncTarget),
+    droppedUpTo: parseStamp(encoded.droppedUpTo),
+  };
 }

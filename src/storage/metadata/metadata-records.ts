@@ -86,6 +86,8 @@ export interface EncodedRemovals {
   readonly forgotten?: { readonly dots: VectorRows; readonly expiredUpTo: number };
 }
 
+type EncodedStatus = Partial<Record<keyof StatusStamps, string>>;
+
 export interface EncodedMember extends Pick<MemberRecord, 'copies' | 'labels' | 'isVacating'> {
   readonly peer: PeerId;
   readonly name: string;
@@ -94,23 +96,23 @@ export interface EncodedMember extends Pick<MemberRecord, 'copies' | 'labels' | 
   readonly writerIds: readonly WriterId[];
   readonly vectors: readonly (readonly [BucketName, EncodedVector])[];
   /** The timestamps of the cluster member's status changes. An omitted timestamp means 0. */
-  readonly status?: Partial<Record<keyof StatusStamps, string>>;
+  readonly status?: EncodedStatus;
 }
 
 export interface EncodedBucket {
   readonly name: BucketName;
   readonly vector: VectorRows;
   readonly gcWatermark: EncodedVector;
-  readonly syncTarget?: EncodedSyncTarget;
+  readonly syncTarget?: EncodedSyncTarget | undefined;
   /**
    * The ids of the writers that were most recently updated in the version vector, newest first. Stored only
    * if the vector is large.
    */
-  readonly recentWriters?: readonly WriterId[];
+  readonly recentWriters?: readonly WriterId[] | undefined;
   readonly droppedUpTo: string;
-  readonly policy?: string;
-  readonly raftLog?: StoredRaftLog;
-  readonly copy?: StoredCopy;
+  readonly policy?: string | undefined;
+  readonly raftLog?: StoredRaftLog | undefined;
+  readonly copy?: StoredCopy | undefined;
 }
 
 /**
@@ -124,8 +126,8 @@ export interface Checkpoint {
   /** The inode of this segment file. Used to detect that the file was copied. */
   readonly inode: string;
   readonly clock: string;
-  readonly cluster?: string;
-  readonly generation?: Generation;
+  readonly cluster?: string | undefined;
+  readonly generation?: Generation | undefined;
   readonly buckets: readonly EncodedBucket[];
   readonly addresses: readonly AddressRecord[];
   readonly members: readonly EncodedMember[];
@@ -147,15 +149,16 @@ export type BaseVectors = (bucket: BucketName) => VersionVector | undefined;
 
 export function encodeVector(vector: VersionVector, base: VersionVector | undefined): EncodedVector {
   const patch = base && vector.compactDiff(base);
-  return patch
-    ? { base: base.count(), rows: toVectorRows(patch.rows), removed: patch.removed }
-    : toVectorRows(vector);
+  if (!patch) return toVectorRows(vector);
+  return { base: base.count(), rows: toVectorRows(patch.rows), removed: patch.removed };
 }
 
-export const decodeVector = (encoded: EncodedVector, base = new VersionVector()): VersionVector =>
-  'base' in encoded
-    ? base.patched({ ...encoded, rows: new VersionVector(encoded.rows) })
-    : new VersionVector(encoded);
+const isPatch = (encoded: EncodedVector): encoded is EncodedVectorPatch => 'base' in encoded;
+
+export function decodeVector(encoded: EncodedVector, base = new VersionVector()): VersionVector {
+  if (!isPatch(encoded)) return new VersionVector(encoded);
+  return base.patched({ ...encoded, rows: new VersionVector(encoded.rows) });
+}
 
 export const encodeSyncTarget = ({ collected, awaited }: SyncTarget): EncodedSyncTarget => ({
   collected: toVectorRows(collected),
@@ -177,13 +180,22 @@ export const encodeMember = (record: MemberRecord, getBase: BaseVectors): Encode
   ...(record.labels && { labels: record.labels }),
   ...(record.isVacating && { isVacating: true }),
   vectors: record.vectors.map(([bucket, vector]) => [bucket, encodeVector(vector, getBase(bucket))]),
-  status: Object.fromEntries(
-    STATUS_FIELDS.filter((field) => record[field] !== STAMP_ZERO).map((field) => [
-      field,
-      stampToText(record[field]),
-    ]),
-  ),
+  status: encodeStatus(record),
 });
+
+function encodeStatus(stamps: StatusStamps): EncodedStatus {
+  const status: EncodedStatus = {};
+  for (const field of STATUS_FIELDS) {
+    if (stamps[field] !== STAMP_ZERO) status[field] = stampToText(stamps[field]);
+  }
+  return status;
+}
+
+function decodeStatus(status: EncodedStatus): StatusStamps {
+  const stamps = {} as Record<keyof StatusStamps, Stamp>;
+  for (const field of STATUS_FIELDS) stamps[field] = parseStamp(status[field]);
+  return stamps;
+}
 
 /**
  * Decodes a member record. The record's version vectors may be stored as patches, and a patch cannot be
@@ -195,20 +207,18 @@ export function decodeMember(
   { vectors, number, status = {}, ...rest }: EncodedMember,
   getBase: BaseVectors,
 ): MemberRecord {
-  const isLost = vectors.some(
-    ([bucket, encoded]) => 'base' in encoded && encoded.base !== getBase(bucket)?.count(),
-  );
-  return {
-    ...rest,
-    vectors: isLost
-      ? []
-      : vectors.map(([bucket, encoded]) => [bucket, decodeVector(encoded, getBase(bucket))]),
-    number: (parseStamp(number) - (isLost ? 1n : 0n)) as Stamp,
-    ...(Object.fromEntries(
-      STATUS_FIELDS.map((field) => [field, parseStamp(status[field])]),
-    ) as unknown as StatusStamps),
-  };
+  const record = { ...rest, vectors: [], number: parseStamp(number), ...decodeStatus(status) };
+  const decoded: [BucketName, VersionVector][] = [];
+  for (const [bucket, encoded] of vectors) {
+    const base = getBase(bucket);
+    const hasLostBase = isPatch(encoded) && encoded.base !== base?.count();
+    if (hasLostBase) return { ...record, number: (record.number - 1n) as Stamp };
+    decoded.push([bucket, decodeVector(encoded, base)]);
+  }
+  return { ...record, vectors: decoded };
 }
 
-export const parseStamp = (text: string | undefined): Stamp =>
-  text === undefined ? STAMP_ZERO : (stampFromText(text) ?? STAMP_ZERO);
+export function parseStamp(text: string | undefined): Stamp {
+  if (text === undefined) return STAMP_ZERO;
+  return stampFromText(text) ?? STAMP_ZERO;
+}

@@ -39,7 +39,8 @@ export class StoredRemovals {
 
   /** Applies a change that is recorded in `segment`, both on commit and during replay. */
   apply({ bucket, added, size, forgotten }: RemovalChange, segment: number): void {
-    if (forgotten && added.length === size) return this.#put(bucket, { removals: added, forgotten }, segment);
+    const isWholeHistory = forgotten !== undefined && added.length === size;
+    if (isWholeHistory) return this.#put(bucket, { removals: added, forgotten }, segment);
     const history = this.#histories.get(bucket);
     // Compaction has deleted the start of this history, so a later record contains all of it.
     if (!history) return;

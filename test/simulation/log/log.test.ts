@@ -55,7 +55,7 @@ describe('the disk usage of a log', () => {
     const random = Random.fromNumber(seed);
     const disk = new Disk(random);
     const fs = new FaultyFileSystem(disk, random, 0);
-    const { value: found, done } = new Replay(fs).run(false).next();
+    const { value: found, done } = new Replay(fs).run().next();
     if (done !== true) throw new Error('replay of an empty disk must finish in one step');
     const ids = { peer: random.id() as PeerId, writerId: random.id() as WriterId };
     const failed = (error: unknown): never => {

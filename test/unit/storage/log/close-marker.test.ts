@@ -7,7 +7,7 @@ import { type ReplayResult, Replay } from '../../../../src/storage/log/replay.js
 const ids = { peer: 'p'.repeat(21) as PeerId, writerId: 'o'.repeat(21) as WriterId };
 
 function replay(fs: MemoryFileSystem): ReplayResult {
-  const run = new Replay(fs).run(false);
+  const run = new Replay(fs).run();
   for (;;) {
     const { done, value } = run.next();
     if (done === true) return value;

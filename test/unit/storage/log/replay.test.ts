@@ -17,9 +17,9 @@ async function closedTwice(): Promise<StallableDisk> {
 test('a missing newest segment is reported as corruption if its close marker exists, and is ignored otherwise', async () => {
   const disk = await closedTwice();
   disk.remove(['2.log']);
-  await expect(runCooperatively(new Replay(disk).run(false))).rejects.toThrow(CorruptionError);
+  await expect(runCooperatively(new Replay(disk).run())).rejects.toThrow(CorruptionError);
   disk.remove(['2.closed']);
-  expect((await runCooperatively(new Replay(disk).run(false))).segments).toEqual([[1, expect.any(Number)]]);
+  expect((await runCooperatively(new Replay(disk).run())).segments).toEqual([[1, expect.any(Number)]]);
 });
 
 test('a renamed newest segment is reported as corruption', async () => {
@@ -27,5 +27,5 @@ test('a renamed newest segment is reported as corruption', async () => {
   disk.create('3.log');
   disk.append('3.log', [disk.read('2.log', 0, 10_000)], () => undefined);
   disk.remove(['2.log']);
-  await expect(runCooperatively(new Replay(disk).run(false))).rejects.toThrow('2.log is missing');
+  await expect(runCooperatively(new Replay(disk).run())).rejects.toThrow('2.log is missing');
 });

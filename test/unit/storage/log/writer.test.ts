@@ -35,7 +35,7 @@ async function openWriter(onFailed: (isUnreliable: boolean) => void = () => unde
   commit: (...states: State[]) => Promise<unknown>;
 }> {
   const fs = new RecordingFileSystem();
-  const { value: contents } = new Replay(fs).run(false).next();
+  const { value: contents } = new Replay(fs).run().next();
   if (!contents) throw new Error('replay of an empty disk must finish in one step');
   const writer = new LogWriter(fs, contents, Infinity, (_, isUnreliable) => onFailed(isUnreliable));
   const when = (state: State): Promise<void> => new Promise((done) => writer.when(state, done));
