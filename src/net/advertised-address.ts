@@ -1,5 +1,6 @@
 import { isWildcardHost } from '../model/base/address-checks.js';
 import type { ListenAddress } from './http/http-path-mux.js';
+import { formatAuthority } from './host-formats.js';
 
 /**
  * The address at which a peer listens, and the URL that it advertises. The address may be unknown at first,
@@ -22,7 +23,8 @@ export class AdvertisedAddress {
   }
 
   get #current(): ListenAddress | undefined {
-    return (this.#last = this.#address() ?? this.#last);
+    this.#last = this.#address() ?? this.#last;
+    return this.#last;
   }
 
   /** The listening port, or 0 if it is not known yet. */
@@ -47,9 +49,11 @@ export class AdvertisedAddress {
    */
   get advertisedUrl(): string | null {
     const current = this.#current;
-    return this.#advertised ?? (current && !isWildcardHost(current.host) ? formatUrl(current) : null);
+    if (this.#advertised !== undefined) return this.#advertised;
+    if (!current || isWildcardHost(current.host)) return null;
+    return formatUrl(current);
   }
 }
 
 const formatUrl = ({ scheme, host, port }: ListenAddress): string =>
-  `${scheme}://${host.includes(':') ? `[${host}]` : host}:${port}`;
+  `${scheme}://${formatAuthority(host, port)}`;

@@ -24,6 +24,10 @@ const BY_SYSTEM_CODE: ReadonlyMap<string, string> = new Map([
 ]);
 const CERTIFICATE_ERROR_CODE = /^(CERT_|DEPTH_ZERO|SELF_SIGNED|UNABLE_TO_|ERR_TLS_)/;
 
+// WebSocket close codes (RFC 6455, section 7.4.1).
+const ABNORMAL_CLOSURE = 1006;
+const MESSAGE_TOO_BIG = 1009;
+
 /**
  * Converts a socket.io-client error to a dial failure text. The root cause is nested in `description.error`,
  * because the transport error wraps an event from the `ws` package, which in turn wraps the system error.
@@ -55,8 +59,8 @@ export function describeDisconnect(reason: string, details: unknown): string {
 
 /** Converts a WebSocket close code to a close reason. */
 export function describeCloseCode(code: number): string {
-  if (code === 1006) return CLOSE_REASONS.lost;
-  return code === 1009 ? CLOSE_REASONS.tooLarge : CLOSE_REASONS.byPeer;
+  if (code === ABNORMAL_CLOSURE) return CLOSE_REASONS.lost;
+  return code === MESSAGE_TOO_BIG ? CLOSE_REASONS.tooLarge : CLOSE_REASONS.byPeer;
 }
 
 function findRootCause(error: unknown): unknown {

@@ -20,8 +20,10 @@ export class IdleConnections<T> {
   /** Removes and returns the oldest connection, or `undefined` if none has been idle for long enough. */
   takeOldest(): T | undefined {
     const [oldest] = this.#since;
-    if (!oldest || performance.now() - oldest[1] < GRACE_MS) return undefined;
-    this.#since.delete(oldest[0]);
-    return oldest[0];
+    if (!oldest) return undefined;
+    const [connection, idleSince] = oldest;
+    if (performance.now() - idleSince < GRACE_MS) return undefined;
+    this.#since.delete(connection);
+    return connection;
   }
 }

@@ -41,18 +41,20 @@ export function dialPeer(url: string, options: DialOptions, events: DialEvents):
   let secureSocket: Socket | undefined;
   const aborter = new AbortController();
 
-  const webSocket = createBoundedWebSocket(
-    options.maxMessageBytes,
-    () => secureSocket,
-    (created) => {
-      raw = created;
-      raw.once('upgrade', ({ socket }) => (remote = formatRemoteAddress(socket)));
-      reportEnd(raw, {
-        ended: (reason) => (link === undefined ? fail(DIAL_FAILURES.hungUp) : link.ended(reason)),
-        closed: () => link?.closed(),
-      });
-    },
-  );
+  const onCreated = (created: RawSocket): void => {
+    raw = created;
+    raw.once('upgrade', ({ socket }) => {
+      remote = formatRemoteAddress(socket);
+    });
+    reportEnd(raw, {
+      ended: (reason) => {
+        if (link === undefined) fail(DIAL_FAILURES.hungUp);
+        else link.ended(reason);
+      },
+      closed: () => link?.closed(),
+    });
+  };
+  const webSocket = createBoundedWebSocket(options.maxMessageBytes, () => secureSocket, onCreated);
   const manager = new Manager(url, {
     path: PEERS_PATH,
     parser: peerParser,
@@ -81,16 +83,19 @@ export function dialPeer(url: string, options: DialOptions, events: DialEvents):
     clearTimeout(timer);
     assert(raw !== undefined, 'a connected dial must have a WebSocket');
     const send = (bytes: Uint8Array): unknown => socket.emit(MESSAGE, bytes);
-    link = events.connected(wrapConnection(manager.engine, raw, { remote, send }), secureSocket);
+    const connection = wrapConnection(manager.engine, raw, { remote, send });
+    link = events.connected(connection, secureSocket);
   });
   socket.onAny((_event: string, bytes: Uint8Array) => link?.received(bytes));
   socket.on('disconnect', (reason, details) => {
     if (link !== undefined) link.ended(describeDisconnect(reason, details));
-    else fail(reason === 'parse error' ? DIAL_FAILURES.notAPeer : DIAL_FAILURES.hungUp);
+    else if (reason === 'parse error') fail(DIAL_FAILURES.notAPeer);
+    else fail(DIAL_FAILURES.hungUp);
   });
-  const begin = (connection?: Socket): unknown => {
+  const begin = (connection?: Socket): void => {
     secureSocket = connection;
-    return aborter.signal.aborted ? secureSocket?.destroy() : socket.connect();
+    if (aborter.signal.aborted) secureSocket?.destroy();
+    else socket.connect();
   };
   if (options.secureChannels) {
     options.secureChannels
@@ -116,8 +121,8 @@ type Base = InstanceType<typeof NodeWebSocket>;
  */
 function createBoundedWebSocket(
   maxMessageBytes: number,
-  secureSocket: () => Socket | undefined,
-  created: (ws: RawSocket) => void,
+  getSecureSocket: () => Socket | undefined,
+  onCreated: (ws: RawSocket) => void,
 ): typeof NodeWebSocket {
   return class extends NodeWebSocket {
     override createSocket(
@@ -125,13 +130,17 @@ function createBoundedWebSocket(
       protocols: string | string[] | undefined,
       opts: Record<string, unknown>,
     ): unknown {
+      // Make `ws` use the authenticated connection, instead of opening its own.
+      const connectionOptions = getSecureSocket()
+        ? { agent: undefined, createConnection: getSecureSocket }
+        : {};
       const ws = super.createSocket(uri, protocols, {
         ...opts,
-        ...(secureSocket() && { agent: undefined, createConnection: secureSocket }),
+        ...connectionOptions,
         maxPayload: maxMessageBytes,
         perMessageDeflate: false,
       }) as RawSocket;
-      created(ws);
+      onCreated(ws);
       return ws;
     }
 

@@ -25,8 +25,12 @@ interface EngineSocket {
 /** Returns a function that counts the unsent bytes in the buffers of Engine.IO and of the WebSocket. */
 function trackBacklog(engine: EngineSocket, raw: RawSocket): () => number {
   let buffered = 0;
-  engine.on('packetCreate', ({ data }) => (buffered += data?.length ?? 0));
-  engine.on('flush', () => (buffered = 0));
+  engine.on('packetCreate', ({ data }) => {
+    buffered += data?.length ?? 0;
+  });
+  engine.on('flush', () => {
+    buffered = 0;
+  });
   return () => buffered + raw.bufferedAmount;
 }
 
@@ -63,8 +67,8 @@ const MAX_TOTAL_BACKLOG_BYTES = 512 * 2 ** 20;
 const MIN_BACKLOG_BYTES = 4 * 2 ** 20;
 
 /** Returns the backlog limit of one link, given the total backlog in bytes and the number of links. */
-export const computeBacklogLimit = (all: number, links: number): number =>
-  all <= MAX_TOTAL_BACKLOG_BYTES
+export const computeBacklogLimit = (totalBytes: number, links: number): number =>
+  totalBytes <= MAX_TOTAL_BACKLOG_BYTES
     ? MAX_BACKLOG_BYTES
     : Math.max(MIN_BACKLOG_BYTES, MAX_TOTAL_BACKLOG_BYTES / links);
 
@@ -105,7 +109,7 @@ export const wrapConnection = (
 /** The events that a connection reports to its link. */
 export interface ConnectionListener {
   received(bytes: Uint8Array): void;
-  /** The session has ended. The connection may still be open. */
+  /** The Socket.IO session has ended. The connection may still be open. */
   ended(reason: string): void;
   /** The connection has closed, and all its messages have been reported. */
   closed(): void;
@@ -153,11 +157,11 @@ export class PeerLink implements ConnectionListener {
     return this.#isClosed ? 0 : this.#connection.backlog();
   }
 
-  /** @param allBacklog returns the unsent bytes across all links, and the number of links */
-  send(bytes: Uint8Array, allBacklog: () => readonly [all: number, links: number]): void {
+  /** @param getBacklogLimit returns the current limit. It visits all links, so only a large backlog calls it. */
+  send(bytes: Uint8Array, getBacklogLimit: () => number): void {
     if (this.#reason !== undefined || this.#isClosed) return;
     const { backlog } = this;
-    const isOverLimit = backlog > MIN_BACKLOG_BYTES && backlog > computeBacklogLimit(...allBacklog());
+    const isOverLimit = backlog > MIN_BACKLOG_BYTES && backlog > getBacklogLimit();
     if (!isOverLimit) return this.#connection.send(bytes);
     // Destroy the connection immediately. The backlog will never drain, so a graceful close would only keep
     // the backlog in memory for longer.

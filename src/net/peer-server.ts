@@ -60,18 +60,21 @@ export function createPeerServer(inner: HttpServer, options: PeerServerOptions):
     destroyUpgrade: false,
     allowRequest: (_request, callback) => {
       const hasCapacity = io.engine.clientsCount < options.maxLinks + SPARE_CONNECTIONS;
-      callback(hasCapacity ? null : DIAL_FAILURES.tooManyLinks, hasCapacity);
+      const refusal = hasCapacity ? null : DIAL_FAILURES.tooManyLinks;
+      callback(refusal, hasCapacity);
     },
   });
   io.use((_socket, next) => {
-    next(options.hasCapacity() ? undefined : new Error(DIAL_FAILURES.tooManyLinks));
+    if (options.hasCapacity()) next();
+    else next(new Error(DIAL_FAILURES.tooManyLinks));
   });
   io.on('connection', (socket) => {
     const raw = websockets.get(socket.request);
     assert(raw !== undefined, 'an accepted link must have a WebSocket');
     const remote = formatRemoteAddress(socket.request.socket);
     const send = (bytes: Uint8Array): unknown => socket.emit(MESSAGE, bytes);
-    const sink = options.open(wrapConnection(socket.conn, raw, { remote, send }), socket.request.socket);
+    const connection = wrapConnection(socket.conn, raw, { remote, send });
+    const sink = options.open(connection, socket.request.socket);
     // Use `onAny`. Ordinary listeners run a tick later, and are skipped if the socket has disconnected by
     // then.
     socket.onAny((_event: string, bytes: Uint8Array) => sink.received(bytes));

@@ -7,10 +7,10 @@
  */
 import { Resolver } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
-import { isIPv6 } from 'node:net';
 import type { DnsPeers } from '../config/dns-peers.js';
 import { parsePeerUrl } from '../model/base/addresses.js';
 import { MAX_ADDRESSES } from '../protocol/limits.js';
+import { formatAuthority } from './host-formats.js';
 
 const QUERY_OPTIONS = { timeout: 2000, tries: 2 };
 /** The error codes with which a server states that a name has no such records. */
@@ -33,23 +33,27 @@ export async function resolvePeers({ host, port }: DnsPeers, signal: AbortSignal
       return [];
     });
   };
-  const resolveHost = async (name: string, at: number): Promise<string[]> => {
+  const resolveHost = async (name: string, peerPort: number): Promise<string[]> => {
     const found = await Promise.all([
       query(() => resolver.resolve4(name)),
       query(() => resolver.resolve6(name)),
     ]);
-    return found.flat().map((ip) => parsePeerUrl(`${isIPv6(ip) ? `[${ip}]` : ip}:${at}`));
+    const addresses = found.flat();
+    return addresses.map((ip) => parsePeerUrl(formatAuthority(ip, peerPort)));
   };
   const resolveService = async (name: string): Promise<string[]> => {
-    const targets = (await query(() => resolver.resolveSrv(name))).filter((one) => one.name && one.port > 0);
-    const found = targets.slice(0, MAX_ADDRESSES).map((one) => resolveHost(one.name, one.port));
-    return (await Promise.all(found)).flat();
+    const records = await query(() => resolver.resolveSrv(name));
+    const targets = records.filter((record) => record.name !== '' && record.port > 0);
+    const lookups = targets.slice(0, MAX_ADDRESSES).map((target) => resolveHost(target.name, target.port));
+    const found = await Promise.all(lookups);
+    return found.flat();
   };
   signal.addEventListener('abort', cancel);
   try {
     for (const name of applySearchList(host, resolvConf)) {
-      const urls = await (port === undefined ? resolveService(name) : resolveHost(name, port));
-      if (urls.length > 0) return [...new Set(urls)].sort().slice(0, MAX_ADDRESSES);
+      const urls = port === undefined ? await resolveService(name) : await resolveHost(name, port);
+      const distinctUrls = [...new Set(urls)].sort();
+      if (distinctUrls.length > 0) return distinctUrls.slice(0, MAX_ADDRESSES);
     }
   } finally {
     signal.removeEventListener('abort', cancel);
@@ -58,12 +62,24 @@ export async function resolvePeers({ host, port }: DnsPeers, signal: AbortSignal
   return [];
 }
 
+/** Captures the rest of a `search` or `domain` line, up to a comment. */
+const SEARCH_LINE = /^(?:search|domain)[ \t]([^#;\n]*)/gm;
+const DOMAIN_NAME = /[\w-][\w.-]*/g;
+/** Captures the number in `options ndots:5`. */
+const NDOTS_OPTION = /^options\b.*\bndots:(\d+)/gm;
+
+function findLastCapture(text: string, pattern: RegExp): string | undefined {
+  const lastMatch = [...text.matchAll(pattern)].at(-1);
+  return lastMatch?.[1];
+}
+
 /** Returns the names to query, in order, by the `search`, `domain` and `ndots` rules of resolv.conf(5). */
 export function applySearchList(host: string, resolvConf: string): string[] {
   if (host.endsWith('.')) return [host];
-  const findLast = (pattern: RegExp): string | undefined => [...resolvConf.matchAll(pattern)].at(-1)?.[1];
-  const domains = findLast(/^(?:search|domain)[ \t]([^#;\n]*)/gm)?.match(/[\w-][\w.-]*/g) ?? [];
-  const ndots = Number(findLast(/^options\b.*\bndots:(\d+)/gm) ?? 1);
+  const searchList = findLastCapture(resolvConf, SEARCH_LINE) ?? '';
+  const domains = searchList.match(DOMAIN_NAME) ?? [];
+  const ndots = Number(findLastCapture(resolvConf, NDOTS_OPTION) ?? 1);
   const qualified = domains.map((domain) => `${host}.${domain}`);
-  return host.split('.').length > ndots ? [host, ...qualified] : [...qualified, host];
+  const dots = host.split('.').length - 1;
+  return dots >= ndots ? [host, ...qualified] : [...qualified, host];
 }

@@ -31,8 +31,12 @@ interface Packet {
 
 class Encoder {
   encode(packet: Packet): (string | Uint8Array)[] {
-    if (packet.type === EVENT) return [(packet.data as [string, Uint8Array])[1]];
-    return [`${packet.type}${packet.data === undefined ? '' : JSON.stringify(packet.data)}`];
+    if (packet.type === EVENT) {
+      const [, message] = packet.data as [event: string, message: Uint8Array];
+      return [message];
+    }
+    const payload = packet.data === undefined ? '' : JSON.stringify(packet.data);
+    return [`${packet.type}${payload}`];
   }
 }
 
@@ -41,7 +45,8 @@ class Decoder extends EventEmitter {
   #connected = false;
 
   add(chunk: unknown): void {
-    this.emit('decoded', typeof chunk === 'string' ? this.#control(chunk) : this.#message(chunk));
+    const packet = typeof chunk === 'string' ? this.#control(chunk) : this.#message(chunk);
+    this.emit('decoded', packet);
   }
 
   destroy(): void {
@@ -64,13 +69,15 @@ class Decoder extends EventEmitter {
       if (this.#connected) throw new Error('duplicate connect packet');
       this.#connected = true;
     }
-    if (text.length === 1 && type !== CONNECT_ERROR) return { type, nsp: '/' };
+    const hasPayload = text.length > 1;
+    if (!hasPayload && type !== CONNECT_ERROR) return { type, nsp: '/' };
     const data: unknown = JSON.parse(text.slice(1));
     const isObject = typeof data === 'object' && data !== null;
     if (!isObject || type === DISCONNECT) throw new Error('malformed control packet');
     // Validate the message here. Socket.IO builds an `Error` from it in a later tick, where an exception
     // could not be caught.
-    if (type === CONNECT_ERROR && typeof (data as { message?: unknown }).message !== 'string') {
+    const { message } = data as { message?: unknown };
+    if (type === CONNECT_ERROR && typeof message !== 'string') {
       throw new Error('connect error packet has no message');
     }
     return { type, nsp: '/', data };

@@ -2,7 +2,7 @@ import type { Server as HttpServer } from 'node:http';
 import type { Server } from 'socket.io';
 import type { LinkId } from '../model/base/ids.js';
 import { type DialOptions, dialPeer } from './peer-dial.js';
-import { PeerLink, type PeerConnection } from './peer-link.js';
+import { computeBacklogLimit, PeerLink, type PeerConnection } from './peer-link.js';
 import { createPeerServer } from './peer-server.js';
 import { DIAL_FAILURES } from '../model/links/dial-failures.js';
 import { CLOSE_REASONS } from './disconnect-reasons.js';
@@ -59,23 +59,25 @@ export class SocketIoTransport implements Transport {
     this.#events = events;
     const { maxMessageBytes = 17 * 1024 * 1024, dialTimeoutMs = 5000, secureChannels } = options;
     this.#dialOptions = { timeoutMs: dialTimeoutMs, maxMessageBytes, secureChannels };
-    this.#closeGraceMs = options.closeGraceMs ?? 1000;
-    const maxLinks = options.maxLinks ?? 64;
+    const { closeGraceMs = 1000, maxLinks = 64 } = options;
+    this.#closeGraceMs = closeGraceMs;
     this.#mounts = options.server;
-    this.#server =
-      options.server &&
-      createPeerServer(options.server.mount(PEERS_PATH), {
-        maxMessageBytes,
-        maxLinks,
-        hasCapacity: () =>
-          this.#stopped === undefined && (this.#incoming < maxLinks || this.#evictIdleLink()),
-        open: (connection, socket) => this.#open('in', connection, socket),
-      });
+    if (!options.server) return;
+    this.#server = createPeerServer(options.server.mount(PEERS_PATH), {
+      maxMessageBytes,
+      maxLinks,
+      hasCapacity: () => {
+        if (this.#stopped !== undefined) return false;
+        if (this.#incoming < maxLinks) return true;
+        return this.#evictIdleLink();
+      },
+      open: (connection, socket) => this.#open('in', connection, socket),
+    });
   }
 
   dial(url: string): void {
     if (this.#dials.has(url)) return;
-    const end = dialPeer(url, this.#dialOptions, {
+    const cancel = dialPeer(url, this.#dialOptions, {
       connected: (connection, socket) => {
         this.#dials.delete(url);
         return this.#open('out', connection, socket, url);
@@ -86,12 +88,12 @@ export class SocketIoTransport implements Transport {
         this.#checkIdle();
       },
     });
-    this.#dials.set(url, end);
-    if (this.#stopped !== undefined) end(DIAL_FAILURES.stopped);
+    this.#dials.set(url, cancel);
+    if (this.#stopped !== undefined) cancel(DIAL_FAILURES.stopped);
   }
 
   send(link: LinkId, bytes: Uint8Array): void {
-    this.#links.get(link)?.send(bytes, this.#allBacklog);
+    this.#links.get(link)?.send(bytes, this.#getBacklogLimit);
   }
 
   /** The largest backlog of any link, in unsent bytes. */
@@ -99,10 +101,10 @@ export class SocketIoTransport implements Transport {
     return findLargest(this.#links.values(), ({ backlog }) => backlog);
   }
 
-  readonly #allBacklog = (): [number, number] => {
-    let all = 0;
-    for (const { backlog } of this.#links.values()) all += backlog;
-    return [all, this.#links.size];
+  readonly #getBacklogLimit = (): number => {
+    let totalBytes = 0;
+    for (const { backlog } of this.#links.values()) totalBytes += backlog;
+    return computeBacklogLimit(totalBytes, this.#links.size);
   };
 
   close(link: LinkId, reason: string): void {
@@ -125,7 +127,7 @@ export class SocketIoTransport implements Transport {
   async #stop(): Promise<void> {
     this.#mounts?.unmount(PEERS_PATH);
     const idle = new Promise<void>((resolve) => (this.#whenIdle = resolve));
-    for (const end of this.#dials.values()) end(DIAL_FAILURES.stopped);
+    for (const cancel of this.#dials.values()) cancel(DIAL_FAILURES.stopped);
     for (const link of this.#links.values()) link.close(CLOSE_REASONS.stopped);
     this.#checkIdle();
     await idle;
@@ -142,25 +144,15 @@ export class SocketIoTransport implements Transport {
     socket: Duplex | undefined,
     url?: string,
   ): PeerLink {
-    const link = new PeerLink(
-      ++this.#lastLink as LinkId,
-      direction,
-      connection,
-      this.#owner,
-      this.#closeGraceMs,
-    );
+    const id = ++this.#lastLink as LinkId;
+    const link = new PeerLink(id, direction, connection, this.#owner, this.#closeGraceMs);
     this.#links.set(link.id, link);
     if (direction === 'in') {
       this.#incoming++;
       this.#silent.add(link);
     }
-    this.#events.opened(
-      link.id,
-      direction,
-      connection.remote,
-      url,
-      socket && this.#dialOptions.secureChannels?.getIdentity(socket),
-    );
+    const identity = socket && this.#dialOptions.secureChannels?.getIdentity(socket);
+    this.#events.opened(id, direction, connection.remote, url, identity);
     return link;
   }
 

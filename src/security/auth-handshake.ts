@@ -27,34 +27,34 @@ export async function runAuthHandshake(
   const { trustStore } = keyring;
   const handshake = start(buildContext(keyring, socket, profile));
   const lines = new LineReader(socket);
-  for (let received = ''; ;) {
+  let received = '';
+  for (;;) {
     const before = trustStore.declarations;
     const { done, value } = handshake.next(received);
     // Save a new member's admission before confirming it, so that the admission survives a crash. Save on a
     // retry too: the retry adds no new record, but the record from the first attempt may not be on disk yet.
     if (trustStore.declarations > before) await keyring.save();
-    if (done) return logAdmission(keyring, value, socket);
+    if (done) {
+      logAdmission(keyring, value, socket);
+      return value;
+    }
+    // The handshake yields a line to send, or `undefined` to request the next line.
     if (value === undefined) received = await lines.next();
     else socket.write(`${value}\n`);
   }
 }
 
-function logAdmission(
-  { hooks }: Keyring,
-  result: HandshakeResult,
-  { remoteAddress: from }: TLSSocket,
-): HandshakeResult {
+function logAdmission({ hooks }: Keyring, result: HandshakeResult, { remoteAddress: from }: TLSSocket): void {
   const { key: fingerprint, by, profile, isGuest } = result;
-  const fields = { fingerprint, by, from };
-  if (by !== 'record') {
-    hooks.onLog({
-      level: 'info',
-      event: 'member-added',
-      message: `admitted ${profile.name} by ${by}${isGuest ? ', for this connection only' : ''}`,
-      fields,
-    });
-  }
-  return result;
+  // The peer was already a member.
+  if (by === 'record') return;
+  const scope = isGuest ? ', for this connection only' : '';
+  hooks.onLog({
+    level: 'info',
+    event: 'member-added',
+    message: `admitted ${profile.name} by ${by}${scope}`,
+    fields: { fingerprint, by, from },
+  });
 }
 
 function buildContext(
@@ -69,8 +69,10 @@ function buildContext(
     clock: Math.floor(hooks.clock()),
     macs: (text) =>
       credentials.secrets.map((secret) => createHmac('sha256', secret).update(text).digest('base64url')),
-    trusts: (key) =>
-      config.security.trustedPeers.includes(key) || (config.tls.caFile !== undefined && isCertified(socket)),
+    trusts: (key) => {
+      if (config.security.trustedPeers.includes(key)) return true;
+      return config.tls.caFile !== undefined && isCertified(socket);
+    },
   };
 }
 
@@ -80,10 +82,11 @@ function buildContext(
  */
 function isCertified(socket: TLSSocket): boolean {
   const { ssl } = socket as { ssl?: { verifyError(): unknown } | null };
+  const isVerified = ssl?.verifyError() === null;
+  if (!isVerified) return false;
   // Reject resumed TLS sessions, because they skip certificate verification.
-  return (
-    ssl?.verifyError() === null && !socket.isSessionReused() && socket.getPeerX509Certificate() !== undefined
-  );
+  if (socket.isSessionReused()) return false;
+  return socket.getPeerX509Certificate() !== undefined;
 }
 
 /** Reads lines from a socket, and leaves all bytes after the last requested line unread. */
@@ -99,13 +102,15 @@ class LineReader {
     const parts: Buffer[] = [];
     for (;;) {
       const chunk = await this.#chunk();
-      const end = chunk.indexOf(NEWLINE) + 1;
-      this.#remainingBytes -= end || chunk.length;
+      const newlineAt = chunk.indexOf(NEWLINE);
+      const endsLine = newlineAt >= 0;
+      const end = endsLine ? newlineAt + 1 : chunk.length;
+      this.#remainingBytes -= end;
       if (this.#remainingBytes < 0) {
         throw new RumeurError('PROTOCOL_MISMATCH', 'the handshake exceeds its size limit');
       }
-      parts.push(chunk.subarray(0, end || undefined));
-      if (end === 0) continue;
+      parts.push(chunk.subarray(0, end));
+      if (!endsLine) continue;
       if (end < chunk.length) this.#socket.unshift(chunk.subarray(end));
       return Buffer.concat(parts).toString();
     }

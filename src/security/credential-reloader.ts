@@ -47,7 +47,7 @@ export class Credentials {
   readonly #config: Config;
   readonly #key: string;
   readonly #hooks: SecurityHooks;
-  #own = { cert: '', checkedAt: -Infinity };
+  #selfSigned = { cert: '', checkedAt: -Infinity };
   #current!: { readonly files: CredentialFiles; readonly context: SecureContext; readonly expiresAt: number };
   #lastError = '';
   #timer: NodeJS.Timeout | undefined;
@@ -61,7 +61,8 @@ export class Credentials {
   /** @param key the peer's private key, in PEM @throws RumeurError `CONFIG_INVALID` */
   static async open(config: Config, key: string, hooks: SecurityHooks): Promise<Credentials> {
     const credentials = new Credentials(config, key, hooks);
-    credentials.#own.cert = (await readIfExists(getKeyFilePaths(config.dataDir).certificate)) ?? '';
+    const { certificate } = getKeyFilePaths(config.dataDir);
+    credentials.#selfSigned.cert = (await readIfExists(certificate)) ?? '';
     credentials.#apply(await credentials.#read());
     credentials.#timer = setTimeout(() => void credentials.#refresh(), RELOAD_INTERVAL_MS).unref();
     return credentials;
@@ -109,21 +110,21 @@ export class Credentials {
 
   async #read(): Promise<CredentialFiles> {
     const { tls, cluster } = this.#config;
-    return {
-      cert: (await readConfiguredFile('tls.certFile', tls.certFile)) ?? (await this.#renewOwnCertificate()),
-      key: (await readConfiguredFile('tls.keyFile', tls.keyFile)) ?? this.#key,
-      ca: await readConfiguredFile('tls.caFile', tls.caFile),
-      secrets: parseSecrets(await readConfiguredFile('cluster.secretFile', cluster.secretFile)),
-    };
+    const configuredCert = await readConfiguredFile('tls.certFile', tls.certFile);
+    const cert = configuredCert ?? (await this.#renewOwnCertificate());
+    const configuredKey = await readConfiguredFile('tls.keyFile', tls.keyFile);
+    const ca = await readConfiguredFile('tls.caFile', tls.caFile);
+    const secretText = await readConfiguredFile('cluster.secretFile', cluster.secretFile);
+    return { cert, key: configuredKey ?? this.#key, ca, secrets: parseSecrets(secretText) };
   }
 
   async #renewOwnCertificate(): Promise<string> {
     const now = this.#hooks.clock();
-    const { cert: current, checkedAt } = this.#own;
+    const { cert: current, checkedAt } = this.#selfSigned;
     if (Math.abs(now - checkedAt) < RENEWAL_CHECK_MS) return current;
     const cert = await ensureOwnCertificate(this.#config, this.#key, current, now);
     if (cert !== current) await writeAtomically(getKeyFilePaths(this.#config.dataDir).certificate, cert);
-    this.#own = { cert, checkedAt: now };
+    this.#selfSigned = { cert, checkedAt: now };
     return cert;
   }
 
@@ -165,9 +166,8 @@ function parseSecrets(text: string | undefined): string[] {
   // comment then fail the minimum length check for secrets. Splitting only on line breaks would accept a long
   // comment line as a secret.
   const secrets = text.trim().split(/\s+/);
-  if (secrets.length <= MAX_SECRETS && secrets.every(({ length }) => length >= MIN_SECRET_LENGTH)) {
-    return secrets;
-  }
+  const areLongEnough = secrets.every(({ length }) => length >= MIN_SECRET_LENGTH);
+  if (areLongEnough && secrets.length <= MAX_SECRETS) return secrets;
   throw new RumeurError(
     'CONFIG_INVALID',
     `cluster.secretFile: expected 1 to ${MAX_SECRETS} lines of at least ${MIN_SECRET_LENGTH} random characters, and nothing else`,

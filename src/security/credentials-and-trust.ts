@@ -11,6 +11,10 @@ import { getKeyFilePaths, readOrCreate } from './key-files.js';
 import { KeyPair, generateKey } from './key-pair.js';
 import { TrustStoreFile } from './trust-store-file.js';
 
+const ADMIN_TOKEN_BYTES = 32;
+/** A shorter token in the file could be guessed. */
+const MIN_ADMIN_TOKEN_LENGTH = 32;
+
 interface KeyringComponents {
   readonly file: TrustStoreFile;
   readonly credentials: Credentials;
@@ -56,13 +60,12 @@ export class Keyring {
     try {
       const key = await readOrCreate(files.key, generateKey);
       await writeGitignore(config.dataDir);
-      const keyring: Keyring = new Keyring(config, hooks, {
-        adminToken: await loadAdminToken(files.adminToken),
-        file: await TrustStoreFile.open(files.trustStore, parseKeyPair(key, files.key), () =>
-          keyring.#scheduleNotification(),
-        ),
-        credentials: await Credentials.open(config, key, hooks),
-      });
+      const adminToken = await loadAdminToken(files.adminToken);
+      const keyPair = parseKeyPair(key, files.key);
+      const onGrowth = (): void => keyring.#scheduleNotification();
+      const file = await TrustStoreFile.open(files.trustStore, keyPair, onGrowth);
+      const credentials = await Credentials.open(config, key, hooks);
+      const keyring: Keyring = new Keyring(config, hooks, { adminToken, file, credentials });
       return keyring;
     } catch (error) {
       throw toDiskError(error, config.dataDir);
@@ -74,7 +77,9 @@ export class Keyring {
    * @throws RumeurError `OVERLOADED`; `DISK_FULL` or `DISK_FAILED` if the statement may not survive a restart
    */
   async declare(statement: TrustStatement): Promise<void> {
-    if (statement.kind === 'evict' && statement.subject === this.trustStore.self) this.#checkPermanent();
+    // A peer needs no admin role to leave the cluster.
+    const evictsSelf = statement.kind === 'evict' && statement.subject === this.trustStore.self;
+    if (evictsSelf) this.#checkPermanent();
     else this.checkAdmin();
     this.trustStore.declare(statement);
     await this.save();
@@ -150,8 +155,10 @@ function parseKeyPair(pem: string, path: string): KeyPair {
 }
 
 async function loadAdminToken(path: string): Promise<string> {
-  const token = (await readOrCreate(path, () => `${randomBytes(32).toString('base64url')}\n`)).trim();
-  if (token.length >= 32) return token;
+  const generateLine = (): string => `${randomBytes(ADMIN_TOKEN_BYTES).toString('base64url')}\n`;
+  const line = await readOrCreate(path, generateLine);
+  const token = line.trim();
+  if (token.length >= MIN_ADMIN_TOKEN_LENGTH) return token;
   throw new RumeurError('CONFIG_INVALID', `${path} does not contain a valid token`, {
     hint: 'delete the file, and the peer will create a new token',
   });

@@ -3,6 +3,7 @@ import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
 import { isWildcardHost } from '../model/base/address-checks.js';
 import type { Config } from '../config/config.js';
+import { stripBrackets } from '../net/host-formats.js';
 
 const DAY_MS = 86_400_000;
 /** Apple's systems reject certificates that are valid for more than 825 days. */
@@ -10,18 +11,23 @@ const VALID_MS = 730 * DAY_MS;
 const RENEW_BEFORE_MS = 90 * DAY_MS;
 
 /** Lists the addresses of this machine that other machines can reach, IPv4 first. */
-export const listOwnAddresses = (): string[] =>
-  Object.values(networkInterfaces())
-    .flatMap((addresses = []) => addresses.filter(({ internal, scopeid }) => !internal && !scopeid))
-    .map(({ address }) => address)
-    .sort((a, b) => isIP(a) - isIP(b));
+export function listOwnAddresses(): string[] {
+  const assigned = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
+  // An address with a scope id is link-local.
+  const reachable = assigned.filter(({ internal, scopeid }) => !internal && !scopeid);
+  const byIpVersion = (a: string, b: string): number => isIP(a) - isIP(b);
+  return reachable.map(({ address }) => address).sort(byIpVersion);
+}
 
 /** Lists the configured host names and addresses, omitting any that cannot appear in a certificate. */
 function listConfiguredNames({ host, advertise, allowedHosts }: Config): string[] {
-  const advertised = advertise === undefined ? [] : [new URL(advertise).hostname.replace(/^\[|\]$/g, '')];
-  return [...(isWildcardHost(host) ? [] : [host]), ...advertised, ...allowedHosts].filter(isName);
+  const names: string[] = [];
+  if (!isWildcardHost(host)) names.push(host);
+  if (advertise !== undefined) names.push(stripBrackets(new URL(advertise).hostname));
+  return [...names, ...allowedHosts].filter(isName);
 }
 
+/** Whether the text has only the characters of a host name or an IP address. */
 const isName = (name: string): boolean => /^[\w.:-]+$/.test(name);
 
 /**
@@ -46,15 +52,18 @@ export async function ensureOwnCertificate(
 
 function isStillValid(pem: string, key: string, names: readonly string[], now: number): boolean {
   try {
-    const found = new X509Certificate(pem);
-    return (
-      found.checkPrivateKey(createPrivateKey(key)) &&
-      Date.parse(found.validFrom) <= now &&
-      now < Date.parse(found.validTo) - RENEW_BEFORE_MS &&
-      names.every((name) => (isIP(name) ? found.checkIP(name) : found.checkHost(name)) !== undefined)
-    );
+    const certificate = new X509Certificate(pem);
+    if (!certificate.checkPrivateKey(createPrivateKey(key))) return false;
+    const renewAt = Date.parse(certificate.validTo) - RENEW_BEFORE_MS;
+    const isCurrent = Date.parse(certificate.validFrom) <= now && now < renewAt;
+    return isCurrent && names.every((name) => coversName(certificate, name));
   } catch {
     // The certificate is missing or corrupt.
     return false;
   }
+}
+
+function coversName(certificate: X509Certificate, name: string): boolean {
+  const matched = isIP(name) ? certificate.checkIP(name) : certificate.checkHost(name);
+  return matched !== undefined;
 }

@@ -20,9 +20,14 @@ export function acceptTls(plain: Socket, secureContext: SecureContext, requestCe
   return socket.on('error', end).on('_tlsError', end).once('finish', end);
 }
 
+/** RFC 9266, section 2, fixes this length. */
+const CHANNEL_BINDING_BYTES = 32;
+
 /** Returns the `tls-exporter` channel binding (RFC 9266), which is unique to one TLS 1.3 connection. */
 export const getChannelBinding = (socket: TLSSocket): string =>
-  socket.exportKeyingMaterial(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0)).toString('base64url');
+  socket
+    .exportKeyingMaterial(CHANNEL_BINDING_BYTES, 'EXPORTER-Channel-Binding', Buffer.alloc(0))
+    .toString('base64url');
 
 /**
  * Call this when a feature that needs `getChannelBinding` starts. Deno lacks the method.
@@ -51,7 +56,8 @@ export function sniffTls(
   const hangUp = (): unknown => plain.destroy();
   const begin = (socket: Socket): void => {
     clearTimeout(deadline);
-    onReady(socket.off('end', hangUp));
+    socket.off('end', hangUp);
+    onReady(socket);
     socket.resume();
   };
   plain.once('close', () => clearTimeout(deadline)).once('end', hangUp);

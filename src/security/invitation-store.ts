@@ -41,12 +41,15 @@ export class Invitations {
   readonly redeem: InvitationRedeemer['redeem'] = (secret, key) => {
     const issued = this.#issued.get(computeDigest(secret));
     if (!issued) return 'uninvited';
-    if ((issued.usedBy ?? key) !== key) return 'used';
+    const isUsedByAnother = issued.usedBy !== undefined && issued.usedBy !== key;
+    if (isUsedByAnother) return 'used';
     if (performance.now() >= issued.until.mono || this.#clock() >= issued.until.wall) return 'expired';
     issued.usedBy = key;
     return undefined;
   };
 
-  readonly getAccess: InvitationRedeemer['getAccess'] = (secret) =>
-    this.#issued.get(computeDigest(secret))?.access ?? { role: 'member', labels: {} };
+  readonly getAccess: InvitationRedeemer['getAccess'] = (secret) => {
+    const issued = this.#issued.get(computeDigest(secret));
+    return issued?.access ?? { role: 'member', labels: {} };
+  };
 }

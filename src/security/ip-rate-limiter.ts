@@ -13,6 +13,11 @@ const MAX_DELAY_MS = 2_000;
  */
 const BLOCK_THRESHOLD_MS = 2_500;
 const MAX_PENALTY_MS = 5_000;
+const CONNECT_BURST_SECONDS = 2;
+/** The large burst lets all the peers of a cluster on one machine authenticate at the same time. */
+const FAILURE_BURST_SECONDS = 20;
+/** A /64 prefix has four groups of 16 bits. */
+const PREFIX_GROUPS = 4;
 
 /**
  * Returns the rate-limiting key of an address: the whole IPv4 address, or the /64 prefix of an IPv6 address.
@@ -20,12 +25,10 @@ const MAX_PENALTY_MS = 5_000;
 export function toAddressKey(address: string): string {
   if (!address.includes(':') || !ip.isValid(address)) return address;
   const parsed = ip.process(address);
-  return 'parts' in parsed
-    ? parsed.parts
-        .slice(0, 4)
-        .map((part) => part.toString(16))
-        .join(':')
-    : parsed.toString();
+  // `process` has converted an IPv4-mapped address to IPv4.
+  if (!('parts' in parsed)) return parsed.toString();
+  const prefix = parsed.parts.slice(0, PREFIX_GROUPS);
+  return prefix.map((group) => group.toString(16)).join(':');
 }
 
 interface AddressBuckets {
@@ -64,7 +67,8 @@ export class IpRateLimiter {
     const open = this.#open.get(key) ?? 0;
     const { connects, failures } = this.#getBuckets(key, now);
     const waitMs = Math.max(connects.readyAt(now), failures.readyAt(now)) - now;
-    if (open >= this.#limits.connectionsPerAddress || waitMs > MAX_DELAY_MS) return undefined;
+    if (open >= this.#limits.connectionsPerAddress) return undefined;
+    if (waitMs > MAX_DELAY_MS) return undefined;
     connects.spend(now, 1);
     this.#open.set(key, open + 1);
     return waitMs;
@@ -81,7 +85,8 @@ export class IpRateLimiter {
    * Whether the address has so many failed attempts that even its already waiting connections must be closed.
    */
   isBlocked(address: string, now = performance.now()): boolean {
-    return this.#getBuckets(toAddressKey(address), now).connects.readyAt(now) > now + BLOCK_THRESHOLD_MS;
+    const { connects } = this.#getBuckets(toAddressKey(address), now);
+    return connects.readyAt(now) > now + BLOCK_THRESHOLD_MS;
   }
 
   /**
@@ -103,7 +108,8 @@ export class IpRateLimiter {
 
   /** Undoes `recordFailure` for an attempt that was counted in advance and then succeeded. */
   refundFailure(address: string, now = performance.now()): void {
-    this.#getBuckets(toAddressKey(address), now).failures.spend(now, -1);
+    const { failures } = this.#getBuckets(toAddressKey(address), now);
+    failures.spend(now, -1);
   }
 
   #getBuckets(key: string, now: number): AddressBuckets {
@@ -111,9 +117,14 @@ export class IpRateLimiter {
     let buckets = this.#buckets.get(key);
     if (buckets === undefined) {
       buckets = {
-        connects: new TokenBucket(now, { burst: 2 * connectsPerSecond, perMs: connectsPerSecond / 1000 }),
-        // The large burst lets all the peers of a cluster on one machine authenticate at the same time.
-        failures: new TokenBucket(now, { burst: 20 * failuresPerSecond, perMs: failuresPerSecond / 1000 }),
+        connects: new TokenBucket(now, {
+          burst: CONNECT_BURST_SECONDS * connectsPerSecond,
+          perMs: connectsPerSecond / 1000,
+        }),
+        failures: new TokenBucket(now, {
+          burst: FAILURE_BURST_SECONDS * failuresPerSecond,
+          perMs: failuresPerSecond / 1000,
+        }),
       };
       this.#buckets.set(key, buckets);
     }

@@ -60,7 +60,8 @@ export async function join(
  * The admissions and bucket definitions that a peer has signed are valid only while it is an admin. Only an
  * admin replicates the writes in its config buckets.
  */
-function mustStayAdmin({ trustStore: { state }, config }: Keyring, hasWrites: boolean): boolean {
+function mustStayAdmin({ trustStore, config }: Keyring, hasWrites: boolean): boolean {
+  const { state } = trustStore;
   if (state.isRestricted) return false;
   if (hasWrites || state.members.size > 0) return true;
   const deletes = state.catalog.filter(({ kind }) => kind === 'delete');

@@ -76,10 +76,12 @@ async function publishWithoutLink(tempPath: string, path: string): Promise<void>
   await rename(tempPath, join(offer, randomUUID()));
   await rename(offer, claim).catch(ignoreLostRace);
   await rm(offer, { recursive: true, force: true });
-  const [candidate] = (await readdir(claim).catch(ignoreLostRace)) ?? [];
-  // The order matters: if the file is still absent after the listing, the candidate is the first one.
-  if (candidate !== undefined && (await readIfExists(path)) === undefined) {
-    await rename(join(claim, candidate), path).catch(ignoreLostRace);
+  const claimed = await readdir(claim).catch(ignoreLostRace);
+  const candidate = claimed?.[0];
+  if (candidate !== undefined) {
+    // The order matters: if the file is still absent after the listing, the candidate is the first one.
+    const published = await readIfExists(path);
+    if (published === undefined) await rename(join(claim, candidate), path).catch(ignoreLostRace);
   }
   await rm(claim, { recursive: true, force: true }).catch(ignoreLostRace);
 }

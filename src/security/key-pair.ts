@@ -14,6 +14,7 @@ import { computeFingerprint, type Signer } from '../model/security/key-fingerpri
  * cluster could re-encode its key to get a new fingerprint.
  */
 const PUBLIC_KEY = /^MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE[\w-]{86}$/;
+/** 64 bytes in base64url. */
 const SIGNATURE = /^[\w-]{86}$/;
 const dsaEncoding = 'ieee-p1363';
 
@@ -71,6 +72,7 @@ export function generateKey(): string {
       publicKeyEncoding: { type: 'spki', format: 'der' },
       privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
     });
-    if (!computeFingerprint(publicKey.toString('base64url')).startsWith('-')) return privateKey;
+    const fingerprint = computeFingerprint(publicKey.toString('base64url'));
+    if (!fingerprint.startsWith('-')) return privateKey;
   }
 }

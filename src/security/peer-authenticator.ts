@@ -1,5 +1,5 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http';
-import { isIPv6, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { toRumeurError } from '../model/base/errors.js';
@@ -12,6 +12,7 @@ import {
 } from '../protocol/peer-authentication.js';
 import { isTrusted, type PeerIdentity } from '../protocol/authenticated-peer-identity.js';
 import { TLS_UPGRADE } from '../net/url-paths.js';
+import { formatAuthority } from '../net/host-formats.js';
 import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
 import { acceptTls } from './inbound-tls.js';
 import { dialMember } from './secure-dial.js';
@@ -74,7 +75,9 @@ export class PeerAuthenticator implements SecureChannelProvider {
       return socket;
     } catch (error) {
       const refused = toRumeurError(error).details?.['refused'];
-      if (this.isOptional && (refused === 'upgrade' || refused === 'stranger')) return undefined;
+      // The other peer has security off, or does not know this peer yet.
+      const mayAcceptPlainLink = refused === 'upgrade' || refused === 'stranger';
+      if (this.isOptional && mayAcceptPlainLink) return undefined;
       throw error;
     }
   }
@@ -82,7 +85,8 @@ export class PeerAuthenticator implements SecureChannelProvider {
   acceptUpgrade(request: IncomingMessage): boolean {
     const { address } = this.#secureListener.resolveSource(request);
     // Count the attempt as failed until it succeeds. Otherwise any number of handshakes could start at once.
-    if (!this.#secureListener.rateLimiter.recordFailure(address)) return false;
+    const isWithinLimit = this.#secureListener.rateLimiter.recordFailure(address);
+    if (!isWithinLimit) return false;
     void this.#authenticateInbound(request.socket, address);
     return true;
   }
@@ -90,7 +94,8 @@ export class PeerAuthenticator implements SecureChannelProvider {
   async #authenticateInbound(plain: Socket, from: string): Promise<void> {
     const { credentials, config, invitations, hooks } = this.#keyring;
     plain.write(`HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${TLS_UPGRADE}\r\n\r\n`);
-    const socket = acceptTls(plain, credentials.context, config.tls.caFile !== undefined);
+    const requestCert = config.tls.caFile !== undefined;
+    const socket = acceptTls(plain, credentials.context, requestCert);
     const deadline = setTimeout(() => socket.destroy(), HANDSHAKE_TIMEOUT_MS);
     this.#deadlines.set(socket, deadline);
     socket.once('close', () => clearTimeout(deadline));
@@ -127,14 +132,14 @@ export class PeerAuthenticator implements SecureChannelProvider {
  * the rejection message. The connection is dropped if it delivers more than `MAX_HANDSHAKE_BYTES` in total.
  */
 function closeAfterRejection(socket: TLSSocket): void {
-  socket.on('data', () => socket.bytesRead > MAX_HANDSHAKE_BYTES && socket.destroy());
-  socket.once('end', () => socket.destroy()).resume();
+  socket.on('data', () => {
+    if (socket.bytesRead > MAX_HANDSHAKE_BYTES) socket.destroy();
+  });
+  socket.once('end', () => socket.destroy());
+  socket.resume();
 }
 
-function toIdentity({ key, isGuest, profile: { port } }: HandshakeResult, host: string): PeerIdentity {
-  return {
-    key,
-    isGuest,
-    url: port === undefined ? null : `http://${isIPv6(host) ? `[${host}]` : host}:${port}`,
-  };
+function toIdentity({ key, isGuest, profile }: HandshakeResult, host: string): PeerIdentity {
+  const url = profile.port === undefined ? null : `http://${formatAuthority(host, profile.port)}`;
+  return { key, isGuest, url };
 }

@@ -3,6 +3,7 @@ import https from 'node:https';
 import type { Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { RumeurError } from '../model/base/errors.js';
+import { HTTP_STATUS } from '../model/base/http-status.js';
 import {
   type PeerProfile,
   dial,
@@ -47,20 +48,13 @@ export async function dialMember(
     });
     socket.on('error', abort);
     await waitForEvent(socket, 'secureConnect');
-    return {
-      socket,
-      ...(await runAuthHandshake(keyring, socket, profile, (context) => dial(context, invited))),
-    };
+    const result = await runAuthHandshake(keyring, socket, profile, (context) => dial(context, invited));
+    return { socket, ...result };
   } catch (cause) {
     socket?.destroySoon();
-    if (cause instanceof RumeurError && !signal.aborted) throw cause;
-    throw new RumeurError(
-      'PEER_UNREACHABLE',
-      signal.aborted ? DIAL_FAILURES.timeout : describeDialFailure(cause),
-      {
-        cause,
-      },
-    );
+    if (signal.aborted) throw new RumeurError('PEER_UNREACHABLE', DIAL_FAILURES.timeout, { cause });
+    if (cause instanceof RumeurError) throw cause;
+    throw new RumeurError('PEER_UNREACHABLE', describeDialFailure(cause), { cause });
   } finally {
     signal.removeEventListener('abort', abort);
   }
@@ -70,15 +64,19 @@ function requestTlsUpgrade(url: string, signal: AbortSignal): Promise<Socket> {
   const headers = { connection: 'upgrade', upgrade: TLS_UPGRADE };
   // A proxy's certificate need not be verified, because the tunnelled traffic has its own TLS layer.
   const options = { headers, signal, agent: false, rejectUnauthorized: false };
+  const client = url.startsWith('https') ? https : http;
   return new Promise((resolve, reject) => {
-    (url.startsWith('https') ? https : http)
-      .get(url + PEERS_PATH, options)
-      .on('error', reject)
-      .on('upgrade', (_response, socket) => resolve(socket.setNoDelay().on('error', () => undefined)))
-      .on('response', (response) => {
-        response.destroy();
-        reject(upgradeError(response.statusCode ?? 0));
-      });
+    const request = client.get(url + PEERS_PATH, options);
+    request.on('error', reject);
+    request.on('upgrade', (_response, socket) => {
+      socket.setNoDelay();
+      socket.on('error', () => undefined);
+      resolve(socket);
+    });
+    request.on('response', (response) => {
+      response.destroy();
+      reject(upgradeError(response.statusCode ?? 0));
+    });
   });
 }
 
@@ -100,7 +98,7 @@ function upgradeError(status: number): RumeurError {
     `${DIAL_FAILURES.notSecure} (HTTP ${status})`,
     `check the port, and check that any proxy forwards ${PEERS_PATH}. If security is off at that peer, turn it on first (docs/guides/security.md)`,
   ];
-  const isTransient = status === 429 || status >= 500;
+  const isTransient = status === HTTP_STATUS.tooManyRequests || status >= HTTP_STATUS.internalServerError;
   return new RumeurError('PEER_UNREACHABLE', message, {
     hint,
     details: isTransient ? undefined : { refused: 'upgrade' },

@@ -3,6 +3,7 @@ import { isIP, type Socket } from 'node:net';
 import proxyAddress from '@fastify/proxy-addr';
 import { isLoopbackHost } from '../model/base/address-checks.js';
 import type { Config } from '../config/config.js';
+import { unmapIPv4 } from '../net/host-formats.js';
 import type { ConnectionFilter } from '../net/http/connection-filter-interface.js';
 import { createOriginCheck, type OriginCheck, type RequestCheckResult } from '../net/http/origin-check.js';
 import { isAnonymousProbe } from '../net/http/request-target.js';
@@ -28,7 +29,7 @@ interface ConnectionUser {
   readonly isAnonymous: boolean;
 }
 
-const normalizeAddress = (address = '?'): string => address.replace(/^::ffff:/i, '');
+const normalizeAddress = (address = '?'): string => unmapIPv4(address);
 
 /**
  * Protects the port of a secure peer before clients authenticate. It detects TLS, determines the client's
@@ -66,10 +67,8 @@ export class SecureListener implements ConnectionFilter {
     // Use the last forwarded address that is not a trusted proxy. The client could have forged the earlier
     // entries.
     const forwarded = normalizeAddress(proxyAddress(request, this.#isProxy));
-    const proto = String(headers['x-forwarded-proto'] ?? scheme)
-      .split(',')
-      .at(-1)
-      ?.trim();
+    const forwardedProtos = String(headers['x-forwarded-proto'] ?? scheme).split(',');
+    const proto = forwardedProtos.at(-1)?.trim();
     return {
       address: isIP(forwarded) ? forwarded : address,
       scheme: proto === 'https' || proto === 'wss' ? 'https' : 'http',
@@ -78,10 +77,16 @@ export class SecureListener implements ConnectionFilter {
 
   checkRequest(request: IncomingMessage): RequestCheckResult {
     const { address, scheme } = this.resolveSource(request);
+    if (scheme === 'http' && !this.#allowsPlaintext(request, address)) return PLAINTEXT_REJECTED;
+    const checkOrigin = this.#originChecks[scheme];
+    return checkOrigin(request.rawHeaders);
+  }
+
+  #allowsPlaintext(request: IncomingMessage, address: string): boolean {
+    if (this.#allowsUnauthenticated) return true;
     const isLocal = isLoopbackHost(address) || address === normalizeAddress(request.socket.localAddress);
-    return scheme === 'https' || isLocal || this.#allowsUnauthenticated || isAnonymousProbe(request)
-      ? this.#originChecks[scheme](request.rawHeaders)
-      : PLAINTEXT_REJECTED;
+    // Local traffic does not cross a network, and a probe carries no credentials.
+    return isLocal || isAnonymousProbe(request);
   }
 
   setUser(socket: Socket, user: ConnectionUser): void {
@@ -90,7 +95,8 @@ export class SecureListener implements ConnectionFilter {
 
   isAuthenticated(socket: Socket): boolean {
     const user = this.#users.get(socket);
-    return user !== undefined && (this.#allowsUnauthenticated || !user.isAnonymous);
+    if (user === undefined) return false;
+    return this.#allowsUnauthenticated || !user.isAnonymous;
   }
 
   recordRejected(request: IncomingMessage): void {
@@ -103,20 +109,26 @@ export class SecureListener implements ConnectionFilter {
     const waitMs = isCounted ? this.rateLimiter.admit(address) : 0;
     if (waitMs === undefined) return false;
     let ready: Socket | undefined;
-    const context = (): SecureContext => {
+    const startTls = (): SecureContext => {
       // If the client sends no request after starting TLS, record a failure. The wasted handshake costs
       // as much as a failed authentication.
-      plain.once(
-        'close',
-        () => isCounted && !(ready && this.#used.has(ready)) && this.rateLimiter.recordFailure(address),
-      );
+      plain.once('close', () => {
+        const wasUsed = ready !== undefined && this.#used.has(ready);
+        if (isCounted && !wasUsed) this.rateLimiter.recordFailure(address);
+      });
       return this.#credentials.context;
     };
-    const begin = (): void => sniffTls(plain, context, (socket) => onReady((ready = socket)));
-    const timer =
-      waitMs > 0
-        ? setTimeout(() => (this.rateLimiter.isBlocked(address) ? plain.destroy() : begin()), waitMs)
-        : undefined;
+    const begin = (): void => {
+      sniffTls(plain, startTls, (socket) => {
+        ready = socket;
+        onReady(socket);
+      });
+    };
+    const beginUnlessBlocked = (): void => {
+      if (this.rateLimiter.isBlocked(address)) plain.destroy();
+      else begin();
+    };
+    const timer = waitMs > 0 ? setTimeout(beginUnlessBlocked, waitMs) : undefined;
     plain.once('close', () => {
       clearTimeout(timer);
       if (isCounted) this.rateLimiter.release(address);

@@ -6,6 +6,14 @@ import { computeDigest } from '../model/security/key-fingerprint.js';
 
 const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
 const COMMON_NAME = '2.5.4.3';
+const RANDOM_SERIAL_BYTES = 15;
+
+const toDer = (value: unknown): Buffer => Buffer.from(AsnConvert.serialize(value));
+
+function toGeneralName(name: string): x509.GeneralName {
+  if (isIP(name)) return new x509.GeneralName({ iPAddress: name });
+  return new x509.GeneralName({ dNSName: name });
+}
 
 const extension = (extnID: string, value: unknown): x509.Extension =>
   new x509.Extension({ extnID, extnValue: new OctetString(AsnConvert.serialize(value)) });
@@ -23,16 +31,14 @@ export function createSelfSignedCertificate(
   const publicKey = createPublicKey(keyPem).export({ type: 'spki', format: 'der' });
   // Clients look up certificates by subject, so each peer needs a unique subject.
   const value = new x509.AttributeValue({ utf8String: `Rumeur ${computeDigest(publicKey)}` });
-  const subject = new x509.Name([
-    new x509.RelativeDistinguishedName([new x509.AttributeTypeAndValue({ type: COMMON_NAME, value })]),
-  ]);
-  const alternatives = names.map(
-    (name) => new x509.GeneralName(isIP(name) ? { iPAddress: name } : { dNSName: name }),
-  );
+  const commonName = new x509.AttributeTypeAndValue({ type: COMMON_NAME, value });
+  const subject = new x509.Name([new x509.RelativeDistinguishedName([commonName])]);
+  const alternatives = names.map(toGeneralName);
   const signatureAlgorithm = new x509.AlgorithmIdentifier({ algorithm: ECDSA_WITH_SHA256 });
   const tbsCertificate = new x509.TBSCertificate({
     version: x509.Version.v3,
-    serialNumber: Uint8Array.of(1, ...randomBytes(15)).buffer,
+    // The leading 1 keeps the number positive, as RFC 5280 requires.
+    serialNumber: Uint8Array.of(1, ...randomBytes(RANDOM_SERIAL_BYTES)).buffer,
     signature: signatureAlgorithm,
     issuer: subject,
     subject,
@@ -44,8 +50,8 @@ export function createSelfSignedCertificate(
       extension(x509.id_ce_subjectAltName, new x509.SubjectAlternativeName(alternatives)),
     ]),
   });
-  const signature = sign('sha256', Buffer.from(AsnConvert.serialize(tbsCertificate)), keyPem);
+  const signature = sign('sha256', toDer(tbsCertificate), keyPem);
   const signatureValue = Uint8Array.from(signature).buffer;
   const certificate = new x509.Certificate({ tbsCertificate, signatureAlgorithm, signatureValue });
-  return new X509Certificate(Buffer.from(AsnConvert.serialize(certificate))).toString();
+  return new X509Certificate(toDer(certificate)).toString();
 }

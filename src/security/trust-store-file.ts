@@ -23,7 +23,8 @@ export class TrustStoreFile {
   }
 
   static async open(path: string, signer: Signer, onGrowth: () => void): Promise<TrustStoreFile> {
-    const lines = (await readOrCreate(path, () => '')).split('\n').filter((line) => line !== '');
+    const text = await readOrCreate(path, () => '');
+    const lines = text.split('\n').filter((line) => line !== '');
     return new TrustStoreFile(path, new TrustStore(signer, lines, onGrowth));
   }
 
@@ -33,6 +34,7 @@ export class TrustStoreFile {
    */
   save(): Promise<void> {
     const saved = this.#saving.then(() => this.#append());
+    // The next save waits for this one, whether it succeeds or fails.
     this.#saving = Promise.allSettled([saved]);
     return saved;
   }
@@ -42,7 +44,8 @@ export class TrustStoreFile {
     if (records.length === 0) return;
     try {
       // Write the newline before each record, because a crash may have left the previous line incomplete.
-      await appendFile(this.#path, records.map(({ json }) => `\n${json}`).join(''), PRIVATE_FILE);
+      const text = records.map(({ json }) => `\n${json}`).join('');
+      await appendFile(this.#path, text, PRIVATE_FILE);
     } catch (error) {
       throw toDiskError(error, dirname(this.#path));
     }

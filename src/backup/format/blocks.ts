@@ -15,7 +15,10 @@ export const BLOCK_KINDS = { header: 1, entries: 2, end: 3 } as const;
 
 const MAGIC = Buffer.from('RUMEURBK');
 /** The version follows the magic bytes twice, so that a flipped bit is not mistaken for a newer format. */
-const PREAMBLE_BYTES = MAGIC.length + 4;
+const VERSION_AT = MAGIC.length;
+const VERSION_COPY_AT = VERSION_AT + 2;
+const PREAMBLE_BYTES = VERSION_COPY_AT + 2;
+/** A block starts with its kind (1 byte) and its compressed length (4 bytes). */
 const PREFIX_BYTES = 5;
 const DIGEST_BYTES = 32;
 /** The maximum size of a block's content, before and after compression. */
@@ -45,8 +48,12 @@ const chainDigest = (previous: Buffer, prefix: Buffer, stored: Buffer): Buffer =
 
 /** Yields the preamble, the blocks and the end block. */
 export async function* encodeBlocks(blocks: AsyncIterable<BackupBlock>): AsyncGenerator<Uint8Array, void> {
-  let digest: Buffer = Buffer.concat([MAGIC], PREAMBLE_BYTES);
-  digest.writeUInt16LE(BACKUP_FORMAT, digest.writeUInt16LE(BACKUP_FORMAT, MAGIC.length));
+  const preamble = Buffer.alloc(PREAMBLE_BYTES);
+  preamble.set(MAGIC);
+  preamble.writeUInt16LE(BACKUP_FORMAT, VERSION_AT);
+  preamble.writeUInt16LE(BACKUP_FORMAT, VERSION_COPY_AT);
+  // For the first block, the preamble takes the place of the previous digest.
+  let digest: Buffer = preamble;
   const encode = async ({ kind, content }: BackupBlock): Promise<Buffer> => {
     const params = { [constants.BROTLI_PARAM_QUALITY]: 1 };
     const stored = await promisify(brotliCompress)(content, { chunkSize, params });
@@ -55,12 +62,13 @@ export async function* encodeBlocks(blocks: AsyncIterable<BackupBlock>): AsyncGe
         hint: 'all siblings of a key must fit into one block: resolve the conflicts of large values',
       });
     }
-    const prefix = Buffer.alloc(PREFIX_BYTES, kind);
+    const prefix = Buffer.alloc(PREFIX_BYTES);
+    prefix.writeUInt8(kind, 0);
     prefix.writeUInt32LE(stored.length, 1);
     digest = chainDigest(digest, prefix, stored);
     return Buffer.concat([prefix, stored, digest]);
   };
-  yield digest;
+  yield preamble;
   for await (const block of blocks) yield await encode(block);
   yield await encode({ kind: BLOCK_KINDS.end, content: Buffer.alloc(0) });
 }
@@ -72,7 +80,9 @@ export async function* encodeBlocks(blocks: AsyncIterable<BackupBlock>): AsyncGe
 export async function* decodeBlocks(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<BackupBlock, void> {
   const input = new ByteReader(bytes[Symbol.asyncIterator]());
   try {
-    let digest = checkPreamble(await input.readAtMost(PREAMBLE_BYTES));
+    const preamble = await input.readAtMost(PREAMBLE_BYTES);
+    checkPreamble(preamble);
+    let digest = preamble;
     for (;;) {
       const where = `the block at byte ${input.offset}`;
       const prefix = await input.read(PREFIX_BYTES);
@@ -81,7 +91,8 @@ export async function* decodeBlocks(bytes: AsyncIterable<Uint8Array>): AsyncGene
       if (length > MAX_BLOCK_BYTES) throw createInvalidError('corrupt', `${where} is too large`);
       const stored = await input.read(length);
       digest = chainDigest(digest, prefix, stored);
-      if (!digest.equals(await input.read(DIGEST_BYTES))) {
+      const storedDigest = await input.read(DIGEST_BYTES);
+      if (!digest.equals(storedDigest)) {
         throw createInvalidError('corrupt', `${where} has a wrong checksum`);
       }
       if (kind === BLOCK_KINDS.end) break;
@@ -94,27 +105,30 @@ export async function* decodeBlocks(bytes: AsyncIterable<Uint8Array>): AsyncGene
       });
       yield { kind, content };
     }
-    if ((await input.readAtMost(1)).length > 0) throw createInvalidError('corrupt', 'bytes follow its end');
+    const trailing = await input.readAtMost(1);
+    if (trailing.length > 0) throw createInvalidError('corrupt', 'bytes follow its end');
   } finally {
     await input.source.return?.();
   }
 }
 
-function checkPreamble(preamble: Buffer): Buffer {
-  if (!MAGIC.subarray(0, preamble.length).equals(preamble.subarray(0, MAGIC.length))) {
+function checkPreamble(preamble: Buffer): void {
+  // A file that ends within the magic bytes is truncated, not foreign.
+  const start = preamble.subarray(0, MAGIC.length);
+  const expectedStart = MAGIC.subarray(0, start.length);
+  if (!start.equals(expectedStart)) {
     throw createInvalidError('foreign', `it does not start with "${MAGIC.toString()}"`);
   }
   if (preamble.length < PREAMBLE_BYTES) {
     throw createInvalidError('truncated', `it has ${preamble.length} bytes`);
   }
-  const format = preamble.readUInt16LE(MAGIC.length);
-  if (format === 0 || format !== preamble.readUInt16LE(MAGIC.length + 2)) {
+  const format = preamble.readUInt16LE(VERSION_AT);
+  if (format === 0 || format !== preamble.readUInt16LE(VERSION_COPY_AT)) {
     throw createInvalidError('corrupt', 'its format version is invalid');
   }
   if (format > BACKUP_FORMAT) {
     throw createInvalidError('newer', `got version ${format}, but this build reads up to ${BACKUP_FORMAT}`);
   }
-  return preamble;
 }
 
 /** Reads pieces of a chosen length from a stream of chunks. */
@@ -136,7 +150,8 @@ class ByteReader {
   /** Returns fewer bytes only at the end of the stream. */
   async readAtMost(length: number): Promise<Buffer> {
     const parts: Uint8Array[] = [];
-    for (const end = this.offset + length; this.offset < end;) {
+    const end = this.offset + length;
+    while (this.offset < end) {
       if (this.#rest.length === 0) {
         const next = await this.source.next();
         if (next.done === true) break;

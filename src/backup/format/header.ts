@@ -66,9 +66,20 @@ export const INCONSISTENT_WARNING =
 const failFastListOf = <T>(isItem: (item: unknown) => boolean): z.ZodType<T[]> =>
   z.custom<T[]>((list) => Array.isArray(list) && list.every(isItem));
 
-const vector = failFastListOf<[WriterId, Intervals]>(
-  (row) => Array.isArray(row) && isId(row[0]) && isIntervals(row[1]),
-).transform((rows) => new VersionVector(rows));
+function isVectorRow(row: unknown): boolean {
+  if (!Array.isArray(row)) return false;
+  const [writerId, seqs] = row as unknown[];
+  return isId(writerId) && isIntervals(seqs);
+}
+
+function hasDistinctNames(buckets: readonly { readonly name: string }[]): boolean {
+  const names = new Set(buckets.map(({ name }) => name));
+  return names.size === buckets.length;
+}
+
+const vector = failFastListOf<[WriterId, Intervals]>(isVectorRow).transform(
+  (rows) => new VersionVector(rows),
+);
 
 const bucket = z.object({
   name: z.custom<BucketName>((name) => isStoredName(name) && !isSystemBucket(name)),
@@ -102,25 +113,23 @@ const HEADER = z.object({
   buckets: z
     .custom((list) => Array.isArray(list) && list.length <= MAX_BUCKETS)
     .pipe(z.array(bucket))
-    .refine((all) => new Set(all.map(({ name }) => name)).size === all.length),
+    .refine(hasDistinctNames),
   sections: z.record(z.string().regex(/^[a-z-]+$/), z.string()),
 });
 
 export const encodeHeader = (header: BackupHeader): Buffer =>
-  Buffer.from(
-    JSON.stringify(header, (_name, value: unknown) => {
-      if (value instanceof VersionVector) return [...value.entries()];
-      return typeof value === 'bigint' ? stampToText(value as Stamp) : value;
-    }),
-  );
+  Buffer.from(JSON.stringify(header, toJsonValue));
+
+function toJsonValue(_name: string, value: unknown): unknown {
+  if (value instanceof VersionVector) return [...value.entries()];
+  return typeof value === 'bigint' ? stampToText(value as Stamp) : value;
+}
 
 /** @throws RumeurError `BACKUP_INVALID` */
 export function decodeHeader(content: Buffer): BackupHeader {
   const header = parseAs(HEADER, content.toString());
-  if (!header?.buckets.every((one) => matchesCatalog(header, one))) {
-    throw createInvalidError('corrupt', 'its header is invalid');
-  }
-  return header;
+  if (header?.buckets.every((stored) => matchesCatalog(header, stored))) return header;
+  throw createInvalidError('corrupt', 'its header is invalid');
 }
 
 /** Returns the definition of a stored bucket. A plain config bucket has none. */
@@ -129,10 +138,11 @@ export function findDefinition(
   stored: BucketName,
 ): BucketDefinition | undefined {
   const { name, id } = parseStoredName(stored);
-  return catalog.find(
-    (one): one is BucketDefinition => one.kind === 'define' && one.id === id && one.name === name,
-  );
+  return listDefinitions(catalog).find((definition) => definition.id === id && definition.name === name);
 }
+
+const listDefinitions = (catalog: readonly CatalogStatement[]): BucketDefinition[] =>
+  catalog.filter((statement) => statement.kind === 'define');
 
 function matchesCatalog(header: BackupHeader, { name, policy }: BackupBucket): boolean {
   const definition = findDefinition(header, name);
@@ -143,16 +153,17 @@ function matchesCatalog(header: BackupHeader, { name, policy }: BackupBucket): b
 /** Returns the user's name of a stored bucket, or `name@id` if the backup has a conflict of that name. */
 export function getDisplayName({ buckets }: Pick<BackupHeader, 'buckets'>, stored: BucketName): string {
   const { name, id } = parseStoredName(stored);
-  const hasConflict = buckets.some(
-    (other) => toUserName(other.name) === name && parseStoredName(other.name).id !== id,
-  );
+  const namesakes = buckets.filter((candidate) => toUserName(candidate.name) === name);
+  const hasConflict = namesakes.some((namesake) => parseStoredName(namesake.name).id !== id);
   return hasConflict ? toQualifiedName({ name, id }) : name;
 }
 
 /** Lists the user's names of the defined buckets that have no data in the backup, or lack a shard. */
 export function listMissing({ catalog, buckets }: Pick<BackupHeader, 'catalog' | 'buckets'>): string[] {
   const included = new Set(buckets.map(({ name }) => name));
-  return catalog
-    .filter((one) => one.kind === 'define' && !listStoredNames(one).every((name) => included.has(name)))
+  const lacksData = (definition: BucketDefinition): boolean =>
+    listStoredNames(definition).some((name) => !included.has(name));
+  return listDefinitions(catalog)
+    .filter(lacksData)
     .map(({ name }) => name);
 }

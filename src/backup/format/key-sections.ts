@@ -15,16 +15,16 @@ export function addPrivateKey(
   bytes: AsyncIterable<Uint8Array>,
   key: { readonly pem: string; readonly fingerprint: string },
 ): AsyncIterable<Uint8Array> {
+  function addKey(headerBlock: BackupBlock): BackupBlock {
+    const header = decodeHeader(headerBlock.content);
+    const trust = JSON.parse(header.sections[TRUST_SECTION] ?? '{}') as { self?: string };
+    if (trust.self !== key.fingerprint) return headerBlock;
+    const sections = { ...header.sections, [PRIVATE_KEY_SECTION]: key.pem };
+    return { kind: BLOCK_KINDS.header, content: encodeHeader({ ...header, sections }) };
+  }
   async function* copyBlocks(): AsyncIterable<BackupBlock> {
     for await (const block of decodeBlocks(bytes)) {
-      const header = block.kind === BLOCK_KINDS.header ? decodeHeader(block.content) : undefined;
-      const trust = JSON.parse(header?.sections[TRUST_SECTION] ?? '{}') as { self?: string };
-      if (header && trust.self === key.fingerprint) {
-        const sections = { ...header.sections, [PRIVATE_KEY_SECTION]: key.pem };
-        yield { kind: block.kind, content: encodeHeader({ ...header, sections }) };
-      } else {
-        yield block;
-      }
+      yield block.kind === BLOCK_KINDS.header ? addKey(block) : block;
     }
   }
   return encodeBlocks(copyBlocks());

@@ -22,6 +22,8 @@ import { type BackupBucket, type BackupHeader, decodeHeader, getDisplayName } fr
 
 /** The maximum number of entries in a block. It limits the memory that decoding allocates. */
 const MAX_BLOCK_ENTRIES = 2 * MAX_OPERATIONS;
+/** The offset of a frame's total length in the frame's header. */
+const FRAME_LENGTH_AT = 8;
 
 /** Some keys of a bucket, each with all of its entries. The keys of a backup are in no particular order. */
 export interface BackupChunk {
@@ -92,10 +94,13 @@ async function* readChunks(
   let index = 0;
   for await (const block of blocks) {
     const frames = decodeFrames(block);
-    while (index < buckets.length && buckets[index]?.name !== frames[0]?.bucket) index++;
+    const blockBucket = frames[0]?.bucket;
+    // The blocks follow the order of the header. An empty bucket has none.
+    while (index < buckets.length && buckets[index]?.name !== blockBucket) index++;
     const bucket = buckets[index];
     const hash = hashes[index];
-    if (!bucket || !hash || frames.some((frame) => frame.bucket !== bucket.name)) {
+    const mixesBuckets = frames.some((frame) => frame.bucket !== blockBucket);
+    if (!bucket || !hash || mixesBuckets) {
       throw createInvalidError('corrupt', 'its blocks do not match the buckets in its header');
     }
     const cells = new Map<string, Entry[]>();
@@ -115,11 +120,15 @@ function decodeFrames({ kind, content }: BackupBlock): Frame[] {
   if (kind !== BLOCK_KINDS.entries) throw createInvalidError('corrupt', `unexpected block of kind ${kind}`);
   const frames: Frame[] = [];
   try {
-    for (let rest: Buffer = content, entries = 0; rest.length > 0;) {
-      const length = readHeaderSize(rest) === undefined ? Infinity : rest.readUInt32LE(8);
+    let rest: Buffer = content;
+    let entries = 0;
+    while (rest.length > 0) {
+      if (readHeaderSize(rest) === undefined) throw malformed('a wrong length');
+      const length = rest.readUInt32LE(FRAME_LENGTH_AT);
       if (length > MAX_MESSAGE_BYTES) throw malformed('a wrong length');
       const frame = Frame.open(rest.subarray(0, length));
-      if ((entries += frame.count) > MAX_BLOCK_ENTRIES) throw malformed('too many writes for its block');
+      entries += frame.count;
+      if (entries > MAX_BLOCK_ENTRIES) throw malformed('too many writes for its block');
       validateFrame(frame);
       frames.push(frame);
       rest = rest.subarray(length);
@@ -135,7 +144,8 @@ function decodeFrames({ kind, content }: BackupBlock): Frame[] {
  * @throws RumeurError `BACKUP_INVALID`
  */
 export async function verifyBackup(source: AsyncIterable<Uint8Array>): Promise<BackupSummary> {
-  for (const parts = passVerified(source); ;) {
+  const parts = passVerified(source);
+  for (;;) {
     const next = await parts.next();
     if (next.done === true) return next.value;
   }
@@ -163,13 +173,16 @@ export async function* passVerified(
     ]),
   );
   for await (const { bucket, cells } of chunks) {
-    const summary = buckets[displayNames.get(bucket.name) as string] as BucketCounts;
+    const displayName = displayNames.get(bucket.name) as string;
+    const summary = buckets[displayName] as BucketCounts;
     const policy = getPolicy(bucket.policy);
     for (const cell of cells) {
       const key = getCellKey(cell);
-      const isInternal = isInternalRecordKey(key) || policy.isReserved?.(key) === true;
-      if (!isInternal && cell.some(({ check }) => !isTombstoneChecksum(check))) summary.keys++;
       summary.entries += cell.length;
+      if (isInternalRecordKey(key)) continue;
+      if (policy.isReserved?.(key)) continue;
+      const hasValue = cell.some(({ check }) => !isTombstoneChecksum(check));
+      if (hasValue) summary.keys++;
     }
     yield* parts.splice(0);
   }

@@ -11,13 +11,13 @@ export interface EntryGroup {
   readonly entries: readonly Entry[];
 }
 
-/** Encodes a backup, with one block for each group. It takes a group only when the caller needs more bytes. */
-export const writeBackup = (
-  header: BackupHeader,
-  groups: AsyncIterable<EntryGroup> | Iterable<EntryGroup>,
-): AsyncGenerator<Uint8Array, void> => encodeBlocks(buildBlocks(header, groups));
+type EntryGroups = AsyncIterable<EntryGroup> | Iterable<EntryGroup>;
 
-async function* buildBlocks(...[header, groups]: Parameters<typeof writeBackup>): AsyncIterable<BackupBlock> {
+/** Encodes a backup, with one block for each group. It takes a group only when the caller needs more bytes. */
+export const writeBackup = (header: BackupHeader, groups: EntryGroups): AsyncGenerator<Uint8Array, void> =>
+  encodeBlocks(buildBlocks(header, groups));
+
+async function* buildBlocks(header: BackupHeader, groups: EntryGroups): AsyncIterable<BackupBlock> {
   yield { kind: BLOCK_KINDS.header, content: encodeHeader(header) };
   for await (const { bucket, entries } of groups) {
     const frames = buildFrames(bucket, entries).map((frame) => frame.withHops(0));

@@ -5,9 +5,13 @@ import { RumeurError } from '../../model/base/errors.js';
 import { isDiskFullError } from '../../storage/disk-errors.js';
 import { flushDirectory, flushFile, ignoreUnsupported } from '../../storage/optional-file-features.js';
 
+/** Matches `.<final name>.<random suffix>.tmp`. */
+const TEMPORARY_NAME = /^\.(.+)\.[0-9a-f]{8}\.tmp$/;
+const SUFFIX_BYTES = 4;
+const PERMISSION_BITS = 0o777;
+
 /** Returns the final name of the file that a temporary file was created for, or `undefined` for other files. */
-export const parseTemporaryName = (name: string): string | undefined =>
-  /^\.(.+)\.[0-9a-f]{8}\.tmp$/.exec(name)?.[1];
+export const parseTemporaryName = (name: string): string | undefined => TEMPORARY_NAME.exec(name)?.[1];
 
 /**
  * An output file that is written under a temporary name and renamed when it is complete. If the path is a
@@ -29,8 +33,8 @@ export class AtomicFile {
   }
 
   /**
-   * @param newMode the permissions of a new file, before the umask. A replaced file keeps those of
-   *   them that it has.
+   * @param newMode the permissions of a new file, before the umask. A replaced file keeps its own
+   *   permissions, except those that `newMode` does not grant.
    * @throws RumeurError `ARGUMENT_INVALID` if the directory is not writable
    */
   static async create(name: string, newMode = 0o666): Promise<AtomicFile> {
@@ -40,10 +44,12 @@ export class AtomicFile {
         const handle = await open(name, 'w');
         return new AtomicFile(name, undefined, name, handle);
       }
-      const temporary = join(dirname(path), `.${basename(path)}.${randomBytes(4).toString('hex')}.tmp`);
-      const handle = await open(temporary, 'wx', (mode ?? newMode) & newMode);
+      const suffix = randomBytes(SUFFIX_BYTES).toString('hex');
+      const temporary = join(dirname(path), `.${basename(path)}.${suffix}.tmp`);
+      const permissions = mode === undefined ? newMode : mode & newMode;
+      const handle = await open(temporary, 'wx', permissions);
       // This only undoes the umask, so a failure never exposes the file.
-      if (mode !== undefined) await handle.chmod(mode & newMode).catch(ignoreUnsupported);
+      if (mode !== undefined) await handle.chmod(permissions).catch(ignoreUnsupported);
       return new AtomicFile(name, path, temporary, handle);
     } catch (cause) {
       throw fileError(`cannot write ${name}`, cause);
@@ -86,7 +92,8 @@ async function resolveOutputPath(name: string): Promise<{ path?: string; mode?: 
   const link = await lstat(name).catch(() => undefined);
   if (!link) return { path: name };
   const found = await stat(name).catch(() => undefined);
-  return found?.isFile() === true ? { path: await realpath(name), mode: found.mode & 0o777 } : {};
+  if (!found?.isFile()) return {};
+  return { path: await realpath(name), mode: found.mode & PERMISSION_BITS };
 }
 
 const REASONS: Readonly<Record<string, string>> = {

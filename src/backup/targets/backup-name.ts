@@ -12,6 +12,7 @@ export interface BackupName {
   readonly series?: string;
 }
 
+/** Matches `<cluster>-<ISO time without colons>-[scheduled-<series>-]<random>.backup`. */
 const NAME =
   /^(.+)-(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)-(?:scheduled-([0-9a-f]{8})-)?[0-9a-f]{4}\.backup$/;
 
@@ -19,15 +20,19 @@ const NAME =
 export function createBackupName({ cluster, createdAt, series }: BackupName): string {
   const time = new Date(createdAt).toISOString().replaceAll(':', '');
   const kind = series === undefined ? '' : `scheduled-${series}-`;
-  return `${encodeURIComponent(cluster)}-${time}-${kind}${randomBytes(2).toString('hex')}${BACKUP_EXTENSION}`;
+  const random = randomBytes(2).toString('hex');
+  return `${encodeURIComponent(cluster)}-${time}-${kind}${random}${BACKUP_EXTENSION}`;
 }
 
 /** Returns `undefined` for a name that {@link createBackupName} did not create. */
 export function parseBackupName(name: string): BackupName | undefined {
-  const [, cluster, hour, minute, second, series] = NAME.exec(name) ?? [];
-  const createdAt = Date.parse([hour, minute, second].join(':'));
-  if (cluster === undefined || Number.isNaN(createdAt)) return undefined;
-  return { cluster: unescape(cluster), createdAt, ...(series === undefined ? {} : { series }) };
+  const match = NAME.exec(name);
+  if (!match) return undefined;
+  const [, cluster = '', dateAndHour, minute, second, series] = match;
+  const createdAt = Date.parse([dateAndHour, minute, second].join(':'));
+  if (Number.isNaN(createdAt)) return undefined;
+  const parsed = { cluster: unescape(cluster), createdAt };
+  return series === undefined ? parsed : { ...parsed, series };
 }
 
 /** A smaller difference between the clocks of two machines is not treated as a wrong clock. */

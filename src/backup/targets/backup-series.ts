@@ -25,7 +25,8 @@ export class BackupSeries {
    * @throws RumeurError `INVALID_STATE` if the target has a backup of a cluster with this name
    */
   async requireNoBackups(): Promise<void> {
-    const last = (await listTarget(this.#target)).findLast(({ cluster }) => cluster === this.#cluster);
+    const backups = await listTarget(this.#target);
+    const last = backups.findLast(({ cluster }) => cluster === this.#cluster);
     if (last) {
       throw new RumeurError('INVALID_STATE', `the cluster has no keys, but ${last.location} exists`, {
         hint: 'restore that backup if the data was lost; backups resume when the cluster has a key',
@@ -36,11 +37,13 @@ export class BackupSeries {
   /** Removes the partial files of interrupted backups. It skips recent ones, which may still be in progress. */
   async removePartial(now: number, everyMs: number): Promise<void> {
     for (const { name, remove } of await this.#target.listPartial()) {
-      const { cluster, series, createdAt = now } = parseBackupName(name) ?? {};
-      const maxAgeMs = series === this.#series ? everyMs : ABANDONED_AFTER_MS;
+      const parsed = parseBackupName(name);
+      if (parsed?.cluster !== this.#cluster) continue;
+      const maxAgeMs = parsed.series === this.#series ? everyMs : ABANDONED_AFTER_MS;
+      const isTooOld = now - parsed.createdAt > maxAgeMs;
       // A file from a clock that was far ahead would otherwise stay until its date.
-      const isAbandoned = now - createdAt > maxAgeMs || createdAt - now > ABANDONED_AFTER_MS;
-      if (cluster === this.#cluster && isAbandoned) await remove();
+      const isFarAhead = parsed.createdAt - now > ABANDONED_AFTER_MS;
+      if (isTooOld || isFarAhead) await remove();
     }
   }
 
@@ -56,7 +59,8 @@ export class BackupSeries {
     const name = createBackupName({ cluster: this.#cluster, createdAt, series: this.#series });
     await this.#target.write(name, guard(bytes));
     try {
-      const { header } = await verifyBackup(guard(this.#target.read(name)));
+      const stored = guard(this.#target.read(name));
+      const { header } = await verifyBackup(stored);
       return { name, header };
     } catch (error) {
       // The caller reports the first error, which is the more useful one.
@@ -70,10 +74,13 @@ export class BackupSeries {
    * backup from the future has an unknown age, so it is not deleted and displaces no other.
    */
   async deleteOldest(added: string, keep: number, now = Date.now()): Promise<void> {
-    const others = (await listTarget(this.#target)).filter(
-      ({ name, cluster, series }) => cluster === this.#cluster && series === this.#series && name !== added,
+    const backups = await listTarget(this.#target);
+    const inSeries = backups.filter(
+      ({ cluster, series }) => cluster === this.#cluster && series === this.#series,
     );
-    const dated = others.filter((backup) => !isFromFuture(backup, now));
-    for (const { name } of dated.reverse().slice(keep - 1)) await this.#target.remove(name);
+    const deletable = inSeries.filter((backup) => backup.name !== added && !isFromFuture(backup, now));
+    const newestFirst = deletable.toReversed();
+    // `added` is one of the backups that remain.
+    for (const { name } of newestFirst.slice(keep - 1)) await this.#target.remove(name);
   }
 }

@@ -32,7 +32,7 @@ export class DirectoryTarget implements Target {
         // If the list omitted this backup, a restore would silently take an older one.
         throw fileError(`cannot read ${this.locate(name)}`, cause);
       });
-      if (info?.isFile() === true) files.push({ name, size: info.size, storedAt: info.mtime.getTime() });
+      if (info?.isFile()) files.push({ name, size: info.size, storedAt: info.mtime.getTime() });
     }
     return files;
   }
@@ -69,7 +69,8 @@ export class DirectoryTarget implements Target {
   }
 
   async listPartial(): ReturnType<Target['listPartial']> {
-    return (await this.#listNames()).flatMap((temporary) => {
+    const names = await this.#listNames();
+    return names.flatMap((temporary) => {
       const name = parseTemporaryName(temporary);
       return name === undefined ? [] : { name, remove: () => this.remove(temporary) };
     });

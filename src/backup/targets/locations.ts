@@ -54,7 +54,9 @@ export async function openTarget(location: string, signal?: AbortSignal): Promis
     const { S3Target } = await import('./s3-target.js');
     return S3Target.open(location, { signal });
   }
-  if (!/^\w{2,}:\/\//.test(location)) return new DirectoryTarget(location);
+  // A single letter before the colon is a Windows drive.
+  const hasUrlScheme = /^\w{2,}:\/\//.test(location);
+  if (!hasUrlScheme) return new DirectoryTarget(location);
   throw new RumeurError('ARGUMENT_INVALID', 'a backup location must be a path or s3://bucket/prefix', {
     hint: 'for other storage with an S3 interface, pass its URL in AWS_ENDPOINT_URL',
   });
@@ -104,7 +106,8 @@ export async function listBackups(location: string): Promise<ListedBackup[]> {
 
 /** Like {@link listBackups}, for an open target. */
 export async function listTarget(target: Target): Promise<ListedBackup[]> {
-  const backups = (await target.list()).flatMap((file) => {
+  const files = await target.list();
+  const backups = files.flatMap((file) => {
     const parsed = parseBackupName(file.name);
     return parsed ? { ...file, ...parsed, location: target.locate(file.name) } : [];
   });
@@ -113,20 +116,28 @@ export async function listTarget(target: Target): Promise<ListedBackup[]> {
 
 const isS3 = (location: string): boolean => location.startsWith('s3://');
 
+async function isDirectory(location: string): Promise<boolean> {
+  if (isS3(location)) {
+    const isBucketRoot = dirname(location) === 's3:';
+    return isBucketRoot || !location.endsWith(BACKUP_EXTENSION);
+  }
+  if (location.endsWith('/')) return true;
+  const info = await stat(location).catch(() => undefined);
+  return info?.isDirectory() ?? false;
+}
+
 async function resolveLocation(
   location: string,
   signal?: AbortSignal,
 ): Promise<{ target: Target; file?: string }> {
-  const isDirectory = isS3(location)
-    ? !location.endsWith(BACKUP_EXTENSION) || dirname(location) === 's3:'
-    : location.endsWith('/') || (await stat(location).catch(() => undefined))?.isDirectory() === true;
-  if (isDirectory) return { target: await openTarget(location, signal) };
+  if (await isDirectory(location)) return { target: await openTarget(location, signal) };
   return { target: await openTarget(dirname(location), signal), file: basename(location) };
 }
 
 function selectNewest(backups: ListedBackup[], location: string, cluster?: string): ListedBackup {
   const clusters = [...new Set(backups.map((backup) => backup.cluster))];
-  const newest = backups.findLast((backup) => clusters.length === 1 || backup.cluster === cluster);
+  const candidates = clusters.length === 1 ? backups : backups.filter((backup) => backup.cluster === cluster);
+  const newest = candidates.at(-1);
   if (newest) return newest;
   if (clusters.length === 0) {
     throw new RumeurError('NOT_FOUND', `there is no backup in ${location}`, {
@@ -151,10 +162,8 @@ function requireKnownOrder(newest: ListedBackup, backups: readonly ListedBackup[
 
 /** A wrong date in the past shows only in the order in which the storage received the files. */
 function describeLaterArrival(newest: ListedBackup, backups: readonly ListedBackup[]): string | undefined {
-  const later = backups.findLast(
-    ({ createdAt, storedAt }) =>
-      storedAt > newest.storedAt && createdAt < newest.createdAt - CLOCK_TOLERANCE_MS,
-  );
+  const datedEarlier = backups.filter(({ createdAt }) => createdAt < newest.createdAt - CLOCK_TOLERANCE_MS);
+  const later = datedEarlier.findLast(({ storedAt }) => storedAt > newest.storedAt);
   if (!later) return undefined;
   return `${newest.location} has the latest date, but ${later.location} was stored after it. Unless that file was copied or slow to write, a clock was wrong: pass its full path to use it`;
 }

@@ -3,6 +3,7 @@ import { Readable } from 'node:stream';
 import type { S3, S3ClientConfig } from '@aws-sdk/client-s3';
 import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
 import { RumeurError } from '../../model/base/errors.js';
+import { HTTP_STATUS } from '../../model/base/http-status.js';
 
 const DEFAULT_TIMEOUT_MS = 60_000;
 /** AWS redirects a request for this region to the bucket's region, and most other services accept it. */
@@ -54,7 +55,7 @@ export async function createS3Client(timeoutMs = DEFAULT_TIMEOUT_MS): Promise<S3
         const response = result.response as { statusCode: number; body: Readable };
         const body = await readBody(response.body, timeoutMs);
         // The SDK would take a web page for a bucket without backups.
-        const isListing = commandName === 'ListObjectsV2Command' && response.statusCode === 200;
+        const isListing = commandName === 'ListObjectsV2Command' && response.statusCode === HTTP_STATUS.ok;
         if (isListing && !body.includes('<ListBucket')) throw createCodedError('InvalidListing');
         response.body = Readable.from([body]);
         return result;
@@ -82,7 +83,9 @@ function readStaticCredentials(): Pick<S3ClientConfig, 'credentials'> {
 function readEndpoint(): string | undefined {
   const url = readVariable('AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL');
   if (url === undefined) return undefined;
-  if (/^https?:\/\/[^@?#]+$/.test(url) && URL.canParse(url)) return url;
+  // The URL must have no credentials, query or fragment.
+  const isPlainHttpUrl = /^https?:\/\/[^@?#]+$/.test(url);
+  if (isPlainHttpUrl && URL.canParse(url)) return url;
   const message = 'AWS_ENDPOINT_URL must be an HTTP or HTTPS URL without a password';
   throw new RumeurError('CONFIG_INVALID', message, { hint: 'use a URL such as https://s3.example.com:9000' });
 }

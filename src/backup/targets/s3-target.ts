@@ -44,12 +44,15 @@ export class S3Target implements Target {
   /** @throws RumeurError `ARGUMENT_INVALID` for an invalid URL; the errors of `createS3Client` */
   static async open(url: string, { signal, timeoutMs }: S3Options = {}): Promise<S3Target> {
     const [bucket = '', ...folders] = url.slice('s3://'.length).split('/');
-    if (!/^\w[\w.-]+$/.test(bucket) || folders.some((folder) => folder === '.' || folder === '..')) {
+    const isBucketName = /^\w[\w.-]+$/.test(bucket);
+    const hasDotSegment = folders.includes('.') || folders.includes('..');
+    if (!isBucketName || hasDotSegment) {
       throw new RumeurError('ARGUMENT_INVALID', 'an S3 location must have the form s3://bucket/prefix', {
         hint: 'pass the endpoint in AWS_ENDPOINT_URL, and the credentials in the other AWS_* variables',
       });
     }
-    const prefix = [...folders.filter(Boolean), ''].join('/');
+    const namedFolders = folders.filter((folder) => folder !== '');
+    const prefix = namedFolders.map((folder) => `${folder}/`).join('');
     return new S3Target(await createS3Client(timeoutMs), bucket, prefix, signal);
   }
 
@@ -76,7 +79,8 @@ export class S3Target implements Target {
   /** Reads by ranges, so that a slow reader holds no connection open. */
   async *read(name: string): AsyncGenerator<Uint8Array> {
     let etag: string | undefined;
-    for (let offset = 0; ;) {
+    let offset = 0;
+    for (;;) {
       const range = await this.#readRange(name, offset, etag);
       if (range.bytes.length === 0) return;
       etag = range.etag;
@@ -94,7 +98,8 @@ export class S3Target implements Target {
       for await (const body of splitIntoParts(bytes)) {
         // A bucket with Object Lock refuses an upload without a checksum.
         const content = { ...this.#address(name), Body: body, ContentMD5: computeChecksum(body) };
-        if (!upload && body.length < PART_BYTES) {
+        const isOnlyPart = !upload && body.length < PART_BYTES;
+        if (isOnlyPart) {
           const { ETag } = await this.#send('write', name, (options) =>
             this.#client.putObject(content, options),
           );
@@ -146,7 +151,9 @@ export class S3Target implements Target {
     };
     const reply = await this.#send('read', name, (options) => this.#client.getObject(input, options));
     const bytes = (await reply.Body?.transformToByteArray()) ?? new Uint8Array();
-    const objectSize = Number(reply.ContentRange?.split('/')[1] ?? bytes.length);
+    // The header has the form `bytes <first>-<last>/<size>`.
+    const reportedSize = reply.ContentRange?.split('/')[1];
+    const objectSize = Number(reportedSize ?? bytes.length);
     return { bytes, objectSize, etag: reply.ETag };
   }
 
@@ -180,7 +187,7 @@ export class S3Target implements Target {
 
   /** Like `#send`, but also works for a short time after a cancellation. */
   async #cleanUp(action: string, name: string, request: SendRequest<unknown>): Promise<void> {
-    const signal = this.#signal?.aborted === true ? AbortSignal.timeout(MAX_CLEANUP_MS) : this.#signal;
+    const signal = this.#signal?.aborted ? AbortSignal.timeout(MAX_CLEANUP_MS) : this.#signal;
     await this.#send(action, name, request, signal);
   }
 
@@ -230,8 +237,10 @@ async function* splitIntoParts(bytes: AsyncIterable<Uint8Array>): AsyncGenerator
       const piece = chunk.subarray(offset, offset + PART_BYTES - size);
       part.set(piece, size);
       offset += piece.length;
-      size = (size + piece.length) % PART_BYTES;
-      if (size === 0) yield part;
+      size += piece.length;
+      if (size < PART_BYTES) continue;
+      yield part;
+      size = 0;
     }
   }
   yield part.subarray(0, size);

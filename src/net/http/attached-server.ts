@@ -14,6 +14,7 @@ import { createOriginCheck, type OriginCheckOptions, type RequestCheckResult } f
 import { PEERS_PATH, ATTACHED_PREFIX } from '../url-paths.js';
 import { normalizeTarget } from './request-target.js';
 import { runInRequestOrder } from './pipelining.js';
+import { unmapIPv4 } from '../host-formats.js';
 
 export interface AttachedHttpServerOptions extends OriginCheckOptions, Omit<HttpMuxOptions, 'checkRequest'> {
   /** Whether to accept unauthenticated requests from other machines. */
@@ -41,10 +42,10 @@ export class AttachedHttpServer extends HttpMux {
     const checkOrigin = createOriginCheck({ ...options, scheme });
     super({
       ...options,
-      checkRequest: ({ rawHeaders, socket }) =>
-        options.allowsUnauthenticated || isLocalConnection(server, socket)
-          ? checkOrigin(rawHeaders)
-          : REMOTE_REJECTED,
+      checkRequest: ({ rawHeaders, socket }) => {
+        const isAdmitted = options.allowsUnauthenticated || isLocalConnection(server, socket);
+        return isAdmitted ? checkOrigin(rawHeaders) : REMOTE_REJECTED;
+      },
     });
     this.#server = server;
     this.#servesRemoteCallers = options.allowsUnauthenticated || options.connectionFilter !== undefined;
@@ -82,15 +83,17 @@ export class AttachedHttpServer extends HttpMux {
     // upgrades that it does not recognise.
     const originalEmit = Object.getOwnPropertyDescriptor(server, 'emit');
     const emit = server.emit.bind(server);
-    const interceptingEmit = (event: string, ...args: unknown[]): boolean =>
-      (isOpen && this.#intercept(event, args)) || emit(event, ...args);
+    const interceptingEmit = (event: string, ...args: unknown[]): boolean => {
+      if (isOpen && this.#intercept(event, args)) return true;
+      return emit(event, ...args);
+    };
     server.emit = interceptingEmit;
     // Register an `upgrade` listener. Without one, Node.js treats upgrades as ordinary requests.
     const onUpgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
       const isOnlyListener = server.listenerCount('upgrade') === 1;
-      if (isOnlyListener && !ignoreUpgradeOffer(server, request, socket, head)) {
-        rejectUpgrade(request, socket);
-      }
+      if (!isOnlyListener) return;
+      const isIgnored = ignoreUpgradeOffer(server, request, socket, head);
+      if (!isIgnored) rejectUpgrade(request, socket);
     };
     server.on('upgrade', onUpgrade);
     this.#detach = () => {
@@ -105,15 +108,19 @@ export class AttachedHttpServer extends HttpMux {
     };
   }
 
+  /** Handles an event of the server if it is meant for the peer. Returns whether it was. */
   #intercept(event: string, args: unknown[]): boolean {
     if (event !== 'request' && event !== 'upgrade') return false;
     const [request, response, head] = args as [IncomingMessage, ServerResponse | Duplex, Buffer];
     const { url = '' } = request;
     if (!url.startsWith(PEERS_PATH)) return false;
     if (event === 'upgrade') {
-      // An error event without a listener would crash the process.
-      if (this.upgrade(this.#server, request, response as Duplex, head)) {
-        this.#track(response.on('error', () => undefined));
+      const socket = response as Duplex;
+      const isTakenOver = this.upgrade(this.#server, request, socket, head);
+      if (isTakenOver) {
+        // An error event without a listener would crash the process.
+        socket.on('error', () => undefined);
+        this.#track(socket);
       }
       return true;
     }
@@ -138,7 +145,9 @@ export class AttachedHttpServer extends HttpMux {
     const ends = [...this.#inFlight].map(
       (response) => new Promise((resolve) => response.once('close', resolve)),
     );
-    const timer = setTimeout(() => this.#inFlight.forEach((response) => response.destroy()), CLOSE_GRACE_MS);
+    const timer = setTimeout(() => {
+      for (const response of this.#inFlight) response.destroy();
+    }, CLOSE_GRACE_MS);
     await Promise.all(ends);
     clearTimeout(timer);
   }
@@ -153,7 +162,7 @@ const getScheme = (server: object): ListenAddress['scheme'] =>
  * Unix socket by checking whether the server's address is a path.
  */
 const isLocalConnection = (server: Server, { localAddress = '' }: Socket): boolean =>
-  isLoopbackHost(localAddress.replace(/^::ffff:/i, '')) || typeof server.address() === 'string';
+  isLoopbackHost(unmapIPv4(localAddress)) || typeof server.address() === 'string';
 
 const REMOTE_REJECTED: RequestCheckResult = {
   ok: false,

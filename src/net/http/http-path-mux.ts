@@ -7,6 +7,7 @@ import {
 } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { toRumeurError, type ErrorBody, type RumeurError } from '../../model/base/errors.js';
+import { HTTP_STATUS } from '../../model/base/http-status.js';
 import type { RequestCheckResult } from './origin-check.js';
 import { lingerAfterResponse } from './lingering-close.js';
 import { CLIENTS_PATH, MEMBERSHIP_PATH, PEERS_PATH, ATTACHED_PREFIX, TLS_UPGRADE } from '../url-paths.js';
@@ -48,9 +49,10 @@ export abstract class HttpMux {
 
   protected constructor(options: HttpMuxOptions) {
     this.options = options;
-    options.secureChannels?.innerServer.on('upgrade', (request, socket, head) =>
-      isPeerRequest(request) ? this.#forwardUpgrade(request, socket, head) : rejectUpgrade(request, socket),
-    );
+    options.secureChannels?.innerServer.on('upgrade', (request, socket, head) => {
+      if (isPeerRequest(request)) this.#forwardUpgrade(request, socket, head);
+      else rejectUpgrade(request, socket);
+    });
   }
 
   /** `undefined` while the server is not listening. */
@@ -93,25 +95,31 @@ export abstract class HttpMux {
     stripClientPrefix(request);
     lingerAfterResponse(request, response, connectionFilter);
     if (connectionFilter && isPeerRequest(request)) {
-      return this.#reject(response.setHeader('upgrade', TLS_UPGRADE), 426, TLS_UPGRADE_REQUIRED);
+      response.setHeader('upgrade', TLS_UPGRADE);
+      return this.#reject(response, HTTP_STATUS.upgradeRequired, TLS_UPGRADE_REQUIRED);
     }
     const rejection = this.#findRejection(request);
     // Without this header, a browser hides the rejection, and the client reports an unreachable peer.
     // The body contains only fixed text and parts of the request.
     if (rejection && isFromClient) response.setHeader('access-control-allow-origin', '*');
-    if (rejection) return this.#reject(response, 403, rejection);
+    if (rejection) return this.#reject(response, HTTP_STATUS.forbidden, rejection);
     try {
       const mount = this.#findMount(request);
       if (mount && !mount.inner) return rejectAsNotReady(request, response);
-      if (mount?.inner?.emit('request', request, response) === true) return;
+      const isHandled = mount?.inner?.emit('request', request, response);
+      if (isHandled) return;
     } catch (error) {
       this.options.onError?.(toRumeurError(error));
       if (response.headersSent) response.destroy();
-      else sendError(response, 500, { code: 'INTERNAL', message: 'the request could not be handled' });
+      else
+        sendError(response, HTTP_STATUS.internalServerError, {
+          code: 'INTERNAL',
+          message: 'the request could not be handled',
+        });
       return;
     }
-    if (connectionFilter) this.#reject(response, 404, notFoundError(request));
-    else sendError(response, 404, notFoundError(request));
+    if (connectionFilter) this.#reject(response, HTTP_STATUS.notFound, notFoundError(request));
+    else sendError(response, HTTP_STATUS.notFound, notFoundError(request));
   }
 
   /**
@@ -123,17 +131,20 @@ export abstract class HttpMux {
     const { secureChannels } = this.options;
     // Skip the origin check for the TLS upgrade. A web page cannot request this upgrade, and a cluster member
     // may use any host name.
-    if (secureChannels && request.url === PEERS_PATH && request.headers.upgrade === TLS_UPGRADE) {
-      if (!secureChannels.acceptUpgrade(request)) endUpgrade(socket, 429, TOO_MANY_FAILURES);
+    const isTlsUpgrade = request.url === PEERS_PATH && request.headers.upgrade === TLS_UPGRADE;
+    if (secureChannels && isTlsUpgrade) {
+      const isAccepted = secureChannels.acceptUpgrade(request);
+      if (!isAccepted) endUpgrade(socket, HTTP_STATUS.tooManyRequests, TOO_MANY_FAILURES);
       return true;
     }
     if (ignoreUpgradeOffer(server, request, socket, head)) return false;
     stripClientPrefix(request);
     const rejection = this.#findRejection(request);
-    if (secureChannels?.isOptional === false && isPeerRequest(request)) {
-      endUpgrade(socket, 426, TLS_UPGRADE_REQUIRED);
+    const requiresTls = secureChannels !== undefined && !secureChannels.isOptional;
+    if (requiresTls && isPeerRequest(request)) {
+      endUpgrade(socket, HTTP_STATUS.upgradeRequired, TLS_UPGRADE_REQUIRED);
     } else if (rejection) {
-      endUpgrade(socket, 403, rejection);
+      endUpgrade(socket, HTTP_STATUS.forbidden, rejection);
     } else {
       this.#forwardUpgrade(request, socket, head);
     }
@@ -142,14 +153,16 @@ export abstract class HttpMux {
 
   #reject(response: ServerResponse, status: number, error: ErrorBody): void {
     this.options.connectionFilter?.recordRejected(response.req);
-    sendError(response.setHeader('connection', 'close'), status, error);
+    response.setHeader('connection', 'close');
+    sendError(response, status, error);
   }
 
   #forwardUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     try {
       const mount = this.#findMount(request);
-      if (mount && !mount.inner) return endUpgrade(socket, 503, NOT_READY);
-      if (mount?.inner?.emit('upgrade', request, socket, head) === true) return;
+      if (mount && !mount.inner) return endUpgrade(socket, HTTP_STATUS.serviceUnavailable, NOT_READY);
+      const isHandled = mount?.inner?.emit('upgrade', request, socket, head);
+      if (isHandled) return;
     } catch (error) {
       this.options.onError?.(toRumeurError(error));
       socket.destroy();
@@ -159,7 +172,8 @@ export abstract class HttpMux {
   }
 
   #findRejection(request: IncomingMessage): ErrorBody | undefined {
-    const result = (this.options.connectionFilter ?? this.options).checkRequest(request);
+    const checker = this.options.connectionFilter ?? this.options;
+    const result = checker.checkRequest(request);
     if (result.ok) return undefined;
     const rejection = forbiddenError(result.reason, result.hint);
     this.options.onRefused?.(request.socket.remoteAddress ?? '?', rejection);
@@ -170,11 +184,11 @@ export abstract class HttpMux {
    * Finds the mounted server that handles a request. If no path is mounted yet, the peer is still starting.
    * In that case, the method returns `{ inner: undefined }`, so that the response is 503 instead of 404.
    */
-  #findMount({ url, method }: IncomingMessage): { readonly inner: Server | undefined } | undefined {
+  #findMount({ url = '', method }: IncomingMessage): { readonly inner: Server | undefined } | undefined {
     if (this.#mounts.length === 0) return { inner: undefined };
-    return this.#mounts.find(
-      ({ path }) => url?.startsWith(path) === true || (url === '*' && method === 'OPTIONS' && path === '/'),
-    );
+    // `OPTIONS *` addresses the server as a whole.
+    const target = url === '*' && method === 'OPTIONS' ? '/' : url;
+    return this.#mounts.find(({ path }) => target.startsWith(path));
   }
 }
 
@@ -184,9 +198,11 @@ const forbiddenError = (reason: string, hint: string): ErrorBody => ({
   hint,
 });
 
-const notFoundError = (request: IncomingMessage): ErrorBody => ({
+const MAX_QUOTED_URL_LENGTH = 100;
+
+const notFoundError = ({ url = '' }: IncomingMessage): ErrorBody => ({
   code: 'NOT_FOUND',
-  message: `no route for ${JSON.stringify(request.url?.slice(0, 100) ?? '')}`,
+  message: `no route for ${JSON.stringify(url.slice(0, MAX_QUOTED_URL_LENGTH))}`,
   hint: `clients connect with Socket.IO, at the path ${CLIENTS_PATH}`,
 });
 
@@ -225,11 +241,13 @@ const serializeError = ({ message, ...rest }: ErrorBody): string =>
  * `EventSource` gives up after an error response, but reconnects after a closed connection.
  */
 function rejectAsNotReady(request: IncomingMessage, response: ServerResponse): void {
-  if (request.headers.accept?.includes('text/event-stream') === true) response.destroy();
-  else sendError(response, 503, NOT_READY);
+  if (request.headers.accept?.includes('text/event-stream')) response.destroy();
+  else sendError(response, HTTP_STATUS.serviceUnavailable, NOT_READY);
 }
 
 const isWebSocket = ({ headers }: IncomingMessage): boolean => /^websocket$/i.test(headers.upgrade ?? '');
+
+const UPGRADE_HEADERS: ReadonlySet<string> = new Set(['upgrade', 'connection', 'http2-settings']);
 
 /**
  * Ignores an upgrade to any protocol other than WebSocket (RFC 9110, 7.8). For example, `curl --http2` and
@@ -247,18 +265,20 @@ export function ignoreUpgradeOffer(
   const { method = '', url = '', rawHeaders } = request;
   let text = `${method} ${url} HTTP/1.1\r\n`;
   for (let i = 0; i + 1 < rawHeaders.length; i += 2) {
-    if (!/^(?:upgrade|connection|http2-settings)$/i.test(rawHeaders[i] ?? '')) {
-      text += `${rawHeaders[i]}: ${rawHeaders[i + 1]}\r\n`;
-    }
+    const name = rawHeaders[i] ?? '';
+    if (!UPGRADE_HEADERS.has(name.toLowerCase())) text += `${name}: ${rawHeaders[i + 1]}\r\n`;
   }
-  socket.unshift(Buffer.concat([Buffer.from(`${text}\r\n`, 'latin1'), head]));
-  server.emit('setSecureContext' in server ? 'secureConnection' : 'connection', socket);
+  const plainRequest = Buffer.from(`${text}\r\n`, 'latin1');
+  socket.unshift(Buffer.concat([plainRequest, head]));
+  const isHttps = 'setSecureContext' in server;
+  const connectionEvent = isHttps ? 'secureConnection' : 'connection';
+  server.emit(connectionEvent, socket);
   return true;
 }
 
 /** Rejects an upgrade that has no handler. */
 export const rejectUpgrade = (request: IncomingMessage, socket: Duplex): void =>
-  endUpgrade(socket, 404, notFoundError(request));
+  endUpgrade(socket, HTTP_STATUS.notFound, notFoundError(request));
 
 function sendError(response: ServerResponse, status: number, error: ErrorBody): void {
   const body = serializeError(error);
@@ -274,13 +294,9 @@ function sendError(response: ServerResponse, status: number, error: ErrorBody): 
 
 function endUpgrade(socket: Duplex, status: number, error: ErrorBody): void {
   const body = serializeError(error);
-  const head = [
-    `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}`,
-    'connection: close',
-    ...(status === 426 ? [`upgrade: ${TLS_UPGRADE}`] : []),
-    'content-type: application/json',
-    `content-length: ${Buffer.byteLength(body)}`,
-  ];
+  const head = [`HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}`, 'connection: close'];
+  if (status === HTTP_STATUS.upgradeRequired) head.push(`upgrade: ${TLS_UPGRADE}`);
+  head.push('content-type: application/json', `content-length: ${Buffer.byteLength(body)}`);
   // Do not wait for the client, which may never close its side.
   socket.end(`${head.join('\r\n')}\r\n\r\n${body}`, () => socket.destroy());
 }

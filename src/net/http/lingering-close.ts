@@ -33,11 +33,9 @@ export function lingerAfterResponse(
   // Prepend the listener so that it runs before Node.js's own `finish` listener, which closes the socket.
   response.prependListener('finish', () => {
     if (request.complete || socket.destroyed) return;
-    discardBody(
-      request,
-      socket,
-      connectionFilter?.isAuthenticated(socket) === false ? MAX_ANONYMOUS_BYTES : MAX_DISCARDED_BYTES,
-    );
+    const isAnonymous = connectionFilter !== undefined && !connectionFilter.isAuthenticated(socket);
+    const maxBytes = isAnonymous ? MAX_ANONYMOUS_BYTES : MAX_DISCARDED_BYTES;
+    discardBody(request, socket, maxBytes);
   });
 }
 
@@ -47,20 +45,27 @@ function discardBody(request: IncomingMessage, socket: Socket, maxBytes: number)
   let intervals = 0;
   let isClosing = false;
   const timer = setInterval(() => {
-    if (bytes === checkedBytes || ++intervals >= MAX_INTERVALS) socket.destroy();
+    intervals++;
+    const hasStalled = bytes === checkedBytes;
+    if (hasStalled || intervals >= MAX_INTERVALS) socket.destroy();
     checkedBytes = bytes;
   }, INTERVAL_MS).unref();
   const stop = (): void => clearInterval(timer);
   socket.once('close', stop);
   // Override `destroySoon` to postpone the close. Node.js calls it for `Connection: close`, and has no option
   // to delay that.
-  socket.destroySoon = () => void (isClosing = true);
+  socket.destroySoon = () => {
+    isClosing = true;
+  };
   request.once('end', () => {
     stop();
-    Reflect.deleteProperty(socket.off('close', stop), 'destroySoon');
+    socket.off('close', stop);
+    // Deleting the override exposes the original method again.
+    Reflect.deleteProperty(socket, 'destroySoon');
     if (isClosing) socket.destroySoon();
   });
-  request.unpipe().on('data', (chunk: Uint8Array) => {
+  request.unpipe();
+  request.on('data', (chunk: Uint8Array) => {
     bytes += chunk.length;
     if (bytes > maxBytes) request.pause();
   });

@@ -41,16 +41,23 @@ const ALLOW_ORIGIN_HINT =
  * plain GET requests, so the check uses `Sec-Fetch-Site` for those.
  */
 export function createOriginCheck(options: OriginCheckOptions): OriginCheck {
-  const hosts = new Set(
-    [options.host, ...getUrlHosts(options.advertise), ...(options.allowedHosts ?? [])].map((host) =>
-      parseHostName(host),
-    ),
-  );
-  const origins = new Set(
-    [options.advertise ?? '', ...(options.allowedOrigins ?? [])].map((origin) =>
-      canonicalOrigin(origin.replace(/\/$/, '')),
-    ),
-  );
+  const {
+    scheme = 'http',
+    advertise = '',
+    isAnyHost = false,
+    allowedHosts = [],
+    allowedOrigins = [],
+  } = options;
+  const configuredHosts = [options.host, ...getUrlHosts(advertise), ...allowedHosts];
+  const hosts = new Set(configuredHosts.map(parseHostName));
+  const configuredOrigins = [advertise, ...allowedOrigins].map(stripTrailingSlash);
+  const origins = new Set(configuredOrigins.map(canonicalOrigin));
+  const isAllowedHost = (name: string): boolean => {
+    if (isAnyHost) return true;
+    // DNS rebinding needs a name that the attacker controls.
+    if (isLoopbackName(name) || isAddress(name)) return true;
+    return hosts.has(name);
+  };
   // Cache the last accepted host, because clients send the same one in each request.
   let lastHost: string | undefined;
   return (rawHeaders) => {
@@ -62,17 +69,14 @@ export function createOriginCheck(options: OriginCheckOptions): OriginCheck {
     if (host !== lastHost) {
       const name = parseHostName(host);
       if (name === undefined) return reject(NO_HOST, HEADER_HINT);
-      if (options.isAnyHost !== true && !isLoopbackName(name) && !isAddress(name) && !hosts.has(name)) {
-        return reject(`the host name ${name} is not allowed`, ALLOW_HOST_HINT);
-      }
+      if (!isAllowedHost(name)) return reject(`the host name ${name} is not allowed`, ALLOW_HOST_HINT);
       lastHost = host;
     }
     const isAllowed = (text: string): boolean => {
       const origin = canonicalOrigin(text);
-      return (
-        origin !== undefined &&
-        (origin === canonicalOrigin(`${options.scheme ?? 'http'}://${host}`) || origins.has(origin))
-      );
+      if (origin === undefined) return false;
+      const ownOrigin = canonicalOrigin(`${scheme}://${host}`);
+      return origin === ownOrigin || origins.has(origin);
     };
     const [origin, ...otherOrigins] = getHeaderValues(rawHeaders, 'origin');
     if (otherOrigins.length > 0) return reject('the Origin header is duplicated', HEADER_HINT);
@@ -99,19 +103,25 @@ function isForeign(rawHeaders: readonly string[], isAllowed: (origin: string) =>
   // Fall back to the `Referer` header. Requests from a `<script>` tag have no `Origin` header, even if the
   // page belongs to an allowed origin.
   const referer = getHeaderValues(rawHeaders, 'referer').join();
-  return !URL.canParse(referer) || !isAllowed(new URL(referer).origin);
+  if (!URL.canParse(referer)) return true;
+  return !isAllowed(new URL(referer).origin);
 }
 
 function getHeaderValues(rawHeaders: readonly string[], name: string): string[] {
   const values: string[] = [];
   for (let i = 0; i + 1 < rawHeaders.length; i += 2) {
-    const field = rawHeaders[i];
-    if (field?.length === name.length && field.toLowerCase() === name) values.push(rawHeaders[i + 1] ?? '');
+    const field = rawHeaders[i] ?? '';
+    // Comparing the lengths first avoids most conversions to lower case.
+    if (field.length !== name.length) continue;
+    if (field.toLowerCase() === name) values.push(rawHeaders[i + 1] ?? '');
   }
   return values;
 }
 
+/** Matches `[IPv6 address]` or a plain name, and an optional port. */
 const HOST = /^(?:\[([0-9a-f:.]+)\]|([a-z0-9._-]+))(?::\d{1,5})?$/;
+/** Matches `scheme://authority`, without credentials or a path. */
+const ORIGIN = /^[a-z][a-z0-9+.-]*:\/\/[^/\\?#@\s]+$/i;
 
 /**
  * Extracts the host name from `host[:port]`, in lower case and without brackets or a trailing dot. Returns
@@ -120,13 +130,14 @@ const HOST = /^(?:\[([0-9a-f:.]+)\]|([a-z0-9._-]+))(?::\d{1,5})?$/;
 function parseHostName(host: string): string | undefined {
   const text = host.toLowerCase();
   const [, bracketed, plain] = HOST.exec(text) ?? [];
-  const name =
-    bracketed === undefined ? plain?.replace(/\.$/, '') : isIPv6(bracketed) ? bracketed : undefined;
+  if (bracketed !== undefined) return isIPv6(bracketed) ? bracketed : undefined;
+  const name = plain?.replace(/\.$/, '');
   return name === '' ? undefined : name;
 }
 
-const getUrlHosts = (url: string | undefined): string[] =>
-  url !== undefined && URL.canParse(url) ? [new URL(url).hostname] : [];
+const getUrlHosts = (url: string): string[] => (URL.canParse(url) ? [new URL(url).hostname] : []);
+
+const stripTrailingSlash = (url: string): string => url.replace(/\/$/, '');
 
 const isLoopbackName = (name: string): boolean => name === 'localhost' || name.endsWith('.localhost');
 
@@ -137,7 +148,8 @@ const isAddress = (name: string): boolean => isIPv4(name) || isIPv6(name);
  * `undefined` for any text that is not such an origin, including "null".
  */
 function canonicalOrigin(text: string): string | undefined {
-  if (!/^[a-z][a-z0-9+.-]*:\/\/[^/\\?#@\s]+$/i.test(text)) return undefined;
+  if (!ORIGIN.test(text)) return undefined;
+  // `URL` computes no origin for other schemes, such as those of browser extensions.
   if (!/^https?:/i.test(text)) return text.toLowerCase();
   return URL.canParse(text) ? new URL(text).origin : undefined;
 }

@@ -19,15 +19,18 @@ export function runInRequestOrder(
   connectionFilter: ConnectionFilter | undefined,
   begin: () => void,
 ): void {
+  // Node.js gives a response its socket only when the previous responses have finished.
   if (response.socket) return begin();
   const { socket } = response.req;
   const waiting = WAITING.get(socket) ?? { count: 0 };
   WAITING.set(socket, waiting);
-  if (++waiting.count > MAX_PIPELINED_REQUESTS) {
+  waiting.count++;
+  if (waiting.count > MAX_PIPELINED_REQUESTS) {
     // Node.js emits every request that it has already read, even after the socket is destroyed. Record each
     // of them as rejected.
     connectionFilter?.recordRejected(response.req);
-    return void socket.destroy();
+    socket.destroy();
+    return;
   }
   // Wait a tick for the previous response to close.
   response.once('socket', () =>

@@ -1,6 +1,10 @@
 import type { IncomingMessage } from 'node:http';
 
+/** Captures the authority of an absolute URL, and what follows the slash after it. */
 const ABSOLUTE_FORM = /^https?:\/\/([^/?#]*)\/?(.*)$/is;
+/** Matches `/livez` and `/readyz`, with optional flags in the query. */
+const PROBE_TARGET = /^\/(?:livez|readyz)(?:\?[a-z&]*)?$/;
+const PROBE_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
 /**
  * Normalises the target and the `Host` header of a request before the origin check and routing.
@@ -12,8 +16,9 @@ const ABSOLUTE_FORM = /^https?:\/\/([^/?#]*)\/?(.*)$/is;
  */
 export function normalizeTarget(request: IncomingMessage): void {
   const { url = '' } = request;
-  const [, authority, rest] = url.startsWith('/') ? [] : (ABSOLUTE_FORM.exec(url) ?? []);
-  if (authority !== undefined) {
+  const absolute = url.startsWith('/') ? null : ABSOLUTE_FORM.exec(url);
+  if (absolute) {
+    const [, authority = '', rest] = absolute;
     request.url = `/${rest}`;
     setHost(request, authority);
   } else if (request.httpVersion === '1.0' && request.headers.host === undefined) {
@@ -23,6 +28,7 @@ export function normalizeTarget(request: IncomingMessage): void {
 
 function setHost({ headers, rawHeaders }: IncomingMessage, host: string): void {
   headers.host = host;
+  // Names and values alternate.
   const at = rawHeaders.findIndex((name, i) => i % 2 === 0 && name.toLowerCase() === 'host');
   if (at < 0) rawHeaders.push('Host', host);
   else rawHeaders[at + 1] = host;
@@ -30,8 +36,9 @@ function setHost({ headers, rawHeaders }: IncomingMessage, host: string): void {
 
 /** Returns whether a request is an unauthenticated health check from a load balancer or an orchestrator. */
 export function isAnonymousProbe({ method = '', url = '', headers }: IncomingMessage): boolean {
-  if (headers.authorization !== undefined || headers.cookie !== undefined || headers.upgrade !== undefined) {
-    return false;
-  }
-  return /^(?:(?:GET|HEAD|OPTIONS) \/(?:livez|readyz)(?:\?[a-z&]*)?|OPTIONS [/*])$/.test(`${method} ${url}`);
+  const hasCredentials = headers.authorization !== undefined || headers.cookie !== undefined;
+  if (hasCredentials) return false;
+  if (headers.upgrade !== undefined) return false;
+  if (url === '/' || url === '*') return method === 'OPTIONS';
+  return PROBE_METHODS.has(method) && PROBE_TARGET.test(url);
 }

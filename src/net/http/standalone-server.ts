@@ -24,6 +24,8 @@ export interface StandaloneHttpServerOptions
   closeGraceMs?: number;
 }
 
+const DEFAULT_MAX_CONNECTIONS = 1200;
+const DEFAULT_CLOSE_GRACE_MS = 300;
 const HEADERS_TIMEOUT_MS = 10_000;
 const REQUEST_TIMEOUT_MS = 30_000;
 /**
@@ -39,6 +41,7 @@ export class StandaloneHttpServer extends HttpMux {
   readonly #server: Server;
   #host = '';
   readonly #sockets = new Set<Socket>();
+  /** Connections that have sent no request or, at a secure peer, may not have authenticated. */
   readonly #silent = new IdleConnections<Socket>();
   /**
    * Keep-alive connections that are waiting for their next request. They are closed early to make room for
@@ -52,8 +55,8 @@ export class StandaloneHttpServer extends HttpMux {
   constructor(options: StandaloneHttpServerOptions) {
     const checkOrigin = createOriginCheck(options);
     super({ ...options, checkRequest: ({ rawHeaders }) => checkOrigin(rawHeaders) });
-    this.#closeGraceMs = options.closeGraceMs ?? 300;
-    this.#maxConnections = options.maxConnections ?? 1200;
+    this.#closeGraceMs = options.closeGraceMs ?? DEFAULT_CLOSE_GRACE_MS;
+    this.#maxConnections = options.maxConnections ?? DEFAULT_MAX_CONNECTIONS;
     this.#server = createServer({
       headersTimeout: HEADERS_TIMEOUT_MS,
       requestTimeout: REQUEST_TIMEOUT_MS,
@@ -86,9 +89,8 @@ export class StandaloneHttpServer extends HttpMux {
       const isTakenOver = this.upgrade(this.#server, request, socket, head);
       // Remove the connection from `#silent`, so that it is not closed to make room for a new connection.
       // This is safe for a peer connection, because the peer handshake has its own timeout.
-      if (!options.connectionFilter || (isTakenOver && isPeerRequest(request))) {
-        this.#silent.delete(request.socket);
-      }
+      const isPeerConnection = isTakenOver && isPeerRequest(request);
+      if (!options.connectionFilter || isPeerConnection) this.#silent.delete(request.socket);
     });
   }
 
@@ -131,8 +133,8 @@ export class StandaloneHttpServer extends HttpMux {
   }
 
   get address(): ListenAddress | undefined {
-    const { port } = (this.#server.address() as AddressInfo | null) ?? {};
-    return port === undefined ? undefined : { scheme: 'http', host: this.#host, port };
+    const bound = this.#server.address() as AddressInfo | null;
+    return bound ? { scheme: 'http', host: this.#host, port: bound.port } : undefined;
   }
 
   /** The actual port while listening, else 0. */
@@ -161,9 +163,12 @@ export class StandaloneHttpServer extends HttpMux {
    */
   #installFilter(connectionFilter: ConnectionFilter): void {
     const parsers = this.#server.listeners('connection');
-    const parse = (socket: Socket): void =>
-      parsers.forEach((parser) => void parser.call(this.#server, socket));
-    this.#server.removeAllListeners('connection').on('connection', (plain: Socket) => {
+    const parse = (socket: Socket): void => {
+      for (const parser of parsers) parser.call(this.#server, socket);
+    };
+    this.#server.removeAllListeners('connection');
+    this.#server.on('connection', (plain: Socket) => {
+      // An ignored upgrade request is parsed again. Its connection has already passed the filter.
       if (this.#sockets.has(plain)) return parse(plain);
       const isAccepted = connectionFilter.accept(plain, (socket) => {
         if (socket !== plain) {
@@ -186,7 +191,8 @@ export class StandaloneHttpServer extends HttpMux {
   #takeUnauthenticated(): Socket | undefined {
     for (;;) {
       const oldest = this.#silent.takeOldest();
-      if (!oldest || this.options.connectionFilter?.isAuthenticated(oldest) !== true) return oldest;
+      if (!oldest) return undefined;
+      if (!this.options.connectionFilter?.isAuthenticated(oldest)) return oldest;
     }
   }
 
@@ -197,10 +203,15 @@ export class StandaloneHttpServer extends HttpMux {
     // An error on an upgraded socket would crash the process if it had no listener. The error can be ignored,
     // because a `close` event always follows.
     socket.on('error', () => undefined);
-    const isFull = this.#sockets.size >= this.#maxConnections;
-    const evicted = isFull ? (this.#takeUnauthenticated() ?? this.#idle.takeOldest() ?? socket) : undefined;
-    if (evicted) this.#untrack(evicted.destroy());
-    if (evicted === socket) return;
+    if (this.#sockets.size >= this.#maxConnections) {
+      const evicted = this.#takeUnauthenticated() ?? this.#idle.takeOldest();
+      if (!evicted) {
+        socket.destroy();
+        return;
+      }
+      evicted.destroy();
+      this.#untrack(evicted);
+    }
     this.#sockets.add(socket);
     this.#silent.add(socket);
     socket.once('close', () => this.#untrack(socket));

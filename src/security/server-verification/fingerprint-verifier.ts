@@ -21,7 +21,8 @@ export function hasFingerprint(socket: TLSSocket, fingerprint: string): boolean 
 export function createFingerprintVerifier(fingerprint: string): ServerVerifier {
   if (DIGEST.test(fingerprint)) return createPeerVerifier(fingerprint);
   const [prefix, anchor = '', ...evictions] = fingerprint.split('.');
-  if (prefix !== 'cluster' || ![anchor, ...evictions].every((digest) => DIGEST.test(digest))) {
+  const hasValidDigests = [anchor, ...evictions].every((digest) => DIGEST.test(digest));
+  if (prefix !== 'cluster' || !hasValidDigests) {
     throw new RumeurError(
       'ARGUMENT_INVALID',
       'a fingerprint must be 43 characters long (letters, digits, - and _), or be a cluster fingerprint',
@@ -35,10 +36,19 @@ export function createFingerprintVerifier(fingerprint: string): ServerVerifier {
     'use the fingerprint of one peer or a CA, or run on Node.js or Bun',
   );
   // Import lazily, because the schemas of the proof slow down the start of the CLI.
-  let verifier: Promise<ServerVerifier> | undefined;
-  const load = async (): Promise<ServerVerifier> =>
-    new (await import('./membership-verifier.js')).MembershipVerifier(anchor, evictions);
-  return { ca: [], verify: async (socket, url) => (await (verifier ??= load())).verify(socket, url) };
+  const load = async (): Promise<ServerVerifier> => {
+    const { MembershipVerifier } = await import('./membership-verifier.js');
+    return new MembershipVerifier(anchor, evictions);
+  };
+  let loading: Promise<ServerVerifier> | undefined;
+  return {
+    ca: [],
+    async verify(socket, url) {
+      loading ??= load();
+      const verifier = await loading;
+      await verifier.verify(socket, url);
+    },
+  };
 }
 
 const createPeerVerifier = (fingerprint: string): ServerVerifier => ({

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import type { TLSSocket } from 'node:tls';
 import { RumeurError } from '../../model/base/errors.js';
+import { HTTP_STATUS } from '../../model/base/http-status.js';
 import { MEMBERSHIP_PATH } from '../../net/url-paths.js';
 import {
   type Eviction,
@@ -47,26 +48,27 @@ export class MembershipVerifier implements ServerVerifier {
     // Before TLS 1.3, an attacker can give two connections the same channel binding (RFC 9266, section 4.2).
     if (socket.getProtocol() !== 'TLSv1.3') throw notMemberError(url);
     const context = { anchor: this.#anchor, binding: getChannelBinding(socket), verifier: this.#keyPair };
-    const proof = verifyMembershipProof(await fetchProof(socket, url, this.#anchor), context);
+    const proofText = await fetchProof(socket, url, this.#anchor);
+    const proof = verifyMembershipProof(proofText, context);
     if (!proof) throw notMemberError(url);
-    const known = new Map(this.#evictions);
-    for (const eviction of proof.evictions) known.set(getEvictionDigest(eviction), eviction);
-    const lacksEviction = this.#requiredEvictions.some((digest) => !known.has(digest));
-    if (lacksEviction || isChainEvicted(proof.chain, [...known.values()])) {
+    const evictionsByDigest = new Map(this.#evictions);
+    for (const eviction of proof.evictions) evictionsByDigest.set(getEvictionDigest(eviction), eviction);
+    const lacksEviction = this.#requiredEvictions.some((digest) => !evictionsByDigest.has(digest));
+    if (lacksEviction || isChainEvicted(proof.chain, [...evictionsByDigest.values()])) {
       throw verificationError(
         url,
         'was evicted from the cluster, or has not yet received an eviction',
         'use another peer, and run getPeers there to check whether this peer is still a member',
       );
     }
-    if (known.size > this.#evictions.size) this.#remember(known);
+    if (evictionsByDigest.size > this.#evictions.size) this.#remember(evictionsByDigest);
     this.#track(socket, url, proof.chain);
   }
 
-  #remember(known: ReadonlyMap<string, Eviction>): void {
-    const evictions = [...known.values()];
+  #remember(evictionsByDigest: ReadonlyMap<string, Eviction>): void {
+    const evictions = [...evictionsByDigest.values()];
     const digests = evictions.reduce((sum, { kept }) => sum + 1 + kept.length, 0);
-    if (digests <= MAX_REMEMBERED_DIGESTS) this.#evictions = known;
+    if (digests <= MAX_REMEMBERED_DIGESTS) this.#evictions = evictionsByDigest;
     for (const [socket, chain] of this.#chains) {
       if (isChainEvicted(chain, evictions)) socket.destroy();
     }
@@ -78,7 +80,7 @@ export class MembershipVerifier implements ServerVerifier {
     // because a load balancer may have sent the recheck to another peer.
     const recheck = (): unknown =>
       connectVerified(url, this).then(
-        (other) => other.destroy(),
+        (recheckSocket) => recheckSocket.destroy(),
         () => undefined,
       );
     const timer = setInterval(recheck, this.#recheckMs).unref();
@@ -103,12 +105,13 @@ async function fetchProof(socket: TLSSocket, url: string, anchor: string): Promi
   const closed = new AbortController();
   request.once('close', () => closed.abort());
   const [response] = (await once(request, 'response', { signal: closed.signal })) as [IncomingMessage];
-  if (response.statusCode === 503) {
+  if (response.statusCode === HTTP_STATUS.serviceUnavailable) {
     throw new RumeurError('PEER_UNREACHABLE', `cannot reach ${url}: the server is not ready (HTTP 503)`);
   }
   let text = '';
   for await (const chunk of response.setEncoding('utf8')) {
-    if ((text += String(chunk)).length > MAX_PROOF_BYTES) throw notMemberError(url);
+    text += String(chunk);
+    if (text.length > MAX_PROOF_BYTES) throw notMemberError(url);
   }
   return text;
 }

@@ -1,12 +1,14 @@
 import { once } from 'node:events';
 import { Agent, type RequestOptions } from 'node:https';
-import { isIP, isIPv6 } from 'node:net';
+import { isIP } from 'node:net';
 import { addAbortSignal, type Duplex } from 'node:stream';
 import { connect, type TLSSocket } from 'node:tls';
 import { RumeurError } from '../../model/base/errors.js';
+import { formatAuthority, stripBrackets } from '../../net/host-formats.js';
 
 /** The default time limit for connecting to a server and verifying it. */
 const VERIFY_TIMEOUT_MS = 10_000;
+const HTTPS_PORT = 443;
 
 /** Verifies the identity of a TLS server. */
 export interface ServerVerifier {
@@ -35,13 +37,13 @@ export async function connectVerified(
   signal?: AbortSignal,
 ): Promise<TLSSocket> {
   const { hostname, port } = new URL(url);
-  const host = hostname.replace(/^\[|\]$/g, '');
+  const host = stripBrackets(hostname);
   // Turn off Node's own rejection of untrusted certificates, because a pinned public key must be accepted
   // regardless of CA, host name and validity dates. The verifier decides whether to use the result of
   // Node's check.
   const socket = connect({
     host,
-    port: Number(port || 443),
+    port: Number(port || HTTPS_PORT),
     servername: isIP(host) ? '' : host,
     ca: verifier.ca,
     rejectUnauthorized: false,
@@ -52,7 +54,8 @@ export async function connectVerified(
   socket.on('error', () => undefined);
   if (signal) addAbortSignal(signal, socket);
   try {
-    await once(socket.setNoDelay().unref(), 'secureConnect');
+    socket.setNoDelay().unref();
+    await once(socket, 'secureConnect');
     await verifier.verify(socket, url);
     return socket;
   } catch (error) {
@@ -81,7 +84,8 @@ export class PinningAgent extends Agent {
     { host, port, signal }: RequestOptions,
     done: (error: Error | null, socket: Duplex) => void,
   ): undefined {
-    const url = `https://${isIPv6(host ?? '') ? `[${host}]` : host}:${port}`;
+    const authority = formatAuthority(host ?? 'localhost', port ?? HTTPS_PORT);
+    const url = `https://${authority}`;
     connectVerified(url, this.#verifier, this.#timeoutMs, signal).then(
       (socket) => done(null, socket.ref()),
       // The typings require a socket, but Node.js ignores it after an error.

@@ -14,9 +14,12 @@ export function createMembershipHandler(trustStore: TrustStore, listener: Secure
   const served = new WeakSet<Socket>();
   return (request, response) => {
     const { socket, method, url = '' } = request;
-    if (method !== 'GET' || !(socket instanceof TLSSocket) || socket.destroyed || served.has(socket)) {
+    const hasChannelBinding = socket instanceof TLSSocket && !socket.destroyed;
+    const isFirstGet = method === 'GET' && !served.has(socket);
+    if (!hasChannelBinding || !isFirstGet) {
       listener.recordRejected(request);
-      return void response.writeHead(400, { connection: 'close' }).end();
+      response.writeHead(400, { connection: 'close' }).end();
+      return;
     }
     served.add(socket);
     const anchor = url.slice(url.lastIndexOf('/') + 1);
