@@ -113,7 +113,7 @@ export class SimLog implements SimStore {
 
 function replay(fs: SimFileSystem, isUnreliable: boolean): ReplayResult {
   try {
-    return runToCompletion(new Replay(fs).run(isUnreliable));
+    return runToCompletion(new Replay(fs).run({ startsOver: isUnreliable }));
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error;
     return runToCompletion(new Replay(fs).run({ startsOver: true }));

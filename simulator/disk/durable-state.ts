@@ -41,7 +41,7 @@ export class DurableState {
     if (!file || this.#at >= file.flushed) return;
     const reader = new RecordReader({ read: (_, at, length) => file.read(at, length) }, name);
     while (this.#at < file.flushed) {
-      const record = reader.read(this.#at, false);
+      const record = reader.read(this.#at, 'headers');
       if (!record || this.#at + record.length > file.flushed) return;
       this.#at += record.length;
       if (record.kind === 'checkpoint') {

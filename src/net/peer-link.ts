@@ -162,7 +162,10 @@ export class PeerLink implements ConnectionListener {
     if (this.#reason !== undefined || this.#isClosed) return;
     const { backlog } = this;
     const isOverLimit = backlog > MIN_BACKLOG_BYTES && backlog > getBacklogLimit();
-    if (!isOverLimit) return this.#connection.send(bytes);
+    if (!isOverLimit) {
+      this.#connection.send(bytes);
+      return;
+    }
     // Destroy the connection immediately. The backlog will never drain, so a graceful close would only keep
     // the backlog in memory for longer.
     this.close(CLOSE_REASONS.tooSlow);

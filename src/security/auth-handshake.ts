@@ -132,7 +132,10 @@ export function waitForEvent(
 ): Promise<void> {
   return new Promise((resolve, reject) => {
     const ended = (): void => reject(new RumeurError('PEER_UNREACHABLE', DIAL_FAILURES.hungUp));
-    if (!socket.readable) return ended();
+    if (!socket.readable) {
+      ended();
+      return;
+    }
     socket.once('close', ended).once('end', ended);
     socket.once(event, () => {
       socket.off('close', ended).off('end', ended);

@@ -63,7 +63,10 @@ export function sniffTls(
   plain.once('close', () => clearTimeout(deadline)).once('end', hangUp);
   plain.once('data', (bytes) => {
     plain.pause().unshift(bytes);
-    if (bytes[0] !== TLS_HANDSHAKE) return begin(plain);
+    if (bytes[0] !== TLS_HANDSHAKE) {
+      begin(plain);
+      return;
+    }
     const socket = acceptTls(plain, context());
     socket.once('end', hangUp).once('secure', () => begin(socket));
   });

@@ -124,7 +124,7 @@ export function readRecords(dataDir: string): { file: string; bytes: Buffer; rec
   return files.sort().flatMap((file) => {
     const all = readFileSync(join(dataDir, file));
     const reader = new RecordReader({ read: (_name, at, length) => all.subarray(at, at + length) }, file);
-    return [...reader.all(all.length, true)].map(({ at, end, record }) => {
+    return [...reader.all(all.length, 'values')].map(({ at, end, record }) => {
       if (!record) throw new Error(`${file} has no readable record at byte ${at}`);
       return { file, bytes: all.subarray(at, end), record };
     });

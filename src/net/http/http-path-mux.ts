@@ -96,26 +96,35 @@ export abstract class HttpMux {
     lingerAfterResponse(request, response, connectionFilter);
     if (connectionFilter && isPeerRequest(request)) {
       response.setHeader('upgrade', TLS_UPGRADE);
-      return this.#reject(response, HTTP_STATUS.upgradeRequired, TLS_UPGRADE_REQUIRED);
+      this.#reject(response, HTTP_STATUS.upgradeRequired, TLS_UPGRADE_REQUIRED);
+      return;
     }
     const rejection = this.#findRejection(request);
     // Without this header, a browser hides the rejection, and the client reports an unreachable peer.
     // The body contains only fixed text and parts of the request.
     if (rejection && isFromClient) response.setHeader('access-control-allow-origin', '*');
-    if (rejection) return this.#reject(response, HTTP_STATUS.forbidden, rejection);
+    if (rejection) {
+      this.#reject(response, HTTP_STATUS.forbidden, rejection);
+      return;
+    }
     try {
       const mount = this.#findMount(request);
-      if (mount && !mount.inner) return rejectAsNotReady(request, response);
+      if (mount && !mount.inner) {
+        rejectAsNotReady(request, response);
+        return;
+      }
       const isHandled = mount?.inner?.emit('request', request, response);
       if (isHandled) return;
     } catch (error) {
       this.options.onError?.(toRumeurError(error));
-      if (response.headersSent) response.destroy();
-      else
+      if (response.headersSent) {
+        response.destroy();
+      } else {
         sendError(response, HTTP_STATUS.internalServerError, {
           code: 'INTERNAL',
           message: 'the request could not be handled',
         });
+      }
       return;
     }
     if (connectionFilter) this.#reject(response, HTTP_STATUS.notFound, notFoundError(request));
@@ -160,7 +169,10 @@ export abstract class HttpMux {
   #forwardUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     try {
       const mount = this.#findMount(request);
-      if (mount && !mount.inner) return endUpgrade(socket, HTTP_STATUS.serviceUnavailable, NOT_READY);
+      if (mount && !mount.inner) {
+        endUpgrade(socket, HTTP_STATUS.serviceUnavailable, NOT_READY);
+        return;
+      }
       const isHandled = mount?.inner?.emit('upgrade', request, socket, head);
       if (isHandled) return;
     } catch (error) {

@@ -20,7 +20,10 @@ export function runInRequestOrder(
   begin: () => void,
 ): void {
   // Node.js gives a response its socket only when the previous responses have finished.
-  if (response.socket) return begin();
+  if (response.socket) {
+    begin();
+    return;
+  }
   const { socket } = response.req;
   const waiting = WAITING.get(socket) ?? { count: 0 };
   WAITING.set(socket, waiting);

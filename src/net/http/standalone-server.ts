@@ -169,7 +169,10 @@ export class StandaloneHttpServer extends HttpMux {
     this.#server.removeAllListeners('connection');
     this.#server.on('connection', (plain: Socket) => {
       // An ignored upgrade request is parsed again. Its connection has already passed the filter.
-      if (this.#sockets.has(plain)) return parse(plain);
+      if (this.#sockets.has(plain)) {
+        parse(plain);
+        return;
+      }
       const isAccepted = connectionFilter.accept(plain, (socket) => {
         if (socket !== plain) {
           this.#untrack(plain);

@@ -134,7 +134,10 @@ export class LogIndex implements StoreView {
   /** Makes the write in `slot` the only current write of its key. */
   #replace(bucket: BucketIndex, key: string, slot: number): void {
     const former = bucket.slots.get(key);
-    if (former === undefined) return bucket.insert(key, slot);
+    if (former === undefined) {
+      bucket.insert(key, slot);
+      return;
+    }
     if (typeof former === 'number') {
       this.#markSuperseded(bucket, key, former);
     } else {
@@ -147,7 +150,10 @@ export class LogIndex implements StoreView {
   #addSibling(bucket: BucketIndex, key: string, slot: number): void {
     const current = toSlotList(bucket.slots.get(key));
     const others = current.filter((sibling) => !isSameDot(this.#getDot(sibling), this.#getDot(slot)));
-    if (others.length === 0) return this.#replace(bucket, key, slot);
+    if (others.length === 0) {
+      this.#replace(bucket, key, slot);
+      return;
+    }
     this.#keepOnly(bucket, key, others);
     const slots = [...others, slot];
     bucket.slots.set(key, slots);

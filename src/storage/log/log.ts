@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { type WriterId, type PeerId } from '../../model/base/ids.js';
-import type { Frame } from '../../protocol/frame/write-frame.js';
+import type { Frame } from '../../protocol/frame/frame.js';
 import { type StoreBatch, wipesBucket } from '../../replica/state/store-interface.js';
 import { FRAME_BYTES, type LogIndex } from '../index/log-index.js';
 import type { StoreMetadata } from '../metadata/checkpointed-store-metadata.js';

@@ -46,7 +46,7 @@ interface RecordSpan {
 }
 
 /** What a reader reads and verifies: the headers of a record and of its frames, or the values too. */
-type Verification = 'headers' | 'values';
+export type Verification = 'headers' | 'values';
 
 const NO_FRAMES: readonly Frame[] = [];
 
@@ -165,7 +165,7 @@ export class RecordReader {
    * Yields the records in the first `length` bytes of the file. A corrupt range is yielded as a span without
    * a `record` field. That span ends at the next offset where a record could start.
    */
-  *all(length: number, checksValues: boolean): Iterable<RecordSpan> {
+  *all(length: number, verification: Verification): Iterable<RecordSpan> {
     for (let at = 0; at < length;) {
       const record = this.read(at, verification);
       let end: number;

@@ -232,7 +232,8 @@ export class Replay {
   #applyMetadata(record: LogRecord): void {
     if (record.kind === 'checkpoint') {
       this.#quarantined = record.metadata.quarantined ?? [];
-      return this.#state.reset(record.metadata);
+      this.#state.reset(record.metadata);
+      return;
     }
     const { metadata, frames } = record;
     if (metadata.restored === true) this.#quarantined = [];

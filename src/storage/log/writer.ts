@@ -337,12 +337,15 @@ export class LogWriter {
     operation((error) => {
       if (this.#ended) return;
       this.#busy = false;
-      if (error !== undefined && error !== null)
-        return this.#fail(error, { isUnreliable: isUnreliable(error) });
+      if (error !== undefined && error !== null) {
+        this.#fail(error, { isUnreliable: isUnreliable(error) });
+        return;
+      }
       try {
         onSuccess();
       } catch (thrown) {
-        return this.#fail(thrown, { isUnreliable: false });
+        this.#fail(thrown, { isUnreliable: false });
+        return;
       }
       this.#run();
     });

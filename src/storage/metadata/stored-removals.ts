@@ -40,7 +40,10 @@ export class StoredRemovals {
   /** Applies a change that is recorded in `segment`, both on commit and during replay. */
   apply({ bucket, added, size, forgotten }: RemovalChange, segment: number): void {
     const isWholeHistory = forgotten !== undefined && added.length === size;
-    if (isWholeHistory) return this.#put(bucket, { removals: added, forgotten }, segment);
+    if (isWholeHistory) {
+      this.#put(bucket, { removals: added, forgotten }, segment);
+      return;
+    }
     const history = this.#histories.get(bucket);
     // Compaction has deleted the start of this history, so a later record contains all of it.
     if (!history) return;

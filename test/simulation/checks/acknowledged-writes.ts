@@ -104,7 +104,11 @@ export function findAffectedKeys(peer: SimPeer, { name, from, to }: DiskCorrupti
   if (!file) return touched;
   const isNewest = [...peer.disk.files.keys()].filter((other) => other.endsWith('.log')).at(-1) === name;
   const reader = new RecordReader({ read: (_, at, length) => file.read(at, length) }, name);
-  for (let at = 0, record: LogRecord | undefined; (record = reader.read(at, false)); at += record.length) {
+  for (
+    let at = 0, record: LogRecord | undefined;
+    (record = reader.read(at, 'headers'));
+    at += record.length
+  ) {
     if (at + record.length <= from || (at >= to && !isNewest)) continue;
     // A directory may still contain files from a previous store, and only the new store's first checkpoint
     // marks where the new store begins. If that checkpoint is corrupted, any key may be affected.

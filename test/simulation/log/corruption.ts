@@ -75,7 +75,7 @@ function listAffectedKeys(record: LogRecord & { kind: 'change' }): Set<string> {
  */
 function findNewestCheckpoint(disk: Disk, fs: FaultyFileSystem): number {
   const durableSegments = [...disk.names.keys()].filter((name) => {
-    const checkpoint = name.endsWith('.log') ? new RecordReader(fs, name).read(0, false) : undefined;
+    const checkpoint = name.endsWith('.log') ? new RecordReader(fs, name).read(0, 'headers') : undefined;
     return checkpoint !== undefined && disk.isDurable(name, checkpoint.length);
   });
   return Math.max(0, ...durableSegments.map((name) => parseSegmentNumber(name) as number));
@@ -85,7 +85,7 @@ function readRecords(fs: FaultyFileSystem, name: string): LogRecord[] {
   const reader = new RecordReader(fs, name);
   const records: LogRecord[] = [];
   for (let at: number | undefined = 0; at !== undefined;) {
-    const record = reader.read(at, false);
+    const record = reader.read(at, 'headers');
     if (record) records.push(record);
     at = record ? at + record.length : reader.next(at);
   }

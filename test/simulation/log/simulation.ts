@@ -89,7 +89,7 @@ export class LogSimulation {
     const { disk, random, faultRate } = this.#world;
     this.#injectOfflineFault();
     this.#fs = new (this.#bug.fileSystem ?? FaultyFileSystem)(disk, random, 0.002 * faultRate);
-    this.#replay = new Replay(this.#fs).run(this.#mustRestartEmpty);
+    this.#replay = new Replay(this.#fs).run({ startsOver: this.#mustRestartEmpty });
   }
 
   /** Injects a fault while the store is closed. */

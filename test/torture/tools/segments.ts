@@ -35,7 +35,7 @@ export function readRecords(fs: FileSystem, name: string): LogRecord[] {
   const reader = new RecordReader(fs, name);
   const records: LogRecord[] = [];
   for (let at: number | undefined = 0; at !== undefined;) {
-    const record = reader.read(at, false);
+    const record = reader.read(at, 'headers');
     if (record) records.push(record);
     at = record ? at + record.length : reader.next(at);
   }

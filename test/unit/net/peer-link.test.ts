@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { LinkId } from '../../../src/model/base/ids.js';
-import { PeerLink } from '../../../src/net/peer-link.js';
+import { computeBacklogLimit, PeerLink } from '../../../src/net/peer-link.js';
 
 const MB = 2 ** 20;
 
@@ -36,7 +36,7 @@ function createUnreadLinks(count: number): { send(): void; getBacklog(): number;
   return {
     getBacklog,
     closed,
-    send: () => links.forEach((link) => link.send(message, () => [getBacklog(), count])),
+    send: () => links.forEach((link) => link.send(message, () => computeBacklogLimit(getBacklog(), count))),
   };
 }
 

@@ -1,6 +1,6 @@
 import { wipesBucket } from '../../../../src/replica/state/store-interface.js';
 import { Compactor } from '../../../../src/storage/log/compactor.js';
-import { type LogRecord, RecordReader } from '../../../../src/storage/log/record-codec.js';
+import { type LogRecord, RecordReader, type Verification } from '../../../../src/storage/log/record-codec.js';
 import { Replay } from '../../../../src/storage/log/replay.js';
 import { Salvage } from '../../../../src/storage/log/salvage.js';
 import { type DraftCheckpoint, LogWriter } from '../../../../src/storage/log/writer.js';
@@ -66,20 +66,25 @@ type Read = RecordReader['read'];
 
 const patchReads =
   (
-    change: (reader: RecordReader, read: Read, at: number, checksValues: boolean) => LogRecord | undefined,
+    change: (
+      reader: RecordReader,
+      read: Read,
+      at: number,
+      verification: Verification,
+    ) => LogRecord | undefined,
   ): Patch =>
   () =>
     patch(RecordReader.prototype, 'read', (original) => {
-      return function (this: RecordReader, at: number, checksValues: boolean) {
-        return change(this, original.bind(this), at, checksValues);
+      return function (this: RecordReader, at: number, verification: Verification) {
+        return change(this, original.bind(this), at, verification);
       };
     });
 
 /** Skips an invalid record and returns the next valid one. */
-const skipHoles = (checksValues: boolean): Patch =>
+const skipHoles = (verification: Verification): Patch =>
   patchReads((reader, read, at, how) => {
     const record = read(at, how);
-    if (record || how !== checksValues || at === 0) return record;
+    if (record || how !== verification || at === 0) return record;
     for (let next = reader.next(at); next !== undefined; next = reader.next(next)) {
       const found = read(next, how);
       if (found) return { ...found, length: found.length + next - at, at };
@@ -87,8 +92,8 @@ const skipHoles = (checksValues: boolean): Patch =>
     return undefined;
   });
 
-export const skipTornRecords = within(Replay.prototype, 'run', skipHoles(true));
-export const skipClosedSegmentHoles = within(Replay.prototype, 'run', skipHoles(false));
+export const skipTornRecords = within(Replay.prototype, 'run', skipHoles('values'));
+export const skipClosedSegmentHoles = within(Replay.prototype, 'run', skipHoles('headers'));
 export const noProof = within(Replay.prototype, 'run', () =>
   patch(RecordReader.prototype, 'next', () => () => undefined),
 );

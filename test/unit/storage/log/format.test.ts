@@ -10,7 +10,7 @@ test('rejects a log in an older format, and names that format', async () => {
   const old = new MemoryFileSystem();
   await (await (await openMemory(newId, current)).begin()).close();
   const name = segmentFileName(1);
-  const checkpoint = new RecordReader(current, name).read(0, false);
+  const checkpoint = new RecordReader(current, name).read(0, 'headers');
   if (checkpoint?.kind !== 'checkpoint') throw new Error('the log has no checkpoint record');
   const bytes = sealHeader(
     encodeHeader({ kind: 'checkpoint', metadata: { ...checkpoint.metadata, format: 1 } }),
