@@ -5,8 +5,8 @@ import { CorruptionError } from '../src/storage/log/corruption-error.js';
 import { Log, type LogLimits } from '../src/storage/log/log.js';
 import { type ReplayResult, Replay } from '../src/storage/log/replay.js';
 import { Salvage } from '../src/storage/log/salvage.js';
-import { chooseIds } from '../src/storage/peer-and-writer-ids.js';
-import { loadStoredState } from '../src/storage/load-replica-state.js';
+import { chooseIds } from '../src/storage/choose-ids.js';
+import { loadStoredState } from '../src/storage/load-stored-state.js';
 import type { SimDisk } from './disk/disk.js';
 import { type DiskScheduler, SimFileSystem } from './disk/sim-file-system.js';
 

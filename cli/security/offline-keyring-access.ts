@@ -1,5 +1,5 @@
 import type { Config } from '../../src/config/config.js';
-import type { Keyring } from '../../src/security/credentials-and-trust.js';
+import type { Keyring } from '../../src/security/keyring.js';
 import { printDiagnostic } from '../output.js';
 
 /**
@@ -7,7 +7,7 @@ import { printDiagnostic } from '../output.js';
  * cryptographic keys if they do not exist.
  */
 export async function withKeyring<T>(config: Config, work: (keyring: Keyring) => T | Promise<T>): Promise<T> {
-  const { Keyring } = await import('../../src/security/credentials-and-trust.js');
+  const { Keyring } = await import('../../src/security/keyring.js');
   const keyring = await Keyring.open(config, {
     clock: Date.now,
     onLog: ({ level, message }) => {

@@ -1,6 +1,6 @@
 import { RecordReader } from '../../src/storage/log/record-codec.js';
 import { segmentFileName, parseSegmentNumber } from '../../src/storage/log/segment-frame-source.js';
-import { StoreMetadata } from '../../src/storage/metadata/checkpointed-store-metadata.js';
+import { StoreMetadata } from '../../src/storage/metadata/store-metadata.js';
 import type { SimDisk } from './disk.js';
 
 /** Tracks the store metadata that would survive a power loss, by reading the flushed log incrementally. */

@@ -1,5 +1,5 @@
 import { isWildcardHost } from '../model/base/address-checks.js';
-import type { ListenAddress } from './http/http-path-mux.js';
+import type { ListenAddress } from './http/http-mux.js';
 import { formatAuthority } from './host-formats.js';
 
 /**

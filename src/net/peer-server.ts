@@ -9,7 +9,7 @@ import {
   type ConnectionListener,
   wrapConnection,
 } from './peer-link.js';
-import { peerParser, MESSAGE } from './socket-io-parser.js';
+import { peerParser, MESSAGE } from './peer-parser.js';
 import { DIAL_FAILURES } from '../model/links/dial-failures.js';
 import { CLOSE_REASONS, describeDisconnect } from './disconnect-reasons.js';
 import { failOnStalledPackets } from './fake-timers.js';

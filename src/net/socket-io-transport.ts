@@ -1,7 +1,7 @@
 import type { Server as HttpServer } from 'node:http';
 import type { Server } from 'socket.io';
 import type { LinkId } from '../model/base/ids.js';
-import { type DialOptions, dialPeer } from './peer-dial.js';
+import { type DialOptions, dialPeer } from './dial-peer.js';
 import { computeBacklogLimit, PeerLink, type PeerConnection } from './peer-link.js';
 import { createPeerServer } from './peer-server.js';
 import { DIAL_FAILURES } from '../model/links/dial-failures.js';

@@ -12,9 +12,12 @@ import { measureDiskSpace } from '../runtime/replica-supervisor.js';
 import { createLogger, writeLogEvent } from '../runtime/logger.js';
 import { LogThrottle } from '../replica/core/rate-limits.js';
 import { AdvertisedAddress } from '../net/advertised-address.js';
-import type { HttpMux } from '../net/http/http-path-mux.js';
-import { StandaloneHttpServer, type StandaloneHttpServerOptions } from '../net/http/standalone-server.js';
-import { AttachedHttpServer, type AttachedHttpServerOptions } from '../net/http/attached-server.js';
+import type { HttpMux } from '../net/http/http-mux.js';
+import {
+  StandaloneHttpServer,
+  type StandaloneHttpServerOptions,
+} from '../net/http/standalone-http-server.js';
+import { AttachedHttpServer, type AttachedHttpServerOptions } from '../net/http/attached-http-server.js';
 import type { TransportWrapper } from '../net/transport.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { attachHttp } from '../server/http/attach.js';

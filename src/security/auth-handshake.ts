@@ -9,7 +9,7 @@ import {
   type HandshakeSteps,
 } from '../protocol/peer-authentication.js';
 import { DIAL_FAILURES } from '../model/links/dial-failures.js';
-import type { Keyring } from './credentials-and-trust.js';
+import type { Keyring } from './keyring.js';
 import { getChannelBinding } from './inbound-tls.js';
 
 const NEWLINE = 0x0a;

@@ -2,8 +2,8 @@ import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { toQualifiedName } from '../model/placement/stored-names.js';
 import type { PeerProfile } from '../protocol/peer-authentication.js';
 import { parseInvitation } from '../protocol/invitation.js';
-import { dialMember } from './secure-dial.js';
-import type { Keyring } from './credentials-and-trust.js';
+import { dialMember } from './dial-member.js';
+import type { Keyring } from './keyring.js';
 import type { JoinResult } from '../model/security/join-result.js';
 
 /**

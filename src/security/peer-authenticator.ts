@@ -15,9 +15,9 @@ import { TLS_UPGRADE } from '../net/url-paths.js';
 import { formatAuthority } from '../net/host-formats.js';
 import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
 import { acceptTls } from './inbound-tls.js';
-import { dialMember } from './secure-dial.js';
+import { dialMember } from './dial-member.js';
 import { runAuthHandshake, waitForEvent } from './auth-handshake.js';
-import type { Keyring } from './credentials-and-trust.js';
+import type { Keyring } from './keyring.js';
 import type { SecureListener } from './secure-listener.js';
 import { allowsUnauthenticated } from '../config/security-mode.js';
 

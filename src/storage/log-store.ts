@@ -4,7 +4,7 @@ import { toDiskError } from './disk-errors.js';
 import type { Log } from './log/log.js';
 import type { FileSystem } from './log/file-system.js';
 import { Salvage } from './log/salvage.js';
-import { runCooperatively } from './cooperative-run.js';
+import { runCooperatively } from './run-cooperatively.js';
 import type { Provenance, Store, StoreSizes } from './store-types.js';
 
 /**

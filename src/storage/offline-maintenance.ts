@@ -6,7 +6,7 @@ import { isSystemBucket } from '../model/base/ids.js';
 import { hasLive, isLive, getCellKey } from '../model/cell.js';
 import { isInternalRecordKey } from '../model/idempotency-record-keys.js';
 import type { StoredCopy } from '../replica/state/store-interface.js';
-import { checkManifest, type Manifest } from './cluster-settings-manifest.js';
+import { checkManifest, type Manifest } from './manifest.js';
 import { toDiskError } from './disk-errors.js';
 import { lockDirectory } from './lock/directory-lock.js';
 import { CorruptionError } from './log/corruption-error.js';
@@ -16,7 +16,7 @@ import { RecordReader } from './log/record-codec.js';
 import { type ReplayResult, Replay } from './log/replay.js';
 import { segmentFileName } from './log/segment-frame-source.js';
 import { openStore } from './open-store.js';
-import { runCooperatively } from './cooperative-run.js';
+import { runCooperatively } from './run-cooperatively.js';
 import type { StoreSizes } from './store-types.js';
 
 /* Maintenance of the data directory of a stopped peer. */

@@ -18,12 +18,12 @@ import { MemoryFileSystem } from './log/memory-file-system.js';
 import type { FileSystem } from './log/file-system.js';
 import { Replay, type ReplayResult } from './log/replay.js';
 import { LogStore, computeSizes } from './log-store.js';
-import { runCooperatively } from './cooperative-run.js';
+import { runCooperatively } from './run-cooperatively.js';
 import type { Provenance, ReadableStore, Store, StoreSizes } from './store-types.js';
-import { loadStoredState } from './load-replica-state.js';
-import { checkManifest, recordManifest, type Manifest } from './cluster-settings-manifest.js';
+import { loadStoredState } from './load-stored-state.js';
+import { checkManifest, recordManifest, type Manifest } from './manifest.js';
 import { rejectPartialRestore } from './restore-marker.js';
-import { chooseIds } from './peer-and-writer-ids.js';
+import { chooseIds } from './choose-ids.js';
 
 export interface StoreOptions {
   /** The data directory. It is created if missing, and locked while the store is open. */

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { ConnectionFilter } from './connection-filter-interface.js';
+import type { ConnectionFilter } from './connection-filter.js';
 
 /** The maximum number of bytes to read and discard from an unwanted request body. */
 const MAX_DISCARDED_BYTES = 64 * 2 ** 20;

@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { ConnectionFilter } from './connection-filter-interface.js';
+import type { ConnectionFilter } from './connection-filter.js';
 
 /** The maximum number of requests that may queue on one connection behind the current request. */
 const MAX_PIPELINED_REQUESTS = 100;

@@ -1,7 +1,7 @@
 import type { Config } from '../../config/config.js';
 import { parseDnsEntry } from '../../config/dns-peers.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { type DialOptions, dialPeer } from '../../net/peer-dial.js';
+import { type DialOptions, dialPeer } from '../../net/dial-peer.js';
 import { resolvePeers } from '../../net/resolve-dns-peers.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 import { decodeMessage } from '../../protocol/codec.js';

@@ -6,7 +6,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import { TrustState } from '../../model/security/membership-trust-state.js';
 import { failFastList, parseAs } from '../../model/security/trust-statement-schemas.js';
 import { TrustStore } from '../../model/security/trust-store.js';
-import type { Keyring } from '../../security/credentials-and-trust.js';
+import type { Keyring } from '../../security/keyring.js';
 import { KeyPair } from '../../security/key-pair.js';
 
 const TRUST = z.object({ self: z.string(), records: failFastList(z.string()) });

@@ -6,7 +6,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import { overloaded } from './limits.js';
 import { type Authorizer, unauthenticatedError } from '../../services/auth/authorizer.js';
 import { runAfter, getBodyBytes, charge } from '../http/auth/bandwidth-throttle.js';
-import { ThrottledSession } from './pre-auth-session-quota.js';
+import { ThrottledSocketSession } from './throttled-socket-session.js';
 import type { AuthResult, Authenticator } from '../../services/auth/authenticator.js';
 
 /**
@@ -34,10 +34,10 @@ const isAmbiguous = (query: URLSearchParams, transport: string): boolean =>
  */
 export class SocketAuthMiddleware {
   readonly #authenticator: Authenticator;
-  readonly #bySession = new Map<string, ThrottledSession>();
-  readonly #byFirstRequest = new WeakMap<IncomingMessage, ThrottledSession>();
+  readonly #bySession = new Map<string, ThrottledSocketSession>();
+  readonly #byFirstRequest = new WeakMap<IncomingMessage, ThrottledSocketSession>();
   readonly #pendingUpgrades = new WeakMap<IncomingMessage, (websocket: WebSocket) => void>();
-  readonly #unauthenticated = new Set<ThrottledSession>();
+  readonly #unauthenticated = new Set<ThrottledSocketSession>();
   /**
    * The number of free slots for anonymous clients. All anonymous clients together may use at most half of
    * the client slots.
@@ -67,7 +67,7 @@ export class SocketAuthMiddleware {
     this.#pendingUpgrades.get(request)?.(websocket);
   }
 
-  #expectWebSocket(request: IncomingMessage, tcpSocket: TcpSocket, session: ThrottledSession): void {
+  #expectWebSocket(request: IncomingMessage, tcpSocket: TcpSocket, session: ThrottledSocketSession): void {
     // A connection that never becomes a WebSocket is not throttled, so it must not stay open.
     const deadline = setTimeout(() => tcpSocket.destroy(), UPGRADE_TIMEOUT_MS).unref();
     tcpSocket.on('error', () => tcpSocket.destroy());
@@ -93,7 +93,7 @@ export class SocketAuthMiddleware {
   #throttle(
     request: IncomingMessage,
     transport: string,
-    next: (session: ThrottledSession, isKnown: boolean) => void,
+    next: (session: ThrottledSocketSession, isKnown: boolean) => void,
   ): void {
     const query = new URL(request.url ?? '', 'http://peer').searchParams;
     const known = this.#bySession.get(query.get('sid') ?? '');
@@ -105,7 +105,7 @@ export class SocketAuthMiddleware {
       return void request.socket.destroy();
     }
     runAfter(waitMs, request.socket, () => {
-      const session = known ?? new ThrottledSession(auth);
+      const session = known ?? new ThrottledSocketSession(auth);
       if (!known) this.#byFirstRequest.set(request, session);
       this.#authenticator.secureListener.setUser(request.socket, session);
       next(session, known !== undefined);
@@ -183,7 +183,7 @@ export class SocketAuthMiddleware {
     client.conn.once('close', () => this.#anonymousSlots++);
   }
 
-  #getSession({ request }: Socket['conn']): ThrottledSession {
+  #getSession({ request }: Socket['conn']): ThrottledSocketSession {
     const session = this.#byFirstRequest.get(request);
     if (session) return session;
     throw new RumeurError('INTERNAL', 'the connection bypassed the auth middleware');

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import QuickLRU from 'quick-lru';
 import { TokenBucket } from '../../model/base/token-bucket.js';
 import type { Config } from '../../config/config.js';
-import type { SecurityHooks } from '../../security/credential-reloader.js';
+import type { SecurityHooks } from '../../security/credentials.js';
 import { toAddressKey } from '../../security/ip-rate-limiter.js';
 import { LogThrottle } from '../../replica/core/rate-limits.js';
 import type { LogEvent } from '../../replica/core/inputs-and-effects.js';

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { RumeurError } from '../../model/base/errors.js';
 import { ALL_KEYS, EVERYWHERE } from '../../model/security/grant.js';
-import type { Keyring } from '../../security/credentials-and-trust.js';
+import type { Keyring } from '../../security/keyring.js';
 import type { SecureListener } from '../../security/secure-listener.js';
 import type { AuditLog } from './audit-log.js';
 import { Authorizer, unauthenticatedError } from './authorizer.js';

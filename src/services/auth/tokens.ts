@@ -4,7 +4,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import { parseGrant } from '../../model/security/grant.js';
 import { computeDigest } from '../../model/security/key-fingerprint.js';
 import type { TokenStatement } from '../../model/security/membership-trust-state.js';
-import type { Keyring } from '../../security/credentials-and-trust.js';
+import type { Keyring } from '../../security/keyring.js';
 import { quote } from '../../contract/did-you-mean.js';
 import type { NewToken, TokenInfo } from '../../contract/schemas/lock-and-admin-replies.js';
 import type { TokenOptions } from '../../contract/types/tokens.js';

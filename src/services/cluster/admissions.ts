@@ -2,7 +2,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import { parsePeerUrl } from '../../model/base/addresses.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import { join } from '../../security/join-cluster.js';
-import type { Keyring } from '../../security/credentials-and-trust.js';
+import type { Keyring } from '../../security/keyring.js';
 import { listOwnAddresses } from '../../security/ensure-own-certificate.js';
 import { formatInvitation } from '../../protocol/invitation.js';
 import type { InviteResult } from '../../contract/schemas/lock-and-admin-replies.js';

@@ -8,7 +8,7 @@ import type { BucketName } from '../../model/base/ids.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine, ReplicationStatus } from '../../runtime/replica-engine-interface.js';
 import { VERSION } from '../../model/base/package-version.js';
-import type { Keyring } from '../../security/credentials-and-trust.js';
+import type { Keyring } from '../../security/keyring.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.js';
 import type { BucketNames } from '../placement/bucket-names.js';

@@ -4,7 +4,7 @@ import { ShardedMap } from '../../model/base/sharded-map.js';
 import type { IndexRange } from '../../model/key-range.js';
 import { RESERVED_PREFIX } from '../../model/policies/leader.js';
 import { SortedKeys } from '../../replica/state/sorted-keys.js';
-import { type FrameLocation, WriterFrames } from './frames-by-sequence.js';
+import { type FrameLocation, WriterFrames } from './writer-frames.js';
 
 /** The slots of the current writes of a key. Most keys have exactly one. */
 export type Slots = number | readonly number[];

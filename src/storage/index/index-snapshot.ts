@@ -2,7 +2,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Cell } from '../../model/cell.js';
 import type { StoreSnapshot } from '../../replica/state/store-interface.js';
-import type { FrameLocation } from './frames-by-sequence.js';
+import type { FrameLocation } from './writer-frames.js';
 
 /** The maximum number of saved keys with several entries. Each takes about 400 bytes. */
 const MAX_SAVED_CELLS = 2 ** 18;

@@ -8,7 +8,7 @@ import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
 import type { IndexRange } from '../../model/key-range.js';
 import type { StoreSnapshot, StoreView } from '../../replica/state/store-interface.js';
 import { BucketIndex, type Slots } from './bucket-index.js';
-import type { FrameLocation } from './frames-by-sequence.js';
+import type { FrameLocation } from './writer-frames.js';
 import { IndexSnapshot } from './index-snapshot.js';
 import { SlotTable } from './slot-table.js';
 

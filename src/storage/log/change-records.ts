@@ -3,8 +3,8 @@ import type { Frame } from '../../protocol/frame/frame.js';
 import { FrameBuilder } from '../../protocol/frame/frame-builder.js';
 import { type CellChange, type StoreBatch, wipesBucket } from '../../replica/state/store-interface.js';
 import type { LogIndex } from '../index/log-index.js';
-import type { FrameLocation } from '../index/frames-by-sequence.js';
-import type { StoreMetadata } from '../metadata/checkpointed-store-metadata.js';
+import type { FrameLocation } from '../index/writer-frames.js';
+import type { StoreMetadata } from '../metadata/store-metadata.js';
 import type { ChangeMetadata } from '../metadata/metadata-records.js';
 import { encodeRemovals } from '../metadata/stored-removals.js';
 

@@ -1,7 +1,7 @@
 import { Frame } from '../../protocol/frame/frame.js';
 import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
 import type { LogIndex } from '../index/log-index.js';
-import type { FrameLocation } from '../index/frames-by-sequence.js';
+import type { FrameLocation } from '../index/writer-frames.js';
 import { FrameBuilder } from '../../protocol/frame/frame-builder.js';
 
 export interface CompactionLimits {

@@ -3,7 +3,7 @@ import { type WriterId, type PeerId } from '../../model/base/ids.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import { type StoreBatch, wipesBucket } from '../../replica/state/store-interface.js';
 import { FRAME_BYTES, type LogIndex } from '../index/log-index.js';
-import type { StoreMetadata } from '../metadata/checkpointed-store-metadata.js';
+import type { StoreMetadata } from '../metadata/store-metadata.js';
 import { type ChangeMetadata, LOG_FORMAT } from '../metadata/metadata-records.js';
 import { encodeRemovals } from '../metadata/stored-removals.js';
 import type { CorruptionHandler } from './corruption-error.js';
@@ -12,7 +12,7 @@ import { type CompactionLimits, Compactor } from './compactor.js';
 import { type IoCallback, FileRemovedError, type FileSystem } from './file-system.js';
 import type { LogContents } from './replay.js';
 import { closeMarkerFileName, segmentFileName } from './segment-frame-source.js';
-import { LogWriter } from './writer.js';
+import { LogWriter } from './log-writer.js';
 
 export interface LogLimits extends CompactionLimits {
   /**

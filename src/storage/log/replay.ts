@@ -3,7 +3,7 @@ import type { WriterId, PeerId } from '../../model/base/ids.js';
 import { LogIndex } from '../index/log-index.js';
 import { ReplayTotals } from '../index/replay-totals.js';
 import { LOG_FORMAT, type Checkpoint } from '../metadata/metadata-records.js';
-import { StoreMetadata } from '../metadata/checkpointed-store-metadata.js';
+import { StoreMetadata } from '../metadata/store-metadata.js';
 import { decodeRemovals } from '../metadata/stored-removals.js';
 import { applyChange } from './change-records.js';
 import { CorruptionError, CorruptionHandler } from './corruption-error.js';

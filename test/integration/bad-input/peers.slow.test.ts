@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import { encodeMessage } from '../../../src/protocol/codec.js';
-import { StandaloneHttpServer } from '../../../src/net/http/standalone-server.js';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.js';
 import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli, Cluster, type TestPeer } from '../../tools/peer-process.js';

@@ -9,7 +9,7 @@ import type { AddressRecord } from '../../../src/protocol/address-book.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import type { StoredCopy } from '../../../src/replica/state/store-interface.js';
 import type { LogIndex } from '../../../src/storage/index/log-index.js';
-import type { StoreMetadata } from '../../../src/storage/metadata/checkpointed-store-metadata.js';
+import type { StoreMetadata } from '../../../src/storage/metadata/store-metadata.js';
 import { Violation } from '../violation.js';
 
 export interface ModelBucket {

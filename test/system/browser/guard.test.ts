@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import type { Browser, BrowserContext, Page } from 'playwright-core';
 import { Server } from 'socket.io';
 
-import { StandaloneHttpServer } from '../../../src/net/http/standalone-server.js';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.js';
 import { launchChromium } from './chromium.js';
 
 /**

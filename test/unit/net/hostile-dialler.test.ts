@@ -6,7 +6,7 @@ import { io } from 'socket.io-client';
 import { WebSocket } from 'ws';
 import { eventually } from '../../tools/eventually.js';
 import { sampleRows } from '../../tools/long.js';
-import { StandaloneHttpServer } from '../../../src/net/http/standalone-server.js';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.js';
 import { DIAL_FAILURES } from '../../../src/model/links/dial-failures.js';
 import { CLOSE_REASONS } from '../../../src/net/disconnect-reasons.js';
 import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';

@@ -6,7 +6,7 @@ import { Server } from 'socket.io';
 import { io, type Socket as Client } from 'socket.io-client';
 
 import { RumeurError } from '../../../src/model/base/errors.js';
-import { StandaloneHttpServer } from '../../../src/net/http/standalone-server.js';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.js';
 import { listenError } from '../../../src/net/http/listen-error.js';
 import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
 import { TransportRecorder } from '../../integration/compliance/transport.recorder.js';

@@ -12,8 +12,8 @@ import type { IndexRange } from '../../../src/model/key-range.js';
 import { LogIndex } from '../../../src/storage/index/log-index.js';
 import { ReplayTotals } from '../../../src/storage/index/replay-totals.js';
 import { applyChange, buildChange, commitBatch } from '../../../src/storage/log/change-records.js';
-import { StoreMetadata } from '../../../src/storage/metadata/checkpointed-store-metadata.js';
-import { loadStoredState } from '../../../src/storage/load-replica-state.js';
+import { StoreMetadata } from '../../../src/storage/metadata/store-metadata.js';
+import { loadStoredState } from '../../../src/storage/load-stored-state.js';
 
 const IDS = { peerId: 'M'.repeat(21) as PeerId, writerId: 'm'.repeat(21) as WriterId };
 

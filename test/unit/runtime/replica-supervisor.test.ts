@@ -9,7 +9,7 @@ import { Supervisor } from '../../../src/runtime/replica-supervisor.js';
 import { LogStore } from '../../../src/storage/log-store.js';
 import { openMemory } from '../../../src/storage/open-store.js';
 import type { ReadableStore, Store } from '../../../src/storage/store-types.js';
-import { StandaloneHttpServer } from '../../../src/net/http/standalone-server.js';
+import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.js';
 import { eventually } from '../../tools/eventually.js';
 import { StallableDisk } from '../../tools/stallable-disk.js';
 

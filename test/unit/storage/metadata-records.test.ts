@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import type { WriterId } from '../../../src/model/base/ids.js';
 import { createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { StoreMetadata } from '../../../src/storage/metadata/checkpointed-store-metadata.js';
+import { StoreMetadata } from '../../../src/storage/metadata/store-metadata.js';
 import {
   type Checkpoint,
   decodeMember,

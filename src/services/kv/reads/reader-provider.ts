@@ -3,7 +3,7 @@ import type { BucketName } from '../../../model/base/ids.js';
 import type { ReadClock } from '../../../model/ttl.js';
 import type { ChangeList } from '../../../replica/core/inputs-and-effects.js';
 import type { Engine, ReadableState } from '../../../runtime/replica-engine-interface.js';
-import { runCooperatively } from '../../../storage/cooperative-run.js';
+import { runCooperatively } from '../../../storage/run-cooperatively.js';
 import { Reader } from './reader.js';
 import { findCopyError } from './serving-copy.js';
 import { createRenewalCheck } from './partial-batches.js';

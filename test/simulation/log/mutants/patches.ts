@@ -3,9 +3,9 @@ import { Compactor } from '../../../../src/storage/log/compactor.js';
 import { type LogRecord, RecordReader, type Verification } from '../../../../src/storage/log/record-codec.js';
 import { Replay } from '../../../../src/storage/log/replay.js';
 import { Salvage } from '../../../../src/storage/log/salvage.js';
-import { type DraftCheckpoint, LogWriter } from '../../../../src/storage/log/writer.js';
+import { type DraftCheckpoint, LogWriter } from '../../../../src/storage/log/log-writer.js';
 import type { ChangeMetadata } from '../../../../src/storage/metadata/metadata-records.js';
-import { StoreMetadata } from '../../../../src/storage/metadata/checkpointed-store-metadata.js';
+import { StoreMetadata } from '../../../../src/storage/metadata/store-metadata.js';
 
 /** Patches the production code and returns a function that undoes the patch. */
 export type Patch = () => () => void;

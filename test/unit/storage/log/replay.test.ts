@@ -3,7 +3,7 @@ import { nanoid } from 'nanoid';
 import { CorruptionError } from '../../../../src/storage/log/corruption-error.js';
 import { Replay } from '../../../../src/storage/log/replay.js';
 import { openMemory } from '../../../../src/storage/open-store.js';
-import { runCooperatively } from '../../../../src/storage/cooperative-run.js';
+import { runCooperatively } from '../../../../src/storage/run-cooperatively.js';
 import { StallableDisk } from '../../../tools/stallable-disk.js';
 
 /** Returns the files of a log that was opened and cleanly closed twice. */

@@ -29,7 +29,7 @@ import type { Options } from '../../contract/shared-options.js';
 import { type ClusterClients, consumeExpiry, consumeReplayCondition } from './cluster-clients.js';
 import type { ConnectionLimiter } from './connection-limiter.js';
 import { type EventLimits, maxBacklogBytes, maxMessageBytes, overloaded } from './limits.js';
-import { Outbox, type Outboxes } from './send-backlog-limiter.js';
+import { Outbox, type Outboxes } from './outbox.js';
 
 /** The state that all connections of one server share. */
 export interface ServerState {

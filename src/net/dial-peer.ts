@@ -8,7 +8,7 @@ import {
   type ConnectionListener,
   wrapConnection,
 } from './peer-link.js';
-import { peerParser, MESSAGE } from './socket-io-parser.js';
+import { peerParser, MESSAGE } from './peer-parser.js';
 import { PEERS_PATH } from './url-paths.js';
 import { DIAL_FAILURES } from '../model/links/dial-failures.js';
 import { describeDisconnect, describeDialFailure } from './disconnect-reasons.js';

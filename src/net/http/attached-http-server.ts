@@ -9,7 +9,7 @@ import {
   type HttpMuxOptions,
   ignoreUpgradeOffer,
   rejectUpgrade,
-} from './http-path-mux.js';
+} from './http-mux.js';
 import { createOriginCheck, type OriginCheckOptions, type RequestCheckResult } from './origin-check.js';
 import { PEERS_PATH, ATTACHED_PREFIX } from '../url-paths.js';
 import { normalizeTarget } from './request-target.js';

@@ -1,13 +1,13 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { toRumeurError } from '../../model/base/errors.js';
-import { type ListenAddress, HttpMux, type HttpMuxOptions, isPeerRequest } from './http-path-mux.js';
+import { type ListenAddress, HttpMux, type HttpMuxOptions, isPeerRequest } from './http-mux.js';
 import { createOriginCheck, MAX_HEADERS, type OriginCheckOptions } from './origin-check.js';
 import { listenError } from './listen-error.js';
 import { normalizeTarget } from './request-target.js';
 import { IdleConnections } from '../idle-connections.js';
 import { runInRequestOrder } from './pipelining.js';
-import type { ConnectionFilter } from './connection-filter-interface.js';
+import type { ConnectionFilter } from './connection-filter.js';
 import type { TableRegistry } from '../../model/base/table-size-metrics.js';
 
 export interface StandaloneHttpServerOptions

@@ -12,7 +12,7 @@ import type { RequestCheckResult } from './origin-check.js';
 import { lingerAfterResponse } from './lingering-close.js';
 import { CLIENTS_PATH, MEMBERSHIP_PATH, PEERS_PATH, ATTACHED_PREFIX, TLS_UPGRADE } from '../url-paths.js';
 import type { SecureChannelProvider } from '../secure-channel-provider.js';
-import type { ConnectionFilter } from './connection-filter-interface.js';
+import type { ConnectionFilter } from './connection-filter.js';
 import type { TableRegistry } from '../../model/base/table-size-metrics.js';
 
 export interface HttpMuxOptions {

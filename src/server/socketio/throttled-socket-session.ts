@@ -30,7 +30,7 @@ const FLOOD = new RumeurError(
  * One Engine.IO session, across all its transports. This class enforces the session's quota, and can close
  * the session by force.
  */
-export class ThrottledSession {
+export class ThrottledSocketSession {
   /**
    * The session's auth context. Until the session has authenticated, this is the context of its first HTTP
    * request.

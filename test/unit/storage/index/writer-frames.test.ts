@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import fc, { scaleRuns } from '../../../tools/properties.js';
-import { type FrameLocation, WriterFrames } from '../../../../src/storage/index/frames-by-sequence.js';
+import { type FrameLocation, WriterFrames } from '../../../../src/storage/index/writer-frames.js';
 import type { Entry } from '../../../../src/model/entry.js';
 
 interface FrameSpec {

@@ -14,7 +14,7 @@ import { PEERS_PATH, TLS_UPGRADE } from '../net/url-paths.js';
 import { DIAL_FAILURES } from '../model/links/dial-failures.js';
 import { describeDialFailure } from '../net/disconnect-reasons.js';
 import { runAuthHandshake, waitForEvent } from './auth-handshake.js';
-import type { Keyring } from './credentials-and-trust.js';
+import type { Keyring } from './keyring.js';
 
 export interface MemberDialOptions {
   readonly url: string;

@@ -3,7 +3,7 @@ import { ShortWriteError } from '../../../../src/storage/disk-errors.js';
 import type { IoCallback } from '../../../../src/storage/log/file-system.js';
 import { MemoryFileSystem } from '../../../../src/storage/log/memory-file-system.js';
 import { Replay } from '../../../../src/storage/log/replay.js';
-import { type DraftCheckpoint, LogWriter } from '../../../../src/storage/log/writer.js';
+import { type DraftCheckpoint, LogWriter } from '../../../../src/storage/log/log-writer.js';
 
 /** Records the writes and flushes of a log, and can fail its synchronous writes. */
 class RecordingFileSystem extends MemoryFileSystem {

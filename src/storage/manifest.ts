@@ -1,7 +1,7 @@
 import { RumeurError } from '../model/base/errors.js';
 import type { BucketName } from '../model/base/ids.js';
 import type { ReplayResult } from './log/replay.js';
-import type { StoreMetadata } from './metadata/checkpointed-store-metadata.js';
+import type { StoreMetadata } from './metadata/store-metadata.js';
 
 /**
  * The cluster name and bucket policies under which the data was written. These settings are fixed, because
