@@ -1,22 +1,23 @@
-import type { ErrorCode } from '../src/model/base/errors.js';
+import {
+  ERROR_TABLE,
+  type ErrorCode,
+  EXIT_NOT_FOUND,
+  EXIT_REFUSED,
+  EXIT_TIMED_OUT,
+  EXIT_UNREACHABLE,
+  EXIT_USAGE,
+} from '../src/model/base/error-table.js';
 
 /** Process exit codes. They are part of the public contract. */
-export const EXIT = { done: 0, notFound: 1, usage: 2, unreachable: 3, refused: 4, timedOut: 5 } as const;
+export const EXIT = {
+  done: 0,
+  notFound: EXIT_NOT_FOUND,
+  usage: EXIT_USAGE,
+  unreachable: EXIT_UNREACHABLE,
+  refused: EXIT_REFUSED,
+  timedOut: EXIT_TIMED_OUT,
+} as const;
 
-const USAGE_ERRORS: ReadonlySet<ErrorCode> = new Set([
-  'ARGUMENT_INVALID',
-  'EVENT_UNKNOWN',
-  'KEY_EMPTY',
-  'KEY_INVALID',
-  'VALUE_INVALID',
-  'BUCKET_UNKNOWN',
-  'CONFIG_INVALID',
-]);
-
-/** Maps an error code to an exit code. Codes that fit no other class map to `refused`. */
-export function getExitCode(code: ErrorCode): number {
-  if (code === 'NOT_FOUND') return EXIT.notFound;
-  if (code === 'PEER_UNREACHABLE' || code === 'CLOSED') return EXIT.unreachable;
-  if (code === 'TIMEOUT' || code === 'OUTCOME_UNKNOWN' || code === 'QUORUM_NOT_REACHED') return EXIT.timedOut;
-  return USAGE_ERRORS.has(code) ? EXIT.usage : EXIT.refused;
-}
+/** A custom sink can throw a code that the table does not have. */
+export const getExitCode = (code: ErrorCode): number =>
+  code in ERROR_TABLE ? ERROR_TABLE[code].exitCode : EXIT.refused;

@@ -1,5 +1,4 @@
 import { randomUUID } from 'node:crypto';
-import { setTimeout as pause } from 'node:timers/promises';
 import { RumeurError } from '../src/model/base/errors.js';
 import type { Config } from '../src/config/config.js';
 import type { Connection } from '../src/client/connection.js';
@@ -19,12 +18,12 @@ import { hasDefaultPeer, DEFAULT_CONFIG_FILE, findDefaultConfig } from './find-d
 import type { ArgsOf, OptionsOf, ReplyOf } from '../src/contract/operations/operation-map.js';
 import type { OptionalFields } from '../src/contract/shared-arguments.js';
 import type { Options } from '../src/contract/shared-options.js';
+import { retry } from '../src/contract/retry.js';
 
 /** Delay between attempts to reconnect. */
 const RECONNECT_DELAY_MS = 200;
 
-const isUnreachable = (error: unknown): boolean =>
-  error instanceof RumeurError && error.code === 'PEER_UNREACHABLE';
+const isUnreachable = ({ code }: RumeurError): boolean => code === 'PEER_UNREACHABLE';
 
 /** The options that all commands take. */
 export interface GlobalOptions extends CredentialOptions {
@@ -200,24 +199,12 @@ export class CliSession {
   ): Promise<ReplyOf<N>> {
     const deadline = performance.now() + this.options.timeoutMs;
     const idempotencyKey = randomUUID();
-    for (let client = await this.connect(); ; client = await this.#reconnect(client.url, deadline)) {
-      try {
-        return await client.call(event, ...args, { idempotencyKey, ...options });
-      } catch (error) {
-        if (!isUnreachable(error) || performance.now() > deadline) throw error;
-      }
-    }
-  }
-
-  async #reconnect(onlyUrl: string, deadline: number): Promise<Connection> {
-    for (;;) {
-      try {
-        return await this.connect({ onlyUrl });
-      } catch (error) {
-        if (!isUnreachable(error) || performance.now() > deadline) throw error;
-        await pause(RECONNECT_DELAY_MS);
-      }
-    }
+    let client = await this.connect();
+    const attempt = async (): Promise<ReplyOf<N>> => {
+      if (!client.isOpen) client = await this.connect({ onlyUrl: client.url });
+      return client.call(event, ...args, { idempotencyKey, ...options });
+    };
+    return retry(attempt, { shouldRetry: isUnreachable, delayMs: RECONNECT_DELAY_MS, deadline });
   }
 
   close(): void {

@@ -1,18 +1,9 @@
-import { setTimeout as pause } from 'node:timers/promises';
-import { type ErrorCode, type RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+import { type RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+import { retry } from '../../src/contract/retry.js';
+import { ERROR_TABLE } from '../../src/model/base/error-table.js';
 
 const MAX_PENDING_BYTES = 4 * 2 ** 20;
-const MAX_PAUSE_MS = 500;
-
-/** The peer has not executed the call, and may accept it later. */
-const TEMPORARY_REFUSALS: ReadonlySet<ErrorCode> = new Set([
-  'KEY_LOCKED',
-  'OVERLOADED',
-  'RATE_LIMITED',
-  'NOT_LEADER',
-  'CATCHING_UP',
-  'BUCKET_UNAVAILABLE',
-]);
+const RETRY_BACKOFF = { firstMs: 5, maxMs: 500 };
 
 export interface PipelineOptions {
   /** The number of calls in flight. It should keep the peer busy while earlier commits wait for the disk. */
@@ -63,22 +54,23 @@ export class CallPipeline {
   }
 
   /** Sends a request, and repeats it after temporary errors. */
-  async withRetries<Result>(send: () => Promise<Result>): Promise<Result> {
+  withRetries<Result>(send: () => Promise<Result>): Promise<Result> {
     let deadline: number | undefined;
-    for (let pauseMs = 5; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+    const attempt = (): Promise<Result> => {
       this.#throwIfFailed();
-      try {
-        return await send();
-      } catch (thrown) {
-        if (!this.#canRetry(toRumeurError(thrown))) throw thrown;
-        deadline ??= performance.now() + this.#options.retryTimeoutMs;
-        if (performance.now() > deadline) throw thrown;
-      }
-      await pause(pauseMs);
-    }
+      return send();
+    };
+    const shouldRetry = (error: RumeurError): boolean => {
+      // Another call has failed for good.
+      if (error === this.#failure) return false;
+      // The time limit starts at the first error, because a timeout alone would use it up.
+      deadline ??= performance.now() + this.#options.retryTimeoutMs;
+      return this.#canRetry(error) && performance.now() <= deadline;
+    };
+    return retry(attempt, { shouldRetry, delayMs: RETRY_BACKOFF });
   }
 
-  #canRetry({ code }: RumeurError): boolean {
+  #canRetry({ code, retryable }: RumeurError): boolean {
     const { comparesWithStore } = this.#options;
     // Another client has written a key since the comparison.
     if (code === 'PRECONDITION_FAILED') return comparesWithStore;
@@ -86,7 +78,9 @@ export class CallPipeline {
     if (code === 'DISK_FULL' || code === 'DISK_FAILED') return !comparesWithStore;
     // The first attempt may still take effect. A plain write could then count twice, or undo a later one.
     if (code === 'TIMEOUT' || code === 'OUTCOME_UNKNOWN') return comparesWithStore;
-    return TEMPORARY_REFUSALS.has(code);
+    // The loaded data fills the memory, so waiting frees none.
+    if (code === 'MEMORY_FULL') return false;
+    return retryable && !ERROR_TABLE[code].mayHaveWritten;
   }
 
   #isFull(): boolean {

@@ -1,21 +1,14 @@
-import { setTimeout as pause } from 'node:timers/promises';
 import { type Connection, isUnanswered } from '../../src/client/connection.js';
 import type { DecommissionProgress } from '../../src/contract/schemas/lock-and-admin-replies.js';
-import { type ErrorCode, toRumeurError } from '../../src/model/base/errors.js';
+import { toRumeurError, type RumeurError } from '../../src/model/base/errors.js';
 import { type CommandModule, getRestArguments } from '../command.js';
 import { print, printDiagnostic } from '../output.js';
 import { CliSession } from '../session.js';
+import { retry, shouldRetryIdempotent } from '../../src/contract/retry.js';
 
 /** The command gives up when a step has failed with the same message for this long. */
 const MAX_STALL_MS = 60_000;
 const RETRY_MS = 250;
-/** A step is idempotent, so the command also retries after these errors, which are not `retryable`. */
-const RETRIED_ERRORS: readonly ErrorCode[] = [
-  'TIMEOUT',
-  'OUTCOME_UNKNOWN',
-  'QUORUM_NOT_REACHED',
-  'PEER_UNREACHABLE',
-];
 
 export const command: CommandModule = {
   usage: {
@@ -81,20 +74,17 @@ async function callUntilDone(
   options: { readonly dryRun?: true },
 ): Promise<DecommissionProgress> {
   /** When each error message first occurred. */
-  const seen = new Map<string, number>();
-  for (;;) {
-    try {
-      const { value } = await connection.call('decommission', peer, options);
-      return value;
-    } catch (thrown) {
-      if (isUnanswered(thrown)) throw thrown;
-      const error = toRumeurError(thrown);
-      const since = seen.get(error.message);
-      const isStalled = performance.now() - (since ?? Infinity) > MAX_STALL_MS;
-      if (isStalled || !(error.retryable || RETRIED_ERRORS.includes(error.code))) throw error;
-      if (since === undefined) printDiagnostic(`  retrying: ${error.message}`);
-      seen.set(error.message, since ?? performance.now());
-    }
-    await pause(RETRY_MS);
-  }
+  const firstSeenAt = new Map<string, number>();
+  const shouldRetry = (error: RumeurError): boolean => {
+    const { message } = error;
+    if (!shouldRetryIdempotent(error) || isUnanswered(error)) return false;
+    const since = firstSeenAt.get(message);
+    if (since !== undefined) return performance.now() - since <= MAX_STALL_MS;
+    printDiagnostic(`  retrying: ${message}`);
+    firstSeenAt.set(message, performance.now());
+    return true;
+  };
+  const request = () => connection.call('decommission', peer, options);
+  const { value } = await retry(request, { shouldRetry, delayMs: RETRY_MS });
+  return value;
 }

@@ -1,4 +1,4 @@
-import { LockSession } from '../../src/client/locks/lock-session.js';
+import { LockAcquisition } from '../../src/client/locks/lock-acquisition.js';
 import type { LockClient } from '../../src/client/locks/lock-client.js';
 import { LOCK_TTL_MS, lockedError } from '../../src/contract/lock-retry.js';
 import { type CommandModule, getArgument, getRestArguments, parseTtlOption } from '../command.js';
@@ -57,7 +57,7 @@ export const command: CommandModule = {
       renew: (id) => client.callWithin(replyMs, 'renewLock', name, { ...session.eventOptions(), id }),
       unlock: (id) => client.callWithin(replyMs, 'unlock', name, { ...session.eventOptions(), id }),
     };
-    const holder = new LockSession(locks, name, {
+    const holder = new LockAcquisition(locks, name, {
       ttlMs,
       timeoutMs,
       graceMs: Math.min(MAX_GRACE_MS, ttlMs / 5),

@@ -1,5 +1,5 @@
 import { getArgument, type CommandModule } from '../command.js';
-import { printStream } from '../reconnecting-stream.js';
+import { printStream } from '../print-stream.js';
 import { printDiagnostic, formatName } from '../output.js';
 
 export const command: CommandModule = {

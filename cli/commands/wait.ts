@@ -1,10 +1,11 @@
-import { setTimeout as pause } from 'node:timers/promises';
 import type { Status, SyncCheck } from '../../src/contract/schemas/status.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
 import type { CommandModule } from '../command.js';
 import { printDiagnostic, print } from '../output.js';
 import type { CliSession } from '../session.js';
+import { retry } from '../../src/contract/retry.js';
+import { pollUntil } from '../../src/contract/poll-until.js';
 
 /** Delay between two sync checks. */
 const PAUSE_MS = 200;
@@ -23,12 +24,15 @@ export const command: CommandModule = {
     const { timeoutMs } = session.options;
     const deadline = performance.now() + timeoutMs;
     const client = await connectBefore(session, deadline);
-    let check = await checkSyncBefore(client, deadline);
-    while (!check.inSync) {
-      if (performance.now() + PAUSE_MS > deadline) throw await buildTimeoutError(client, timeoutMs, check);
-      await pause(PAUSE_MS);
+    let check: SyncCheck = { inSync: false };
+    const isInSync = async (): Promise<boolean> => {
       check = await checkSyncBefore(client, deadline);
-    }
+      return check.inSync;
+    };
+    // The last check must start before the deadline.
+    const pollingMs = deadline - PAUSE_MS - performance.now();
+    const hasSynced = await pollUntil(isInSync, { intervalMs: PAUSE_MS, timeoutMs: pollingMs });
+    if (!hasSynced) throw await buildTimeoutError(client, timeoutMs, check);
     const { peers } = await fetchStatus(client);
     const disconnected = peers.filter(({ state }) => state !== 'connected').length;
     if (disconnected > 0) {
@@ -40,17 +44,15 @@ export const command: CommandModule = {
 };
 
 /** Retries until the deadline, because the peer may still be starting. */
-async function connectBefore(session: CliSession, deadline: number): Promise<Connection> {
-  for (let isFirst = true; ; isFirst = false) {
-    try {
-      return await session.connect();
-    } catch (error) {
-      const isUnreachable = error instanceof RumeurError && error.code === 'PEER_UNREACHABLE';
-      if (!isUnreachable || performance.now() + PAUSE_MS > deadline) throw error;
-      if (isFirst) printDiagnostic(`${error.message}; waiting for it`);
-      await pause(PAUSE_MS);
-    }
-  }
+function connectBefore(session: CliSession, deadline: number): Promise<Connection> {
+  let hasReported = false;
+  const shouldRetry = ({ code, message }: RumeurError): boolean => {
+    if (code !== 'PEER_UNREACHABLE') return false;
+    if (!hasReported) printDiagnostic(`${message}; waiting for it`);
+    hasReported = true;
+    return true;
+  };
+  return retry(() => session.connect(), { shouldRetry, delayMs: PAUSE_MS, deadline: deadline - PAUSE_MS });
 }
 
 /**

@@ -1,4 +1,4 @@
-import { printStream } from '../reconnecting-stream.js';
+import { printStream } from '../print-stream.js';
 import { getTextOption, type CommandModule } from '../command.js';
 import { printDiagnostic, warnIfPattern, formatName } from '../output.js';
 import { JsonText, renderJson } from '../../src/contract/value-codec.js';

@@ -2,10 +2,10 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { setTimeout as wait } from 'node:timers/promises';
 import { printDiagnostic } from '../output.js';
 import { FORCED_EXIT_CODE, handleInterrupts } from '../shutdown.js';
 import { DemoProcess, type ProcessOptions } from './peer-process.js';
+import { pollUntil } from '../../src/contract/poll-until.js';
 
 const POLL_MS = 50;
 
@@ -51,12 +51,8 @@ export class DemoCluster {
    * demo ends first.
    */
   async waitUntil(condition: () => boolean | Promise<boolean>, timeoutMs = Infinity): Promise<boolean> {
-    const deadline = performance.now() + timeoutMs;
-    while (!(await condition())) {
-      if (performance.now() > deadline) return false;
-      await wait(POLL_MS, undefined, { signal: this.signal });
-    }
-    return true;
+    const isMet = await pollUntil(condition, { intervalMs: POLL_MS, timeoutMs, signal: this.signal });
+    return isMet ?? false;
   }
 
   /** Ends the demo and prints the message on stderr. Later calls have no effect. */

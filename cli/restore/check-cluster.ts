@@ -1,5 +1,4 @@
 /* The checks of a restore that need the peer. They write nothing. */
-import { setTimeout as pause } from 'node:timers/promises';
 import { type BackupHeader, getDisplayName, listMissing } from '../../src/backup/format/header.js';
 import type { Connection } from '../../src/client/connection.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
@@ -9,6 +8,7 @@ import { isControlBucket } from '../../src/services/restore/control-state.js';
 import { printDiagnostic } from '../output.js';
 import type { RestorePlan } from './restore-plan.js';
 import type { RestoreCheck } from '../../src/contract/types/restore.js';
+import { pollUntil } from '../../src/contract/poll-until.js';
 
 const POLL_MS = 200;
 
@@ -135,14 +135,13 @@ export async function waitUntilCaughtUp(
   prefix: string | undefined,
   timeoutMs: number,
 ): Promise<void> {
-  const deadline = performance.now() + timeoutMs;
-  while (performance.now() < deadline) {
+  const checkAll = async () => {
     const checks = await Promise.all(buckets.map((bucket) => checkRange(client, { bucket, prefix })));
-    const unreachable = Math.max(...checks.map((check) => check.unreachable));
-    if (!checks.every(({ isCaughtUp }) => isCaughtUp)) {
-      await pause(POLL_MS);
-      continue;
-    }
+    return checks.every(({ isCaughtUp }) => isCaughtUp) ? checks : undefined;
+  };
+  const passed = await pollUntil(checkAll, { intervalMs: POLL_MS, timeoutMs });
+  if (passed) {
+    const unreachable = Math.max(...passed.map((check) => check.unreachable));
     if (unreachable > 0) {
       printDiagnostic(`unreachable peers: ${unreachable}; the restore cannot see writes that only they have`);
     }

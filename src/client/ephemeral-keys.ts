@@ -8,7 +8,7 @@
 import type { CallKind, CallSession, Invoker } from '../contract/invoker.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
-import { READ, WRITE } from './close-and-abort-guard.js';
+import { READ, WRITE } from './call-guard.js';
 import { isRecord } from './connection-errors.js';
 import type { ArgsOf, OperationName, ReplyOf } from '../contract/operations/operation-map.js';
 import { getItemKey } from '../model/base/sessions/session-state.js';

@@ -12,7 +12,7 @@ import { RumeurError } from '../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../model/base/ids.js';
 import { hashText } from '../model/base/session-token.js';
 import { selectRows } from '../model/base/sessions/session-state.js';
-import { CallGuard, type DatabaseSession, type Lifetime, READ, WRITE } from './close-and-abort-guard.js';
+import { CallGuard, type DatabaseSession, type Lifetime, READ, WRITE } from './call-guard.js';
 import { createLocks, type LockRequester } from './locks/locks.js';
 import type { KeyValueStore } from '../contract/database.js';
 import type { ReplyOf } from '../contract/operations/operation-map.js';

@@ -6,7 +6,7 @@ import { io } from 'socket.io-client';
 import { LIBRARY_HANDSHAKE, LIMITS_EVENT } from '../contract/client-handshake.js';
 import type { Database } from '../contract/database.js';
 import type { Invoker } from '../contract/invoker.js';
-import { CallGuard, Lifetime } from './close-and-abort-guard.js';
+import { CallGuard, Lifetime } from './call-guard.js';
 import { checkOptions, type ConnectOptions, resolveUrl } from './connect-options.js';
 import { Connection } from './connection.js';
 import { createDatabase, type LazyFeatures } from './create-database.js';

@@ -8,13 +8,13 @@ import { type LibraryLimits, LIMITS_EVENT } from '../contract/client-handshake.j
 import type { CallKind, Invoker, StreamSource } from '../contract/invoker.js';
 import type { ClusterIdentity } from '../contract/types/peer-report.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import { READ } from './close-and-abort-guard.js';
+import { READ } from './call-guard.js';
 import { type Connection, isUnanswered } from './connection.js';
 import { isPeerNotReady, isRecord } from './connection-errors.js';
 import { RemoteStreams } from './remote-streams.js';
 import { checkRequestSize } from './request-size.js';
 import type { PlainSession } from './sessions/plain-session.js';
-import { waitAtMost } from '../contract/abort.js';
+import { waitAtMost, sleep } from '../contract/abort.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../contract/operations/operation-map.js';
 
 /** Minimum time between two attempts to connect, in milliseconds. */
@@ -24,7 +24,7 @@ const CLOSE_GRACE_MS = 1_000;
 
 export class RemoteInvoker implements Invoker {
   /** The peer's limits on keys, values and messages. The peer sends them whenever the connection opens. */
-  limits: LibraryLimits = { keyBytes: 0, valueBytes: 0, valueDepth: 0, messageBytes: 0 };
+  limits!: LibraryLimits;
   readonly #connection: Connection;
   readonly #timeoutMs: number;
   readonly #session: PlainSession;
@@ -73,7 +73,7 @@ export class RemoteInvoker implements Invoker {
 
   async #dial(timeoutMs?: number): Promise<void> {
     const pauseMs = this.#dialledAt + REDIAL_INTERVAL_MS - performance.now();
-    if (pauseMs > 0) await new Promise((resolve) => setTimeout(resolve, pauseMs));
+    if (pauseMs > 0) await sleep(pauseMs);
     this.#dialledAt = performance.now();
     await this.#connection.open(timeoutMs);
     try {

@@ -5,6 +5,7 @@
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { toKeyText } from './records.js';
 import type { RecordKey, RejectedRecord, SinkRecord } from '../contract/connectors/sink.js';
+import { getBackoffMs } from '../model/base/backoff.js';
 
 const AMBIGUOUS_CODES: readonly unknown[] = ['TARGET_FAILED', 'TARGET_INVALID', 'CONNECTOR_LOOP'];
 /** The backoff for each held record. It limits the load on a failing target to 50 records per second. */
@@ -73,7 +74,7 @@ export class HeldRecords {
 
 /** When to deliver each dead letter with an ambiguous failure again. Each has its own exponential backoff. */
 export class RetrySchedule {
-  readonly #retries = new Map<string, { readonly key: RecordKey; delayMs: number; dueAt: number }>();
+  readonly #retries = new Map<string, { readonly key: RecordKey; failures: number; dueAt: number }>();
   #pausedUntil = 0;
 
   get isEmpty(): boolean {
@@ -89,7 +90,7 @@ export class RetrySchedule {
   add(key: RecordKey): void {
     if (this.#retries.has(toKeyText(key))) return;
     const dueAt = performance.now() + FIRST_RETRY_MS;
-    this.#retries.set(toKeyText(key), { key, delayMs: FIRST_RETRY_MS, dueAt });
+    this.#retries.set(toKeyText(key), { key, failures: 1, dueAt });
   }
 
   remove(key: RecordKey): void {
@@ -102,8 +103,8 @@ export class RetrySchedule {
     const due = [...this.#retries.values()].filter(({ dueAt }) => dueAt <= now);
     const taken = due.sort((a, b) => a.dueAt - b.dueAt).slice(0, limit);
     for (const retry of taken) {
-      retry.delayMs = Math.min(2 * retry.delayMs, MAX_RETRY_MS);
-      retry.dueAt = now + retry.delayMs;
+      retry.failures++;
+      retry.dueAt = now + getBackoffMs({ firstMs: FIRST_RETRY_MS, maxMs: MAX_RETRY_MS }, retry.failures);
     }
     return taken.map(({ key }) => key);
   }

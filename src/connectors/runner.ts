@@ -1,7 +1,6 @@
 /** Runs one connector while it holds the connector's lock. See docs/internals/connectors.md. */
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ExponentialBackoff, halfJitterGenerator } from 'cockatiel';
 import * as z from 'zod';
 import { unlessAborted, waitAtMost } from '../contract/abort.js';
 import type { Bucket, Database } from '../contract/database.js';
@@ -31,12 +30,10 @@ import {
   toStatusKey,
 } from './state-bucket.js';
 import { createChildController, TargetSession } from './target.js';
+import { addJitter } from '../contract/retry.js';
+import { getBackoffMs } from '../model/base/backoff.js';
 
-const BACKOFF = new ExponentialBackoff({
-  initialDelay: 100,
-  maxDelay: 10_000,
-  generator: halfJitterGenerator,
-});
+const BACKOFF = { firstMs: 100, maxMs: 10_000 };
 const MAX_RETRY_AFTER_MS = 3_600_000;
 const LOCK_RETRY_MS = 1000;
 /** The intervals between status updates: if the state has changed, if only counts have, and otherwise. */
@@ -170,7 +167,7 @@ class Runner {
   }
 
   async #repeatAttempts(): Promise<void> {
-    let backoff = BACKOFF.next();
+    let failures = 0;
     while (!this.#ending.signal.aborted) {
       const attempt = (this.#attempt = createChildController(this.#ending.signal));
       try {
@@ -178,11 +175,12 @@ class Runner {
       } catch (thrown) {
         if (attempt.signal.aborted) continue;
         const error = toRumeurError(thrown);
-        backoff = this.#monitor.failure ? backoff.next(undefined) : BACKOFF.next();
+        failures = this.#monitor.failure ? failures + 1 : 1;
+        const backoffMs = addJitter(getBackoffMs(BACKOFF, failures));
         this.#monitor.recordFailure(error);
         this.#isTargetFull = error.details?.['isFull'] === true;
         const retryAfterMs = Math.min(Number(error.details?.['retryAfterMs']) || 0, MAX_RETRY_AFTER_MS);
-        await pause(Math.max(backoff.duration, retryAfterMs), attempt.signal);
+        await pause(Math.max(backoffMs, retryAfterMs), attempt.signal);
       } finally {
         attempt.abort();
       }

@@ -54,6 +54,9 @@ export function unlessAborted<T>(signal: AbortSignal, start: () => Promise<T>): 
   });
 }
 
+/** For code that also runs in browsers, which lack `node:timers/promises`. */
+export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+
 /** Waits at most `ms` milliseconds for `work`, which must not reject. */
 export async function waitAtMost(work: Promise<unknown>, ms: number): Promise<void> {
   let timer: ReturnType<typeof setTimeout> | undefined;

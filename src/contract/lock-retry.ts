@@ -1,27 +1,17 @@
 /** Lock code shared by the peer and the client: the default TTL, the errors and the retry rule. */
-import { type ErrorCode, RumeurError } from '../model/base/errors.js';
+import { RumeurError } from '../model/base/errors.js';
+import { retry, shouldRetryIdempotent } from './retry.js';
 
 export const LOCK_TTL_MS = 10_000;
 
 const RETRY_DELAY_MS = 50;
-const NO_RESPONSE_CODES: readonly ErrorCode[] = ['OUTCOME_UNKNOWN', 'TIMEOUT', 'PEER_UNREACHABLE', 'CLOSED'];
 
 /**
  * Retries a lock request for as long as `isWanted` returns true, even across leader elections and peer
  * restarts. Retrying is safe because every attempt carries the same lock id.
  */
-export async function retryWhile<T>(request: () => Promise<T>, isWanted: () => boolean): Promise<T> {
-  for (;;) {
-    try {
-      return await request();
-    } catch (error) {
-      const isTransient =
-        error instanceof RumeurError && (error.retryable || NO_RESPONSE_CODES.includes(error.code));
-      if (isTransient && isWanted()) await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
-      if (!isTransient || !isWanted()) throw error;
-    }
-  }
-}
+export const retryWhile = <T>(request: () => Promise<T>, isWanted: () => boolean): Promise<T> =>
+  retry(request, { shouldRetry: shouldRetryIdempotent, delayMs: RETRY_DELAY_MS, isWanted });
 
 export const lockedError = (name: string): RumeurError =>
   new RumeurError('LOCKED', `the lock ${JSON.stringify(name)} is held by another client`, {

@@ -1,6 +1,6 @@
 /** Runs the connectors of a peer's config, and reads the status of all connectors. It is loaded on demand. */
 import type { Logger } from 'pino';
-import { CallGuard, Lifetime } from '../client/close-and-abort-guard.js';
+import { CallGuard, Lifetime } from '../client/call-guard.js';
 import type { Config } from '../config/config.js';
 import { type ConnectorDefinition, listConnectors, runConnector } from '../connectors/index.js';
 import { unlessAborted, waitAtMost } from '../contract/abort.js';

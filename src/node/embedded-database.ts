@@ -1,4 +1,4 @@
-import type { CallGuard } from '../client/close-and-abort-guard.js';
+import type { CallGuard } from '../client/call-guard.js';
 import { createDatabase } from '../client/create-database.js';
 import { requestLock } from '../client/locks/request-lock.js';
 import type { Database } from '../contract/database.js';

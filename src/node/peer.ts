@@ -1,7 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { traceCalls } from '../client/call-tracing.js';
-import { CallGuard, Lifetime } from '../client/close-and-abort-guard.js';
-import { createKeyReader } from '../client/key-value.js';
+import { CallGuard, Lifetime } from '../client/call-guard.js';
+import { createKeyReader } from '../client/key-value-store.js';
 import type { ConfigInput } from '../config/config.js';
 import { loadConfig } from '../config/load-config.js';
 import type { Database, KeyReader } from '../contract/database.js';

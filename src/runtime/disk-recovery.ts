@@ -1,4 +1,5 @@
 import type { RumeurError } from '../model/base/errors.js';
+import { getBackoffMs } from '../model/base/backoff.js';
 
 /** The next step in recovering a failed store. Steps run one at a time, and each has a `RecoveryOutcome`. */
 export type RecoveryAction =
@@ -144,7 +145,8 @@ export class DiskRecovery {
   #waitBefore(action: RecoveryAction): RecoveryAction {
     if (this.#attempts === 0) return this.#perform(action);
     const maxWaitMs = MAX_WAIT_MS[this.#isFull ? 'full' : 'failed'];
-    return this.#wait(Math.min(maxWaitMs, 1000 * 2 ** (this.#attempts - 1)), action);
+    const waitMs = getBackoffMs({ firstMs: 1000, maxMs: maxWaitMs }, this.#attempts);
+    return this.#wait(waitMs, action);
   }
 
   #wait(ms: number, action: RecoveryAction): RecoveryAction {

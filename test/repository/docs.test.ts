@@ -116,7 +116,7 @@ describe('docs/reference', () => {
   };
 
   test('gives a remedy for every error code', () => {
-    const rows = parseTableRows(readPage('docs/reference/errors.md'), 5);
+    const rows = parseTableRows(readPage('docs/reference/errors.md'), 6);
     expect(rows.map(([code = '']) => code.slice(1, -1))).toEqual(ERROR_CODES);
     expect(rows.filter((cells) => (cells.at(-1) ?? '').length < 10)).toEqual([]);
   });

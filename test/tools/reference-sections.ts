@@ -9,12 +9,12 @@ import { buildHelp } from '../../cli/command-parser-and-help.js';
 import { PROGRAM_NAME } from '../../cli/program-name.js';
 import { configJsonSchema } from '../../src/config/config.js';
 import type { Resource } from '../../src/contract/operation.js';
-import { ERROR_CODES, RumeurError } from '../../src/model/base/errors.js';
-import { HTTP_STATUSES } from '../../src/server/http/errors.js';
+import { ERROR_CODES } from '../../src/model/base/errors.js';
 import { COUNTERS, GAUGES } from '../../src/server/http/monitoring/metrics.js';
 import { buildEntries, type CallForm } from '../../src/server/spec/reference-page/entries.js';
 import { OPERATIONS } from '../../src/services/dispatcher.js';
 import { type MarkdownPage, readPages, ROOT, parseTableRows } from './markdown.js';
+import { ERROR_TABLE } from '../../src/model/base/error-table.js';
 
 const code = (text: string): string => (text === '' ? '' : `\`${text}\``);
 const fence = (language: string, text: string): string => `\`\`\`${language}\n${text.trim()}\n\`\`\``;
@@ -146,12 +146,13 @@ function renderParameters(transport: CallForm['name']): string {
 function renderErrors(page: MarkdownPage): string {
   const advice = new Map(parseTableRows(page, 2).map((cells) => [cells[0], cells.at(-1)]));
   return table(
-    ['Code', 'HTTP', 'Exit', 'Retryable', 'Cause and remedy'],
+    ['Code', 'HTTP', 'Exit', 'Retryable', 'May have written', 'Cause and remedy'],
     ERROR_CODES.map((name) => [
       code(name),
-      String(HTTP_STATUSES[name]),
+      String(ERROR_TABLE[name].httpStatus),
       String(getExitCode(name)),
-      new RumeurError(name, '').retryable ? 'yes' : 'no',
+      ERROR_TABLE[name].retryable ? 'yes' : 'no',
+      ERROR_TABLE[name].mayHaveWritten ? 'yes' : 'no',
       advice.get(code(name)) ?? '',
     ]),
   );

@@ -2,16 +2,15 @@
  * The `Invoker` of the cluster client. It sends each call to an endpoint of the pool, and retries the call
  * where that is safe. One deadline covers all waits and attempts of a call. See docs/guides/client.md.
  */
-import { ExponentialBackoff, halfJitterGenerator, type IBackoff } from 'cockatiel';
-import { waitAtMost } from '../../contract/abort.js';
+import { waitAtMost, sleep } from '../../contract/abort.js';
 import type { LibraryLimits, ReplayCondition } from '../../contract/client-handshake.js';
 import type { CallKind, CallSession, Invoker, StreamSource } from '../../contract/invoker.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { READ } from '../close-and-abort-guard.js';
+import { READ } from '../call-guard.js';
 import { checkRequestSize } from '../request-size.js';
 import { type CallGroup, CallOrder, createLatch } from './call-order.js';
 import { type CallRoute, describeCall, isAdminCall, isVisibleToStreams } from './call-route.js';
-import type { ClusterEndpoint } from './endpoint.js';
+import type { ClusterEndpoint } from './cluster-endpoint.js';
 import type { EndpointPool } from './endpoint-pool.js';
 import { ResumingStream, type StartedStream } from './resuming-stream.js';
 import {
@@ -24,13 +23,11 @@ import {
   toUnknownOutcome,
 } from './retry-rules.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
+import { addJitter } from '../../contract/retry.js';
+import { getBackoffMs } from '../../model/base/backoff.js';
 
 /** The pause after a call has failed at every endpoint that it may use. */
-const RETRY_BACKOFF = new ExponentialBackoff({
-  initialDelay: 25,
-  maxDelay: 400,
-  generator: halfJitterGenerator,
-});
+const RETRY_BACKOFF = { firstMs: 25, maxMs: 400 };
 /**
  * How long a session stays with the endpoint that has its writes, in milliseconds. During a partition, each
  * of its calls would otherwise wait first at an endpoint that is behind.
@@ -62,7 +59,8 @@ interface PendingCall<T> {
   failure?: { readonly error: RumeurError; readonly verdict: RetryVerdict };
   /** The endpoints that have failed since the last pause. */
   tried?: Set<ClusterEndpoint>;
-  backoff?: IBackoff<unknown>;
+  /** How often the call has failed at every endpoint that it may use. */
+  rounds?: number;
   mayBeApplied?: true;
   /** Set once the attempts are no longer confined to one store. */
   mayRunAnywhere?: true;
@@ -245,8 +243,9 @@ export class ClusterInvoker implements Invoker {
       return waitAtMost(this.#pool.whenChanged(), remainingMs);
     }
     if (call.failure?.verdict === 'elsewhere') throw call.failure.error;
-    const { duration } = (call.backoff = call.backoff?.next(undefined) ?? RETRY_BACKOFF.next());
-    await new Promise((resolve) => setTimeout(resolve, Math.min(duration, remainingMs)));
+    call.rounds = (call.rounds ?? 0) + 1;
+    const pauseMs = addJitter(getBackoffMs(RETRY_BACKOFF, call.rounds));
+    await sleep(Math.min(pauseMs, remainingMs));
     call.tried?.clear();
   }
 

@@ -19,7 +19,7 @@ import { Balancer } from './balancer.js';
 import { createLatch } from './call-order.js';
 import type { CallRoute } from './call-route.js';
 import { DEPARTED_AFTER_MS, listDialablePeers, MAX_DISCOVERED_ENDPOINTS } from './discovery.js';
-import { ClusterEndpoint, type EndpointHost } from './endpoint.js';
+import { ClusterEndpoint, type EndpointHost } from './cluster-endpoint.js';
 import {
   acceptsCalls,
   FROZEN_AFTER_MS,

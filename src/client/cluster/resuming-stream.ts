@@ -9,7 +9,7 @@ import { NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
 import { isRecord } from '../connection-errors.js';
 import { MAX_FEED_BUFFER_BYTES, measureItem } from '../remote-streams.js';
 import { createLatch } from './call-order.js';
-import type { ClusterEndpoint } from './endpoint.js';
+import type { ClusterEndpoint } from './cluster-endpoint.js';
 
 /** The errors that end a stream at one peer only. */
 const RESUMABLE: readonly ErrorCode[] = ['PEER_UNREACHABLE', 'DISK_FULL', 'DISK_FAILED'];

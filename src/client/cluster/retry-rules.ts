@@ -3,6 +3,7 @@ import { CONDITION_NOT_MET, NOT_STARTED } from '../../contract/client-handshake.
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { isUnanswered } from '../connection.js';
 import { type CallRoute, isAdminCall } from './call-route.js';
+import { ERROR_TABLE } from '../../model/base/error-table.js';
 
 /**
  * - `retry`: nothing was executed, and the cause is temporary. Retry until the deadline.
@@ -12,7 +13,7 @@ import { type CallRoute, isAdminCall } from './call-route.js';
  */
 export type RetryVerdict = 'retry' | 'elsewhere' | 'unknown' | 'fail';
 
-/** The codes that prove that a peer did not execute a write, provided that the write has only one step. */
+/** Where to repeat a call that a peer refused. `ERROR_TABLE` confirms that these codes wrote nothing. */
 const NOT_EXECUTED: Partial<Record<ErrorCode, RetryVerdict>> = {
   NOT_LEADER: 'retry',
   KEY_LOCKED: 'retry',
@@ -24,12 +25,6 @@ const NOT_EXECUTED: Partial<Record<ErrorCode, RetryVerdict>> = {
   CLOCK_DRIFT: 'elsewhere',
   READ_ONLY: 'elsewhere',
 };
-
-/**
- * The failures of a peer's store or code. A write that fails with one of them may already have reached the
- * disk or another peer, so only reads are retried.
- */
-const PEER_FAULTS: ReadonlySet<ErrorCode> = new Set(['DISK_FULL', 'DISK_FAILED', 'IN_USE', 'INTERNAL']);
 
 /** The rejections that an idempotency record stores, or that prove that the write was applied. */
 const DEFINITE_OUTCOMES: ReadonlySet<ErrorCode> = new Set([
@@ -51,7 +46,7 @@ export const isConditionNotMet = (error: RumeurError): boolean =>
   error.details?.['reason'] === CONDITION_NOT_MET.reason;
 
 export function classifyError(error: RumeurError, route: CallRoute, isLeaderBucket: boolean): RetryVerdict {
-  const { code } = error;
+  const { code, retryable } = error;
   if (isNotStarted(error)) return 'retry';
   if (code === 'SESSION_BEHIND') return 'elsewhere';
   // The role of the peer forbids the call, not the caller's token.
@@ -63,7 +58,9 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
   if (isAdminCall(route)) return 'fail';
   if (!route.isWrite) {
     if (code === 'TIMEOUT') return 'retry';
-    if (PEER_FAULTS.has(code)) return 'elsewhere';
+    // A fault of one peer's store or code leaves a write in doubt, but a read can go to another peer.
+    const isStoreFault = retryable && ERROR_TABLE[code].mayHaveWritten === true;
+    if (isStoreFault || code === 'INTERNAL') return 'elsewhere';
     return NOT_EXECUTED[code] ?? 'fail';
   }
   // These writes can fail after their first step: a bulk delete, a delete of a set, and a wait for `acks`.

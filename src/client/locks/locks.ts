@@ -1,5 +1,5 @@
 import type { Locks } from '../../contract/database.js';
-import { type CallGuard, READ, WRITE } from '../close-and-abort-guard.js';
+import { type CallGuard, READ, WRITE } from '../call-guard.js';
 import type { requestLock } from './request-lock.js';
 
 /** `requestLock`, or a function that loads it first. */

@@ -2,10 +2,10 @@ import { describeType } from '../../contract/json-validation.js';
 import type { Lock, LockOptions } from '../../contract/types/locks.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { getAbortSignal } from '../../contract/abort.js';
-import { type CallGuard, WRITE } from '../close-and-abort-guard.js';
+import { type CallGuard, WRITE } from '../call-guard.js';
 import { isRecord } from '../connection-errors.js';
 import type { LockClient } from './lock-client.js';
-import { LockSession } from './lock-session.js';
+import { LockAcquisition } from './lock-acquisition.js';
 
 /**
  * How long to keep retrying a request. The limit applies to releasing a lock, and to acquiring a lock when
@@ -32,7 +32,7 @@ export async function requestLock(
     renew: (id) => guard.call(WRITE, 'renewLock', [name], { bucket }, undefined, { id }),
     unlock: (id) => guard.call(WRITE, 'unlock', [name], { bucket }, undefined, { id }),
   };
-  const session = new LockSession(client, name, options);
+  const session = new LockAcquisition(client, name, options);
   const removeListener = guard.lifetime.onClose(() => session.close());
   return session.hold(callback as (lock: Lock | null) => unknown).finally(removeListener);
 }

@@ -1,7 +1,7 @@
 import { encodeValue } from '../../contract/key-value-validation.js';
 import type { AtomicOperation } from '../../contract/types/transaction-builders.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { type CallGuard, WRITE } from '../close-and-abort-guard.js';
+import { type CallGuard, WRITE } from '../call-guard.js';
 import { discardLoads } from '../get-or-set.js';
 import type { TransactionItem } from '../../contract/types/transactions.js';
 

@@ -5,14 +5,15 @@
 import { describeType } from '../../contract/json-validation.js';
 import type { Transaction } from '../../contract/types/transaction-builders.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
-import { type CallGuard, READ, WRITE } from '../close-and-abort-guard.js';
+import { type CallGuard, READ, WRITE } from '../call-guard.js';
 import { discardLoads } from '../get-or-set.js';
 import { checkOptionNames, type RunItems, TransactionRun } from './transaction-run.js';
+import { sleep } from '../../contract/abort.js';
+import { getBackoffMs } from '../../model/base/backoff.js';
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 /** The pause after a conflict is random. Its upper bound doubles with each run, between these limits. */
-const MIN_BACKOFF_MS = 5;
-const MAX_BACKOFF_MS = 250;
+const CONFLICT_BACKOFF = { firstMs: 5, maxMs: 250 };
 const CONFLICT_CODES: readonly ErrorCode[] = ['KEY_LOCKED', 'TRANSACTION_ABORTED'];
 
 /** Implements `Database.transaction`. */
@@ -40,9 +41,9 @@ export function runTransaction<T>(
         if (outcome.status === 'rejected') throw outcome.reason;
         return outcome.value;
       }
-      const pauseMs = Math.random() * Math.min(MAX_BACKOFF_MS, MIN_BACKOFF_MS * 2 ** (runs - 1));
+      const pauseMs = Math.random() * getBackoffMs(CONFLICT_BACKOFF, runs);
       if (performance.now() + pauseMs >= deadline) throw createTimeoutError(runs, conflict);
-      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+      await sleep(pauseMs);
       signal?.throwIfAborted();
       guard.lifetime.check();
     }

@@ -5,7 +5,7 @@ import { MAX_LIST } from '../../contract/limits.js';
 import type { Transaction } from '../../contract/types/transaction-builders.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
-import { type CallGuard, READ } from '../close-and-abort-guard.js';
+import { type CallGuard, READ } from '../call-guard.js';
 import { isRecord } from '../connection-errors.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
 

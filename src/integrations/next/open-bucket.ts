@@ -1,7 +1,7 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Bucket, Database } from '../../contract/database.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { NextCacheSource } from './cache-store.js';
+import { pollUntil } from '../../contract/poll-until.js';
 
 const POLL_MS = 100;
 
@@ -20,7 +20,7 @@ export async function openDatabase(source: NextCacheSource): Promise<Database> {
  * Otherwise a new server would return pages that all other servers have already replaced.
  */
 export async function openBucket(db: Database, name: string): Promise<Bucket<unknown>> {
-  while (!(await isReady(db))) await sleep(POLL_MS);
+  await pollUntil(() => isReady(db), { intervalMs: POLL_MS });
   return db.bucket<unknown>(name);
 }
 

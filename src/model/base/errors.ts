@@ -1,92 +1,8 @@
-/**
- * All error codes used by the CLI, the Socket.IO events and the library. The codes are a stable part of the
- * public API, but the messages may change.
- */
-export const ERROR_CODES = [
-  'ARGUMENT_INVALID',
-  'EVENT_UNKNOWN',
-  'KEY_EMPTY',
-  'KEY_INVALID',
-  'KEY_TOO_LONG',
-  'VALUE_INVALID',
-  'VALUE_TOO_LARGE',
-  'BATCH_TOO_LARGE',
-  'NOT_FOUND',
-  'EXISTS',
-  'PRECONDITION_FAILED',
-  'UNSUPPORTED_BY_POLICY',
-  'SECURITY_DISABLED',
-  'INVALID_STATE',
-  'BUCKET_UNKNOWN',
-  'BUCKET_EXISTS',
-  'BUCKET_CONFLICT',
-  'BUCKET_UNAVAILABLE',
-  'CROSS_SHARD',
-  'PEER_UNREACHABLE',
-  'CLOSED',
-  'PEER_REFUSED',
-  'CLUSTER_MISMATCH',
-  'PROTOCOL_MISMATCH',
-  'CLOCK_DRIFT',
-  'READ_ONLY',
-  'DISK_FULL',
-  'DISK_FAILED',
-  'MEMORY_FULL',
-  'OVERLOADED',
-  'RATE_LIMITED',
-  'IDEMPOTENCY_LIMIT',
-  'WATCH_OVERFLOW',
-  'CURSOR_EXPIRED',
-  'MESSAGES_LOST',
-  'QUORUM_NOT_REACHED',
-  'NOT_LEADER',
-  'OUTCOME_UNKNOWN',
-  'CONFIG_CHANGE_IN_PROGRESS',
-  'CATCHING_UP',
-  'SESSION_BEHIND',
-  'SESSION_INVALID',
-  'LOCKED',
-  'LOCK_LOST',
-  'KEY_LOCKED',
-  'TRANSACTION_ABORTED',
-  'TIMEOUT',
-  'UNAUTHENTICATED',
-  'FORBIDDEN',
-  'BACKUP_INVALID',
-  'BACKUP_TARGET_FAILED',
-  'CONNECTOR_FENCED',
-  'CONNECTOR_LOOP',
-  'DRIVER_MISSING',
-  'TARGET_FAILED',
-  'TARGET_INVALID',
-  'RECORD_REJECTED',
-  'TRANSFORM_FAILED',
-  'DEAD_LETTERS_FULL',
-  'CONFIG_INVALID',
-  'IN_USE',
-  'INTERNAL',
-] as const;
+import { ERROR_TABLE, type ErrorCode } from './error-table.js';
 
-/** A stable error code. docs/reference/errors.md explains how to handle each code. */
-export type ErrorCode = (typeof ERROR_CODES)[number];
+export type { ErrorCode };
 
-/** Temporary failures: the same request may succeed later. */
-const RETRYABLE: ReadonlySet<ErrorCode> = new Set([
-  'OVERLOADED',
-  'RATE_LIMITED',
-  'IDEMPOTENCY_LIMIT',
-  'DISK_FULL',
-  'DISK_FAILED',
-  'MEMORY_FULL',
-  'IN_USE',
-  'NOT_LEADER',
-  'CONFIG_CHANGE_IN_PROGRESS',
-  'CATCHING_UP',
-  'SESSION_BEHIND',
-  'BUCKET_UNAVAILABLE',
-  'KEY_LOCKED',
-  'TRANSACTION_ABORTED',
-]);
+export const ERROR_CODES = Object.keys(ERROR_TABLE) as readonly ErrorCode[];
 
 /** An error as it is sent to a remote client. `hint` suggests a fix. */
 export interface ErrorBody {
@@ -118,25 +34,20 @@ export class RumeurError extends Error {
     this.details = options.details;
   }
 
-  /**
-   * Whether the same request may succeed later. True for `OVERLOADED`, `RATE_LIMITED`,
-   * `IDEMPOTENCY_LIMIT`, `DISK_FULL`, `DISK_FAILED`, `MEMORY_FULL`, `IN_USE`, `NOT_LEADER`,
-   * `CONFIG_CHANGE_IN_PROGRESS`, `CATCHING_UP`, `SESSION_BEHIND`, `BUCKET_UNAVAILABLE`, `KEY_LOCKED`,
-   * `TRANSACTION_ABORTED`.
-   */
+  /** Whether the same request may succeed later. docs/reference/errors.md lists the retryable codes. */
   get retryable(): boolean {
-    return RETRYABLE.has(this.code);
+    // JavaScript code, such as a custom sink, can create an error with a code of its own.
+    return this.code in ERROR_TABLE && ERROR_TABLE[this.code].retryable === true;
   }
 
   /** Serialises the error for a remote client. The code `CLOSED` is sent as `PEER_UNREACHABLE`. */
   toBody(): ErrorBody {
-    return {
-      code: this.code === 'CLOSED' ? 'PEER_UNREACHABLE' : this.code,
-      message: this.message,
-      ...(this.hint === undefined ? {} : { hint: this.hint }),
-      ...(this.retryable ? { retryable: true } : {}),
-      ...(this.details ? { details: this.details } : {}),
-    };
+    const code = this.code === 'CLOSED' ? 'PEER_UNREACHABLE' : this.code;
+    const body: ErrorBody = { code, message: this.message };
+    if (this.hint !== undefined) body.hint = this.hint;
+    if (this.retryable) body.retryable = true;
+    if (this.details) body.details = this.details;
+    return body;
   }
 }
 

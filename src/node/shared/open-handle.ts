@@ -6,7 +6,7 @@
  * clients therefore lives on `globalThis`, and a client may come from another copy.
  */
 import process from 'node:process';
-import { CallGuard, Lifetime } from '../../client/close-and-abort-guard.js';
+import { CallGuard, Lifetime } from '../../client/call-guard.js';
 import { checkOptions } from '../../client/connect-options.js';
 import type { Config, ConfigInput } from '../../config/config.js';
 import type { Database } from '../../contract/database.js';

@@ -12,11 +12,12 @@ import type { DirectoryLock } from '../../storage/lock/directory-lock.js';
 import { SharedPeerOwner, watchOwner } from './shared-peer-owner.js';
 import { digestConfig, findMismatch } from './shared-config.js';
 import { type OwnerRecord, SharedDirectory } from './shared-directory.js';
+import { getBackoffMs } from '../../model/base/backoff.js';
 
 /** How often a process asks an owner that is starting or stopping. */
 const POLL_MS = 25;
 /** The pause after a failed takeover doubles up to this limit, because each attempt may load the whole store. */
-const MAX_RETRY_MS = 2_000;
+const RETRY_BACKOFF = { firstMs: POLL_MS, maxMs: 2_000 };
 
 export interface OwnerElectionOptions {
   /** How long an owner may be silent, in milliseconds. */
@@ -82,7 +83,7 @@ export class OwnerElection {
   /** Tries until there is an owner or this process leaves. */
   async #replaceOwner(): Promise<void> {
     const { signal } = this.#leaving;
-    for (let pauseMs = POLL_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_RETRY_MS)) {
+    for (let failures = 1; ; failures++) {
       const outcome = await this.#elect().catch(toRumeurError);
       if (signal.aborted) return;
       if (!(outcome instanceof RumeurError)) {
@@ -90,6 +91,7 @@ export class OwnerElection {
         return;
       }
       this.#reportFailure(outcome);
+      const pauseMs = getBackoffMs(RETRY_BACKOFF, failures);
       await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
     }
   }

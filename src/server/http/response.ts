@@ -5,9 +5,10 @@ import type { Role } from '../../model/consensus/leadership.js';
 import { JsonText, renderJson } from '../../contract/value-codec.js';
 import type { OperationSpec, Reply } from '../../contract/operation.js';
 import { getPathArgumentName } from './request.js';
-import { toHttpError, HTTP_STATUSES } from './errors.js';
+import { toHttpError } from './errors.js';
 import { matchesEtag } from './etag.js';
 import { UnsupportedRequest } from './request-encoding-checks.js';
+import { ERROR_TABLE } from '../../model/base/error-table.js';
 
 const JSON_TYPE = 'application/json; charset=utf-8';
 const BYTES_TYPE = 'application/octet-stream';
@@ -33,7 +34,7 @@ function sendText(
 }
 
 export function sendError(reply: FastifyReply, error: RumeurError, more: object = {}): FastifyReply {
-  const status = error instanceof UnsupportedRequest ? error.status : HTTP_STATUSES[error.code];
+  const status = error instanceof UnsupportedRequest ? error.status : ERROR_TABLE[error.code].httpStatus;
   if (error instanceof UnsupportedRequest) reply.headers(error.headers);
   if (error.code === 'UNAUTHENTICATED') reply.header('www-authenticate', 'Bearer');
   if (error.retryable) reply.header('retry-after', '1');

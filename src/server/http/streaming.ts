@@ -13,9 +13,10 @@ import {
 } from '../../contract/types/watch-and-topic-events.js';
 import { checkKeyPart, checkKey } from '../../contract/key-value-validation.js';
 import { type RequestParts, parseQuery } from './request.js';
-import { HTTP_STATUSES, normalizeError, toHttpError } from './errors.js';
+import { normalizeError, toHttpError } from './errors.js';
 import { readSessionHeader } from './session-header.js';
 import { StreamBuffer } from '../../contract/stream-buffer.js';
+import { ERROR_TABLE } from '../../model/base/error-table.js';
 
 export const NDJSON = 'application/x-ndjson';
 const SSE = 'text/event-stream';
@@ -44,7 +45,7 @@ export async function sendChanges(
   const isReconnect = isSse && request.headers['last-event-id'] !== undefined;
   const texts = await openChanges(base, operation, request, reply).catch((thrown: unknown) => {
     const error = normalizeError(thrown);
-    if (!isReconnect || HTTP_STATUSES[error.code] !== SERVICE_UNAVAILABLE) throw thrown;
+    if (!isReconnect || ERROR_TABLE[error.code].httpStatus !== SERVICE_UNAVAILABLE) throw thrown;
     // An `EventSource` gives up after an error status, but reconnects after a stream that ends.
     return Readable.from([`: ${error.code}\n\n`]);
   });

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { MAX_LINK_WAIT_MS } from '../../contract/limits.js';
 import { waitAtMost } from '../../contract/abort.js';
 import { quote } from '../../contract/did-you-mean.js';
@@ -19,6 +18,7 @@ import { PeerRemoval, type VoterReplacer } from './peer-removal.js';
 import { type Survey, takeSurvey } from './survey.js';
 import { resolvePeerTarget } from './peer-target.js';
 import { toBucketComparison } from './bucket-comparison.js';
+import { pollUntil } from '../../contract/poll-until.js';
 
 /**
  * The maximum number of comparison rounds in one `checkSync` call. A round is repeated only while writes are
@@ -86,14 +86,15 @@ export class ClusterService {
   /** Waits for the first attempt to link to an address that `addPeer` has just added. */
   async waitForLink(url: string): Promise<LinkOutcome> {
     const canonical = parseAddedPeer(url);
-    const deadline = performance.now() + MAX_LINK_WAIT_MS;
-    while (performance.now() < deadline) {
+    const findOutcome = (): LinkOutcome | undefined => {
       if (this.#engine.closedError) throw this.#engine.closedError;
-      const outcome = this.#engine.inspector.linkOutcome(canonical);
-      if (outcome) return outcome;
-      await sleep(LINK_CHECK_INTERVAL_MS);
-    }
-    return { connected: false };
+      return this.#engine.inspector.linkOutcome(canonical);
+    };
+    const outcome = await pollUntil(findOutcome, {
+      intervalMs: LINK_CHECK_INTERVAL_MS,
+      timeoutMs: MAX_LINK_WAIT_MS,
+    });
+    return outcome ?? { connected: false };
   }
 
   /** @throws `SECURITY_DISABLED`, `ARGUMENT_INVALID` */

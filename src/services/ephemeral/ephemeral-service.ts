@@ -1,6 +1,6 @@
 import { waitAtMost } from '../../contract/abort.js';
 import { copyString } from '../../model/base/bytes.js';
-import { type ErrorCode, RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { TableRegistry } from '../../model/base/table-size-metrics.js';
@@ -27,6 +27,7 @@ import { parseStoredName } from '../../model/placement/stored-names.js';
 import { dotFromText } from '../../model/vector/dot.js';
 import { type KeyClaim, RemoteKeys } from './remote-keys.js';
 import { createRecoveringError } from '../kv/reads/reader-provider.js';
+import { ERROR_TABLE } from '../../model/base/error-table.js';
 
 /** The maximum number of ephemeral keys that one peer hosts. */
 const MAX_HOSTED_KEYS = 100_000;
@@ -34,13 +35,6 @@ const MAX_HOSTED_KEYS = 100_000;
 const MAX_SILENCE_MS = 3_600_000;
 /** How long a closing peer waits for its releases. */
 const CLOSE_TIMEOUT_MS = 5_000;
-/** After these errors of a forwarded write, the key may exist. */
-const MAY_HAVE_WRITTEN: readonly ErrorCode[] = [
-  'PEER_UNREACHABLE',
-  'CLOSED',
-  'QUORUM_NOT_REACHED',
-  'OUTCOME_UNKNOWN',
-];
 
 /**
  * Tracks the ephemeral keys in the store (see `model/ephemeral-keys.ts`). It hides and shows them as their
@@ -193,7 +187,8 @@ export class EphemeralService implements EngineListener {
         this.remoteKeys.add(owner, bucket, key, (reply.value as { version?: string }).version);
         return reply;
       } catch (thrown) {
-        if (MAY_HAVE_WRITTEN.includes(toRumeurError(thrown).code)) this.remoteKeys.add(owner, bucket, key);
+        const { code } = toRumeurError(thrown);
+        if (ERROR_TABLE[code].mayHaveWritten) this.remoteKeys.add(owner, bucket, key);
         throw thrown;
       }
     });

@@ -3,7 +3,6 @@
  * it and performs the first of them, so the caller can repeat the call after any interruption. All checks are
  * part of the planning, so a dry run fails whenever the command would be refused.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Config } from '../../config/config.js';
 import { waitAtMost } from '../../contract/abort.js';
 import type { DecommissionProgress } from '../../contract/schemas/lock-and-admin-replies.js';
@@ -30,6 +29,7 @@ import { type DecommissionStep, MAX_STEP_WAIT_MS } from './decommission-step.js'
 import { recordDeparture } from '../sessions/departures.js';
 import { handOver } from './handover.js';
 import { planVoterChanges } from './voter-changes.js';
+import { pollUntil } from '../../contract/poll-until.js';
 
 const POLL_MS = 50;
 const EVICT_STEP = 'evict it from the cluster';
@@ -110,8 +110,10 @@ const listOwnShards = ({ placement }: Engine): BucketName[] =>
 
 async function moveShards(engine: Engine, { name }: NamedPeer): Promise<void> {
   engine.enqueue({ kind: 'vacate' });
-  const deadline = performance.now() + MAX_STEP_WAIT_MS;
-  while (listOwnShards(engine).length > 0 && performance.now() < deadline) await sleep(POLL_MS);
+  await pollUntil(() => listOwnShards(engine).length === 0, {
+    intervalMs: POLL_MS,
+    timeoutMs: MAX_STEP_WAIT_MS,
+  });
   const { length } = listOwnShards(engine);
   if (length === 0) return;
   throw new RumeurError('CATCHING_UP', `${name} still holds ${length} ${length === 1 ? 'shard' : 'shards'}`, {

@@ -1,5 +1,4 @@
 /** Plans the replacement of a peer as a voter, in all leader buckets of the cluster. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { waitAtMost } from '../../contract/abort.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
@@ -11,6 +10,7 @@ import type { Caller } from '../define-operation.js';
 import { findOperation } from '../dispatcher.js';
 import { callHolder } from '../placement/peer-operation.js';
 import { type DecommissionStep, MAX_STEP_WAIT_MS } from './decommission-step.js';
+import { retry } from '../../contract/retry.js';
 
 /** How long an eviction waits for its voter changes. That is enough for an election. */
 const MAX_EVICTION_WAIT_MS = 4_000;
@@ -60,15 +60,11 @@ export async function replaceEvictedVoter(context: VoterChangeContext): Promise<
 
 async function changeWithRetries(context: VoterChangeContext, stored: BucketName): Promise<void> {
   const deadline = performance.now() + MAX_EVICTION_WAIT_MS;
-  for (;;) {
-    try {
-      for (const step of await planChange(context, stored)) await step.run();
-      return;
-    } catch (thrown) {
-      if (!toRumeurError(thrown).retryable || performance.now() >= deadline) throw thrown;
-    }
-    await sleep(RETRY_MS);
-  }
+  const change = async (): Promise<void> => {
+    const steps = await planChange(context, stored);
+    for (const step of steps) await step.run();
+  };
+  await retry(change, { shouldRetry: (error) => error.retryable, delayMs: RETRY_MS, deadline });
 }
 
 function checkQuorum(survey: Survey, stored: BucketName, report: Leadership): void {

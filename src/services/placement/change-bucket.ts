@@ -1,5 +1,4 @@
 /** Creates, updates and deletes buckets. This module is loaded on first use. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { invalidArgument } from '../../contract/parameter-builders.js';
 import type { BucketDetails, BucketIdentity } from '../../contract/schemas/buckets.js';
 import type {
@@ -18,6 +17,7 @@ import type { Services } from '../services.js';
 import { checkSealable, sealBucket } from '../transactions/seal-bucket.js';
 import { type StepService, withoutConnection } from '../transactions/send-step.js';
 import { identifyBucket, isAvailable } from './describe-bucket.js';
+import { pollUntil } from '../../contract/poll-until.js';
 
 const DEFAULT_VOTERS = 3;
 /** How long `createBucket` waits until the bucket is usable through this peer, in milliseconds. */
@@ -62,8 +62,8 @@ export async function createBucket(
   const { definition } = await engine.request({ kind: 'changeBucket', change });
   const qualified = toQualifiedName(definition);
   await waitUntilUsable(caller, qualified, usesConsensus);
-  const deadline = performance.now() + MAX_HOLDER_WAIT_MS;
-  while (hasJoiningHolder(placement.show(qualified)) && performance.now() < deadline) await sleep(POLL_MS);
+  const isSettled = (): boolean => !hasJoiningHolder(placement.show(qualified));
+  await pollUntil(isSettled, { intervalMs: POLL_MS, timeoutMs: MAX_HOLDER_WAIT_MS });
   return placement.show(qualified);
 }
 
@@ -77,27 +77,27 @@ async function waitUntilUsable(
   hasLeader: boolean,
 ): Promise<void> {
   const { engine, placement } = caller.services;
-  const deadline = performance.now() + MAX_USABLE_WAIT_MS;
   const options = { bucket, limit: 1, ...(hasLeader && { consistency: 'linearizable' as const }) };
-  for (;;) {
+  let lastError: RumeurError | undefined;
+  const isUsable = async (): Promise<boolean> => {
     const isServed = placement.show(bucket).placement.every(({ holders }) => holders.some(isAvailable));
     try {
       await LIST_KEYS.run(caller, [], options);
-      return;
+      return true;
     } catch (thrown) {
       const error = engine.closedError ?? toRumeurError(thrown);
       // The bucket is served, but with discovery off this peer may never get a link to a holder.
-      if (isServed && error.code === 'BUCKET_UNAVAILABLE') return;
+      if (isServed && error.code === 'BUCKET_UNAVAILABLE') return true;
       if (!error.retryable && error.code !== 'TIMEOUT') throw error;
-      if (performance.now() > deadline) {
-        throw new RumeurError('TIMEOUT', `bucket '${bucket}' was created, but is not usable yet`, {
-          hint: `${error.message}; \`bucket show\` lists its holders`,
-          cause: error,
-        });
-      }
+      lastError = error;
+      return false;
     }
-    await sleep(POLL_MS);
-  }
+  };
+  if (await pollUntil(isUsable, { intervalMs: POLL_MS, timeoutMs: MAX_USABLE_WAIT_MS })) return;
+  throw new RumeurError('TIMEOUT', `bucket '${bucket}' was created, but is not usable yet`, {
+    hint: `${lastError?.message}; \`bucket show\` lists its holders`,
+    cause: lastError,
+  });
 }
 
 export async function updateBucket(

@@ -1,35 +1,16 @@
 import { type Stamp, stampMillis } from '../../model/timestamp.js';
 import type { LatencyStats, Percentiles } from '../../contract/schemas/status.js';
 import { type ErrorCode, toRumeurError } from '../../model/base/errors.js';
+import { ERROR_TABLE } from '../../model/base/error-table.js';
 
-/** The errors that count as failures in the success rate. Client errors and `NOT_LEADER` are not counted. */
-export const PEER_FAULTS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
-  'PEER_UNREACHABLE',
-  'BUCKET_UNAVAILABLE',
-  'CLOSED',
-  'PEER_REFUSED',
-  'CLUSTER_MISMATCH',
-  'PROTOCOL_MISMATCH',
-  'CLOCK_DRIFT',
-  'READ_ONLY',
-  'DISK_FULL',
-  'DISK_FAILED',
-  'BACKUP_TARGET_FAILED',
-  'DRIVER_MISSING',
-  'TARGET_FAILED',
-  'TARGET_INVALID',
-  'MEMORY_FULL',
-  'OVERLOADED',
-  'WATCH_OVERFLOW',
-  'OUTCOME_UNKNOWN',
-  'CONFIG_CHANGE_IN_PROGRESS',
-  'CATCHING_UP',
-  'SESSION_BEHIND',
-  'TIMEOUT',
-  'CONFIG_INVALID',
-  'IN_USE',
-  'INTERNAL',
-]);
+const MIN_SERVER_ERROR_STATUS = 500;
+
+/** Whether an error counts as a failure in the success rate. The errors of a caller do not. */
+export function isPeerFault(code: ErrorCode): boolean {
+  // A healthy follower redirects the caller with this code.
+  if (code === 'NOT_LEADER') return false;
+  return ERROR_TABLE[code].httpStatus >= MIN_SERVER_ERROR_STATUS;
+}
 
 /** Records the latency of local writes and of replication. */
 export class LatencyTracker {
@@ -54,7 +35,7 @@ export class LatencyTracker {
     const startedAt = performance.now();
     const record = (): void => this.#writes.add(performance.now() - startedAt, count);
     write.then(record, (error: unknown) =>
-      PEER_FAULTS.has(toRumeurError(error).code) ? this.#writes.fail(count) : record(),
+      isPeerFault(toRumeurError(error).code) ? this.#writes.fail(count) : record(),
     );
     return write;
   }

@@ -2,16 +2,16 @@
  * Prepares a leader bucket for its deletion (rule "seal before delete" in docs/internals/transactions.md).
  * The steps go to the bucket's leader, so the result is the same at every peer.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { Caller } from '../define-operation.js';
 import { sendStep, type StepService } from './send-step.js';
+import { pollUntil } from '../../contract/poll-until.js';
 
 /** How long each of the two phases waits. That is enough for an election, or for recovery. */
 const MAX_WAIT_MS = 5_000;
-const POLL_MS = 25;
+const POLLING = { intervalMs: 25, timeoutMs: MAX_WAIT_MS };
 const FORCE_HINT =
   '`--force` deletes the bucket anyway, and may leave half of a transaction in other buckets';
 
@@ -20,17 +20,22 @@ const FORCE_HINT =
  * @throws `INVALID_STATE`
  */
 export async function checkSealable(caller: Caller<StepService>, bucket: BucketName): Promise<void> {
-  const deadline = performance.now() + MAX_WAIT_MS;
+  let failure: RumeurError | undefined;
   let awaited: readonly string[] | undefined;
-  for (;;) {
+  const isApplied = async (): Promise<boolean> => {
     const reply = await sendSeal(caller, bucket, { dryRun: true });
-    if (!(reply instanceof RumeurError)) awaited = awaited?.filter((id) => reply.includes(id)) ?? reply;
-    if (awaited?.length === 0) return;
-    if (performance.now() >= deadline) {
-      throw reply instanceof RumeurError ? createNoLeaderError(bucket, reply) : createUnappliedError(bucket);
+    if (reply instanceof RumeurError) {
+      failure = reply;
+      return false;
     }
-    await sleep(POLL_MS);
-  }
+    failure = undefined;
+    // Only the decisions of the first reply count, because a busy bucket always has newer ones.
+    awaited ??= reply;
+    awaited = awaited.filter((id) => reply.includes(id));
+    return awaited.length === 0;
+  };
+  if (await pollUntil(isApplied, POLLING)) return;
+  throw failure ? createNoLeaderError(bucket, failure) : createUnappliedError(bucket);
 }
 
 /**
@@ -38,14 +43,16 @@ export async function checkSealable(caller: Caller<StepService>, bucket: BucketN
  * @throws `INVALID_STATE`, `OUTCOME_UNKNOWN`
  */
 export async function sealBucket(caller: Caller<StepService>, bucket: BucketName): Promise<void> {
-  const deadline = performance.now() + MAX_WAIT_MS;
   let failure: RumeurError | undefined;
-  do {
+  const trySeal = async (): Promise<boolean> => {
     const reply = await sendSeal(caller, bucket, { dryRun: false });
-    if (reply instanceof RumeurError) failure = reply;
-    else if (reply.length === 0) return;
-    await sleep(POLL_MS);
-  } while (performance.now() < deadline);
+    if (reply instanceof RumeurError) {
+      failure = reply;
+      return false;
+    }
+    return reply.length === 0;
+  };
+  if (await pollUntil(trySeal, POLLING)) return;
   if (!failure) throw createUnappliedError(bucket);
   throw new RumeurError('OUTCOME_UNKNOWN', `the deletion of bucket '${toUserName(bucket)}' was interrupted`, {
     hint: 'repeat the deletion; until then, the bucket may refuse transactions with other buckets',

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
 import { getBodyArgument } from '../../../src/server/http/request.js';
-import { HTTP_STATUSES } from '../../../src/server/http/errors.js';
 import { type JsonSchema as Schema, toJsonSchema } from '../../../src/contract/parameter-builders.js';
 import { type Operation, OPERATIONS } from '../../../src/services/dispatcher.js';
 import { type ErrorCode, Peer } from '../../../src/index.js';
@@ -12,6 +11,7 @@ import { ApiValidator } from '../../tools/api-validator.js';
 import { validRecords, validValues, invalidValues, invalidRecords } from '../../tools/schema-arbitraries.js';
 import fc, { scaleRuns } from '../../tools/properties.js';
 import { call, connect } from '../../tools/socket-client.js';
+import { ERROR_TABLE } from '../../../src/model/base/error-table.js';
 
 /**
  * One bucket per policy. The extra bucket `kept` is never used by generated calls, so its data must stay
@@ -121,7 +121,7 @@ describe('a Socket.IO event', () => {
   async function succeeds(name: string, args: readonly unknown[]): Promise<boolean> {
     const ack = await call(socket, name, ...args);
     expect(description.validateMessage(`${name}Response`, ack)).toBeUndefined();
-    if (ack.error) expect(HTTP_STATUSES[ack.error.code as ErrorCode]).toBeLessThan(500);
+    if (ack.error) expect(ERROR_TABLE[ack.error.code as ErrorCode].httpStatus).toBeLessThan(500);
     return ack.ok;
   }
 
@@ -259,7 +259,7 @@ describe('an HTTP request', () => {
     const isJson = response.headers.get('content-type')?.startsWith('application/json') === true;
     const parsed = (isJson ? await response.json() : await response.text()) as { readonly code: ErrorCode };
     expect(response.status).toBeLessThan(500);
-    expect(response.ok || response.status === HTTP_STATUSES[parsed.code]).toBe(true);
+    expect(response.ok || response.status === ERROR_TABLE[parsed.code].httpStatus).toBe(true);
     // Skip schema validation for a raw value, which can be any JSON.
     if (isJson && !(response.ok && parameters.get('raw') === 'true')) {
       expect(description.validateResponse(method, pathname, response.status, parsed)).toBeUndefined();

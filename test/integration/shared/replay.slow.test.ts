@@ -1,7 +1,7 @@
 /** A bucket changes around a write whose reply is lost, and the client's last probe does not show that. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { join } from 'node:path';
-import { ClusterEndpoint } from '../../../src/client/cluster/endpoint.js';
+import { ClusterEndpoint } from '../../../src/client/cluster/cluster-endpoint.js';
 import { type Database, Peer, RumeurError } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { SharedHost, stopWorker } from './shared-host.js';

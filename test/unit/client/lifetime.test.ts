@@ -1,5 +1,5 @@
 import { expect, jest, test } from '@jest/globals';
-import { Lifetime } from '../../../src/client/close-and-abort-guard.js';
+import { Lifetime } from '../../../src/client/call-guard.js';
 
 test('a database keeps no listener of a closed session', () => {
   const database = new Lifetime();

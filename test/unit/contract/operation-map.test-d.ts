@@ -4,7 +4,7 @@
  */
 import * as z from 'zod';
 import type { CliSession } from '../../../cli/session.js';
-import { type CallGuard, READ, WRITE } from '../../../src/client/close-and-abort-guard.js';
+import { type CallGuard, READ, WRITE } from '../../../src/client/call-guard.js';
 import type { Bucket, KeyValueStore } from '../../../src/contract/database.js';
 import type { Invoker } from '../../../src/contract/invoker.js';
 import { KEY, MEMBERS } from '../../../src/contract/shared-arguments.js';

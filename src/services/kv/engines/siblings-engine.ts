@@ -7,7 +7,7 @@ import type { Engine } from '../../../runtime/replica-engine-interface.js';
 import type { BucketEngine, KvDependencies } from './bucket-engine.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { selectEntries, hasReceived } from '../../../model/policies/client-causal-context.js';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { pollUntil } from '../../../contract/poll-until.js';
 
 /** How long a write waits for the writes in its causal context to arrive, in milliseconds. */
 const MAX_CONTEXT_WAIT_MS = 2000;
@@ -62,17 +62,17 @@ export class SiblingsEngine implements BucketEngine {
    * @returns `undefined` if there is nothing to wait for. The caller can then write synchronously, which
    *   preserves the order of requests.
    */
-  #waitForContexts(ops: readonly LocalOp[]): Promise<void> | undefined {
+  #waitForContexts(ops: readonly LocalOp[]): Promise<unknown> | undefined {
     const hasMissingWrites = (op: LocalOp): boolean => {
       if (!('value' in op) || !op.context) return false;
       const { vector } = this.#engine.bucket(this.#bucket.name);
       return !hasReceived(op.context, this.#readCell(op.key), vector);
     };
-    const wait = async (deadline: number): Promise<void> => {
-      do await sleep(POLL_MS);
-      while (performance.now() < deadline && ops.some(hasMissingWrites));
-    };
-    return ops.some(hasMissingWrites) ? wait(performance.now() + MAX_CONTEXT_WAIT_MS) : undefined;
+    if (!ops.some(hasMissingWrites)) return undefined;
+    return pollUntil(() => !ops.some(hasMissingWrites), {
+      intervalMs: POLL_MS,
+      timeoutMs: MAX_CONTEXT_WAIT_MS,
+    });
   }
 }
 

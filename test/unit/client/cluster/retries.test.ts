@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { LONG_WRITE, READ, WRITE } from '../../../../src/client/close-and-abort-guard.js';
+import { LONG_WRITE, READ, WRITE } from '../../../../src/client/call-guard.js';
 import { CallOrder } from '../../../../src/client/cluster/call-order.js';
 import { describeCall } from '../../../../src/client/cluster/call-route.js';
 import {
@@ -10,6 +10,7 @@ import {
 } from '../../../../src/client/cluster/retry-rules.js';
 import { ERROR_CODES, type ErrorCode, RumeurError } from '../../../../src/model/base/errors.js';
 import type { OperationName } from '../../../../src/contract/operations/operation-map.js';
+import { ERROR_TABLE } from '../../../../src/model/base/error-table.js';
 
 const fail = (code: ErrorCode, details?: Record<string, unknown>) =>
   new RumeurError(code, 'text', { details });
@@ -32,6 +33,12 @@ describe('the retry rules', () => {
       unknown: 'OUTCOME_UNKNOWN PEER_UNREACHABLE',
     });
     expect(classifyError(fail('TIMEOUT', { sent: true }), route('set'), false)).toBe('unknown');
+  });
+
+  test('never treat a write that may have been applied as refused', () => {
+    const doubtful = ERROR_CODES.filter((code) => ERROR_TABLE[code].mayHaveWritten);
+    const verdicts = doubtful.map((code) => classifyError(fail(code), route('set'), false));
+    expect(new Set(verdicts)).toEqual(new Set(['unknown', 'fail']));
   });
 
   test('repeat a read after every failure of a peer', () => {

@@ -1,7 +1,7 @@
 /** Which calls and streams of the cluster client wait for each other. The tests control the replies. */
 import { expect, test } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { CallGuard, Lifetime } from '../../../../src/client/close-and-abort-guard.js';
+import { CallGuard, Lifetime } from '../../../../src/client/call-guard.js';
 import { ClusterInvoker } from '../../../../src/client/cluster/cluster-invoker.js';
 import type { EndpointPool } from '../../../../src/client/cluster/endpoint-pool.js';
 import { createDatabase } from '../../../../src/client/create-database.js';

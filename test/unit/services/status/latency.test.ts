@@ -1,12 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
 import {
   LatencyTracker,
-  PEER_FAULTS,
+  isPeerFault,
   WindowedHistogram,
 } from '../../../../src/services/status/latency-tracker.js';
 import { ERROR_CODES, type ErrorCode, RumeurError } from '../../../../src/model/base/errors.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
-import { HTTP_STATUSES } from '../../../../src/server/http/errors.js';
+import { ERROR_TABLE } from '../../../../src/model/base/error-table.js';
 
 const MINUTE = 60_000;
 const START = 1_000 * MINUTE;
@@ -69,8 +69,8 @@ describe('LatencyTracker', () => {
   });
 
   test('treats errors with an HTTP status of 500 or more as failures, except NOT_LEADER', () => {
-    const faults = ERROR_CODES.filter((code) => HTTP_STATUSES[code] >= 500 && code !== 'NOT_LEADER');
-    expect([...PEER_FAULTS].sort()).toEqual(faults.sort());
+    const faults = ERROR_CODES.filter((code) => ERROR_TABLE[code].httpStatus >= 500 && code !== 'NOT_LEADER');
+    expect(ERROR_CODES.filter(isPeerFault)).toEqual(faults);
   });
 
   test('records the replication delay, except for writes made before this peer started', () => {

@@ -20,7 +20,7 @@ import { decodeValue, encodeValue, checkItem, parseList } from '../contract/key-
 import type { BucketSchema } from '../contract/value-codec.js';
 import { createStream } from './async-stream.js';
 import { applySchema } from './bucket-schema.js';
-import { type CallGuard, type CallOptions, LONG_WRITE, READ, WRITE } from './close-and-abort-guard.js';
+import { type CallGuard, type CallOptions, LONG_WRITE, READ, WRITE } from './call-guard.js';
 import { isRecord } from './connection-errors.js';
 import { createGetOrSet, discardLoads } from './get-or-set.js';
 import type { LockRequester } from './locks/locks.js';

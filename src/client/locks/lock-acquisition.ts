@@ -35,7 +35,7 @@ interface SessionOptions extends LockOptions {
 }
 
 /** One acquisition of a lock, from the request to the release. The library and the CLI both use it. */
-export class LockSession {
+export class LockAcquisition {
   readonly ttlMs: number;
   readonly #client: LockClient;
   readonly #name: string;

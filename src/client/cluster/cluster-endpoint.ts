@@ -4,14 +4,7 @@
  * The pool calls `tick` at a fixed interval. The endpoint then dials or probes as far as its circuit allows.
  * Call `send` and `openStream` only while `isUp` is true.
  */
-import {
-  CircuitState,
-  ConsecutiveBreaker,
-  ExponentialBackoff,
-  circuitBreaker,
-  halfJitterGenerator,
-  handleAll,
-} from 'cockatiel';
+import { CircuitState, ConsecutiveBreaker, circuitBreaker, handleAll, type IBackoff } from 'cockatiel';
 import {
   type LibraryLimits,
   LIMITS_EVENT,
@@ -31,24 +24,28 @@ import type { EndpointInfo } from './options.js';
 import { isPeerFailure } from './retry-rules.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
 import { getRouting } from '../../contract/operations/operation-routing.js';
+import { addJitter } from '../../contract/retry.js';
+import { getBackoffMs } from '../../model/base/backoff.js';
 
 /** The circuit opens after this many consecutive failures. */
 const MAX_FAILURES = 3;
 /** How long an open circuit waits before each probe. */
-const HALF_OPEN_BACKOFF = new ExponentialBackoff({
-  initialDelay: 500,
-  maxDelay: 2_000,
-  generator: halfJitterGenerator,
-});
+const HALF_OPEN_BACKOFF = { firstMs: 500, maxMs: 2_000 };
 /** One probe in this many asks for the list of peers. */
 const PROBES_PER_LISTING = 10;
 /** A write expires this long after the last sign of life, and so before a frozen peer is disconnected. */
 const WRITE_EXPIRY_MS = FROZEN_AFTER_MS - TICK_MS;
 
+/** The breaker calls `next` each time that the circuit opens, and waits for the `duration` of the result. */
+const createHalfOpenDelay = (failures: number): IBackoff<unknown> => ({
+  duration: addJitter(getBackoffMs(HALF_OPEN_BACKOFF, failures)),
+  next: () => createHalfOpenDelay(failures + 1),
+});
+
 const createBreaker = () =>
   circuitBreaker(handleAll, {
     breaker: new ConsecutiveBreaker(MAX_FAILURES),
-    halfOpenAfter: HALF_OPEN_BACKOFF,
+    halfOpenAfter: createHalfOpenDelay(0),
   });
 
 /** What an endpoint needs from its pool. */
