@@ -175,8 +175,8 @@ describe('docs/internals/protocol.md', () => {
     expect(rows).toEqual(sizes);
   });
 
-  test('lists every policy', () => {
-    const rows = parseTableRows(page, 3).map(([name = '']) => name);
+  test('refers to a table that lists every policy', () => {
+    const rows = parseTableRows(readPage('docs/internals/replication.md'), 3).map(([name = '']) => name);
     expect(rows.filter((name) => (POLICIES as readonly string[]).includes(name.slice(1, -1)))).toEqual(
       POLICIES.map((name) => `\`${name}\``),
     );

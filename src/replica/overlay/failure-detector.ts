@@ -70,7 +70,7 @@ interface Suspicion {
 
 /**
  * Detects failed peers using suspicion and indirect probes. It follows SWIM (Das, Gupta and Motivala, 2002),
- * but uses links instead of datagrams. The rules are in docs/internals/protocol.md#failure-detection.
+ * but uses links instead of datagrams. The rules are in docs/internals/gossip.md#failure-detection.
  *
  * Only a neighbour that has a link to the suspect can confirm a failure. If each peer connects to only part
  * of the cluster, most neighbours have no such link. A peer that cannot reach any other peer does not report

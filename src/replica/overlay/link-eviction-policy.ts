@@ -25,7 +25,7 @@ export interface ViewLimits {
 }
 
 /**
- * Chooses which link to drop from a partial view (docs/internals/protocol.md#partial-views).
+ * Chooses which link to drop from a partial view (docs/internals/gossip.md#partial-views).
  *
  * An attacker can open any number of connections and then forward nothing. The policy therefore protects the
  * oldest links, as Bitcoin Core does. It also prefers peers that can be dialled, while reserving a few slots

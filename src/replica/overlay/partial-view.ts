@@ -20,7 +20,7 @@ const MIN_LINK_SHARE = 0.75;
 /**
  * Chooses between a full mesh and a partial view, and sets the size of the partial view. A partial view
  * consists of an *active view* of a few links and a *passive view* of spare addresses
- * (docs/internals/protocol.md#partial-views).
+ * (docs/internals/gossip.md#partial-views).
  *
  * In HyParView (Leitão, Pereira and Rodrigues, 2007), active views are always full, so an existing link must
  * be closed whenever a peer joins. Rumeur leaves spare slots, so most peers can join without closing any
