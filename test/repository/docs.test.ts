@@ -62,6 +62,39 @@ describe('links', () => {
   });
 });
 
+describe('source files that the docs name', () => {
+  const SOURCE_FOLDERS = ['bench', 'cli', 'console', 'scripts', 'simulator', 'src', 'test'];
+  /** A code span that consists of a path, without wildcards or placeholders. */
+  const PATH_SPAN = /(?<=`)\w[\w./-]*(?=`)/g;
+
+  const sourcePaths = SOURCE_FOLDERS.flatMap((folder) => {
+    const names = readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' });
+    return names.map((name) => `${folder}/${name.replaceAll('\\', '/')}`);
+  });
+
+  function isMissing(name: string): boolean {
+    const isFullPath = SOURCE_FOLDERS.some((folder) => name.startsWith(`${folder}/`));
+    if (isFullPath) return !existsSync(join(ROOT, name));
+    // A page may shorten the path of a TypeScript file if the context gives its folder.
+    if (name.endsWith('.ts')) return !sourcePaths.some((path) => path.endsWith(`/${name}`));
+    return false;
+  }
+
+  function listMissing(page: MarkdownPage): string[] {
+    const names = extractProse(page).match(PATH_SPAN) ?? [];
+    return names.filter(isMissing).map((name) => `${page.path}: ${name}`);
+  }
+
+  test('exist', () => {
+    expect(pages.flatMap(listMissing)).toEqual([]);
+  });
+
+  test('are reported if they do not exist', () => {
+    const text = '`src/replica`, `replica.ts`, `src/gone` and `gone.ts`';
+    expect(listMissing({ path: 'a.md', text })).toEqual(['a.md: src/gone', 'a.md: gone.ts']);
+  });
+});
+
 test('each alert is documented and links to a runbook', () => {
   const alerts = readFileSync(join(ROOT, 'docs/monitoring/alerts.yml'), 'utf8');
   const names = [...alerts.matchAll(/- alert: (\w+)/g)].map(([, name = '']) => name);
