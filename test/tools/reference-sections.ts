@@ -161,9 +161,9 @@ function renderErrors(page: MarkdownPage): string {
 const renderGauges = (): string =>
   table(
     ['Metric', 'Labels', 'Description'],
-    GAUGES.map(([name, help, , ...labels]) => [
+    GAUGES.map(({ name, help, labelNames = [] }) => [
       code(`rumeur_${name}`),
-      labels.map(code).join(', '),
+      labelNames.map(code).join(', '),
       escapeProse(help),
     ]),
   );

@@ -8,6 +8,7 @@ import {
   type preParsingHookHandler,
 } from 'fastify';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { HTTP_STATUS } from '../../model/base/http-status.js';
 import type { ValueLimits } from '../../contract/json-validation.js';
 import { renderLine } from '../../contract/value-codec.js';
 import { accessesKeys, type Reply } from '../../contract/operation.js';
@@ -37,6 +38,7 @@ import type { TableRegistry } from '../../model/base/table-size-metrics.js';
 import cors from '@fastify/cors';
 import accepts from 'accepts';
 import type { HttpAuthPlugin } from './auth/auth-plugin.js';
+import { maxMessageBytes } from '../socketio/limits.js';
 
 export interface HttpOptions extends Omit<MetricsOptions, 'meter'> {
   /** The name of this peer. */
@@ -64,15 +66,15 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
   const { defaultCaller, meter } = dispatcher;
   const { services } = defaultCaller;
   const app: FastifyInstance = fastify({
-    // Leaves room for a batch with several values of the maximum size.
-    bodyLimit: 4 * limits.valueBytes + 2 ** 20,
+    bodyLimit: maxMessageBytes(limits),
     routerOptions: { maxParamLength: 2 ** 14 },
     frameworkErrors: (error, _request, reply) => void sendError(reply, normalizeError(error)),
   });
-  app.decorate(
-    'inflightBytes',
-    new InflightBytesLimiter(options.tables, ({ req }) => httpAuth?.getAuthContext({ raw: req }).callerId),
-  );
+  const inflightBytes = new InflightBytesLimiter(options.tables, (response) => {
+    const auth = httpAuth?.getAuthContext({ raw: response.req });
+    return auth?.callerId;
+  });
+  app.decorate('inflightBytes', inflightBytes);
   app.decorate('getAuthContext', (request: FastifyRequest) =>
     httpAuth ? httpAuth.getAuthContext(request) : ALLOW_ALL,
   );
@@ -106,7 +108,10 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
       handler: (request, reply) => {
         // The signal identifies the connection. Each further one would keep a channel to a holder open.
         let closed: AbortSignal | undefined;
-        const disconnectSignal = (): AbortSignal => (closed ??= signalOnClose(reply));
+        const disconnectSignal = (): AbortSignal => {
+          closed ??= signalOnClose(reply);
+          return closed;
+        };
         const caller = { ...defaultCaller, auth: app.getAuthContext(request), disconnectSignal };
         serve(dispatcher, caller, request, reply);
       },
@@ -135,13 +140,17 @@ const reserveBodyBytes: preParsingHookHandler = (request, reply, body, next) => 
   if (length === undefined && request.headers['transfer-encoding'] !== undefined) {
     // Use `pipe` rather than `pipeline`. On an error, `pipeline` would destroy the request, and the rest of
     // the body could then not be read and discarded.
-    const measured = inflightBytes.reserveStreamed(reply.raw).on('error', () => undefined);
-    return next(null, body.once('error', (error) => measured.destroy(error)).pipe(measured));
+    const measured = inflightBytes.reserveStreamed(reply.raw);
+    measured.on('error', () => undefined);
+    body.once('error', (error) => measured.destroy(error));
+    body.pipe(measured);
+    next(null, measured);
+    return;
   }
+  const bytes = Number(length ?? 0);
+  const { bodyLimit = 0 } = initialConfig;
   // Reserve nothing for an oversized body, so that Fastify rejects it as too large.
-  if (Number(length ?? 0) <= (initialConfig.bodyLimit ?? 0)) {
-    inflightBytes.reserve(reply.raw, Number(length ?? 0));
-  }
+  if (bytes <= bodyLimit) inflightBytes.reserve(reply.raw, bytes);
   next(null, body);
 };
 
@@ -158,11 +167,15 @@ function serve(
 ): void {
   const response = respond(dispatcher, caller, request, reply);
   if (response instanceof Promise) {
-    response.catch(
-      (thrown: unknown) => void reply.send(thrown instanceof Error ? thrown : toRumeurError(thrown)),
-    );
+    response.catch((thrown: unknown) => {
+      const error = thrown instanceof Error ? thrown : toRumeurError(thrown);
+      void reply.send(error);
+    });
   }
 }
+
+const wantsNdjson = ({ raw }: FastifyRequest): boolean =>
+  accepts(raw).type(['application/json', NDJSON]) === NDJSON;
 
 function respond(
   dispatcher: Dispatcher,
@@ -173,13 +186,11 @@ function respond(
   const found = findRoute(normalizeMethod(request.method), getPath(request));
   if (!found) return sendNotFound(request, reply);
   const { operation } = found;
-  const parsed = parseRequest(
-    found,
-    request as RequestParts,
-    (bucket) => caller.services.placement.resolve(bucket).policy.keepsSiblings,
-  );
+  const { placement } = caller.services;
+  const keepsSiblings = (bucket: string): boolean => placement.resolve(bucket).policy.keepsSiblings;
+  const parsed = parseRequest(found, request as RequestParts, keepsSiblings);
   const call = addSession(parsed, operation, request);
-  if (operation.ndjsonVariant && accepts(request.raw).type(['application/json', NDJSON]) === NDJSON) {
+  if (operation.ndjsonVariant && wantsNdjson(request)) {
     return sendRows(dispatcher, caller, operation.ndjsonVariant, call, reply);
   }
   // Build the response context before starting the operation. `buildResponseContext` throws for an unknown
@@ -206,7 +217,9 @@ function execute(
   if (call.otherVersions === undefined) return result;
   const [ifVersion, ...otherVersions] = call.otherVersions;
   return Promise.resolve(result).catch((error: unknown) => {
-    if (ifVersion === undefined || toRumeurError(error).code !== 'PRECONDITION_FAILED') throw error;
+    if (toRumeurError(error).code !== 'PRECONDITION_FAILED') throw error;
+    // No version of the list has matched.
+    if (ifVersion === undefined) throw error;
     return execute(dispatcher, caller, operation, {
       ...call,
       options: { ...call.options, ifVersion },
@@ -224,12 +237,14 @@ function buildResponseContext(
   const hasKey = subject !== undefined && accessesKeys(operation);
   const bucket = hasKey ? services.placement.resolve(getBucket(options)) : undefined;
   const policy = bucket?.policy;
-  const hasEtag = !policy?.storesMembers && !policy?.aggregate;
+  const combinesWrites = Boolean(policy?.storesMembers) || Boolean(policy?.aggregate);
+  const hasEtag = !combinesWrites;
+  // The value follows the key.
   const written = operation.http?.echoesValue ? (args[1] as string | Uint8Array) : undefined;
-  const stored = policy?.usesConsensus ? bucket?.stored[0] : undefined;
+  const leaderBucket = policy?.usesConsensus ? bucket?.stored[0] : undefined;
   // This peer may drop its copy while the call runs, which must not fail a call that has succeeded.
   const findGroup: ResponseContext['findGroup'] = () =>
-    stored && services.consensus.buckets.get(stored)?.state;
+    leaderBucket && services.consensus.buckets.get(leaderBucket)?.state;
   return { subject, hasEtag, written, findGroup };
 }
 
@@ -249,7 +264,8 @@ async function sendRows(
   async function* lines(): AsyncGenerator<string> {
     for await (const rows of pages) yield `${rows.map(renderLine).join('\n')}\n`;
   }
-  reply.header('content-type', NDJSON).send(Readable.from(lines(), { objectMode: false }));
+  const body = Readable.from(lines(), { objectMode: false });
+  reply.header('content-type', NDJSON).send(body);
 }
 
 function sendNotFound(request: FastifyRequest, reply: FastifyReply): FastifyReply {
@@ -264,7 +280,10 @@ function sendNotFound(request: FastifyRequest, reply: FastifyReply): FastifyRepl
   }
   const allow = methods.join(', ');
   const message = `the method ${request.method} is not allowed for this path`;
-  return sendError(reply, new UnsupportedRequest(405, message, `use one of ${allow}`, { allow }));
+  const error = new UnsupportedRequest(HTTP_STATUS.methodNotAllowed, message, `use one of ${allow}`, {
+    allow,
+  });
+  return sendError(reply, error);
 }
 
 declare module 'fastify' {

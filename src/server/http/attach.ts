@@ -20,21 +20,29 @@ export function attachHttp(
     const { openApp } = await import('./app.js');
     handle = await openApp(dispatcher, options);
   };
-  const prepare = (): Promise<void> =>
-    (opening ??= open().catch((thrown: unknown) => options.report(toRumeurError(thrown), 'http')));
+  const prepare = (): Promise<void> => {
+    opening ??= open().catch((thrown: unknown) => options.report(toRumeurError(thrown), 'http'));
+    return opening;
+  };
+  const handleWhenOpen = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+    await prepare();
+    if (handle) handle(request, response);
+    else response.destroy();
+  };
   const files = new ConsoleFiles(options.demoPeerUrls ?? [], options.report);
   const route = (request: IncomingMessage, response: ServerResponse, isAdmitted = true): void => {
-    if (isAdmitted && files.serve(request, response)) return;
+    const isServed = isAdmitted && files.serve(request, response);
+    if (isServed) return;
     if (handle) handle(request, response);
-    else void prepare().then(() => (handle ? handle(request, response) : response.destroy()));
+    else void handleWhenOpen(request, response);
   };
   const { httpAuth } = options;
-  server.on(
-    'request',
-    httpAuth
-      ? (request, response) =>
-          httpAuth.receive(request, response, (isAdmitted) => route(request, response, isAdmitted))
-      : route,
-  );
+  if (httpAuth) {
+    server.on('request', (request, response) => {
+      httpAuth.receive(request, response, (isAdmitted) => route(request, response, isAdmitted));
+    });
+  } else {
+    server.on('request', route);
+  }
   return prepare;
 }

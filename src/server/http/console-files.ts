@@ -8,6 +8,7 @@ import modules from 'node:module';
 import { dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { HTTP_STATUS } from '../../model/base/http-status.js';
 import { matchesEtag } from './etag.js';
 
 const SCRIPT = '/console/main.js';
@@ -17,6 +18,8 @@ const FILES: ReadonlyMap<string, string> = new Map([
   ['/console/worker.js', 'text/javascript'],
   ['/console/style.css', 'text/css'],
 ]);
+/** Matches `gzip` in `Accept-Encoding`, unless its weight is 0, as in `gzip;q=0`. */
+const ACCEPTS_GZIP = /\bgzip\b(?!;\s*q=0(\.0*)?(,|$))/;
 
 type Report = (error: RumeurError, operation: string) => void;
 
@@ -38,7 +41,8 @@ export class ConsoleFiles {
   /** @param peerUrls the urls of other peers that the page may connect to */
   constructor(peerUrls: readonly string[], report: Report) {
     this.#report = report;
-    const sockets = ["'self'", ...peerUrls.map((url) => url.replace(/^http/, 'ws'))].join(' ');
+    const socketUrls = peerUrls.map((url) => url.replace(/^http/, 'ws'));
+    const sockets = ["'self'", ...socketUrls].join(' ');
     this.#headers = {
       'content-security-policy': `default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; connect-src ${sockets}; base-uri 'none'; form-action 'none'; frame-ancestors 'none'`,
       'x-content-type-options': 'nosniff',
@@ -56,14 +60,12 @@ export class ConsoleFiles {
     if (method !== 'GET' && method !== 'HEAD') return false;
     if (FILES.has(url)) {
       void this.#send(url, request, response);
-    } else if (
-      (url === '/' || url.startsWith('/?')) &&
-      request.headers.accept?.includes('text/html') === true
-    ) {
-      void this.#sendPage(response);
-    } else {
-      return false;
+      return true;
     }
+    const isRoot = url === '/' || url.startsWith('/?');
+    if (!isRoot) return false;
+    if (!request.headers.accept?.includes('text/html')) return false;
+    void this.#sendPage(response);
     return true;
   }
 
@@ -80,8 +82,10 @@ export class ConsoleFiles {
   async #send(path: string, { headers }: IncomingMessage, response: ServerResponse): Promise<void> {
     try {
       const file = await this.#load(path);
-      const useGzip = /\bgzip\b(?!;\s*q=0(\.0*)?(,|$))/.test(headers['accept-encoding'] ?? '');
-      response.writeHead(matchesEtag(headers['if-none-match'], file.etag) ? 304 : 200, {
+      const useGzip = ACCEPTS_GZIP.test(headers['accept-encoding'] ?? '');
+      const isCached = matchesEtag(headers['if-none-match'], file.etag);
+      const status = isCached ? HTTP_STATUS.notModified : HTTP_STATUS.ok;
+      response.writeHead(status, {
         ...this.#headers,
         'content-type': `${FILES.get(path)}; charset=utf-8`,
         etag: file.etag,
@@ -108,7 +112,8 @@ export class ConsoleFiles {
 async function read(path: string): Promise<CachedFile> {
   // Locate the files from the package root. A relative path would not work, because the build places this
   // module at different directory depths.
-  const root = dirname(modules.createRequire(import.meta.url).resolve('rumeur/package.json'));
+  const manifestPath = modules.createRequire(import.meta.url).resolve('rumeur/package.json');
+  const root = dirname(manifestPath);
   const gzipped = await readFile(join(root, 'dist', `${path}.gz`));
   return { gzipped, plain: gunzipSync(gzipped), etag: `W/"${hash('sha256', gzipped, 'base64url')}"` };
 }

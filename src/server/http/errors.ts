@@ -1,4 +1,5 @@
 import { type ErrorBody, RumeurError } from '../../model/base/errors.js';
+import { HTTP_STATUS } from '../../model/base/http-status.js';
 
 /** The JSON body of an HTTP error response. */
 export interface HttpError extends Readonly<Omit<ErrorBody, 'message'>> {
@@ -8,22 +9,26 @@ export interface HttpError extends Readonly<Omit<ErrorBody, 'message'>> {
 export function toHttpError(error: RumeurError): HttpError {
   const { message, ...rest } = error.toBody();
   // Clients written for the classic Raft exercise expect the leader fields at the top level.
-  return { error: message, ...(error.code === 'NOT_LEADER' ? error.details : {}), ...rest };
+  const leaderFields = error.code === 'NOT_LEADER' ? error.details : undefined;
+  return { error: message, ...leaderFields, ...rest };
 }
 
 /** Converts any error thrown while handling a request to a `RumeurError`. */
 export function normalizeError(thrown: unknown): RumeurError {
-  const isRumeurError = thrown instanceof RumeurError;
-  const cause = isRumeurError ? thrown.cause : thrown;
-  if (cause instanceof SyntaxError && (!isRumeurError || thrown.code === 'VALUE_INVALID')) {
-    const hint = `${cause.message}. To store a string, put it in double quotes or send it with content-type: text/plain`;
-    return new RumeurError('VALUE_INVALID', 'Invalid JSON', { hint, cause: thrown });
-  }
-  return isRumeurError ? thrown : fromFrameworkError(thrown);
+  if (thrown instanceof SyntaxError) return invalidJsonError(thrown, thrown);
+  if (!(thrown instanceof RumeurError)) return fromFrameworkError(thrown);
+  const { code, cause } = thrown;
+  if (code === 'VALUE_INVALID' && cause instanceof SyntaxError) return invalidJsonError(cause, thrown);
+  return thrown;
+}
+
+function invalidJsonError({ message }: SyntaxError, cause: Error): RumeurError {
+  const hint = `${message}. To store a string, put it in double quotes or send it with content-type: text/plain`;
+  return new RumeurError('VALUE_INVALID', 'Invalid JSON', { hint, cause });
 }
 
 function fromFrameworkError(thrown: unknown): RumeurError {
-  const { code, statusCode = 500, message } = thrown as Error & { code?: string; statusCode?: number };
+  const { code, statusCode, message } = thrown as Error & { code?: string; statusCode?: number };
   if (code === 'FST_ERR_CTP_BODY_TOO_LARGE') {
     return new RumeurError('VALUE_TOO_LARGE', 'the request body exceeds the size limit', {
       hint: 'split the data across several keys, or raise limits.valueBytes on every peer',
@@ -36,5 +41,7 @@ function fromFrameworkError(thrown: unknown): RumeurError {
       cause: thrown,
     });
   }
-  return new RumeurError(statusCode < 500 ? 'ARGUMENT_INVALID' : 'INTERNAL', message, { cause: thrown });
+  const isClientError = statusCode !== undefined && statusCode < HTTP_STATUS.internalServerError;
+  if (isClientError) return new RumeurError('ARGUMENT_INVALID', message, { cause: thrown });
+  return new RumeurError('INTERNAL', message, { cause: thrown });
 }

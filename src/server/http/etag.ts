@@ -13,19 +13,25 @@ import type { Options } from '../../contract/shared-options.js';
 export function matchesEtag(field: string | undefined, etag: string | undefined): boolean {
   if (field === undefined) return false;
   if (field === '*') return true;
-  return (
-    etag !== undefined && field.split(',').some((tag) => removeWeakMark(tag.trim()) === removeWeakMark(etag))
-  );
+  if (etag === undefined) return false;
+  const current = removeWeakMark(etag);
+  return field.split(',').some((tag) => removeWeakMark(tag.trim()) === current);
 }
 
 const removeWeakMark = (tag: string): string => tag.replace(/^W\//, '');
 
+/** Captures the text between the quotes of a strong or weak ETag. */
 const TAG = /(?:W\/)?"([^"]*)"/g;
+const ONLY_SEPARATORS = /^[\s,]*$/;
 
 /** Returns the versions in a list of ETags, or `undefined` if the header is not such a list. */
 export function parseEtags(field: string): string[] | undefined {
-  const tags = [...field.matchAll(TAG)].map(([, tag = '']) => tag.replace(/;bare$/, ''));
-  return tags.length > 0 && /^[\s,]*$/.test(field.replace(TAG, '')) ? [...new Set(tags)] : undefined;
+  const betweenTags = field.replace(TAG, '');
+  if (!ONLY_SEPARATORS.test(betweenTags)) return undefined;
+  const versions = new Set<string>();
+  // The ETag of a response without the JSON envelope has a suffix.
+  for (const [, tag = ''] of field.matchAll(TAG)) versions.add(tag.replace(/;bare$/, ''));
+  return versions.size > 0 ? [...versions] : undefined;
 }
 
 type Condition = Options & { readonly otherVersions?: readonly string[] };
@@ -60,14 +66,16 @@ export function parseConditions(
   if (tag === undefined || tags.length > MAX_ETAGS) {
     throw invalidCondition(`If-Match must be *, or 1 to ${MAX_ETAGS} ETags in quotes`);
   }
-  const [ifVersion, ...otherVersions] = tags.filter((candidate) => isDot(candidate));
-  const hasContext = !tags.every((candidate) => isDot(candidate)) && keepsSiblings();
-  if (tags.length > 1 && (hasContext || headers['idempotency-key'] !== undefined)) {
+  const versions = tags.filter((candidate) => isDot(candidate));
+  const hasContext = versions.length < tags.length && keepsSiblings();
+  const allowsOneAttempt = hasContext || headers['idempotency-key'] !== undefined;
+  if (tags.length > 1 && allowsOneAttempt) {
     throw invalidCondition(
       'If-Match must be a single ETag when the write replaces siblings or has an Idempotency-Key',
     );
   }
   if (hasContext) return { context: tag };
+  const [ifVersion, ...otherVersions] = versions;
   if (ifVersion !== undefined) return { ifVersion, otherVersions };
   throw new RumeurError('PRECONDITION_FAILED', 'no value ever had this ETag', {
     hint: 'read the key again to get its current ETag',

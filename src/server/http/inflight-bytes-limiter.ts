@@ -10,6 +10,8 @@ const MAX_BYTES = 128 * 2 ** 20;
  * Bodies up to this size are not counted. Their total size is already bounded by the limit on connections.
  */
 const MAX_UNCOUNTED_BYTES = 2 ** 16;
+/** A body of unknown length is reserved in steps, each of which must be large enough to be counted. */
+const STREAMED_STEP_BYTES = 2 * MAX_UNCOUNTED_BYTES;
 /** A response is aborted if the client reads nothing for this many milliseconds. */
 const READ_TIMEOUT_MS = 30_000;
 
@@ -38,7 +40,10 @@ export class InflightBytesLimiter {
    */
   reserve(response: ServerResponse, bytes: number): void {
     if (bytes <= MAX_UNCOUNTED_BYTES) return;
-    if (this.#shares.hasRoom(this.#findCaller(response), bytes)) return this.#charge(response, bytes);
+    if (this.#shares.hasRoom(this.#findCaller(response), bytes)) {
+      this.#charge(response, bytes);
+      return;
+    }
     throw new RumeurError(
       'OVERLOADED',
       `too much data in flight: requests and responses hold ${this.#shares.total} bytes`,
@@ -75,7 +80,8 @@ export class InflightBytesLimiter {
     const free = (): void => {
       response.off('close', free);
       socket.off('close', free);
-      this.#shares.charge(caller, -(this.#reserved.get(response) ?? 0));
+      const reserved = this.#reserved.get(response) ?? 0;
+      this.#shares.charge(caller, -reserved);
       this.#reserved.delete(response);
     };
     response.once('close', free);
@@ -90,8 +96,9 @@ export class InflightBytesLimiter {
       transform: (chunk: Buffer, _encoding, done) => {
         received += chunk.length;
         try {
-          for (; received > reserved; reserved += 2 * MAX_UNCOUNTED_BYTES) {
-            this.reserve(response, 2 * MAX_UNCOUNTED_BYTES);
+          while (received > reserved) {
+            this.reserve(response, STREAMED_STEP_BYTES);
+            reserved += STREAMED_STEP_BYTES;
           }
           done(null, chunk);
         } catch (error) {

@@ -1,5 +1,6 @@
 import { isAscii } from 'node:buffer';
 import { RumeurError } from '../../model/base/errors.js';
+import { HTTP_STATUS } from '../../model/base/http-status.js';
 import { quote } from '../../contract/did-you-mean.js';
 
 /*
@@ -34,16 +35,17 @@ export function checkQueryEncoding(url: string): void {
       decodeURIComponent(parameter);
     } catch {
       const [name = ''] = parameter.split('=');
-      throw new RumeurError(
-        name === 'key' ? 'KEY_INVALID' : 'ARGUMENT_INVALID',
-        `the parameter ${quote(name)} is not percent-encoded UTF-8`,
-        { hint: 'encode it with encodeURIComponent; a percent sign is %25' },
-      );
+      const code = name === 'key' ? 'KEY_INVALID' : 'ARGUMENT_INVALID';
+      throw new RumeurError(code, `the parameter ${quote(name)} is not percent-encoded UTF-8`, {
+        hint: 'encode it with encodeURIComponent; a percent sign is %25',
+      });
     }
   }
 }
 
 const SEND_UNCOMPRESSED = 'send the body uncompressed';
+/** Captures the value of the `charset` parameter of a media type. */
+const CHARSET_PARAMETER = /;\s*charset="?([^";\s]+)/i;
 
 /**
  * Checks that a request body holds a complete, uncompressed value, and that its text can be read as UTF-8.
@@ -51,24 +53,39 @@ const SEND_UNCOMPRESSED = 'send the body uncompressed';
  */
 export function checkBody(headers: Headers, body: Uint8Array): void {
   const read = (name: string): string => String(headers[name] ?? '');
-  if (!/^(?:chunked)?$/i.test(read('transfer-encoding'))) {
-    throw new UnsupportedRequest(501, 'the only supported Transfer-Encoding is chunked', SEND_UNCOMPRESSED);
+  const transferEncoding = read('transfer-encoding').toLowerCase();
+  if (transferEncoding !== '' && transferEncoding !== 'chunked') {
+    throw new UnsupportedRequest(
+      HTTP_STATUS.notImplemented,
+      'the only supported Transfer-Encoding is chunked',
+      SEND_UNCOMPRESSED,
+    );
   }
-  if (!/^(?:identity)?$/i.test(read('content-encoding'))) {
-    throw new UnsupportedRequest(415, 'Content-Encoding is not supported', SEND_UNCOMPRESSED, {
-      'accept-encoding': 'identity',
-    });
+  const contentEncoding = read('content-encoding').toLowerCase();
+  if (contentEncoding !== '' && contentEncoding !== 'identity') {
+    throw new UnsupportedRequest(
+      HTTP_STATUS.unsupportedMediaType,
+      'Content-Encoding is not supported',
+      SEND_UNCOMPRESSED,
+      {
+        'accept-encoding': 'identity',
+      },
+    );
   }
   if (read('content-range') !== '') {
-    throw new UnsupportedRequest(400, 'Content-Range is not supported', 'send the whole value');
+    throw new UnsupportedRequest(
+      HTTP_STATUS.badRequest,
+      'Content-Range is not supported',
+      'send the whole value',
+    );
   }
   const type = read('content-type');
-  const charset = /;\s*charset="?([^";\s]+)/i.exec(type)?.[1];
-  if (charset === undefined || /^application\/octet-stream\b/i.test(type) || readsAsUtf8(charset, body)) {
-    return;
-  }
+  const charset = CHARSET_PARAMETER.exec(type)?.[1];
+  if (charset === undefined) return;
+  const isBinary = /^application\/octet-stream\b/i.test(type);
+  if (isBinary || readsAsUtf8(charset, body)) return;
   throw new UnsupportedRequest(
-    415,
+    HTTP_STATUS.unsupportedMediaType,
     `the body must be UTF-8, but its charset is ${quote(charset)}`,
     'send UTF-8, or send bytes with content-type: application/octet-stream',
   );
@@ -80,10 +97,9 @@ function readsAsUtf8(charset: string, body: Uint8Array): boolean {
   if (/^(?:utf-?8|us-ascii)$/i.test(charset)) return true;
   try {
     const decoder = new TextDecoder(charset);
-    return (
-      decoder.encoding === 'utf-8' ||
-      (isAscii(body) && decoder.decode(body) === new TextDecoder().decode(body))
-    );
+    if (decoder.encoding === 'utf-8') return true;
+    // Most charsets agree with UTF-8 on ASCII bytes, but UTF-16, for example, does not.
+    return isAscii(body) && decoder.decode(body) === new TextDecoder().decode(body);
   } catch {
     // The charset is unknown.
     return false;

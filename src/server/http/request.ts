@@ -53,9 +53,10 @@ const NOT_IN_QUERY: ReadonlySet<string> = new Set<OptionName>([
 const queryOptions = new WeakMap<OptionSet, OptionSet>();
 
 export function getQueryOptions({ options }: OperationSpec): OptionSet {
-  return getOrCreate(queryOptions, options, () =>
-    Object.fromEntries(Object.entries(options).filter(([name]) => !NOT_IN_QUERY.has(name))),
-  );
+  return getOrCreate(queryOptions, options, () => {
+    const inQuery = Object.entries(options).filter(([name]) => !NOT_IN_QUERY.has(name));
+    return Object.fromEntries(inQuery);
+  });
 }
 
 /** @throws `ARGUMENT_INVALID`, `VALUE_INVALID`, `KEY_INVALID` */
@@ -65,16 +66,14 @@ export function parseRequest(
   keepsSiblings: (bucket: string) => boolean,
 ): HttpCall {
   const { operation } = found;
-  const given = parseQuery(operation, request.query);
-  if (operation.access === 'read') return buildCall(found, request, given);
-  const { otherVersions, ...condition } = parseConditions(operation, request.headers, () =>
-    keepsSiblings(getBucket(given)),
-  );
-  const call = buildCall(
-    found,
-    request,
-    Object.assign(given, parseIdempotencyKey(operation, request.headers['idempotency-key']), condition),
-  );
+  const { query, headers } = request;
+  const options = parseQuery(operation, query);
+  if (operation.access === 'read') return buildCall(found, request, options);
+  const bucketKeepsSiblings = (): boolean => keepsSiblings(getBucket(options));
+  const { otherVersions, ...condition } = parseConditions(operation, headers, bucketKeepsSiblings);
+  const idempotency = parseIdempotencyKey(operation, headers['idempotency-key']);
+  Object.assign(options, idempotency, condition);
+  const call = buildCall(found, request, options);
   return otherVersions ? { ...call, otherVersions } : call;
 }
 
@@ -93,7 +92,7 @@ function buildCall({ operation, argument }: RouteMatch, request: RequestParts, o
   if (body.httpBody === 'changes') {
     return { subject, args: [parseChanges(readBodyText(request))], options: { raw: true, ...options } };
   }
-  return { subject, args: [...pathArgs, readBodyMember(request, body)], options };
+  return { subject, args: [...pathArgs, readBodyField(request, body)], options };
 }
 
 /**
@@ -113,23 +112,34 @@ function parseIdempotencyKey(
 const createRepeatedError = (name: string): RumeurError =>
   invalidArgument(`the request specifies ${name} more than once`, 'specify it only once');
 
+/** Captures the name in a placeholder such as `{key}`, except in `{peer}`. */
+const ECHOED_PLACEHOLDER = /\{(?!peer)(\w+)\}/;
+/** Matches the last word of a text, and skips any punctuation after it. */
+const LAST_WORD = /\w+(?=\W*$)/;
+
+const hasPathArgument = ({ http }: OperationSpec): boolean => http?.path.includes('{') ?? false;
+
 /** Returns the name of the response field that echoes the path argument. A `peer` argument is not echoed. */
-export const getPathArgumentName = ({ http }: OperationSpec): string | undefined =>
-  /\{(?!peer)(\w+)\}/.exec(http?.path ?? '')?.[1];
+export function getPathArgumentName({ http }: OperationSpec): string | undefined {
+  if (!http) return undefined;
+  return ECHOED_PLACEHOLDER.exec(http.path)?.[1];
+}
 
 /**
  * Returns the operation's argument that is sent in the request body, if any. If the URL path contains the
  * first argument, the body contains the second. Otherwise the body contains the first.
  */
-export const getBodyArgument = ({ args, http }: OperationSpec): Argument | undefined =>
-  args[http?.path.includes('{') ? 1 : 0];
+export const getBodyArgument = (operation: OperationSpec): Argument | undefined =>
+  hasPathArgument(operation) ? operation.args[1] : operation.args[0];
 
 /**
  * Returns the name of the JSON field in which a client may send the argument. Returns `undefined` if the
  * argument must be the whole body, as a value or a list of changes must.
  */
-export const getBodyMemberName = ({ name, httpBody }: Argument): string | undefined =>
-  httpBody ? undefined : /\w+(?=\W*$)/.exec(name)?.[0];
+export function getBodyFieldName({ name, httpBody }: Argument): string | undefined {
+  if (httpBody) return undefined;
+  return LAST_WORD.exec(name)?.[0];
+}
 
 /**
  * Decodes the path argument. A key that cannot appear in a path, such as `..`, is read from the query
@@ -145,15 +155,16 @@ export function parseQuery(operation: OperationSpec, query: RequestParts['query'
   const options: Record<string, unknown> = {};
   for (const name of Object.keys(query)) {
     const text = query[name] ?? '';
-    if (name === 'key' && operation.http?.path.includes('{')) continue;
+    // `parsePathArgument` reads this parameter.
+    if (name === 'key' && hasPathArgument(operation)) continue;
     if (name === 'ttl' && 'ttlMs' in operation.options) {
       options['ttlMs'] = parseTtl(text);
       continue;
     }
     // On a route that returns an entry, `raw` selects the response format and is not passed to the operation.
     const selectsForm = name === 'raw' && operation.http?.sendsEntry === true;
-    const known = selectsForm ? operation.options : getQueryOptions(operation);
-    const option = Object.hasOwn(known, name) ? known[name] : undefined;
+    const accepted = selectsForm ? operation.options : getQueryOptions(operation);
+    const option = Object.hasOwn(accepted, name) ? accepted[name] : undefined;
     if (text === '' && option?.destructive) {
       throw invalidArgument(
         `parameter ${name} must not be empty`,
@@ -161,7 +172,7 @@ export function parseQuery(operation: OperationSpec, query: RequestParts['query'
       );
     }
     const value = option ? parseQueryValue(option, text) : text;
-    checkOption(known, name, value);
+    checkOption(accepted, name, value);
     if (!selectsForm) options[name] = value;
   }
   return options;
@@ -173,8 +184,9 @@ export function parseQuery(operation: OperationSpec, query: RequestParts['query'
  */
 function parseTtl(seconds: string | readonly string[]): number {
   const millis = Math.round(1000 * Number(seconds));
-  const isValid = /^[\d.]+$/.test(String(seconds)) && millis >= 1 && millis <= MAX_TTL_MS;
-  if (isValid) return millis;
+  const isDecimal = /^[\d.]+$/.test(String(seconds));
+  const isInRange = millis >= 1 && millis <= MAX_TTL_MS;
+  if (isDecimal && isInRange) return millis;
   throw invalidArgument(
     `ttl must be a positive number of seconds that does not exceed the maximum TTL, got ${JSON.stringify(seconds)}`,
   );
@@ -187,18 +199,31 @@ function parseTtl(seconds: string | readonly string[]): number {
 function parseQueryValue(option: Option, text: string | readonly string[]): unknown {
   const schema = toJsonSchema(option);
   if (allowsType(schema, 'boolean')) {
-    return text === '' || text === 'true' || (text === 'false' ? false : text);
+    if (text === '' || text === 'true') return true;
+    if (text === 'false') return false;
+    return text;
   }
   if (allowsType(schema, 'array')) {
-    return [text].flat().flatMap((item) => (option.commaSeparated ? item.split(',') : item));
+    const items = toList(text);
+    return option.commaSeparated ? items.flatMap((item) => item.split(',')) : items;
   }
   if (allowsType(schema, 'object') && !allowsType(schema, 'string')) {
-    return Object.fromEntries(
-      [text].flat().map((pair) => [pair.split('=', 1)[0] ?? '', pair.replace(/^[^=]*=?/, '')]),
-    );
+    return Object.fromEntries(toList(text).map(splitPair));
   }
-  const isInteger = /^-?\d{1,16}$/.test(String(text)) && Number.isSafeInteger(Number(text));
-  return allowsType(schema, 'integer') && isInteger ? Number(text) : text;
+  if (allowsType(schema, 'integer') && isIntegerText(String(text))) return Number(text);
+  return text;
+}
+
+const toList = (text: string | readonly string[]): string[] => [text].flat();
+
+const isIntegerText = (text: string): boolean =>
+  /^-?\d{1,16}$/.test(text) && Number.isSafeInteger(Number(text));
+
+/** Splits `name=value` at the first equals sign. A missing value is empty. */
+function splitPair(pair: string): [name: string, value: string] {
+  const at = pair.indexOf('=');
+  if (at < 0) return [pair, ''];
+  return [pair.slice(0, at), pair.slice(at + 1)];
 }
 
 /** Decodes the body as UTF-8. */
@@ -223,22 +248,22 @@ function parseChanges(text: string): unknown {
   const changes: unknown = text === '' ? undefined : JSON.parse(text);
   if (!Array.isArray(changes)) return changes;
   const texts = splitJson(text);
-  return changes.map((change: unknown, i) =>
-    typeof change === 'object' && change !== null && 'value' in change
-      ? { ...change, value: getMemberText(texts[i] ?? '', 'value') }
-      : change,
-  );
+  return changes.map((change: unknown, i) => {
+    const hasValue = typeof change === 'object' && change !== null && 'value' in change;
+    if (!hasValue) return change;
+    return { ...change, value: getMemberText(texts[i] ?? '', 'value') };
+  });
 }
 
 /**
  * Reads an argument from a JSON body. It uses the field with the argument's name if there is one, and
  * otherwise the whole body. Returns `undefined` if the body is empty.
  */
-function readBodyMember(request: RequestParts, argument: Argument): unknown {
+function readBodyField(request: RequestParts, argument: Argument): unknown {
   const text = readBodyText(request);
   if (text === '') return undefined;
   const body: unknown = JSON.parse(text);
   if (typeof body !== 'object' || body === null || Array.isArray(body)) return body;
-  const name = getBodyMemberName(argument) ?? '';
+  const name = getBodyFieldName(argument) ?? '';
   return Object.hasOwn(body, name) ? (body as Record<string, unknown>)[name] : body;
 }

@@ -67,21 +67,27 @@ export function sendResult(
   const { subject, written, hasEtag, findGroup } = responseContext;
   const { value, more, after } = result;
   if (operation.http?.sendsEntry) return sendEntry(request, reply, responseContext, result);
-  const isMissing = (value as { readonly found?: boolean } | null)?.found === false;
-  if (isMissing) return sendError(reply, NOT_FOUND, { key: subject });
+  const outcome = value as { readonly found?: boolean } | null;
+  if (outcome?.found === false) return sendError(reply, NOT_FOUND, { key: subject });
   const list = operation.http?.list;
   const name = getPathArgumentName(operation);
   if (operation.http?.method === 'GET' && list === undefined) return sendJson(reply, value);
   // Assign the fields one by one, because spreading objects of many shapes is slow.
   const body: Record<string, unknown> = list === undefined ? { success: true } : {};
   if (name !== undefined) body[name] = subject;
-  if (list !== undefined) return sendJson(reply, Object.assign(body, { [list]: value, more, after }));
-  Object.assign(body, formatWritten(written), value, { found: undefined });
+  if (list !== undefined) {
+    Object.assign(body, { [list]: value, more, after });
+    return sendJson(reply, body);
+  }
+  Object.assign(body, formatWritten(written), value);
+  // The status already says that the key was found.
+  body['found'] = undefined;
   const group = findGroup();
   if (group && name === 'key') body['leaderId'] = group.leaderName ?? 'Unknown';
   const { version } = body;
   if (typeof version === 'string' && hasEtag) reply.header('etag', `"${version}"`);
-  return sendJson(reply, body, true);
+  const isCommitted = true;
+  return sendJson(reply, body, isCommitted);
 }
 
 /** Returns the response fields that echo a written value. For a binary value, only the length is echoed. */
@@ -106,22 +112,26 @@ function sendEntry(
   const row = value as { readonly value?: JsonText | Uint8Array; readonly version?: string; nodeRole?: Role };
   if (group) row.nodeRole = group.role;
   const stored = row.value;
-  const isBare = wantsBareValue(request, stored instanceof Uint8Array ? BYTES_MEDIA_TYPES : JSON_MEDIA_TYPES);
-  const vary = reply.getHeader('vary');
-  reply.header('vary', vary === undefined ? 'accept' : `${String(vary)}, accept`);
+  const mediaTypes = stored instanceof Uint8Array ? BYTES_MEDIA_TYPES : JSON_MEDIA_TYPES;
+  const isBare = wantsBareValue(request, mediaTypes);
+  const formerVary = reply.getHeader('vary');
+  const vary = formerVary === undefined ? 'accept' : `${String(formerVary)}, accept`;
+  reply.header('vary', vary);
   // A value has two different ETags: one for the response with the JSON envelope, and one for the response
   // without it. A cache therefore cannot confuse the two responses.
-  const etag = hasEtag ? `"${context ?? row.version}${isBare ? ';bare' : ''}"` : undefined;
+  const version = context ?? row.version;
+  const suffix = isBare ? ';bare' : '';
+  const etag = hasEtag ? `"${version}${suffix}"` : undefined;
   const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = request.headers;
   if (ifMatch !== undefined && !matchesEtag(ifMatch, etag)) return sendError(reply, NO_MATCH, { key });
   if (etag !== undefined) reply.header('etag', etag);
   if (matchesEtag(ifNoneMatch, etag)) return reply.code(304).header('cache-control', 'no-cache').send();
   if (stored instanceof Uint8Array) {
-    return isBare
-      ? sendBare(reply, BYTES_TYPE, Buffer.from(stored))
-      : sendJson(reply, { ...row, value: undefined, bytes: stored.length });
+    if (isBare) return sendBare(reply, BYTES_TYPE, Buffer.from(stored));
+    return sendJson(reply, { ...row, value: undefined, bytes: stored.length });
   }
-  return stored && isBare ? sendRaw(reply, stored.text) : sendJson(reply, row);
+  if (stored && isBare) return sendRaw(reply, stored.text);
+  return sendJson(reply, row);
 }
 
 /** The media types of a value. The first is the default. */
@@ -151,5 +161,7 @@ function sendRaw(reply: FastifyReply, json: string): FastifyReply {
  * Sends a value without its JSON envelope. The CSP sandbox prevents stored HTML from running scripts in this
  * peer's origin.
  */
-const sendBare = (reply: FastifyReply, type: string, value: string | Buffer): FastifyReply =>
-  sendText(reply.header('content-security-policy', "sandbox; default-src 'none'"), type, value);
+function sendBare(reply: FastifyReply, type: string, value: string | Buffer): FastifyReply {
+  reply.header('content-security-policy', "sandbox; default-src 'none'");
+  return sendText(reply, type, value);
+}

@@ -21,29 +21,41 @@ function splitPath(path: string): PathShape {
   return { prefix, suffix };
 }
 
-const ROUTES: readonly RouteEntry[] = OPERATIONS.flatMap((operation) =>
-  operation.http ? [{ ...splitPath(operation.http.path), method: operation.http.method, operation }] : [],
-);
+const ROUTES: readonly RouteEntry[] = OPERATIONS.flatMap((operation) => {
+  if (!operation.http) return [];
+  const { path, method } = operation.http;
+  return [{ ...splitPath(path), method, operation }];
+});
+
+const getSuffixLength = ({ suffix = '' }: PathShape): number => suffix.length;
 
 /** The routes sorted by longest suffix first, so that the most specific route matches. */
-const BY_SUFFIX = [...ROUTES].sort((a, b) => (b.suffix?.length ?? 0) - (a.suffix?.length ?? 0));
+const BY_SUFFIX = ROUTES.toSorted((a, b) => getSuffixLength(b) - getSuffixLength(a));
+
+interface FastifyPath {
+  readonly method: Method;
+  readonly url: string;
+}
+
+function listDistinctPaths(): FastifyPath[] {
+  const paths = new Map<string, FastifyPath>();
+  for (const { method, prefix, suffix } of ROUTES) {
+    const urls = suffix === undefined ? [prefix] : [prefix, `${prefix}/*`];
+    for (const url of urls) paths.set(`${method} ${url}`, { method, url });
+  }
+  return [...paths.values()];
+}
 
 /** The routes to register with Fastify. `*` matches the argument and any suffix. */
-export const PATHS: readonly { readonly method: Method; readonly url: string }[] = [
-  ...new Map(
-    ROUTES.flatMap(({ method, prefix, suffix }) => {
-      const urls = suffix === undefined ? [prefix] : [prefix, `${prefix}/*`];
-      return urls.map((url) => [`${method} ${url}`, { method, url }] as const);
-    }),
-  ).values(),
-];
+export const PATHS: readonly FastifyPath[] = listDistinctPaths();
 
 /** The operations that stream over HTTP, each with its Fastify URL pattern. */
 export const STREAMS = OPERATIONS.flatMap((operation) => {
-  const { httpStream } = operation;
-  return httpStream
-    ? [{ operation, items: httpStream.items, url: httpStream.path.replace(/\{\w+\}/, '*') }]
-    : [];
+  if (!operation.httpStream) return [];
+  const { items, path } = operation.httpStream;
+  // Fastify's wildcard replaces a placeholder such as `{pattern}`.
+  const url = path.replace(/\{\w+\}/, '*');
+  return [{ operation, items, url }];
 });
 
 export interface RouteMatch {
@@ -62,7 +74,10 @@ export function findRoute(method: string, path: string): RouteMatch | undefined 
     const rest = path.slice(prefix.length);
     if (suffix === undefined) {
       if (rest === '') return { operation, argument: undefined };
-    } else if ((rest === '' || rest.startsWith('/')) && rest.endsWith(suffix)) {
+      continue;
+    }
+    const prefixEndsSegment = rest === '' || rest.startsWith('/');
+    if (prefixEndsSegment && rest.endsWith(suffix)) {
       return { operation, argument: rest.slice(1, rest.length - suffix.length) };
     }
   }
@@ -75,12 +90,18 @@ export const listOperationMethods = (path: string): Method[] =>
 
 export const normalizeMethod = (method: string): string => (method === 'HEAD' ? 'GET' : method);
 
-export function getPath({ raw: { url = '' } }: FastifyRequest): string {
+export function getPath(request: FastifyRequest): string {
+  const { url = '' } = request.raw;
   const end = url.indexOf('?');
   return end < 0 ? url : url.slice(0, end);
 }
 
 const METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'];
+
+function matchesPattern(path: string, pattern: string): boolean {
+  if (!pattern.endsWith('*')) return path === pattern;
+  return path.startsWith(pattern.slice(0, -1));
+}
 
 /**
  * Answers `OPTIONS` requests with an `Allow` header (RFC 9110, section 9.3.7). HAProxy uses `OPTIONS /` as
@@ -97,17 +118,17 @@ export function addMethodDiscovery(app: FastifyInstance): void {
     if (url !== '*' && !isOperation) routes.push({ url, method: String(method) });
   });
   app.decorate('listMethods', (path: string): string[] => {
-    const matching = routes.filter(({ url }) =>
-      url.endsWith('*') ? path.startsWith(url.slice(0, -1)) : url === path,
-    );
-    const found =
-      path === '*' ? METHODS : [...listOperationMethods(path), ...matching.map(({ method }) => method)];
-    const methods = METHODS.filter((method) => found.includes(method === 'HEAD' ? 'GET' : method));
+    if (path === '*') return [...METHODS, 'OPTIONS'];
+    const matching = routes.filter(({ url }) => matchesPattern(path, url));
+    const found = [...listOperationMethods(path), ...matching.map(({ method }) => method)];
+    const methods = METHODS.filter((method) => found.includes(normalizeMethod(method)));
     return methods.length === 0 ? [] : [...methods, 'OPTIONS'];
   });
   app.addHook('onRequest', (request, reply, done) => {
-    if (request.method !== 'OPTIONS' || request.headers['access-control-request-method'] !== undefined) {
-      return done();
+    const isPreflight = request.headers['access-control-request-method'] !== undefined;
+    if (request.method !== 'OPTIONS' || isPreflight) {
+      done();
+      return;
     }
     const methods = app.listMethods(getPath(request));
     if (methods.length === 0) void reply.code(404).send();

@@ -16,13 +16,16 @@ export const readSessionHeader = ({ headers }: FastifyRequest): string | undefin
 
 /** Adds the request's token to a call. A write without a token starts a session, but a read does not. */
 export function addSession(call: HttpCall, { access }: Action, request: FastifyRequest): HttpCall {
-  const session = readSessionHeader(request) ?? (access === 'write' ? NEW_SESSION_TOKEN : undefined);
-  return session === undefined ? call : { ...call, options: Object.assign({ session }, call.options) };
+  let session = readSessionHeader(request);
+  if (access === 'write') session ??= NEW_SESSION_TOKEN;
+  if (session === undefined) return call;
+  return { ...call, options: Object.assign({ session }, call.options) };
 }
 
 /** Sends the new token, or repeats the request's token if the call has not changed it. */
 export function setSessionHeader(reply: FastifyReply, { session }: Pick<Reply, 'session'>): void {
-  const isTooLong = session !== undefined && session.length > MAX_TOKEN_LENGTH;
-  const token = isTooLong ? toToken(parseSession(session)) : (session ?? readSessionHeader(reply.request));
+  let token = session ?? readSessionHeader(reply.request);
+  // Encoding the session again gives a coarser token that fits.
+  if (session !== undefined && session.length > MAX_TOKEN_LENGTH) token = toToken(parseSession(session));
   if (token !== undefined) reply.header(SESSION_HEADER, token);
 }

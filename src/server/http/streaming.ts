@@ -1,6 +1,7 @@
 import accepts from 'accepts';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Readable } from 'node:stream';
+import { HTTP_STATUS } from '../../model/base/http-status.js';
 import { DEFAULT_BUCKET } from '../../model/base/ids.js';
 import { formatChange, toListedValue, renderLine } from '../../contract/value-codec.js';
 import type { OperationSpec } from '../../contract/operation.js';
@@ -20,7 +21,6 @@ import { ERROR_TABLE } from '../../model/base/error-table.js';
 
 export const NDJSON = 'application/x-ndjson';
 const SSE = 'text/event-stream';
-const SERVICE_UNAVAILABLE = 503;
 
 /** Whether the client prefers server-sent events to NDJSON. */
 export const wantsSse = ({ raw }: FastifyRequest): boolean => accepts(raw).type([NDJSON, SSE]) === SSE;
@@ -45,7 +45,8 @@ export async function sendChanges(
   const isReconnect = isSse && request.headers['last-event-id'] !== undefined;
   const texts = await openChanges(base, operation, request, reply).catch((thrown: unknown) => {
     const error = normalizeError(thrown);
-    if (!isReconnect || ERROR_TABLE[error.code].httpStatus !== SERVICE_UNAVAILABLE) throw thrown;
+    const isUnavailable = ERROR_TABLE[error.code].httpStatus === HTTP_STATUS.serviceUnavailable;
+    if (!isReconnect || !isUnavailable) throw thrown;
     // An `EventSource` gives up after an error status, but reconnects after a stream that ends.
     return Readable.from([`: ${error.code}\n\n`]);
   });
@@ -74,12 +75,12 @@ async function openChanges(
   // This call waits for the writes of the session.
   if (session !== undefined) await findStart(caller, { bucket, prefix }, 'now', session);
   await caller.services.watch.whenStartable(bucket, since, () => undefined);
-  const from = (start: string): AsyncIterable<FeedBatch> =>
+  const openFrom = (start: string): AsyncIterable<FeedBatch> =>
     openFeed(caller, { bucket, prefix }, start, controller.signal);
-  const last = headers['last-event-id'];
-  const text = isSse
-    ? toServerSentEvents(from, typeof last === 'string' && last !== '' ? last : since)
-    : toNdjson(from(since));
+  const lastEventId = headers['last-event-id'];
+  const hasLastEventId = typeof lastEventId === 'string' && lastEventId !== '';
+  const sseStart = hasLastEventId ? lastEventId : since;
+  const text = isSse ? toServerSentEvents(openFrom, sseStart) : toNdjson(openFrom(since));
   // Read the first item now, so that an invalid request fails before the response starts.
   const first = await text.next();
   async function* all(): AsyncGenerator<string> {
@@ -93,9 +94,10 @@ async function* toNdjson(feed: AsyncIterable<FeedBatch>): AsyncGenerator<string>
   let hasStarted = false;
   try {
     for await (const { rows, cursor, isUpToDate } of feed) {
-      const items = rows.map((row, i) =>
-        i < rows.length - 1 ? toItem(row) : { ...toItem(row), ...toCursorField(cursor) },
-      );
+      const items = rows.map(toItem);
+      // The last change of a batch carries the cursor.
+      const lastItem = items.pop();
+      if (lastItem) items.push({ ...lastItem, ...toCursorField(cursor) });
       if (isUpToDate) items.push({ upToDate: true, cursor });
       yield items.map((item) => `${renderLine(item)}\n`).join('');
       hasStarted = true;
@@ -103,7 +105,7 @@ async function* toNdjson(feed: AsyncIterable<FeedBatch>): AsyncGenerator<string>
   } catch (thrown) {
     if (!hasStarted) throw thrown;
     // The HTTP status has already been sent, so report the error in the last line.
-    yield `${renderLine(toHttpError(normalizeError(thrown)))}\n`;
+    yield `${renderError(thrown)}\n`;
   }
 }
 
@@ -116,10 +118,10 @@ const RESET = 'event: reset\ndata: {}\nid: start\n\n';
  * sends a `reset` event and restarts from the beginning.
  */
 async function* toServerSentEvents(
-  from: (since: string) => AsyncIterable<FeedBatch>,
+  openFrom: (since: string) => AsyncIterable<FeedBatch>,
   since: string,
 ): AsyncGenerator<string> {
-  let feed = from(since);
+  let feed = openFrom(since);
   // Begin with a `reset` event, because the client may already have part of the data. That happens if the
   // client lost its connection before receiving an event id, and then reconnected with the cursor `start`
   // again.
@@ -136,13 +138,21 @@ async function* toServerSentEvents(
     } catch (thrown) {
       const error = normalizeError(thrown);
       if (error.code !== 'CURSOR_EXPIRED') throw error;
-      feed = from('start');
+      feed = openFrom('start');
       yield RESET;
     }
   }
 }
 
 const toItem = (change: RowChange): object => formatChange(change, (value) => toListedValue(value, {}));
+
+function renderError(thrown: unknown): string {
+  const error = normalizeError(thrown);
+  return renderLine(toHttpError(error));
+}
+
+/** A heartbeat is an empty comment in server-sent events, and an empty line in NDJSON. */
+const getHeartbeat = (isSse: boolean): string => (isSse ? ':\n\n' : '\n');
 
 /**
  * Milliseconds between heartbeats. Heartbeats keep proxies from closing an idle stream, and reveal clients
@@ -170,9 +180,10 @@ export function sendTopics(
     (push) => {
       const stop = services.pubsub.subscribe(pattern, ({ topic, message, from }) => {
         const line = renderLine({ topic, ...formatMessage(message), from });
-        push(isSse ? `data: ${line}\n\n` : `${line}\n`, line.length);
+        const text = isSse ? `data: ${line}\n\n` : `${line}\n`;
+        push(text, line.length);
       });
-      const heartbeat = setInterval(() => push(isSse ? ':\n\n' : '\n', 1), HEARTBEAT_MS).unref();
+      const heartbeat = setInterval(() => push(getHeartbeat(isSse), 1), HEARTBEAT_MS).unref();
       return () => {
         clearInterval(heartbeat);
         stop();
@@ -194,11 +205,12 @@ const formatMessage = (json: string): object => {
  * sent.
  */
 async function* appendFailure(texts: AsyncIterable<string>, isSse: boolean): AsyncGenerator<string> {
-  yield isSse ? ':\n\n' : '\n';
+  // The response headers are sent with the first bytes.
+  yield getHeartbeat(isSse);
   try {
     yield* texts;
   } catch (thrown) {
-    const line = renderLine(toHttpError(normalizeError(thrown)));
+    const line = renderError(thrown);
     yield isSse ? `event: failed\ndata: ${line}\n\n` : `${line}\n`;
   }
 }

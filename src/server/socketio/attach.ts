@@ -58,12 +58,10 @@ export function attachSocketIo(
 ): SocketIoServer {
   const limits = { ...DEFAULT_EVENT_LIMITS, ...options.limits };
   const { report, socketAuth } = options;
-  const outboxes = new Outboxes(limits.unreadBytes, (bytes) =>
-    report(
-      overloaded(`disconnected a client that had ${bytes} unread bytes`, 'clients must read their responses'),
-      'responses',
-    ),
-  );
+  const outboxes = new Outboxes(limits.unreadBytes, (bytes) => {
+    const message = `disconnected a client that had ${bytes} unread bytes`;
+    report(overloaded(message, 'clients must read their responses'), 'responses');
+  });
   const connectionLimiter = new ConnectionLimiter(limits.clients);
   const shared: ServerState = {
     dispatcher,
@@ -82,22 +80,25 @@ export function attachSocketIo(
       super(maxMessageBytes(limits));
     }
   }
+  const canAccept = (): boolean => {
+    if (shared.clusterClients.isDraining) return false;
+    // A secure peer has a separate limit for connections that have not authenticated.
+    if (socketAuth) return true;
+    return connectionLimiter.canAccept(io);
+  };
+  const corsOptions = allowedOrigins.length === 0 ? {} : { cors: { origin: [...allowedOrigins] } };
   const io: Server = new Server(socketAuth?.wrap(httpServer) ?? httpServer, {
     path: PATH,
     parser: { Encoder: ClientEncoder, Decoder: BoundedDecoder },
     maxHttpBufferSize: maxMessageBytes(limits),
     perMessageDeflate: false,
     httpCompression: false,
-    allowRequest: (_request, callback) =>
-      callback(
-        null,
-        !shared.clusterClients.isDraining && (socketAuth !== undefined || connectionLimiter.canAccept(io)),
-      ),
+    allowRequest: (_request, callback) => callback(null, canAccept()),
     wsEngine: createWebSocketEngine((websocket, request) => {
       TCP_SOCKETS.set(websocket, request.socket);
       socketAuth?.onWebSocket(websocket, request);
     }),
-    ...(allowedOrigins.length === 0 ? {} : { cors: { origin: [...allowedOrigins] } }),
+    ...corsOptions,
   });
   acceptClients(io, shared, socketAuth);
   options.tables?.register('clients', limits.clients, () => io.of('/').sockets.size);
@@ -135,7 +136,9 @@ function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMi
     } catch (thrown) {
       const error = toRumeurError(thrown);
       // Socket.IO sends only the `message` and `data` of an error to the client.
-      return next(Object.assign(new Error(`${error.code}: ${error.message}`), { data: error.toBody() }));
+      const refusal = new Error(`${error.code}: ${error.message}`);
+      next(Object.assign(refusal, { data: error.toBody() }));
+      return;
     }
     next();
   });

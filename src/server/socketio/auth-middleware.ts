@@ -10,12 +10,14 @@ import { ThrottledSocketSession } from './throttled-socket-session.js';
 import type { AuthResult, Authenticator } from '../../services/auth/authenticator.js';
 
 /**
- * The maximum number of sessions that have not authenticated yet. These sessions do not use client slots.
- * Above the limit, the oldest session is closed.
+ * The maximum number of Engine.IO sessions that have not authenticated yet. They do not use client slots.
+ * Above the limit, the oldest one is closed.
  */
 const MAX_UNAUTHENTICATED = 4096;
 /** How long Engine.IO may take to accept an upgrade. It waits for no I/O meanwhile. */
 const UPGRADE_TIMEOUT_MS = 500;
+/** A caller whose quota demands a longer pause may not open another connection. */
+const MAX_PAUSE_TO_CONNECT_MS = 1000;
 
 /**
  * Whether a URL query must be rejected because it could let the client bypass the throttling:
@@ -34,7 +36,7 @@ const isAmbiguous = (query: URLSearchParams, transport: string): boolean =>
  */
 export class SocketAuthMiddleware {
   readonly #authenticator: Authenticator;
-  readonly #bySession = new Map<string, ThrottledSocketSession>();
+  readonly #bySid = new Map<string, ThrottledSocketSession>();
   readonly #byFirstRequest = new WeakMap<IncomingMessage, ThrottledSocketSession>();
   readonly #pendingUpgrades = new WeakMap<IncomingMessage, (websocket: WebSocket) => void>();
   readonly #unauthenticated = new Set<ThrottledSocketSession>();
@@ -54,8 +56,8 @@ export class SocketAuthMiddleware {
     const inner = createServer();
     outer.on('request', (request, response) => this.#request(inner, request, response));
     outer.on('upgrade', (request, tcpSocket: TcpSocket, head) =>
-      this.#throttle(request, 'websocket', (session) => {
-        this.#expectWebSocket(request, tcpSocket, session);
+      this.#throttle(request, 'websocket', (socketSession) => {
+        this.#expectWebSocket(request, tcpSocket, socketSession);
         inner.emit('upgrade', request, tcpSocket, head);
       }),
     );
@@ -67,25 +69,30 @@ export class SocketAuthMiddleware {
     this.#pendingUpgrades.get(request)?.(websocket);
   }
 
-  #expectWebSocket(request: IncomingMessage, tcpSocket: TcpSocket, session: ThrottledSocketSession): void {
+  #expectWebSocket(
+    request: IncomingMessage,
+    tcpSocket: TcpSocket,
+    socketSession: ThrottledSocketSession,
+  ): void {
     // A connection that never becomes a WebSocket is not throttled, so it must not stay open.
     const deadline = setTimeout(() => tcpSocket.destroy(), UPGRADE_TIMEOUT_MS).unref();
     tcpSocket.on('error', () => tcpSocket.destroy());
     this.#pendingUpgrades.set(request, (websocket) => {
       clearTimeout(deadline);
-      session.addWebSocket(websocket, tcpSocket);
+      socketSession.addWebSocket(websocket, tcpSocket);
     });
   }
 
   #request(inner: Server, request: IncomingMessage, response: ServerResponse): void {
-    this.#throttle(request, 'polling', (session, isKnown) => {
+    this.#throttle(request, 'polling', (socketSession, isOpen) => {
       // Requests that belong to an open session are charged per packet. Other requests, such as downloads of
       // the client bundle, are charged here.
-      charge(isKnown ? undefined : session.auth.principal.quota, request, response);
+      const quota = isOpen ? undefined : socketSession.auth.principal.quota;
+      charge(quota, request, response);
       // Disable compression. Socket.IO would compress its client bundle on every request, using the thread
       // pool that disk I/O also needs.
       delete request.headers['accept-encoding'];
-      if (isKnown && request.method === 'POST') session.onPost(request, response);
+      if (isOpen && request.method === 'POST') socketSession.onPost(request, response);
       inner.emit('request', request, response);
     });
   }
@@ -93,36 +100,39 @@ export class SocketAuthMiddleware {
   #throttle(
     request: IncomingMessage,
     transport: string,
-    next: (session: ThrottledSocketSession, isKnown: boolean) => void,
+    next: (socketSession: ThrottledSocketSession, isOpen: boolean) => void,
   ): void {
     const query = new URL(request.url ?? '', 'http://peer').searchParams;
-    const known = this.#bySession.get(query.get('sid') ?? '');
-    const { auth } = known ?? this.#authenticator.identify(request);
-    const bytes = getBodyBytes(request);
-    const waitMs = auth.principal.quota ? auth.principal.quota.queue() : 0;
-    if (waitMs === undefined || isAmbiguous(query, transport) || known?.canReceive(bytes) === false) {
+    const existing = this.#bySid.get(query.get('sid') ?? '');
+    const { auth } = existing ?? this.#authenticator.identify(request);
+    const { quota } = auth.principal;
+    const waitMs = quota ? quota.queue() : 0;
+    const isOverQuota = waitMs === undefined;
+    const isTooLarge = existing !== undefined && !existing.canReceive(getBodyBytes(request));
+    if (isOverQuota || isTooLarge || isAmbiguous(query, transport)) {
       this.#authenticator.secureListener.rateLimiter.recordFailure(auth.address);
-      return void request.socket.destroy();
+      request.socket.destroy();
+      return;
     }
     runAfter(waitMs, request.socket, () => {
-      const session = known ?? new ThrottledSocketSession(auth);
-      if (!known) this.#byFirstRequest.set(request, session);
-      this.#authenticator.secureListener.setUser(request.socket, session);
-      next(session, known !== undefined);
+      const socketSession = existing ?? new ThrottledSocketSession(auth);
+      if (!existing) this.#byFirstRequest.set(request, socketSession);
+      this.#authenticator.secureListener.setUser(request.socket, socketSession);
+      next(socketSession, existing !== undefined);
     });
   }
 
   /** Called for each new Engine.IO connection, before authentication. */
   onConnection(connection: Socket['conn']): void {
-    const session = this.#getSession(connection);
+    const socketSession = this.#getSocketSession(connection);
     const { sid } = connection.transport;
-    this.#bySession.set(sid, session);
-    this.#unauthenticated.add(session);
+    this.#bySid.set(sid, socketSession);
+    this.#unauthenticated.add(socketSession);
     connection.once('close', () => {
-      this.#bySession.delete(sid);
-      this.#unauthenticated.delete(session);
+      this.#bySid.delete(sid);
+      this.#unauthenticated.delete(socketSession);
     });
-    session.onOpen(connection);
+    socketSession.onOpen(connection);
     const [oldest] = this.#unauthenticated;
     if (this.#unauthenticated.size > MAX_UNAUTHENTICATED) oldest?.terminate();
   }
@@ -132,30 +142,28 @@ export class SocketAuthMiddleware {
    * @throws `UNAUTHENTICATED`, `RATE_LIMITED`, `OVERLOADED`
    */
   admit(client: Socket, takeSlot: () => void): Authorizer {
-    const session = this.#getSession(client.conn);
+    const socketSession = this.#getSocketSession(client.conn);
     try {
-      if (!session.isWaiting || client.conn.readyState !== 'open') {
+      if (!socketSession.isWaiting || client.conn.readyState !== 'open') {
         throw unauthenticatedError('a connection may attempt to authenticate only once');
       }
       const authResult = this.#authenticator.identify(
         client.request,
         client.handshake.auth,
-        session.auth.address,
+        socketSession.auth.address,
       );
       const { auth } = authResult;
-      client.conn.once(
-        'close',
-        this.#authenticator.admit(authResult, (reason) => session.end(reason)),
-      );
+      const release = this.#authenticator.admit(authResult, (reason) => socketSession.end(reason));
+      client.conn.once('close', release);
       this.#checkAdmission(authResult, client);
       takeSlot();
-      session.onAuthenticated(client, auth);
-      this.#unauthenticated.delete(session);
+      socketSession.onAuthenticated(client, auth);
+      this.#unauthenticated.delete(socketSession);
       if (!auth.isAnonymous) auth.record('logins', { act: 'connect' });
       return auth;
     } catch (error) {
-      session.auth.principal.quota?.chargeRejectedConnection();
-      session.end();
+      socketSession.auth.principal.quota?.chargeRejectedConnection();
+      socketSession.end();
       throw error;
     }
   }
@@ -163,7 +171,7 @@ export class SocketAuthMiddleware {
   #checkAdmission({ auth }: AuthResult, client: Socket): void {
     const { grants, quota } = auth.principal;
     if (!quota) return;
-    if (quota.pauseMs > 1000) {
+    if (quota.pauseMs > MAX_PAUSE_TO_CONNECT_MS) {
       this.#authenticator.secureListener.rateLimiter.recordFailure(auth.address);
       throw new RumeurError('RATE_LIMITED', 'the caller has exceeded its rate limits', {
         hint: 'connect again in ten seconds',
@@ -183,9 +191,9 @@ export class SocketAuthMiddleware {
     client.conn.once('close', () => this.#anonymousSlots++);
   }
 
-  #getSession({ request }: Socket['conn']): ThrottledSocketSession {
-    const session = this.#byFirstRequest.get(request);
-    if (session) return session;
+  #getSocketSession({ request }: Socket['conn']): ThrottledSocketSession {
+    const socketSession = this.#byFirstRequest.get(request);
+    if (socketSession) return socketSession;
     throw new RumeurError('INTERNAL', 'the connection bypassed the auth middleware');
   }
 }

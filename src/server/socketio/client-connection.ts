@@ -49,6 +49,8 @@ export interface ServerState {
 
 /** A client that is being rate-limited still sends an update with some of its rejected calls. */
 const MAX_FREE_UPDATES = 64;
+/** Errors and logs repeat at most this many characters of an event name, which the client chooses. */
+const MAX_EVENT_NAME_LENGTH = 64;
 
 type Ack = (body: object) => void;
 
@@ -119,16 +121,15 @@ export class ClientConnection implements FullCaller {
 
   getOwner(): LocalOwner {
     if (this.#owner) return this.#owner;
-    const owner = (this.#owner = this.services.ephemeral.openOwner(this.auth.callerId ?? this.#socket.id));
+    const { ephemeral } = this.services;
+    const owner = ephemeral.openOwner(this.auth.callerId ?? this.#socket.id);
+    this.#owner = owner;
     // A request may run after its connection has ended, if it had to wait first.
     if (this.#socket.connected) {
-      pingOwner(
-        this.#socket,
-        () => owner.keys.size + this.services.ephemeral.remoteKeys.count(owner) > 0,
-        () => this.#outbox.terminate(),
-      );
+      const hasKeys = (): boolean => owner.keys.size > 0 || ephemeral.remoteKeys.count(owner) > 0;
+      pingOwner(this.#socket, hasKeys, () => this.#outbox.terminate());
     } else {
-      this.services.ephemeral.closeOwner(owner);
+      ephemeral.closeOwner(owner);
     }
     return owner;
   }
@@ -173,23 +174,34 @@ export class ClientConnection implements FullCaller {
     const last = packet.at(-1);
     const ack = typeof last === 'function' ? (last as Ack) : undefined;
     const event = packet[0];
-    const given = packet.slice(1, ack && -1);
-    const name = typeof event === 'string' ? event.slice(0, 64) : String(event);
-    if (this.#session && event === SESSION_EVENT) return this.#updateSession(this.#session, given[0]);
+    const payload = ack ? packet.slice(1, -1) : packet.slice(1);
+    const name = typeof event === 'string' ? event.slice(0, MAX_EVENT_NAME_LENGTH) : String(event);
+    if (this.#session && event === SESSION_EVENT) {
+      this.#updateSession(this.#session, payload[0]);
+      return;
+    }
     try {
       this.auth.countRequest();
       this.#updates = 0;
       // A probe bypasses the limit on pending requests, the request metrics and the audit log.
-      if (event === PROBE_EVENT) return this.#probe(given[0] === true, ack);
+      if (event === PROBE_EVENT) {
+        const listsPeers = payload[0] === true;
+        this.#probe(listsPeers, ack);
+        return;
+      }
       this.#admit();
       let operation = findOperation(event);
-      const { args, options } = parseCall(operation, given);
+      const { args, options } = parseCall(operation, payload);
       if (this.isClusterClient) {
         consumeExpiry(options);
         operation = consumeReplayCondition(this.services.placement, operation, options);
       }
       const session = usesSession(operation) ? this.#addSession(operation.name, args, options) : undefined;
-      const respond = (body: Reply): void => ack?.({ ok: true, ...(session?.recordReply(body) ?? body) });
+      const respond = (body: Reply): void => {
+        if (!ack) return;
+        const sent = session?.recordReply(body) ?? body;
+        ack({ ok: true, ...sent });
+      };
       const reply = this.#shared.dispatcher.dispatch(this, operation, args, options);
       if (reply instanceof Promise) this.#await(reply.then(respond), name, ack);
       else respond(reply);
@@ -202,7 +214,8 @@ export class ClientConnection implements FullCaller {
   #updateSession(session: ConnectionSession, update: unknown): void {
     try {
       // An update is part of the call that follows it. Further updates count as requests.
-      if (this.#updates++ >= MAX_FREE_UPDATES) this.auth.countRequest();
+      this.#updates++;
+      if (this.#updates > MAX_FREE_UPDATES) this.auth.countRequest();
       session.receive(update);
     } catch {
       this.#outbox.terminate();
@@ -210,16 +223,23 @@ export class ClientConnection implements FullCaller {
   }
 
   /** Sets the option `session` of a plain client's call, and then returns the session. */
-  #addSession(name: string, args: readonly unknown[], given: unknown): ConnectionSession | undefined {
-    if (!this.#session || typeof given !== 'object' || given === null || 'session' in given) return undefined;
-    const options = given as Record<string, unknown>;
+  #addSession(name: string, args: readonly unknown[], rawOptions: unknown): ConnectionSession | undefined {
+    if (!this.#session) return undefined;
+    if (typeof rawOptions !== 'object' || rawOptions === null) return undefined;
+    // The call belongs to an explicit session.
+    if ('session' in rawOptions) return undefined;
+    const options = rawOptions as Record<string, unknown>;
     options['session'] = this.#session.getToken({ name, args, options });
     return this.#session;
   }
 
   #probe(listsPeers: boolean, ack: Ack | undefined): void {
-    if (this.#outbox.size > maxBacklogBytes(this.limits)) return this.#outbox.terminate();
-    ack?.({ ok: true, value: this.services.status.reporter.report(this.auth, listsPeers) });
+    if (this.#outbox.size > maxBacklogBytes(this.limits)) {
+      this.#outbox.terminate();
+      return;
+    }
+    const { reporter } = this.services.status;
+    ack?.({ ok: true, value: reporter.report(this.auth, listsPeers) });
   }
 
   /** @throws `OVERLOADED` */

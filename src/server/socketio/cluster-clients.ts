@@ -29,7 +29,10 @@ export class ClusterClients {
     this.isDraining = true;
     if (this.#sockets.size === 0) return undefined;
     for (const socket of this.#sockets) socket.emit(STOPPING_EVENT);
-    return waitAtMost(new Promise<void>((resolve) => (this.#onEmpty = resolve)), MAX_DRAIN_MS);
+    const emptied = new Promise<void>((resolve) => {
+      this.#onEmpty = resolve;
+    });
+    return waitAtMost(emptied, MAX_DRAIN_MS);
   }
 }
 
@@ -40,15 +43,15 @@ export class ClusterClients {
  * @throws `OVERLOADED` if the request has expired
  */
 export function consumeExpiry(options: unknown): void {
-  const given = options as { notAfter?: unknown } | null | undefined;
-  if (typeof given?.notAfter !== 'number') return;
-  if (performance.now() > given.notAfter) {
+  const fields = options as { notAfter?: unknown } | null | undefined;
+  if (typeof fields?.notAfter !== 'number') return;
+  if (performance.now() > fields.notAfter) {
     throw new RumeurError('OVERLOADED', 'the request expired before this peer read it; nothing was written', {
       hint: 'try again',
       details: NOT_STARTED,
     });
   }
-  given.notAfter = undefined;
+  fields.notAfter = undefined;
 }
 
 /** Unsets the `requires` option, and returns the variant of the operation that enforces it. */
@@ -57,9 +60,11 @@ export function consumeReplayCondition(
   operation: Operation,
   options: unknown,
 ): Operation {
-  const given = options as { requires?: unknown } | null | undefined;
-  if (given?.requires !== 'leader' && given?.requires !== 'own-copy') return operation;
-  const conditional = withReplayCondition(placement, operation, given.requires);
-  given.requires = undefined;
+  const fields = options as { requires?: unknown } | null | undefined;
+  if (!fields) return operation;
+  const { requires } = fields;
+  if (requires !== 'leader' && requires !== 'own-copy') return operation;
+  const conditional = withReplayCondition(placement, operation, requires);
+  fields.requires = undefined;
   return conditional;
 }

@@ -24,11 +24,13 @@ export class ClientEncoder extends Encoder {
     if (packet.type !== PacketType.EVENT && packet.type !== PacketType.ACK) {
       return super.encode(packet) as string[];
     }
-    const address = `${packet.nsp === '/' ? '' : `${packet.nsp},`}${packet.id ?? ''}`;
+    const namespace = packet.nsp === '/' ? '' : `${packet.nsp},`;
+    const address = `${namespace}${packet.id ?? ''}`;
     const attached: Uint8Array[] = [];
     const text = renderJson(packet.data, attached);
     if (attached.length === 0) return [`${packet.type}${address}${text}`];
-    return [`${packet.type + BINARY}${attached.length}-${address}${text}`, ...attached];
+    const binaryType = packet.type + BINARY_TYPE_OFFSET;
+    return [`${binaryType}${attached.length}-${address}${text}`, ...attached];
   }
 }
 
@@ -36,7 +38,9 @@ export class ClientEncoder extends Encoder {
  * The offset from a plain packet type to its binary variant: event 2 becomes 5, and ack 3 becomes 6. Apart
  * from the type, a binary packet differs only by its attachment count.
  */
-const BINARY = 3;
+const BINARY_TYPE_OFFSET = 3;
+/** Captures the type and the attachment count at the start of a binary packet, such as `51-`. */
+const BINARY_HEADER = /^([56])(\d{1,9})-/;
 /**
  * The maximum number of arguments in one event. Socket.IO spreads the arguments onto the stack in a later
  * tick, where a stack overflow would crash the process. socket.io-parser has the same limit from 4.2.8.
@@ -79,30 +83,35 @@ export class ClientDecoder extends EventEmitter {
 
   /** @throws Error on a protocol violation. Socket.IO then closes the connection. */
   add(frame: unknown): void {
-    if (typeof frame !== 'string') return this.#attach(frame as Uint8Array);
+    if (typeof frame !== 'string') {
+      this.#attach(frame as Uint8Array);
+      return;
+    }
     if (this.#remaining > 0) {
       throw new Error('received a new packet before all attachments of the previous packet');
     }
-    const header = /^([56])(\d{1,9})-/.exec(frame);
+    const header = BINARY_HEADER.exec(frame);
     if (header === null) {
       this.#inner.add(frame);
       return;
     }
-    const count = Number(header[2]);
+    const [headerText, typeText, countText] = header;
+    const count = Number(countText);
     if (count === 0) throw new Error('received a binary packet without attachments');
     this.#remaining = count;
-    this.#waiting = {
-      count,
-      frame: `${Number(header[1]) - BINARY}${frame.slice(header[0].length)}`,
-    };
+    // The inner decoder gets a plain packet, so that it does not wait for the attachments itself.
+    const plainType = Number(typeText) - BINARY_TYPE_OFFSET;
+    this.#waiting = { count, frame: `${plainType}${frame.slice(headerText.length)}` };
   }
 
   #attach(bytes: Uint8Array): void {
     if (!this.#waiting) throw new Error('received binary data that no packet announced');
     this.#bytes += bytes.length;
-    if (this.#bytes > this.#maxBytes || this.#waiting.count > MAX_LIST) this.#attached = [];
+    const isOverLimit = this.#bytes > this.#maxBytes || this.#waiting.count > MAX_LIST;
+    if (isOverLimit) this.#attached = [];
     else this.#attached.push(bytes);
-    if (--this.#remaining > 0) return;
+    this.#remaining--;
+    if (this.#remaining > 0) return;
     try {
       this.#inner.add(this.#waiting.frame);
     } finally {
@@ -120,10 +129,14 @@ export class ClientDecoder extends EventEmitter {
       if (bytes) unused.delete(bytes);
       return bytes ?? value;
     };
-    const args = data.map((argument: unknown) =>
-      Array.isArray(argument) ? argument.map(mapRowValue(insert)) : insert(argument),
-    );
-    return this.#attached.length === count && unused.size === 0 ? args : [data[0], new Attachments(count)];
+    const args = data.map((argument: unknown) => {
+      if (!Array.isArray(argument)) return insert(argument);
+      return argument.map((row: unknown) => mapRowValue(row, insert));
+    });
+    const areAllInserted = this.#attached.length === count && unused.size === 0;
+    if (areAllInserted) return args;
+    const eventName: unknown = data[0];
+    return [eventName, new Attachments(count)];
   }
 
   destroy(): void {
@@ -132,13 +145,15 @@ export class ClientDecoder extends EventEmitter {
 }
 
 /** Applies `insert` to the value of a `[key, value]` pair or of a change. */
-const mapRowValue =
-  (insert: (value: unknown) => unknown) =>
-  (row: unknown): unknown => {
-    if (Array.isArray(row)) return row.length === 2 ? [row[0], insert(row[1])] : row;
-    if (typeof row !== 'object' || row === null || !('value' in row)) return row;
-    return { ...row, value: insert(row.value) };
-  };
+function mapRowValue(row: unknown, insert: (value: unknown) => unknown): unknown {
+  if (Array.isArray(row)) {
+    if (row.length !== 2) return row;
+    const [key, value] = row as unknown[];
+    return [key, insert(value)];
+  }
+  const hasValue = typeof row === 'object' && row !== null && 'value' in row;
+  return hasValue ? { ...row, value: insert(row.value) } : row;
+}
 
 const isPlaceholder = (value: unknown): value is { readonly num: number } =>
   typeof value === 'object' && value !== null && '_placeholder' in value && 'num' in value;

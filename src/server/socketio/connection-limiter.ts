@@ -26,11 +26,9 @@ export class ConnectionLimiter {
 
   /** Whether a new connection can be accepted. This method may close an idle connection to make room. */
   canAccept({ engine }: Server): boolean {
-    return (
-      engine.clientsCount < this.#maxClients + MAX_HANDSHAKES ||
-      evictOldest(this.#handshaking) ||
-      evictOldest(this.#connected)
-    );
+    if (engine.clientsCount < this.#maxClients + MAX_HANDSHAKES) return true;
+    if (evictOldest(this.#handshaking)) return true;
+    return evictOldest(this.#connected);
   }
 
   /** Registers a connection that has not been admitted yet. */
@@ -48,7 +46,9 @@ export class ConnectionLimiter {
    */
   enter(connection: Connection): void {
     this.#handshaking.delete(connection);
-    if (this.#taken >= this.#maxClients && !evictOldest(this.#connected)) {
+    let hasRoom = this.#taken < this.#maxClients;
+    if (!hasRoom) hasRoom = evictOldest(this.#connected);
+    if (!hasRoom) {
       throw overloaded(
         `this peer has reached its limit of ${this.#maxClients} clients`,
         'connect to another peer',
@@ -68,6 +68,7 @@ export class ConnectionLimiter {
   }
 }
 
+/** Closes the oldest idle connection and discards its backlog. Returns whether there was one. */
 function evictOldest(idle: IdleConnections<Connection>): boolean {
   const oldest = idle.takeOldest();
   oldest?.close(true);

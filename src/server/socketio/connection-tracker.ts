@@ -17,7 +17,7 @@ export class ConnectionTracker {
       connection.once('close', () => this.#open.delete(connection));
     });
     const track = (request: IncomingMessage, socket: Duplex): void => {
-      if (request.url?.startsWith(path) !== true) return;
+      if (!request.url?.startsWith(path)) return;
       this.#upgraded.add(socket);
       socket.once('close', () => this.#upgraded.delete(socket));
     };
@@ -30,9 +30,11 @@ export class ConnectionTracker {
     for (const connection of this.#open) {
       // Close long-polling connections without flushing. Otherwise Engine.IO would wait 30 seconds for a
       // client that is not polling right now.
-      connection.close(connection.transport.name === 'polling');
+      const discardsBacklog = connection.transport.name === 'polling';
+      connection.close(discardsBacklog);
     }
-    await waitAtMost(Promise.all([...this.#upgraded].map(whenClosed)), ms);
+    const closings = Array.from(this.#upgraded, whenClosed);
+    await waitAtMost(Promise.all(closings), ms);
     for (const socket of this.#upgraded) socket.destroy();
     this.#stopTracking();
   }

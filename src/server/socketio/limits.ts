@@ -43,10 +43,14 @@ export const DEFAULT_EVENT_LIMITS = {
   unreadBytes: Math.min(512 * 2 ** 20, getHeapStatistics().heap_size_limit / 8),
 } as const;
 
-/**
- * The largest message that Socket.IO accepts. It fits several values of the maximum size, including escapes.
- */
-export const maxMessageBytes = ({ valueBytes }: ValueLimits): number => 4 * valueBytes + 2 ** 20;
+/** A message has room for this many values of the maximum size, or for fewer with escapes. */
+const VALUES_PER_MESSAGE = 4;
+/** The room in a message for keys and options. */
+const MESSAGE_OVERHEAD_BYTES = 2 ** 20;
+
+/** The size of the largest Socket.IO message or HTTP request body that a peer accepts. */
+export const maxMessageBytes = ({ valueBytes }: ValueLimits): number =>
+  VALUES_PER_MESSAGE * valueBytes + MESSAGE_OVERHEAD_BYTES;
 
 /**
  * The backlog size at which a client is disconnected. It is based on `clientBufferBytes` (the size at which

@@ -1,5 +1,8 @@
 import type { Socket } from 'socket.io';
 
+/** Adding up the backlogs visits every client, so it waits until this share of the limit has been written. */
+const CHECK_AFTER_SHARE = 1 / 16;
+
 interface OutgoingPacket {
   readonly data?: string | Uint8Array;
 }
@@ -14,24 +17,25 @@ export class Outbox {
   #buffered = 0;
   #sending = 0;
 
-  constructor(connection: Socket['conn'], all: Outboxes) {
+  constructor(connection: Socket['conn'], outboxes: Outboxes) {
     this.#connection = connection;
     connection.on('packetCreate', (packet: OutgoingPacket) => {
       const bytes = packet.data?.length ?? 0;
       this.#buffered += bytes;
-      all.recordWrite(bytes);
+      outboxes.recordWrite(bytes);
     });
     connection.on('flush', () => {
       this.#sending = this.#buffered;
       this.#buffered = 0;
     });
-    all.add(this);
-    connection.once('close', () => all.remove(this));
+    outboxes.add(this);
+    connection.once('close', () => outboxes.remove(this));
   }
 
   /** The size in characters, which approximates bytes. */
   get size(): number {
-    return this.#buffered + (this.#connection.transport.writable ? 0 : this.#sending);
+    const isSending = !this.#connection.transport.writable;
+    return isSending ? this.#buffered + this.#sending : this.#buffered;
   }
 
   /**
@@ -76,13 +80,14 @@ export class Outboxes {
 
   recordWrite(bytes: number): void {
     this.#written += bytes;
-    if (this.#written < this.#maxBytes / 16) return;
+    if (this.#written < CHECK_AFTER_SHARE * this.#maxBytes) return;
     this.#written = 0;
     const sizes = [...this.#open].map((outbox) => ({ outbox, size: outbox.size }));
-    let all = sizes.reduce((sum, { size }) => sum + size, 0);
-    for (const { outbox, size } of sizes.sort((a, b) => b.size - a.size)) {
-      if (all <= this.#maxBytes) return;
-      all -= size;
+    let total = sizes.reduce((sum, { size }) => sum + size, 0);
+    const largestFirst = sizes.sort((a, b) => b.size - a.size);
+    for (const { outbox, size } of largestFirst) {
+      if (total <= this.#maxBytes) return;
+      total -= size;
       outbox.terminate();
       this.#onTerminate(size);
     }

@@ -14,10 +14,13 @@ export function pingOwner(socket: Socket, hasKeys: () => boolean, onTimeout: () 
   // Engine.IO has one ping interval for all connections, and no public method to send a ping.
   const connection = socket.conn as unknown as { sendPacket(type: 'ping'): void };
   let missed = 0;
-  socket.conn.on('packet', () => (missed = 0));
+  socket.conn.on('packet', () => {
+    missed = 0;
+  });
   const timer = setInterval(() => {
     if (!hasKeys()) return;
-    if (missed++ < MAX_MISSED_PINGS) connection.sendPacket('ping');
+    missed++;
+    if (missed <= MAX_MISSED_PINGS) connection.sendPacket('ping');
     else onTimeout();
   }, PING_MS).unref();
   socket.once('disconnect', () => clearInterval(timer));

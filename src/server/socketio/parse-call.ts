@@ -12,29 +12,37 @@ export interface EventCall {
  * Splits the payload of an event into arguments and options.
  * @throws `ARGUMENT_INVALID` for a wrong number of arguments; `VALUE_INVALID` for binary data inside a value
  */
-export function parseCall(signature: Signature, given: readonly unknown[]): EventCall {
-  const { args } = signature;
-  rejectAttachments(signature, given[0]);
-  const omitsLast = args.at(-1)?.optional === true && !isPrimitive(given[args.length - 1]);
-  const count = omitsLast ? args.length - 1 : args.length;
-  if (given.length < count || given.length > count + 1) {
-    const found = `${given.length === 0 ? 'no' : given.length} argument${given.length === 1 ? '' : 's'}`;
-    throw createUsageError(signature, `got ${found}`);
+export function parseCall(signature: Signature, payload: readonly unknown[]): EventCall {
+  rejectAttachments(signature, payload[0]);
+  const count = countArguments(signature, payload);
+  // Only the options may follow the arguments.
+  if (payload.length < count || payload.length > count + 1) {
+    throw createUsageError(signature, `got ${formatCount(payload.length, 'argument')}`);
   }
-  return { args: given.slice(0, count), options: given[count] };
+  return { args: payload.slice(0, count), options: payload[count] };
 }
 
-const isPrimitive = (value: unknown): boolean =>
-  value !== undefined && (typeof value !== 'object' || value === null);
+function countArguments({ args }: Signature, payload: readonly unknown[]): number {
+  if (!args.at(-1)?.optional) return args.length;
+  const last = payload[args.length - 1];
+  // An object in the position of an optional argument is the options.
+  const isOptions = typeof last === 'object' && last !== null;
+  const isOmitted = last === undefined || isOptions;
+  return isOmitted ? args.length - 1 : args.length;
+}
+
+function formatCount(count: number, noun: string): string {
+  if (count === 0) return `no ${noun}s`;
+  return count === 1 ? `1 ${noun}` : `${count} ${noun}s`;
+}
 
 function rejectAttachments(signature: Signature, first: unknown): void {
   if (!(first instanceof Attachments)) return;
-  const problem = `got ${first.count} binary attachment${first.count === 1 ? '' : 's'}`;
+  const problem = `got ${formatCount(first.count, 'binary attachment')}`;
   const hint =
     'binary data must be a whole value, not part of one, and an event may have at most 1,000 attachments';
-  if (!signature.args.some(({ name }) => name.includes('value'))) {
-    throw createUsageError(signature, problem, hint);
-  }
+  const takesValue = signature.args.some(({ name }) => name.includes('value'));
+  if (!takesValue) throw createUsageError(signature, problem, hint);
   throw invalidValue(`a value must be entirely JSON or entirely bytes, but ${problem} inside a JSON value`, {
     hint,
   });

@@ -83,7 +83,11 @@ export class ThrottledSocketSession {
 
   /** Whether the session may send this many more bytes. */
   canReceive(bytes: number): boolean {
-    return bytes === 0 || (!this.#isEnded && (this.#client !== undefined || bytes <= this.#bytesLeft));
+    // A poll has no body. It stays allowed, so that the client can fetch the final error.
+    if (bytes === 0) return true;
+    if (this.#isEnded) return false;
+    const isAuthenticated = this.#client !== undefined;
+    return isAuthenticated || bytes <= this.#bytesLeft;
   }
 
   /** Counts the bytes and packets that a polling client posts. */
@@ -143,7 +147,8 @@ export class ThrottledSocketSession {
     this.#isEnded = true;
     // Close the session after a short grace period. The exception is an unauthenticated polling client, which
     // has until its handshake deadline to fetch the error.
-    if (this.#client || this.#websockets.size > 0) setTimeout(() => this.terminate(), CLOSE_GRACE_MS).unref();
+    const isUnauthenticatedPoller = !this.#client && this.#websockets.size === 0;
+    if (!isUnauthenticatedPoller) setTimeout(() => this.terminate(), CLOSE_GRACE_MS).unref();
     if (!error) return;
     for (const websocket of this.#websockets) websocket.pause();
     this.#client?.emit('failed', { event: 'connect', error: error.toBody() });

@@ -92,6 +92,8 @@ export function buildAsyncApi(url: string, exampleBucket: ExampleBucket): AsyncA
     messages[name] = { name, payload };
     operations[name] = { ...describeAction('send', name), summary: schema.description };
   }
+  const { host, pathname } = new URL(url);
+  const basePath = pathname.replace(/\/$/, '');
   return {
     asyncapi: '3.0.0',
     info: {
@@ -103,8 +105,8 @@ export function buildAsyncApi(url: string, exampleBucket: ExampleBucket): AsyncA
     defaultContentType: 'application/json',
     servers: {
       peer: {
-        host: new URL(url).host,
-        pathname: `${new URL(url).pathname.replace(/\/$/, '')}/socket.io`,
+        host,
+        pathname: `${basePath}/socket.io`,
         protocol: 'socket.io',
         security: [{ $ref: '#/components/securitySchemes/token' }],
       },
@@ -126,12 +128,18 @@ const describeAction = (action: 'receive' | 'send', name: string): object => ({
  * last argument is also optional.
  */
 function describePayload({ args, options }: Signature): object {
-  const known = Object.entries(options).map(([name, option]) => [name, toJsonSchema(option)] as const);
-  const last = { type: 'object', properties: Object.fromEntries(known), additionalProperties: false };
+  const optionEntries = Object.entries(options).map(
+    ([name, option]) => [name, toJsonSchema(option)] as const,
+  );
+  const optionsSchema = {
+    type: 'object',
+    properties: Object.fromEntries(optionEntries),
+    additionalProperties: false,
+  };
   const lists = args.at(-1)?.optional ? [args.slice(0, -1), args] : [args];
   const tuples = lists.map((list) => ({
     type: 'array',
-    items: [...list.map(toJsonSchema), last],
+    items: [...list.map(toJsonSchema), optionsSchema],
     minItems: list.length,
     additionalItems: false,
   }));

@@ -15,10 +15,12 @@ export function exampleOptions(
   { options, policies }: OperationSpec,
   exampleBucket: ExampleBucket,
 ): Readonly<Record<string, unknown>> {
-  const shown = Object.entries(options).flatMap(([name, { example }]) =>
-    example === undefined ? [] : [[name, example] as const],
-  );
-  return { ...Object.fromEntries(shown), ...(policies && { bucket: exampleBucket(policies[0]) }) };
+  const shown: Record<string, unknown> = {};
+  for (const [name, { example }] of Object.entries(options)) {
+    if (example !== undefined) shown[name] = example;
+  }
+  if (policies) shown['bucket'] = exampleBucket(policies[0]);
+  return shown;
 }
 
 /** Returns the arguments of an example event. */

@@ -7,7 +7,7 @@ import { usesSession, type OperationSpec, type StreamRoute } from '../../contrac
 import { OPTIONS } from '../../contract/shared-options.js';
 import { type JsonSchema, toJsonSchema } from '../../contract/parameter-builders.js';
 import { type Operation, OPERATIONS } from '../../services/dispatcher.js';
-import { getBodyArgument, getBodyMemberName, getQueryOptions, getPathArgumentName } from '../http/request.js';
+import { getBodyArgument, getBodyFieldName, getQueryOptions, getPathArgumentName } from '../http/request.js';
 import { NDJSON } from '../http/streaming.js';
 import type { HttpError } from '../http/errors.js';
 
@@ -71,7 +71,8 @@ export function buildOpenApi(url: string, exampleBucket: ExampleBucket): OpenApi
     if (!operation.http) continue;
     const { method, path } = operation.http;
     schemas[getResponseName(operation)] = buildResponseSchema(operation);
-    (paths[path] ??= {})[method.toLowerCase()] = describe(operation, exampleBucket);
+    paths[path] ??= {};
+    paths[path][method.toLowerCase()] = describe(operation, exampleBucket);
   }
   const info = {
     title: 'Rumeur',
@@ -109,36 +110,44 @@ const QUORUM_RESPONSE = {
 };
 
 function describe(operation: Operation, exampleBucket: ExampleBucket): DescribedRequest {
-  const { name, summary, access, policies, options, http } = operation;
-  const notes = [
-    ...(policies ? [`In buckets with the policy \`${policies.join('` or `')}\`.`] : []),
-    ...(operation.ndjsonVariant ? [`With \`accept: ${NDJSON}\`, streams all rows, one per line.`] : []),
-  ];
+  const { name, summary, access, policies } = operation;
+  const notes: string[] = [];
+  if (policies) {
+    const quoted = policies.map((policy) => `\`${policy}\``);
+    notes.push(`In buckets with the policy ${quoted.join(' or ')}.`);
+  }
+  if (operation.ndjsonVariant) notes.push(`With \`accept: ${NDJSON}\`, streams all rows, one per line.`);
   return {
     operationId: name,
     summary,
-    ...(notes.length > 0 ? { description: notes.join(' ') } : {}),
+    ...(notes.length > 0 && { description: notes.join(' ') }),
     tags: [access],
-    parameters: [
-      ...describeAddress(operation, http?.path ?? '', exampleBucket),
-      ...('ttlMs' in options ? [TTL] : []),
-      ...(http?.sendsEntry ? [RAW] : []),
-      ...('ifVersion' in options ? CONDITIONS : []),
-      ...('idempotencyKey' in options ? [IDEMPOTENCY_KEY] : []),
-      ...describeSession(operation),
-    ],
+    parameters: describeParameters(operation, exampleBucket),
     ...describeBody(operation),
-    // List only the default media type, so that generated clients do not have to handle several types.
-    responses: {
-      200: {
-        description: 'success',
-        ...(usesSession(operation) && { headers: SESSION_HEADERS }),
-        content: json(refTo(getResponseName(operation))),
-      },
-      ...('acks' in options ? { 202: QUORUM_RESPONSE } : {}),
-      default: ERROR_RESPONSE,
-    },
+    responses: describeResponses(operation),
   };
+}
+
+function describeParameters(operation: Operation, exampleBucket: ExampleBucket): OpenApiParameter[] {
+  const { options, http } = operation;
+  const parameters = describeAddress(operation, http?.path ?? '', exampleBucket);
+  if ('ttlMs' in options) parameters.push(TTL);
+  if (http?.sendsEntry) parameters.push(RAW);
+  if ('ifVersion' in options) parameters.push(IF_MATCH, IF_NONE_MATCH);
+  if ('idempotencyKey' in options) parameters.push(IDEMPOTENCY_KEY);
+  return [...parameters, ...describeSession(operation)];
+}
+
+function describeResponses(operation: Operation): DescribedRequest['responses'] {
+  const schema = refTo(getResponseName(operation));
+  const success = {
+    description: 'success',
+    ...(usesSession(operation) && { headers: SESSION_HEADERS }),
+    // List only the default media type, so that generated clients do not have to handle several types.
+    content: json(schema),
+  };
+  if ('acks' in operation.options) return { 200: success, 202: QUORUM_RESPONSE, default: ERROR_RESPONSE };
+  return { 200: success, default: ERROR_RESPONSE };
 }
 
 /** Returns the parameters in the path and in the query. */
@@ -159,27 +168,23 @@ function describeAddress(
   const { maxLength } = toJsonSchema(argument);
   const schema = { type: 'string', ...(maxLength !== undefined && { maxLength }) };
   const keyDescription = 'a key that a path cannot carry, such as `..`; the path must then end with `/key/`';
-  return [
-    { name, in: 'path', required: true, description, schema, example },
-    ...(name === 'key' ? [{ name, in: 'query', description: keyDescription, schema } as const] : []),
-    ...query,
-  ];
+  const parameters: OpenApiParameter[] = [{ name, in: 'path', required: true, description, schema, example }];
+  if (name === 'key') parameters.push({ name, in: 'query', description: keyDescription, schema });
+  return [...parameters, ...query];
 }
 
 /** Describes the request body, if the operation has one. */
 function describeBody(operation: Operation): Pick<DescribedRequest, 'requestBody'> {
   const argument = getBodyArgument(operation);
   if (argument === undefined) return {};
-  const schema = toJsonSchema(argument);
-  const member = getBodyMemberName(argument);
-  const wrapped = { type: 'object', properties: { [member ?? '']: schema }, required: [member] };
-  const content = {
-    'application/json': {
-      schema: member === undefined ? schema : { anyOf: [schema, wrapped] },
-      example: argument.example,
-    },
-    ...(argument.httpBody === 'value' ? BARE : {}),
-  };
+  let schema: object = toJsonSchema(argument);
+  const field = getBodyFieldName(argument);
+  if (field !== undefined) {
+    const wrapped = { type: 'object', properties: { [field]: schema }, required: [field] };
+    schema = { anyOf: [schema, wrapped] };
+  }
+  const content = { 'application/json': { schema, example: argument.example } };
+  if (argument.httpBody === 'value') Object.assign(content, BARE);
   return { requestBody: { required: argument.optional !== true, content } };
 }
 
@@ -211,19 +216,16 @@ function buildResponseSchema(operation: Operation): z.ZodType {
   const list = http?.list;
   if (list !== undefined) return z.strictObject({ ...subject, [list]: value, ...page });
   if (http?.method === 'GET') return value;
-  const fields: Record<string, z.core.$ZodType> = { ...(value instanceof z.ZodObject ? value.shape : {}) };
+  const fields: Record<string, z.core.$ZodType> = {};
+  if (value instanceof z.ZodObject) Object.assign(fields, value.shape);
   // A missing key results in a 404 response, so a successful response always has a version and a timestamp.
   if ('found' in fields) {
     Object.assign(fields, { version: row.shape.version, timestamp: row.shape.timestamp });
   }
   delete fields['found'];
-  const all = z.strictObject({
-    success: z.literal(true),
-    ...subject,
-    ...fields,
-    ...(argumentName === 'key' ? { leaderId } : {}),
-  });
-  return http?.echoesValue ? all.extend(valueFields) : all;
+  if (argumentName === 'key') fields['leaderId'] = leaderId;
+  const schema = z.strictObject({ success: z.literal(true), ...subject, ...fields });
+  return http?.echoesValue ? schema.extend(valueFields) : schema;
 }
 
 const cursor = z.string().exactOptional().describe('the position from which to resume, on any peer');
@@ -285,12 +287,17 @@ const SESSION_HEADERS = { 'Rumeur-Session': { ...SESSION, description: 'the toke
 const describeSession = (operation: OperationSpec): OpenApiParameter[] =>
   usesSession(operation) ? [{ name: 'Rumeur-Session', in: 'header', ...SESSION }] : [];
 
-const CONDITIONS = [
-  [
-    'If-Match',
+const IF_MATCH: OpenApiParameter = {
+  name: 'If-Match',
+  in: 'header',
+  description:
     'writes only if the value still has this ETag (its version in quotes); `*` requires that the key exists',
-  ],
-  ['If-None-Match', '`*` writes only if the key does not exist'],
-].map(([name = '', description = '']): OpenApiParameter => {
-  return { name, in: 'header', description, schema: { type: 'string' } };
-});
+  schema: { type: 'string' },
+};
+
+const IF_NONE_MATCH: OpenApiParameter = {
+  name: 'If-None-Match',
+  in: 'header',
+  description: '`*` writes only if the key does not exist',
+  schema: { type: 'string' },
+};

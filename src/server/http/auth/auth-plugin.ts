@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
+import { HTTP_STATUS } from '../../../model/base/http-status.js';
 import { sendJson } from '../response.js';
 import { normalizeMethod } from '../route-matching.js';
 import type { Services } from '../../../services/dispatcher.js';
@@ -10,6 +11,9 @@ import { type Authorizer, toAuditEvent, unauthenticatedError } from '../../../se
 import { SPEC_ROUTES, ROUTE_PERMISSIONS } from './route-permissions.js';
 import { runAfter, getBodyBytes, charge, throttle } from './bandwidth-throttle.js';
 import type { Authenticator } from '../../../services/auth/authenticator.js';
+
+/** The number of `close` listeners that this plugin may add to a response. */
+const PLUGIN_LISTENERS = 4;
 
 interface RequestState {
   readonly auth: Authorizer;
@@ -42,24 +46,24 @@ export class HttpAuthPlugin {
     this.#authenticator.secureListener.setUser(request.socket, auth);
     // Raise the listener limit for this plugin's listeners. A streamed response already has many, and Node
     // would warn about a leak.
-    response.setMaxListeners(response.getMaxListeners() + 4);
+    response.setMaxListeners(response.getMaxListeners() + PLUGIN_LISTENERS);
     charge(quota, request, response);
     // Reject a caller that is far over its quota. Do not count this rejection against the quota, so that the
     // quota recovers soon after the caller stops flooding the peer.
-    if ((quota?.pauseMs ?? 0) > MAX_PAUSE_MS) {
+    if (quota && quota.pauseMs > MAX_PAUSE_MS) {
       state.rejection = OVER_QUOTA;
-      return runAfter(MAX_PAUSE_MS, request.socket, () => next(false));
+      runAfter(MAX_PAUSE_MS, request.socket, () => next(false));
+      return;
     }
     try {
-      response.once(
-        'close',
-        this.#authenticator.admit(authResult, () => response.destroy()),
-      );
+      const release = this.#authenticator.admit(authResult, () => response.destroy());
+      response.once('close', release);
       auth.countRequest();
     } catch (thrown) {
       state.rejection = toRumeurError(thrown);
     }
-    runAfter(quota?.pauseMs ?? 0, request.socket, () => next(!state.rejection));
+    const isAdmitted = state.rejection === undefined;
+    runAfter(quota?.pauseMs ?? 0, request.socket, () => next(isAdmitted));
   }
 
   getAuthContext({ raw }: Pick<FastifyRequest, 'raw'>): Authorizer {
@@ -69,7 +73,7 @@ export class HttpAuthPlugin {
   }
 
   /** Installs the authorization hooks for all routes that are added afterwards. */
-  guard(app: FastifyInstance, service: Services): void {
+  guard(app: FastifyInstance, services: Services): void {
     app.addHook('onRoute', ({ method, url }) => {
       const route = `${normalizeMethod(String(method))} ${url}`;
       if (!ROUTE_PERMISSIONS[route]) {
@@ -77,16 +81,20 @@ export class HttpAuthPlugin {
       }
     });
     app.addHook('onRequest', (request, reply, done) => {
-      this.#check(request, reply, service);
+      this.#check(request, reply, services);
       done();
     });
     app.addHook('onSend', (request, _reply, payload, done) => {
       const { quota } = this.getAuthContext(request).principal;
-      if (quota && payload instanceof Readable) return done(null, throttle(payload, quota, request.socket));
+      if (quota && payload instanceof Readable) {
+        done(null, throttle(payload, quota, request.socket));
+        return;
+      }
       // Charge for the payload of a HEAD response too. It is never sent, but the peer still had to generate
       // it.
       if (request.method === 'HEAD') {
-        quota?.chargeBytes((payload as string | Buffer | undefined)?.length ?? 0);
+        const body = payload as string | Buffer | undefined;
+        quota?.chargeBytes(body?.length ?? 0);
       }
       done(null, payload);
     });
@@ -98,7 +106,7 @@ export class HttpAuthPlugin {
    * Checks permissions before the body is read. The dispatcher checks a write again once it has the body, and
    * writes the audit record.
    */
-  #check(request: FastifyRequest, reply: FastifyReply, service: Services): void {
+  #check(request: FastifyRequest, reply: FastifyReply, services: Services): void {
     const rejection = this.#states.get(request.raw)?.rejection;
     if (rejection) throw rejection;
     const auth = this.getAuthContext(request);
@@ -110,22 +118,24 @@ export class HttpAuthPlugin {
       if (auth.isAnonymous && SPEC_ROUTES.includes(route)) auth.principal.quota?.chargeApiDescription();
       return;
     }
-    const permissions = auth.check(accessRequest, service);
+    const permissions = auth.check(accessRequest, services);
     // Stop if the client disconnected while Fastify was loading. The `close` event has already fired, so any
     // quota acquired below would never be released.
-    if (reply.raw.destroyed) return void reply.hijack();
-    if ('httpStream' in accessRequest.operation) reply.raw.once('close', auth.acquire('watches'));
+    if (reply.raw.destroyed) {
+      void reply.hijack();
+      return;
+    }
+    if ('httpStream' in accessRequest.operation) {
+      const release = auth.acquire('watches');
+      reply.raw.once('close', release);
+    }
     // Streaming routes and `/metrics` bypass the dispatcher, so they are audited here.
     if (method === 'GET') {
       reply.raw.once('close', () => {
+        if (auth.hasPerformed) return;
         const { statusCode } = reply.raw;
-        if (!auth.hasPerformed) {
-          auth.record(
-            'reads',
-            toAuditEvent(accessRequest, permissions),
-            statusCode < 400 ? 'ok' : String(statusCode),
-          );
-        }
+        const outcome = statusCode < HTTP_STATUS.badRequest ? 'ok' : String(statusCode);
+        auth.record('reads', toAuditEvent(accessRequest, permissions), outcome);
       });
     }
   }
@@ -135,24 +145,27 @@ export class HttpAuthPlugin {
     if (auth.isAnonymous) throw auth.reject({ act: 'login' }, unauthenticatedError('login requires a token'));
     const { proof, cookie } = this.#authenticator.logins.begin(auth.principal);
     auth.record('logins', { act: 'login' });
-    return sendJson(this.#withCookie(reply, cookie), { proof });
+    this.#setCookie(reply, cookie);
+    return sendJson(reply, { proof });
   }
 
   /** Ends a console login. The request body is the `proof` that `/login` returned. */
   #logout(request: FastifyRequest, reply: FastifyReply): FastifyReply {
     const principal = this.#authenticator.logins.end(String(request.body));
     if (principal) {
-      this.#authenticator
-        .createAuthorizer(this.getAuthContext(request).address, principal)
-        .record('logins', { act: 'logout' });
+      const { address } = this.getAuthContext(request);
+      const auth = this.#authenticator.createAuthorizer(address, principal);
+      auth.record('logins', { act: 'logout' });
+      this.#setCookie(reply, '');
     }
-    return sendJson(principal ? this.#withCookie(reply, '') : reply, { success: true });
+    return sendJson(reply, { success: true });
   }
 
-  #withCookie(reply: FastifyReply, cookie: string): FastifyReply {
+  #setCookie(reply: FastifyReply, cookie: string): void {
     const { logins, secureListener } = this.#authenticator;
     const isSecure = secureListener.resolveSource(reply.request.raw).scheme === 'https';
-    return reply.header('cache-control', 'no-store').header('set-cookie', logins.header(cookie, isSecure));
+    reply.header('cache-control', 'no-store');
+    reply.header('set-cookie', logins.header(cookie, isSecure));
   }
 }
 

@@ -11,12 +11,17 @@ import type { CallerQuota } from '../../../services/auth/caller-quota.js';
 const MAX_DRAINED_BYTES = 2 ** 16;
 
 /** Returns the declared size of the body, or `Infinity` for a chunked body. */
-export const getBodyBytes = ({ headers }: IncomingMessage): number =>
-  headers['transfer-encoding'] === undefined ? Number(headers['content-length'] ?? 0) : Infinity;
+export function getBodyBytes({ headers }: IncomingMessage): number {
+  if (headers['transfer-encoding'] !== undefined) return Infinity;
+  return Number(headers['content-length'] ?? 0);
+}
 
 /** Calls `next` after `ms` milliseconds, unless the socket has closed by then. */
 export function runAfter(ms: number, socket: Socket, next: () => void): void {
-  if (ms <= 0) return next();
+  if (ms <= 0) {
+    next();
+    return;
+  }
   setTimeout(() => {
     try {
       if (!socket.destroyed) next();
@@ -44,8 +49,11 @@ export function charge(
     if (!request.complete) socket.once('close', () => quota?.chargeSocketTraffic(socket));
   });
   if (!response.shouldKeepAlive) return;
+  // Keep the connection alive only if the whole body arrives before the response is sent.
   response.shouldKeepAlive = false;
-  request.once('end', () => (response.shouldKeepAlive = true));
+  request.once('end', () => {
+    response.shouldKeepAlive = true;
+  });
 }
 
 /** Slows a stream down to the caller's byte rate. */

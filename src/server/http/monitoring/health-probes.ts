@@ -1,5 +1,6 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Health } from '../../../contract/types/health.js';
+import { HTTP_STATUS } from '../../../model/base/http-status.js';
 import { canReadCluster } from '../../../services/auth/allow-all.js';
 import type { Services } from '../../../services/dispatcher.js';
 
@@ -17,38 +18,45 @@ const PROBES: Readonly<Record<string, readonly (keyof Health)[]>> = {
  * bucket without a leader affects all peers at once. If `/readyz` failed, an orchestrator would take every
  * peer out of service, and reads would stop too.
  */
-export function addProbes(app: FastifyInstance, service: Services): void {
+export function addProbes(app: FastifyInstance, services: Services): void {
   for (const [name, checks] of Object.entries(PROBES)) {
-    app.get(`/${name}`, (request, reply) => sendProbe(name, checks, service.status.health(), request, reply));
+    app.get(`/${name}`, (request, reply) =>
+      sendProbe(name, checks, services.status.health(), request, reply),
+    );
   }
 }
 
 function sendProbe(
   name: string,
-  always: readonly (keyof Health)[],
+  baseChecks: readonly (keyof Health)[],
   health: Health,
   request: FastifyRequest,
   reply: FastifyReply,
 ): FastifyReply {
-  const isReadiness = name === 'readyz';
-  const needsWrites = isReadiness && 'writes' in (request.query as object);
-  const checks = needsWrites ? [...always, 'writes' as const] : always;
-  const warning = isReadiness && !needsWrites ? health.writes : undefined;
+  const query = request.query as object;
+  const checks = [...baseChecks];
+  let warning: string | undefined;
+  if (name === 'readyz') {
+    if ('writes' in query) checks.push('writes');
+    else warning = health.writes;
+  }
   const isHealthy = checks.every((check) => health[check] === undefined);
-  const isVerbose = !isHealthy || warning !== undefined || 'verbose' in (request.query as object);
   const showsReasons = canReadCluster(request.server.getAuthContext(request));
+  const redact = (reason: string): string => (showsReasons ? reason : 'reason withheld');
   const lines = checks.map((check) => {
     const problem = health[check];
-    return problem === undefined
-      ? `[+]${check} ok`
-      : `[-]${check} failed: ${showsReasons ? problem : 'reason withheld'}`;
+    return problem === undefined ? `[+]${check} ok` : `[-]${check} failed: ${redact(problem)}`;
   });
-  if (warning !== undefined) {
-    lines.push(`[!]writes would fail: ${showsReasons ? warning : 'reason withheld'}`);
-  }
-  const text = isVerbose ? [...lines, `${name} check ${isHealthy ? 'passed' : 'failed'}`].join('\n') : 'ok';
+  if (warning !== undefined) lines.push(`[!]writes would fail: ${redact(warning)}`);
+  const verdict = isHealthy ? 'passed' : 'failed';
+  lines.push(`${name} check ${verdict}`);
+
+  const hasProblem = !isHealthy || warning !== undefined;
+  const isVerbose = hasProblem || 'verbose' in query;
+  const text = isVerbose ? lines.join('\n') : 'ok';
+  const status = isHealthy ? HTTP_STATUS.ok : HTTP_STATUS.serviceUnavailable;
   return reply
-    .code(isHealthy ? 200 : 503)
+    .code(status)
     .header('cache-control', 'no-store')
     .header('content-type', 'text/plain; charset=utf-8')
     .send(`${text}\n`);

@@ -30,252 +30,271 @@ interface Scrape extends Status {
   readonly connectors: readonly ConnectorStatus[];
 }
 
-/** A value and its label values. */
-type Sample = readonly [value: number, ...labels: string[]];
+interface Sample {
+  readonly value: number;
+  /** The label values, in the order of the gauge's `labelNames`. */
+  readonly labels: readonly string[];
+}
+
+interface GaugeDefinition {
+  readonly name: string;
+  readonly help: string;
+  readonly labelNames?: readonly string[];
+  readonly read: (scrape: Scrape) => readonly Sample[];
+}
 
 /** The gauges. They are computed on each scrape. */
-export const GAUGES: readonly (readonly [
-  name: string,
-  help: string,
-  read: (scrape: Scrape) => readonly Sample[],
-  ...labelNames: string[],
-])[] = [
-  ['ready', '1 if the peer is ready for requests, as /readyz reports.', ({ isReady }) => [[Number(isReady)]]],
-  ['in_sync', '1 if all linked peers have the same writes.', ({ inSync }) => [[Number(inSync)]]],
-  ['read_only', '1 if the peer currently rejects all writes.', ({ readOnly }) => [[Number(readOnly)]]],
-  [
-    'writable',
-    '1 if a write to the bucket would succeed now, at this peer or at its current leader.',
-    sampleWritable,
-    'bucket',
-  ],
-  [
-    'bucket_warnings',
-    'Buckets with a problem in their definition or placement, by the code of the warning.',
-    ({ bucketWarnings = [] }) =>
+export const GAUGES: readonly GaugeDefinition[] = [
+  {
+    name: 'ready',
+    help: '1 if the peer is ready for requests, as /readyz reports.',
+    read: ({ isReady }) => single(isReady),
+  },
+  {
+    name: 'in_sync',
+    help: '1 if all linked peers have the same writes.',
+    read: ({ inSync }) => single(inSync),
+  },
+  {
+    name: 'read_only',
+    help: '1 if the peer currently rejects all writes.',
+    read: ({ readOnly }) => single(readOnly),
+  },
+  {
+    name: 'writable',
+    help: '1 if a write to the bucket would succeed now, at this peer or at its current leader.',
+    labelNames: ['bucket'],
+    read: sampleWritable,
+  },
+  {
+    name: 'bucket_warnings',
+    help: 'Buckets with a problem in their definition or placement, by the code of the warning.',
+    labelNames: ['code'],
+    read: ({ bucketWarnings = [] }) =>
       countBy(bucketWarning.shape.code.options, bucketWarnings, ({ code }) => code),
-    'code',
-  ],
-  [
-    'bucket_copies_incomplete',
-    'Copies of a bucket with selectors or shards that the assigned peers have yet to complete.',
-    ({ placement = {} }) =>
-      Object.entries(placement).map(([bucket, { copies }]) => [copies.assigned - copies.complete, bucket]),
-    'bucket',
-  ],
-  [
-    'write_success_ratio',
-    'Fraction of local writes in the last 5 minutes that did not fail because of a fault of the peer.',
-    ({ latency: { writes } }) => (writes ? [[writes.successRate]] : []),
-  ],
-  [
-    'write_duration_seconds',
-    'Local write latency over the last 5 minutes.',
-    ({ latency }) => percentiles(latency.writes),
-    'quantile',
-  ],
-  [
-    'replication_delay_seconds',
-    'Replication latency from other peers to this peer over the last 5 minutes.',
-    ({ latency }) => percentiles(latency.replication),
-    'quantile',
-  ],
-  [
-    'keys',
-    'Live keys. Each set member counts as a key.',
-    (scrape) => byBucket(scrape, ({ keys }) => keys),
-    'bucket',
-  ],
-  [
-    'tombstones',
-    'Tombstones that have not been garbage-collected yet.',
-    (scrape) => byBucket(scrape, ({ tombstones }) => tombstones),
-    'bucket',
-  ],
-  [
-    'is_leader',
-    '1 if this peer is the leader of the bucket.',
-    (scrape) => byConsensusBucket(scrape, ({ role }) => role === 'leader'),
-    'bucket',
-  ],
-  [
-    'has_leader',
-    '1 if this peer is the leader of the bucket, or is currently in contact with the leader. NaN at a non-voter that does not know, because it has no link to the leader.',
-    (scrape) =>
-      byConsensusBucket(scrape, ({ leader, presumedLeader }) => (presumedLeader ? NaN : leader !== null)),
-    'bucket',
-  ],
-  [
-    'voter_failure_tolerance',
-    'How many more voters may fail before the bucket stops accepting writes. Negative without a quorum.',
-    (scrape) => byConsensusBucket(scrape, ({ failureTolerance }) => failureTolerance),
-    'bucket',
-  ],
-  [
-    'voters_missing',
-    'Voters that are unreachable, or that came back without their data and cannot vote.',
-    (scrape) =>
-      byConsensusBucket(scrape, ({ voters }) => voters.filter(({ state }) => state !== 'up').length),
-    'bucket',
-  ],
-  [
-    'transactions_pending',
-    'Transactions over several buckets that have not finished in this bucket.',
-    (scrape) => byConsensusBucket(scrape, ({ transactions }) => transactions?.pending ?? 0),
-    'bucket',
-  ],
-  [
-    'transaction_oldest_seconds',
-    'The age of the oldest pending transaction, or 0 if there is none.',
-    (scrape) => byConsensusBucket(scrape, ({ transactions }) => (transactions?.oldestMs ?? 0) / 1000),
-    'bucket',
-  ],
-  [
-    'dns_names_failing',
-    'DNS entries of `peers` whose last resolution returned no addresses.',
-    ({ dns = [] }) => [[dns.filter(({ error }) => error !== undefined).length]],
-  ],
-  [
-    'refused_peers',
-    'Peers of another generation, such as survivors of a rebuilt cluster, that have recently tried to link.',
-    ({ refusedPeers = [] }) => [[refusedPeers.length]],
-  ],
-  [
-    'replaced_members',
-    'Old ids of replaced peers. They count towards write quorums until they are evicted.',
-    ({ replacedMembers = [] }) => [[replacedMembers.length]],
-  ],
-  [
-    'leader_term',
-    'Current Raft term of the bucket. It increases with each election.',
-    (scrape) => byConsensusBucket(scrape, ({ term }) => term),
-    'bucket',
-  ],
-  [
-    'proposals_pending',
-    'Writes that are waiting for a majority of the voters.',
-    (scrape) => byConsensusBucket(scrape, ({ uncommitted }) => uncommitted),
-    'bucket',
-  ],
-  [
-    'peers',
-    'Other peers, by state.',
-    ({ knownPeers }) => countBy(STATES, knownPeers, ({ state }) => state),
-    'state',
-  ],
-  [
-    'links',
-    'Links to other peers, by direction: in (accepted) or out (dialled).',
-    ({ knownPeers }) => countBy(['in', 'out'], knownPeers, ({ direction }) => direction),
-    'direction',
-  ],
-  [
-    'peer_round_trip_seconds',
-    'Round-trip time of a ping to another peer.',
-    ({ knownPeers }) =>
-      knownPeers.flatMap((peer) => (peer.rttMs === null ? [] : [[peer.rttMs / 1000, label(peer)]])),
-    'peer',
-  ],
-  [
-    'replication_lag_writes',
-    'Writes that this peer has yet to receive from another peer (in), or has yet to deliver to it (out).',
-    ({ peers }) => peers.flatMap(sampleLag),
-    'peer',
-    'direction',
-  ],
-  ['disk_file_bytes', 'Total size of the data files.', ({ disk }) => (disk ? [[disk.fileBytes]] : [])],
-  ['disk_live_bytes', 'Live data in the data files.', ({ disk }) => (disk ? [[disk.liveBytes]] : [])],
-  [
-    'disk_available_bytes',
-    'Free space on the file system of the data directory.',
-    ({ diskSpace }) => (diskSpace ? [[diskSpace.freeBytes]] : []),
-  ],
-  [
-    'disk_size_bytes',
-    'Total size of the file system of the data directory.',
-    ({ diskSpace }) => (diskSpace ? [[diskSpace.totalBytes]] : []),
-  ],
-  [
-    'memory_state',
-    'State of the heap: 0 ok, 1 warning, 2 full (new keys are rejected), 3 critical (only deletes are accepted).',
-    ({ memory }) => (memory ? [[MEMORY_STATES.indexOf(memory.state)]] : []),
-  ],
-  [
-    'memory_used_bytes',
-    'Estimated live heap of the process.',
-    ({ memory }) => (memory ? [[memory.usedBytes]] : []),
-  ],
-  [
-    'memory_limit_bytes',
-    'Live heap at which the peer rejects new keys.',
-    ({ memory }) => (memory ? [[memory.limitBytes]] : []),
-  ],
-  [
-    'memory_index_bytes',
-    'Estimated heap of the key index.',
-    ({ memory }) => (memory ? [[memory.indexBytes]] : []),
-  ],
-  [
-    'backup_age_seconds',
-    "Age of the cluster's last verified scheduled backup. +Inf if none has succeeded.",
-    ({ backup }) => (backup ? [[(backup.ageMs ?? Infinity) / 1000]] : []),
-  ],
-  [
-    'backup_interval_seconds',
-    'Configured interval between scheduled backups.',
-    ({ backup }) => (backup ? [[backup.everyMs / 1000]] : []),
-  ],
-  [
-    'backup_failing',
-    '1 if a scheduled backup has failed at any peer, and no later one has succeeded.',
-    ({ backup }) => (backup ? [[Number(backup.lastError !== null)]] : []),
-  ],
-  [
-    'connector_state',
-    '1 for the current state of a connector, and 0 for the other states.',
-    ({ connectors }) =>
-      connectors.flatMap(({ name, state }) =>
-        connectorStatus.shape.state.options.map((one): Sample => [Number(one === state), name, one]),
+  },
+  {
+    name: 'bucket_copies_incomplete',
+    help: 'Copies of a bucket with selectors or shards that the assigned peers have yet to complete.',
+    labelNames: ['bucket'],
+    read: ({ placement = {} }) =>
+      Object.entries(placement).map(([bucket, { copies }]) =>
+        sample(copies.assigned - copies.complete, bucket),
       ),
-    'connector',
-    'state',
-  ],
-  [
-    'connector_lag_seconds',
-    "For how long a connector's target has been behind its source.",
-    (scrape) => byConnector(scrape, ({ lagMs }) => lagMs / 1000),
-    'connector',
-  ],
-  [
-    'connector_records_per_second',
-    'Records that a connector delivered per second in the last minute.',
-    (scrape) => byConnector(scrape, ({ recordsPerSecond }) => recordsPerSecond),
-    'connector',
-  ],
-  [
-    'connector_success_ratio',
-    "Fraction of a connector's attempts in the last minute that succeeded.",
-    (scrape) => byConnector(scrape, ({ successRate }) => successRate),
-    'connector',
-  ],
-  [
-    'connector_dead_letters',
-    'Keys that a connector could not deliver.',
-    (scrape) => byConnector(scrape, ({ deadLetters }) => deadLetters),
-    'connector',
-  ],
-  [
-    'table_size',
-    'Size of an in-memory table: entries, or bytes if its name ends in _bytes.',
-    ({ tables }) => tables.map(({ name, size }) => [size, name]),
-    'table',
-  ],
-  [
-    'table_limit',
-    'Maximum size of an in-memory table, in the unit of rumeur_table_size.',
-    ({ tables }) => tables.map(({ name, limit }) => [limit, name]),
-    'table',
-  ],
+  },
+  {
+    name: 'write_success_ratio',
+    help: 'Fraction of local writes in the last 5 minutes that did not fail because of a fault of the peer.',
+    read: ({ latency }) => single(latency.writes?.successRate),
+  },
+  {
+    name: 'write_duration_seconds',
+    help: 'Local write latency over the last 5 minutes.',
+    labelNames: ['quantile'],
+    read: ({ latency }) => percentiles(latency.writes),
+  },
+  {
+    name: 'replication_delay_seconds',
+    help: 'Replication latency from other peers to this peer over the last 5 minutes.',
+    labelNames: ['quantile'],
+    read: ({ latency }) => percentiles(latency.replication),
+  },
+  {
+    name: 'keys',
+    help: 'Live keys. Each set member counts as a key.',
+    labelNames: ['bucket'],
+    read: (scrape) => byBucket(scrape, ({ keys }) => keys),
+  },
+  {
+    name: 'tombstones',
+    help: 'Tombstones that have not been garbage-collected yet.',
+    labelNames: ['bucket'],
+    read: (scrape) => byBucket(scrape, ({ tombstones }) => tombstones),
+  },
+  {
+    name: 'is_leader',
+    help: '1 if this peer is the leader of the bucket.',
+    labelNames: ['bucket'],
+    read: (scrape) => byConsensusBucket(scrape, ({ role }) => role === 'leader'),
+  },
+  {
+    name: 'has_leader',
+    help: '1 if this peer is the leader of the bucket, or is currently in contact with the leader. NaN at a non-voter that does not know, because it has no link to the leader.',
+    labelNames: ['bucket'],
+    read: (scrape) => byConsensusBucket(scrape, hasLeader),
+  },
+  {
+    name: 'voter_failure_tolerance',
+    help: 'How many more voters may fail before the bucket stops accepting writes. Negative without a quorum.',
+    labelNames: ['bucket'],
+    read: (scrape) => byConsensusBucket(scrape, ({ failureTolerance }) => failureTolerance),
+  },
+  {
+    name: 'voters_missing',
+    help: 'Voters that are unreachable, or that came back without their data and cannot vote.',
+    labelNames: ['bucket'],
+    read: (scrape) => byConsensusBucket(scrape, countMissingVoters),
+  },
+  {
+    name: 'transactions_pending',
+    help: 'Transactions over several buckets that have not finished in this bucket.',
+    labelNames: ['bucket'],
+    read: (scrape) => byConsensusBucket(scrape, ({ transactions }) => transactions?.pending ?? 0),
+  },
+  {
+    name: 'transaction_oldest_seconds',
+    help: 'The age of the oldest pending transaction, or 0 if there is none.',
+    labelNames: ['bucket'],
+    read: (scrape) => byConsensusBucket(scrape, ({ transactions }) => toSeconds(transactions?.oldestMs ?? 0)),
+  },
+  {
+    name: 'dns_names_failing',
+    help: 'DNS entries of `peers` whose last resolution returned no addresses.',
+    read: ({ dns = [] }) => single(dns.filter(({ error }) => error !== undefined).length),
+  },
+  {
+    name: 'refused_peers',
+    help: 'Peers of another generation, such as survivors of a rebuilt cluster, that have recently tried to link.',
+    read: ({ refusedPeers = [] }) => single(refusedPeers.length),
+  },
+  {
+    name: 'replaced_members',
+    help: 'Old ids of replaced peers. They count towards write quorums until they are evicted.',
+    read: ({ replacedMembers = [] }) => single(replacedMembers.length),
+  },
+  {
+    name: 'leader_term',
+    help: 'Current Raft term of the bucket. It increases with each election.',
+    labelNames: ['bucket'],
+    read: (scrape) => byConsensusBucket(scrape, ({ term }) => term),
+  },
+  {
+    name: 'proposals_pending',
+    help: 'Writes that are waiting for a majority of the voters.',
+    labelNames: ['bucket'],
+    read: (scrape) => byConsensusBucket(scrape, ({ uncommitted }) => uncommitted),
+  },
+  {
+    name: 'peers',
+    help: 'Other peers, by state.',
+    labelNames: ['state'],
+    read: ({ knownPeers }) => countBy(STATES, knownPeers, ({ state }) => state),
+  },
+  {
+    name: 'links',
+    help: 'Links to other peers, by direction: in (accepted) or out (dialled).',
+    labelNames: ['direction'],
+    read: ({ knownPeers }) => countBy(['in', 'out'], knownPeers, ({ direction }) => direction),
+  },
+  {
+    name: 'peer_round_trip_seconds',
+    help: 'Round-trip time of a ping to another peer.',
+    labelNames: ['peer'],
+    read: ({ knownPeers }) => knownPeers.flatMap((peer) => sampleDuration(peer.rttMs, label(peer))),
+  },
+  {
+    name: 'replication_lag_writes',
+    help: 'Writes that this peer has yet to receive from another peer (in), or has yet to deliver to it (out).',
+    labelNames: ['peer', 'direction'],
+    read: ({ peers }) => peers.flatMap(sampleLag),
+  },
+  {
+    name: 'disk_file_bytes',
+    help: 'Total size of the data files.',
+    read: ({ disk }) => single(disk?.fileBytes),
+  },
+  {
+    name: 'disk_live_bytes',
+    help: 'Live data in the data files.',
+    read: ({ disk }) => single(disk?.liveBytes),
+  },
+  {
+    name: 'disk_available_bytes',
+    help: 'Free space on the file system of the data directory.',
+    read: ({ diskSpace }) => single(diskSpace?.freeBytes),
+  },
+  {
+    name: 'disk_size_bytes',
+    help: 'Total size of the file system of the data directory.',
+    read: ({ diskSpace }) => single(diskSpace?.totalBytes),
+  },
+  {
+    name: 'memory_state',
+    help: 'State of the heap: 0 ok, 1 warning, 2 full (new keys are rejected), 3 critical (only deletes are accepted).',
+    read: ({ memory }) => (memory ? single(MEMORY_STATES.indexOf(memory.state)) : []),
+  },
+  {
+    name: 'memory_used_bytes',
+    help: 'Estimated live heap of the process.',
+    read: ({ memory }) => single(memory?.usedBytes),
+  },
+  {
+    name: 'memory_limit_bytes',
+    help: 'Live heap at which the peer rejects new keys.',
+    read: ({ memory }) => single(memory?.limitBytes),
+  },
+  {
+    name: 'memory_index_bytes',
+    help: 'Estimated heap of the key index.',
+    read: ({ memory }) => single(memory?.indexBytes),
+  },
+  {
+    name: 'backup_age_seconds',
+    help: "Age of the cluster's last verified scheduled backup. +Inf if none has succeeded.",
+    read: ({ backup }) => (backup ? sampleDuration(backup.ageMs ?? Infinity) : []),
+  },
+  {
+    name: 'backup_interval_seconds',
+    help: 'Configured interval between scheduled backups.',
+    read: ({ backup }) => sampleDuration(backup?.everyMs),
+  },
+  {
+    name: 'backup_failing',
+    help: '1 if a scheduled backup has failed at any peer, and no later one has succeeded.',
+    read: ({ backup }) => (backup ? single(backup.lastError !== null) : []),
+  },
+  {
+    name: 'connector_state',
+    help: '1 for the current state of a connector, and 0 for the other states.',
+    labelNames: ['connector', 'state'],
+    read: ({ connectors }) => connectors.flatMap(sampleConnectorStates),
+  },
+  {
+    name: 'connector_lag_seconds',
+    help: "For how long a connector's target has been behind its source.",
+    labelNames: ['connector'],
+    read: (scrape) => byConnector(scrape, ({ lagMs }) => toSeconds(lagMs)),
+  },
+  {
+    name: 'connector_records_per_second',
+    help: 'Records that a connector delivered per second in the last minute.',
+    labelNames: ['connector'],
+    read: (scrape) => byConnector(scrape, ({ recordsPerSecond }) => recordsPerSecond),
+  },
+  {
+    name: 'connector_success_ratio',
+    help: "Fraction of a connector's attempts in the last minute that succeeded.",
+    labelNames: ['connector'],
+    read: (scrape) => byConnector(scrape, ({ successRate }) => successRate),
+  },
+  {
+    name: 'connector_dead_letters',
+    help: 'Keys that a connector could not deliver.',
+    labelNames: ['connector'],
+    read: (scrape) => byConnector(scrape, ({ deadLetters }) => deadLetters),
+  },
+  {
+    name: 'table_size',
+    help: 'Size of an in-memory table: entries, or bytes if its name ends in _bytes.',
+    labelNames: ['table'],
+    read: ({ tables }) => tables.map(({ name, size }) => sample(size, name)),
+  },
+  {
+    name: 'table_limit',
+    help: 'Maximum size of an in-memory table, in the unit of rumeur_table_size.',
+    labelNames: ['table'],
+    read: ({ tables }) => tables.map(({ name, limit }) => sample(limit, name)),
+  },
 ];
 
 /** The metric name and help text of each status counter. The counters start at 0 when the peer starts. */
@@ -303,26 +322,56 @@ export const COUNTERS: Readonly<Record<string, readonly [name: string, help: str
 
 const STATES = ['connected', 'alive', 'connecting', 'suspect', 'down'];
 
-const percentiles = (times: Percentiles | undefined): Sample[] =>
-  [[times?.p50Ms, '0.5'] as const, [times?.p95Ms, '0.95'] as const, [times?.p99Ms, '0.99'] as const].flatMap(
-    ([ms, quantile]) => (typeof ms === 'number' ? [[ms / 1000, quantile]] : []),
-  );
+const toSeconds = (ms: number): number => ms / 1000;
+
+/** Prometheus represents true as 1 and false as 0. */
+const sample = (value: number | boolean, ...labels: string[]): Sample => ({ value: Number(value), labels });
+
+/** Returns the only sample of a gauge without labels, or none if the value is unknown. */
+const single = (value: number | boolean | undefined): Sample[] =>
+  value === undefined ? [] : [sample(value)];
+
+/** Returns one sample in seconds, or none if the duration is unknown. */
+const sampleDuration = (ms: number | null | undefined, ...labels: string[]): Sample[] =>
+  typeof ms === 'number' ? [sample(toSeconds(ms), ...labels)] : [];
+
+const percentiles = (times: Percentiles | undefined): Sample[] => [
+  ...sampleDuration(times?.p50Ms, '0.5'),
+  ...sampleDuration(times?.p95Ms, '0.95'),
+  ...sampleDuration(times?.p99Ms, '0.99'),
+];
+
+function hasLeader({ leader, presumedLeader }: Leadership): number | boolean {
+  if (presumedLeader) return NaN;
+  return leader !== null;
+}
+
+const countMissingVoters = ({ voters }: Leadership): number =>
+  voters.filter(({ state }) => state !== 'up').length;
+
+function sampleConnectorStates(connector: ConnectorStatus): Sample[] {
+  const states = connectorStatus.shape.state.options;
+  return states.map((state) => sample(state === connector.state, connector.name, state));
+}
 
 const byBucket = ({ buckets }: Scrape, read: (bucket: Status['buckets'][string]) => number): Sample[] =>
-  Object.entries(buckets).map(([bucket, status]) => [read(status), bucket]);
+  Object.entries(buckets).map(([bucket, status]) => sample(read(status), bucket));
 
 const byConnector = ({ connectors }: Scrape, read: (status: ConnectorStatus) => number | null): Sample[] =>
   connectors.flatMap((status) => {
     const value = read(status);
-    return value === null ? [] : [[value, status.name]];
+    return value === null ? [] : [sample(value, status.name)];
   });
 
 /** Covers the buckets for which this peer forwards writes too. */
-function sampleWritable({ buckets, placement, bucketWarnings = [] }: Scrape): Sample[] {
+function sampleWritable({ buckets, placement = {}, bucketWarnings = [] }: Scrape): Sample[] {
   const blocked = new Set(bucketWarnings.filter(toWriteError).map(({ bucket }) => bucket));
-  return Object.keys({ ...buckets, ...placement })
-    .filter((name) => placement?.[name]?.access !== 'none')
-    .map((name) => [Number(!buckets[name]?.writeError && !blocked.has(name)), name]);
+  const names = Object.keys({ ...buckets, ...placement });
+  const accessible = names.filter((name) => placement[name]?.access !== 'none');
+  return accessible.map((name) => {
+    const isWritable = !buckets[name]?.writeError && !blocked.has(name);
+    return sample(isWritable, name);
+  });
 }
 
 const byConsensusBucket = (
@@ -330,50 +379,55 @@ const byConsensusBucket = (
   read: (leadership: Leadership) => number | boolean,
 ): Sample[] =>
   Object.entries(buckets).flatMap(([bucket, { leadership }]) =>
-    leadership ? [[Number(read(leadership)), bucket]] : [],
+    leadership ? [sample(read(leadership), bucket)] : [],
   );
 
 /**
  * Returns the lag samples for one peer. Disconnected peers are skipped, because there may be thousands of
  * them and their lag is computed from an outdated announcement.
  */
-const sampleLag = (peer: PeerSync): Sample[] =>
-  peer.state === 'alive'
-    ? []
-    : [
-        [peer.behind, label(peer), 'in'],
-        [peer.ahead, label(peer), 'out'],
-      ];
+function sampleLag(peer: PeerSync): Sample[] {
+  const hasNoLink = peer.state === 'alive';
+  if (hasNoLink) return [];
+  return [sample(peer.behind, label(peer), 'in'), sample(peer.ahead, label(peer), 'out')];
+}
 
 /**
  * Returns the metric label for a peer. The address is preferred, because names are not unique and Prometheus
  * identifies targets by address.
  */
-const label = ({ url, name, id }: PeerInfo | PeerSync): string =>
-  url?.replace(/^https?:\/\//, '') ?? name ?? id ?? '';
+function label({ url, name, id }: PeerInfo | PeerSync): string {
+  const address = url?.replace(/^https?:\/\//, '');
+  return address ?? name ?? id ?? '';
+}
 
 const countBy = <T>(
   groups: readonly string[],
   all: readonly T[],
   getGroup: (item: T) => string | null,
-): Sample[] => groups.map((group) => [all.filter((item) => getGroup(item) === group).length, group]);
+): Sample[] =>
+  groups.map((group) => {
+    const items = all.filter((item) => getGroup(item) === group);
+    return sample(items.length, group);
+  });
 
 /**
  * Adds the `/metrics` route for Prometheus. If a metric is used only by this route, its collection starts at
  * the first scrape.
  */
-export function addMetrics(app: FastifyInstance, service: Services, options: MetricsOptions): void {
+export function addMetrics(app: FastifyInstance, services: Services, options: MetricsOptions): void {
   let registry: Registry | undefined;
   const diskSpace = new DiskSpaceCache(options.diskSpace);
   let connectors: Scrape['connectors'] | null;
   app.get('/metrics', async (_request, reply) => {
-    [connectors] = await Promise.all([service.readConnectors(), diskSpace.refresh()]);
+    [connectors] = await Promise.all([services.readConnectors(), diskSpace.refresh()]);
     registry ??= openRegistry(options, () => ({
-      ...collect(service, diskSpace),
+      ...collect(services, diskSpace),
       connectors: connectors ?? [],
       tables: options.readTables(),
     }));
-    const texts = await Promise.all([registry, getProcessRegistry()].map((item) => item.metrics()));
+    const registries = [registry, getProcessRegistry()];
+    const texts = await Promise.all(registries.map((source) => source.metrics()));
     return reply.header('content-type', registry.contentType).send(texts.join('\n'));
   });
 }
@@ -414,7 +468,8 @@ let sharedRegistry: Registry | undefined;
  */
 function getProcessRegistry(): Registry {
   if (sharedRegistry) return sharedRegistry;
-  collectDefaultMetrics({ register: (sharedRegistry = new Registry()), prefix });
+  sharedRegistry = new Registry();
+  collectDefaultMetrics({ register: sharedRegistry, prefix });
   // Remove these gauges, because Prometheus reserves the suffix `_total` for counters. They are only the sums
   // of the per-type gauges.
   for (const kind of ['handles', 'requests', 'resources']) {
@@ -428,11 +483,15 @@ function openRegistry({ meter }: MetricsOptions, readScrape: () => Scrape): Regi
   const registers = [registry];
   // All metrics of one scrape share one snapshot of the status.
   let scrape: Scrape | undefined;
-  const refresh = (): Scrape => {
-    if (!scrape) setImmediate(() => (scrape = undefined));
-    return (scrape ??= readScrape());
+  const getScrape = (): Scrape => {
+    if (scrape) return scrape;
+    setImmediate(() => {
+      scrape = undefined;
+    });
+    scrape = readScrape();
+    return scrape;
   };
-  for (const [name, help, read, ...labelNames] of GAUGES) {
+  for (const { name, help, read, labelNames = [] } of GAUGES) {
     const gauge = new Gauge({
       name: prefix + name,
       help,
@@ -440,11 +499,11 @@ function openRegistry({ meter }: MetricsOptions, readScrape: () => Scrape): Regi
       labelNames,
       collect() {
         this.reset();
-        const samples = read(refresh());
+        const samples = read(getScrape());
         // Remove the gauge's default sample. Otherwise a gauge without labels would report 0 when it has no
         // value.
         if (samples.length === 0 && labelNames.length === 0) this.remove();
-        for (const [value, ...labels] of samples) this.labels(...labels).set(value);
+        for (const { value, labels } of samples) this.labels(...labels).set(value);
       },
     });
     // Report the gauge as a summary, because Prometheus allows the `quantile` label only in summaries. The
@@ -458,7 +517,7 @@ function openRegistry({ meter }: MetricsOptions, readScrape: () => Scrape): Regi
       registers,
       collect() {
         this.reset();
-        this.inc(refresh().counters[counter] ?? 0);
+        this.inc(getScrape().counters[counter] ?? 0);
       },
     });
   }
@@ -473,8 +532,8 @@ function openRegistry({ meter }: MetricsOptions, readScrape: () => Scrape): Regi
   return registry;
 }
 
-function collect(service: Services, { latest }: DiskSpaceCache): Omit<Scrape, 'tables' | 'connectors'> {
-  const { store, sync } = service.status.health();
+function collect(services: Services, { latest }: DiskSpaceCache): Omit<Scrape, 'tables' | 'connectors'> {
+  const { store, sync } = services.status.health();
   const isReady = store === undefined && sync === undefined;
-  return { ...service.status.status(), isReady, knownPeers: service.cluster.getPeers(), diskSpace: latest };
+  return { ...services.status.status(), isReady, knownPeers: services.cluster.getPeers(), diskSpace: latest };
 }

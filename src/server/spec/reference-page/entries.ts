@@ -5,6 +5,7 @@ import { formatUsage, type Signature } from '../../../contract/operation.js';
 import { type DescribedRequest, buildOpenApi } from '../openapi.js';
 import type { Components } from '../components.js';
 import type { JsonSchema } from '../../../contract/parameter-builders.js';
+import { HTTP_STATUS } from '../../../model/base/http-status.js';
 
 /** One way to call an operation. */
 export interface CallForm {
@@ -44,29 +45,33 @@ interface DocumentedRequest extends DescribedRequest {
  */
 export function buildEntries(url: string, exampleBucket: ExampleBucket): DocsEntry[] {
   const api = buildOpenApi(url, exampleBucket);
-  const requests = Object.entries(api.paths).flatMap(([path, methods]): DocumentedRequest[] =>
-    Object.entries(methods).map(([method, summary]) => ({ ...summary, path, method: method.toUpperCase() })),
-  );
-  const http = (request: DocumentedRequest): CallForm => ({
-    name: 'HTTP',
-    form: `${request.method} ${request.path}`,
-    response: formatShape(
-      Object.values(request.responses[200].content)[0]?.schema ?? {},
-      api.components.schemas,
-    ),
-    example: formatCurl(request, url),
-  });
+  const requests: DocumentedRequest[] = [];
+  for (const [path, methods] of Object.entries(api.paths)) {
+    for (const [method, request] of Object.entries(methods)) {
+      requests.push({ ...request, path, method: method.toUpperCase() });
+    }
+  }
+  const toHttpForm = (request: DocumentedRequest): CallForm => {
+    const [defaultContent] = Object.values(request.responses[HTTP_STATUS.ok].content);
+    return {
+      name: 'HTTP',
+      form: `${request.method} ${request.path}`,
+      response: formatShape(defaultContent?.schema ?? {}, api.components.schemas),
+      example: formatCurl(request, url),
+    };
+  };
   const { schemas } = buildAsyncApi(url, exampleBucket).components;
   const events = OPERATIONS.map((event): DocsEntry => {
     const { name, summary, access: tag } = event;
     const request = requests.find(({ operationId }) => operationId === name);
-    const response = (schemas[`${name}Response`] as { properties: { value: object } }).properties.value;
-    const call = [name, ...exampleCall(event, exampleBucket)].map((item) => JSON.stringify(item)).join(', ');
+    const ackSchema = schemas[`${name}Response`] as { properties: { value: object } };
+    const args = [name, ...exampleCall(event, exampleBucket)];
+    const call = args.map((argument) => JSON.stringify(argument)).join(', ');
     const example = `await socket.emitWithAck(${call})`;
-    const transport: CallForm = {
+    const eventForm: CallForm = {
       name: 'event',
       form: formatEvent(event),
-      response: formatShape(response, schemas),
+      response: formatShape(ackSchema.properties.value, schemas),
       example,
     };
     return {
@@ -74,25 +79,25 @@ export function buildEntries(url: string, exampleBucket: ExampleBucket): DocsEnt
       summary,
       note: request?.description ?? '',
       tag,
-      forms: [...(request ? [http(request)] : []), transport],
+      forms: request ? [toHttpForm(request), eventForm] : [eventForm],
       details: listDetails(event, request),
     };
   });
-  const others = requests.filter(({ operationId }) => !events.some(({ name }) => name === operationId));
-  return [
-    ...events,
-    ...others.map((request): DocsEntry => {
-      const { operationId: name, summary, tags, parameters } = request;
-      const details = parameters.map((item) => ({ name: item.name, text: item.description }));
-      return { name, summary, note: '', tag: tags[0] ?? '', forms: [http(request)], details };
-    }),
-  ];
+  const eventNames = new Set(events.map(({ name }) => name));
+  const httpOnly = requests.filter(({ operationId }) => !eventNames.has(operationId));
+  const routes = httpOnly.map((request): DocsEntry => {
+    const { operationId: name, summary, tags, parameters } = request;
+    const details = parameters.map((item) => ({ name: item.name, text: item.description }));
+    return { name, summary, note: '', tag: tags[0] ?? '', forms: [toHttpForm(request)], details };
+  });
+  return [...events, ...routes];
 }
 
 /** Formats an event with all of its options: `get(key, { bucket, raw })`. */
 function formatEvent(event: Signature): string {
   const names = Object.keys(event.options);
-  return formatUsage(event, names.length > 0 ? [`{ ${names.join(', ')} }`] : []);
+  if (names.length === 0) return formatUsage(event, []);
+  return formatUsage(event, [`{ ${names.join(', ')} }`]);
 }
 
 function listDetails(event: Signature, request: DocumentedRequest | undefined): Detail[] {
@@ -105,15 +110,17 @@ function listDetails(event: Signature, request: DocumentedRequest | undefined): 
   const parameters: Detail[] = request.parameters
     .filter(({ name }) => !args.some((item) => item.name === name))
     .map(({ name, description }) => ({ name, text: description }));
-  const isIn = (others: readonly Detail[], { text }: Detail): boolean =>
-    others.some((item) => item.text === text);
-  return [
-    ...args,
-    ...options.map((item): Detail => (isIn(parameters, item) ? item : { ...item, transport: 'event' })),
-    ...parameters
-      .filter((item) => !isIn(options, item))
-      .map((item): Detail => ({ ...item, transport: 'HTTP' })),
-  ];
+  const isListed = ({ text }: Detail, list: readonly Detail[]): boolean =>
+    list.some((item) => item.text === text);
+  const details: Detail[] = [...args];
+  for (const option of options) {
+    if (isListed(option, parameters)) details.push(option);
+    else details.push({ ...option, transport: 'event' });
+  }
+  for (const parameter of parameters) {
+    if (!isListed(parameter, options)) details.push({ ...parameter, transport: 'HTTP' });
+  }
+  return details;
 }
 
 /** Formats a request as a curl command, using the examples in its description. */
@@ -127,35 +134,44 @@ function formatCurl({ method, path, parameters, requestBody }: DocumentedRequest
     else query.set(name, text);
   }
   const body = requestBody?.content['application/json']?.example;
-  return [
-    'curl',
-    ...(method === 'GET' ? [] : ['-X', method]),
-    query.size === 0 ? url + filledPath : quote(`${url}${filledPath}?${query.toString()}`),
-    ...(body === undefined ? [] : ['-d', quote(JSON.stringify(body))]),
-  ].join(' ');
+  const words = ['curl'];
+  if (method !== 'GET') words.push('-X', method);
+  if (query.size === 0) words.push(url + filledPath);
+  else words.push(quote(`${url}${filledPath}?${query.toString()}`));
+  if (body !== undefined) words.push('-d', quote(JSON.stringify(body)));
+  return words.join(' ');
 }
 
-const quote = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
+/** Quotes a word for a POSIX shell. */
+function quote(text: string): string {
+  const escaped = text.replaceAll("'", "'\\''");
+  return `'${escaped}'`;
+}
 
 /** The maximum number of fields shown in the summary of an object. */
-const MAX_MEMBERS = 8;
+const MAX_FIELDS = 8;
 /** For an object with at most this many fields, the summary also shows the shape of each field. */
-const MAX_EXPANDED_MEMBERS = 3;
+const MAX_EXPANDED_FIELDS = 3;
 
 /** Summarizes the shape of a value: `[{ key, value, version, timestamp, expiresAt? }]`. */
 export function formatShape(schema: JsonSchema, components: Components): string {
   const { $ref, type, anyOf, items, properties, required = [], additionalProperties } = schema;
   const format = (inner: JsonSchema): string => formatShape(inner, components);
-  if ($ref !== undefined) return format(components[$ref.split('/').at(-1) ?? ''] ?? {});
+  if ($ref !== undefined) {
+    const componentName = $ref.slice($ref.lastIndexOf('/') + 1);
+    return format(components[componentName] ?? {});
+  }
   if (anyOf) return anyOf.map(format).join(' or ');
   if (items) return `[${format(items)}]`;
   if (additionalProperties && !properties) return `{ name: ${format(additionalProperties)} }`;
   if (!properties) return type === undefined ? 'any JSON' : [type].flat().join(' or ');
-  const members = Object.entries(properties);
-  const shown = members.slice(0, MAX_MEMBERS).map(([name, inner]) => {
+  const fields = Object.entries(properties);
+  const shown = fields.slice(0, MAX_FIELDS).map(([name, inner]) => {
     const word = required.includes(name) ? name : `${name}?`;
-    const shape = members.length <= MAX_EXPANDED_MEMBERS ? format(inner) : '';
-    return /^[[{]/.test(shape) ? `${word}: ${shape}` : word;
+    const shape = fields.length <= MAX_EXPANDED_FIELDS ? format(inner) : '';
+    const isStructured = shape.startsWith('[') || shape.startsWith('{');
+    return isStructured ? `${word}: ${shape}` : word;
   });
-  return `{ ${[...shown, ...(members.length > MAX_MEMBERS ? ['...'] : [])].join(', ')} }`;
+  if (fields.length > MAX_FIELDS) shown.push('...');
+  return `{ ${shown.join(', ')} }`;
 }

@@ -16,10 +16,13 @@ const SECTION_TITLES = { read: 'Reading', write: 'Writing', admin: 'The cluster'
  */
 export function renderDocsPage(name: string, url: string, exampleBucket: ExampleBucket): string {
   const entries = buildEntries(url, exampleBucket);
-  const parts = Object.entries(SECTION_TITLES).map(([tag, title]) => ({
-    title,
-    own: entries.filter((entry) => entry.tag === tag),
-  }));
+  const navigation: Html[] = [];
+  const sections: Html[] = [];
+  for (const [tag, title] of Object.entries(SECTION_TITLES)) {
+    const tagged = entries.filter((entry) => entry.tag === tag);
+    navigation.push(markup`<b>${title}</b>${tagged.map(renderLink)}`);
+    sections.push(markup`<h2>${title}</h2>${tagged.map(renderSection)}`);
+  }
   return markup`<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -28,7 +31,7 @@ export function renderDocsPage(name: string, url: string, exampleBucket: Example
 <style>${new Html(STYLE)}</style>
 <nav>
   <a href="#top">Rumeur ${VERSION}</a>
-  ${parts.map(({ title, own }) => markup`<b>${title}</b>${own.map(renderLink)}`)}
+  ${navigation}
 </nav>
 <main id="top">
   <h1>${name}</h1>
@@ -37,7 +40,7 @@ export function renderDocsPage(name: string, url: string, exampleBucket: Example
   <p class="soft">Errors over HTTP are <code>{ error, code, hint? }</code>, with a matching status. Send events to
     <code>${formatConnectCall(url)}</code>. Their acks receive <code>{ ok: true, value }</code> or
     <code>{ ok: false, error: { code, message, hint? } }</code>.</p>
-  ${parts.map(({ title, own }) => markup`<h2>${title}</h2>${own.map(renderSection)}`)}
+  ${sections}
 </main>
 <script>${new Html(COPY_SCRIPT)}</script>
 `.text;
@@ -53,8 +56,11 @@ const renderSection = ({ name, summary, note, forms, details }: DocsEntry): Html
       <p class="soft">${prose(note)}</p>
       <table>${details.map(renderDetail)}</table>
     </div>
-    <div>${forms.map(({ example }) => markup`<div class="example"><pre><code>${example}</code></pre></div>`)}</div>
+    <div>${forms.map(renderExample)}</div>
   </section>`;
+
+const renderExample = ({ example }: CallForm): Html =>
+  markup`<div class="example"><pre><code>${example}</code></pre></div>`;
 
 const renderForm = ({ name, form, response }: CallForm): Html => markup`
   <dt>${name}</dt><dd><code><b>${form}</b></code><br><code class="soft">${response}</code></dd>`;
