@@ -18,14 +18,17 @@ export const ALLOW_ALL: AuthContext = {
 /** Whether the caller may see the names and state of all peers and buckets. */
 export const canReadCluster = (auth: AuthContext): boolean => auth.isAllowed('read', CLUSTER, ALL_KEYS);
 
+interface VisibleBucket {
+  readonly bucket: ResolvedBucket;
+  readonly mayCount: boolean;
+}
+
 /**
  * Lists the buckets that the caller may use. It may see a bucket's statistics only if it may read
  * the whole bucket or the cluster status.
  */
-export function listVisibleBuckets({ services, auth }: Pick<Caller<'placement'>, 'services' | 'auth'>): {
-  readonly bucket: ResolvedBucket;
-  readonly mayCount: boolean;
-}[] {
+export function listVisibleBuckets(caller: Pick<Caller<'placement'>, 'services' | 'auth'>): VisibleBucket[] {
+  const { services, auth } = caller;
   return services.placement.list().flatMap((bucket) => {
     const { name } = bucket;
     const mayCount = canReadCluster(auth) || auth.isAllowed('read', name, ALL_KEYS);

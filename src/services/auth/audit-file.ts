@@ -6,7 +6,7 @@ import type { Config } from '../../config/config.js';
 const FLUSH_DELAY_MS = 20;
 /** Milliseconds to wait after a write failure before writing again. */
 const RETRY_MS = 1_000;
-const MAX_PENDING_BYTES = 2 ** 23;
+const MAX_PENDING_BYTES = 8 * 1024 * 1024;
 
 /**
  * Appends lines to a rotating file. If the disk fails or hangs, the peer keeps running and the lines are
@@ -28,12 +28,15 @@ export class AuditFile {
     onLoss: (reason: string) => void,
   ) {
     this.#onLoss = onLoss;
-    this.#open = () =>
-      createStream(name, { path, size: `${fileBytes}B`, rotate: files, mode: 0o600 }).on('error', (error) => {
+    this.#open = () => {
+      const stream = createStream(name, { path, size: `${fileBytes}B`, rotate: files, mode: 0o600 });
+      stream.on('error', (error) => {
         this.#stream = undefined;
         this.#failedAt = performance.now();
         onLoss(error.message);
       });
+      return stream;
+    };
   }
 
   add(line: string): void {
@@ -48,7 +51,8 @@ export class AuditFile {
     this.#timer = undefined;
     const isStuck = (this.#stream?.writableLength ?? 0) > MAX_PENDING_BYTES;
     if (isStuck) this.#onLoss('the disk is too slow');
-    if (isStuck || performance.now() - this.#failedAt < RETRY_MS) {
+    const hasJustFailed = performance.now() - this.#failedAt < RETRY_MS;
+    if (isStuck || hasJustFailed) {
       this.#lost += lines.length;
       return;
     }
@@ -56,7 +60,8 @@ export class AuditFile {
     // If lines were lost, log how many. Start that record with a newline, because a write to a full disk may
     // have left a partial line.
     const gap = lost > 0 ? `\n${JSON.stringify({ time: Date.now(), lost })}\n` : '';
-    (this.#stream ??= this.#open()).write(`${gap}${lines.join('\n')}\n`, (error) => {
+    this.#stream ??= this.#open();
+    this.#stream.write(`${gap}${lines.join('\n')}\n`, (error) => {
       if (error) this.#lost += lost + lines.length;
     });
   }
@@ -64,7 +69,9 @@ export class AuditFile {
   async close(): Promise<void> {
     clearTimeout(this.#timer);
     if (this.#lines.length > 0) this.#flush();
+    if (!this.#stream) return;
+    this.#stream.end();
     // The stream's error listener reports any failure.
-    if (this.#stream) await Promise.allSettled([finished(this.#stream.end())]);
+    await finished(this.#stream).catch(() => undefined);
   }
 }

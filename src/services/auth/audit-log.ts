@@ -72,14 +72,18 @@ export class AuditLog {
    *   The size limit of the trust store prevents those actions from flooding the log.
    */
   record(category: AuditCategory, line: AuditRecord, isForced = false): void {
-    const kept =
-      BASE_CATEGORIES.includes(category) && !isForced ? this.#applyRateLimit(category, line) : line;
-    if (kept) this.#files.get(category)?.add(JSON.stringify({ time: Math.floor(this.#clock()), ...kept }));
+    const isRateLimited = BASE_CATEGORIES.includes(category) && !isForced;
+    const kept = isRateLimited ? this.#applyRateLimit(category, line) : line;
+    if (!kept) return;
+    const time = Math.floor(this.#clock());
+    this.#files.get(category)?.add(JSON.stringify({ time, ...kept }));
   }
 
   #applyRateLimit(category: AuditCategory, line: AuditRecord): AuditRecord | undefined {
     const now = performance.now();
-    const caller = `${category === 'administration' ? line.act : category} ${line.id} ${toAddressKey(line.from)}`;
+    // Each administrative action has its own limit, so that a flood of one cannot hide another.
+    const scope = category === 'administration' ? line.act : category;
+    const caller = `${scope} ${line.id} ${toAddressKey(line.from)}`;
     let rateLimit = this.#rateLimits.get(caller);
     if (rateLimit === undefined) {
       rateLimit = {
@@ -88,8 +92,11 @@ export class AuditLog {
       };
       this.#rateLimits.set(caller, rateLimit);
     }
-    const skipped = rateLimit.skipped++;
-    if (rateLimit.lines.readyAt(now) > now) return undefined;
+    if (rateLimit.lines.readyAt(now) > now) {
+      rateLimit.skipped++;
+      return undefined;
+    }
+    const { skipped } = rateLimit;
     rateLimit.lines.spend(now, 1);
     rateLimit.skipped = 0;
     return skipped > 0 ? { ...line, skipped } : line;
@@ -100,11 +107,9 @@ export class AuditLog {
     const { fingerprint, by, from } = fields;
     const where = { who: null, from: String(from) };
     if (event === 'member-added') {
-      this.record(
-        'administration',
-        { ...where, act: 'admit', subject: fingerprint, by, outcome: 'ok' },
-        true,
-      );
+      const line = { ...where, act: 'admit', subject: fingerprint, by, outcome: 'ok' };
+      const isForced = true;
+      this.record('administration', line, isForced);
     }
     if (event === 'peer-auth-failed') {
       this.record('refusals', { ...where, act: 'link', outcome: 'PEER_REFUSED' });

@@ -9,7 +9,7 @@ import { type Principal, PrincipalStore } from './principal-store.js';
 import { ConsoleLogins } from './console-logins.js';
 
 /**
- * Milliseconds between checks for expired sessions. Expiry is polled because a timer per session would fire
+ * Milliseconds between checks for expired clients. Expiry is polled because a timer per client would fire
  * at the wrong time if the wall clock changed.
  */
 const EXPIRY_CHECK_MS = 250;
@@ -28,7 +28,7 @@ export interface AuthResult {
   readonly failure?: string;
 }
 
-interface ClientSession {
+interface AdmittedClient {
   readonly auth: Authorizer;
   readonly end: (error: RumeurError) => void;
 }
@@ -37,8 +37,10 @@ interface ClientSession {
  * Returns the bearer token of a request. Other authorization schemes are ignored, because they are meant for
  * a proxy.
  */
-const parseBearerToken = ({ headers }: IncomingMessage): string | undefined =>
-  /^bearer\b(.*)/i.exec(headers.authorization ?? '')?.[1]?.trim();
+function parseBearerToken({ headers }: IncomingMessage): string | undefined {
+  const match = /^bearer\b(.*)/i.exec(headers.authorization ?? '');
+  return match?.[1]?.trim();
+}
 
 /** Authenticates clients, and disconnects them when their token expires or is revoked. */
 export class Authenticator {
@@ -46,15 +48,15 @@ export class Authenticator {
   readonly logins: ConsoleLogins;
   readonly #principals: PrincipalStore;
   readonly #audit: AuditLog;
-  readonly #sessions = new Set<ClientSession>();
-  readonly #expiryTimer = setInterval(() => this.#endExpiredSessions(), EXPIRY_CHECK_MS).unref();
+  readonly #clients = new Set<AdmittedClient>();
+  readonly #expiryTimer = setInterval(() => this.#endExpiredClients(), EXPIRY_CHECK_MS).unref();
 
   constructor(keyring: Keyring, secureListener: SecureListener, audit: AuditLog) {
     this.secureListener = secureListener;
     this.logins = new ConsoleLogins(keyring.trustStore.self, keyring.hooks.clock);
     this.#principals = new PrincipalStore(keyring);
     this.#audit = audit;
-    keyring.onChange(() => this.#endExpiredSessions());
+    keyring.onChange(() => this.#endExpiredClients());
   }
 
   /**
@@ -77,9 +79,8 @@ export class Authenticator {
     const failure = principal
       ? principal.getEndReason?.()
       : 'the token is unknown to this peer, or was revoked';
-    return failure === undefined
-      ? { auth: this.createAuthorizer(address, principal) }
-      : { auth: this.createAuthorizer(address), failure };
+    if (failure !== undefined) return { auth: this.createAuthorizer(address), failure };
+    return { auth: this.createAuthorizer(address, principal) };
   }
 
   createAuthorizer(
@@ -90,31 +91,31 @@ export class Authenticator {
   }
 
   /**
-   * Starts a session for a client or a request.
-   * @param end called when the session's token or login is no longer valid
+   * Admits a client or a request.
+   * @param end called when the client's token or login is no longer valid
    * @returns a function to call when the client disconnects or the request ends
    * @throws `UNAUTHENTICATED`, `RATE_LIMITED`
    */
-  admit({ auth, failure }: AuthResult, end: ClientSession['end']): () => void {
+  admit({ auth, failure }: AuthResult, end: AdmittedClient['end']): () => void {
     if (failure !== undefined) {
       this.secureListener.rateLimiter.recordFailure(auth.address);
       throw auth.reject({ act: 'login' }, unauthenticatedError(failure));
     }
     const release = auth.acquire('connections');
-    const session = { auth, end };
-    this.#sessions.add(session);
+    const client = { auth, end };
+    this.#clients.add(client);
     return () => {
-      this.#sessions.delete(session);
+      this.#clients.delete(client);
       release();
     };
   }
 
-  #endExpiredSessions(): void {
-    for (const session of this.#sessions) {
-      const { auth, end } = session;
+  #endExpiredClients(): void {
+    for (const client of this.#clients) {
+      const { auth, end } = client;
       const endReason = auth.principal.getEndReason?.();
       if (endReason === undefined) continue;
-      this.#sessions.delete(session);
+      this.#clients.delete(client);
       const error = unauthenticatedError(endReason);
       if (auth.isAllowed('admin', EVERYWHERE, ALL_KEYS)) setTimeout(end, ADMIN_GRACE_MS, error).unref();
       else end(error);

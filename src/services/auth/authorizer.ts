@@ -49,6 +49,8 @@ const MALFORMED_REQUEST_CODES: readonly ErrorCode[] = ['EVENT_UNKNOWN', 'ARGUMEN
  * peer keeps the cursor in memory, and a client could forge a very large cursor.
  */
 const CURSOR_CHARACTERS = 2048;
+const MAX_AUDITED_LENGTH = 128;
+const ELLIPSIS = '...';
 
 /**
  * The auth context of one client of a secure peer. It checks grants, charges the client's quota and writes
@@ -75,7 +77,8 @@ export class Authorizer implements AuthContext {
   }
 
   get callerId(): string | undefined {
-    return this.principal.quota && (this.principal.id ?? 'anonymous');
+    if (!this.principal.quota) return undefined;
+    return this.principal.id ?? 'anonymous';
   }
 
   get isAnonymous(): boolean {
@@ -103,22 +106,26 @@ export class Authorizer implements AuthContext {
       .map(protectConnectors);
     const missing = permissions.find((permission) => !this.isAllowed(...permission));
     const rejection = this.#findRejection(request, missing);
-    if (rejection) throw this.reject(toAuditEvent(request, missing ? [missing] : permissions), rejection);
-    return permissions;
+    if (!rejection) return permissions;
+    const refused = missing ? [missing] : permissions;
+    throw this.reject(toAuditEvent(request, refused), rejection);
   }
 
   #findRejection(request: AccessRequest, missing: Permission | undefined): RumeurError | undefined {
     const { name, resource } = request.operation;
     const endReason = this.principal.getEndReason?.();
     if (endReason !== undefined) return unauthenticatedError(endReason);
-    if (this.isAnonymous && (missing || changesTrust(request) || this.principal.grants.length === 0)) {
-      return unauthenticatedError(`the operation "${name}" requires a token`);
+    if (this.isAnonymous) {
+      const hasNoGrants = this.principal.grants.length === 0;
+      const needsToken = missing !== undefined || hasNoGrants || changesTrust(request);
+      if (needsToken) return unauthenticatedError(`the operation "${name}" requires a token`);
     }
     if (!missing) return undefined;
+    const [missingAccess] = missing;
     const granted = this.identity.grants.map((grant) => `"${grant}"`).join(', ');
     return new RumeurError(
       'FORBIDDEN',
-      `the operation "${name}" requires the "${missing[0]}" grant on ${PERMISSION_RULES[resource].on}`,
+      `the operation "${name}" requires the "${missingAccess}" grant on ${PERMISSION_RULES[resource].on}`,
       {
         hint: `the token ${this.identity.name} has ${granted}; specify a bucket and a key or prefix within these grants, or use another token`,
       },
@@ -134,22 +141,21 @@ export class Authorizer implements AuthContext {
     const request = { operation, subject: args[0], options };
     const permissions = this.check(request, caller.services);
     this.hasPerformed = true;
-    const run = (): MaybePromise<Reply> =>
-      this.#countPending(operation, () => operation.run(caller, args, this.#scopeIdempotencyKey(options)));
+    const scopedOptions = this.#scopeIdempotencyKey(options);
+    const runHandler = (): MaybePromise<Reply> => operation.run(caller, args, scopedOptions);
+    const run = (): MaybePromise<Reply> => this.#countPending(operation, runHandler);
     if (!this.#audit.isEnabled(AUDIT_CATEGORIES[operation.access])) return run();
     return timed(run, (outcome) => {
-      const event = toAuditEvent(request, permissions);
-      // Log the argument only on success. In a failed call, the argument may be a secret that was pasted by
-      // mistake.
-      const logsSubject =
-        operation.access === 'admin' && outcome === 'ok' && operation.args[0]?.secret !== true;
-      const { grants, ttlMs, evict, dryRun } = options;
-      this.record(
-        AUDIT_CATEGORIES[operation.access],
-        logsSubject ? { ...event, subject: args[0], grants, ttlMs, evict, dryRun } : event,
-        outcome,
-        outcome === 'ok' && operation.alwaysAudited,
-      );
+      let event = toAuditEvent(request, permissions);
+      const hasSucceeded = outcome === 'ok';
+      // In a failed call, the argument may be a secret that was pasted by mistake.
+      const mayBeSecret = !hasSucceeded || operation.args[0]?.secret;
+      if (operation.access === 'admin' && !mayBeSecret) {
+        const { grants, ttlMs, evict, dryRun } = options;
+        event = { ...event, subject: request.subject, grants, ttlMs, evict, dryRun };
+      }
+      const isForced = hasSucceeded && operation.alwaysAudited;
+      this.record(AUDIT_CATEGORIES[operation.access], event, outcome, isForced);
     });
   }
 
@@ -169,7 +175,8 @@ export class Authorizer implements AuthContext {
     const release = (): void => quota.release('pendingRequests', 1);
     let reply: MaybePromise<Reply> | undefined;
     try {
-      return (reply = run());
+      reply = run();
+      return reply;
     } finally {
       if (reply instanceof Promise) reply.then(release, release);
       else release();
@@ -182,9 +189,8 @@ export class Authorizer implements AuthContext {
    */
   #scopeIdempotencyKey(options: Options): Options {
     const id = this.callerId;
-    return options.idempotencyKey === undefined || id === undefined
-      ? options
-      : { ...options, idempotencyKey: scopeToCaller(id, options.idempotencyKey) };
+    if (options.idempotencyKey === undefined || id === undefined) return options;
+    return { ...options, idempotencyKey: scopeToCaller(id, options.idempotencyKey) };
   }
 
   /**
@@ -195,7 +201,8 @@ export class Authorizer implements AuthContext {
   acquire(resource: QuotaResource, count = 1): () => void {
     const { quota } = this.principal;
     const rejection = quota?.acquire(resource, count);
-    if (rejection) throw this.reject({ act: resource === 'watches' ? 'watch' : 'connect' }, rejection);
+    const act = resource === 'watches' ? 'watch' : 'connect';
+    if (rejection) throw this.reject({ act }, rejection);
     return () => quota?.release(resource, count);
   }
 
@@ -254,17 +261,28 @@ export class Authorizer implements AuthContext {
 }
 
 /** Shortens a bucket name or key for the audit log. Both come from clients and may have any length. */
-const truncate = (text: string): string => (text.length > 128 ? `${text.slice(0, 125)}...` : text);
+function truncate(text: string): string {
+  if (text.length <= MAX_AUDITED_LENGTH) return text;
+  return text.slice(0, MAX_AUDITED_LENGTH - ELLIPSIS.length) + ELLIPSIS;
+}
+
+function describeKeys(keys: Keys): string | undefined {
+  if (keys === SOME_KEY) return undefined;
+  if (typeof keys === 'string') return truncate(keys);
+  return truncate(`${keys.prefix}*`);
+}
 
 /**
  * Builds the audit event of a request. For a batch, the event records the last key and the number of keys.
  */
 export function toAuditEvent(
-  { operation: { name: act }, subject }: AccessRequest,
+  { operation, subject }: AccessRequest,
   permissions: readonly Permission[],
 ): AuditEvent {
-  const [, bucket, keys = SOME_KEY] = permissions.at(-1) ?? [];
-  if (bucket === undefined) return { act };
-  const key = keys === SOME_KEY ? undefined : truncate(typeof keys === 'string' ? keys : `${keys.prefix}*`);
-  return { act, bucket: truncate(bucket), key, count: Array.isArray(subject) ? subject.length : undefined };
+  const act = operation.name;
+  const lastPermission = permissions.at(-1);
+  if (!lastPermission) return { act };
+  const [, bucket, keys] = lastPermission;
+  const count = Array.isArray(subject) ? subject.length : undefined;
+  return { act, bucket: truncate(bucket), key: describeKeys(keys), count };
 }

@@ -21,6 +21,11 @@ export const MAX_PAUSE_MS = 10_000;
  * lower.
  */
 const MIN_PACKET_LIMIT = 10_000;
+/** The costs of a rejected connection and of an API description, in rejected requests. */
+const REJECTED_CONNECTION_COST = 4;
+const API_DESCRIPTION_COST = 10;
+/** Rejected connections do not extend a pause beyond this time. */
+const MAX_CONNECTION_PAUSE_MS = MAX_PAUSE_MS / 4;
 
 /**
  * The bytes that have already been charged for each connection. This is tracked per connection, not per
@@ -94,7 +99,7 @@ export class CallerQuota {
     const charged = CHARGED_BYTES.get(socket) ?? 0;
     const transferred = socket.bytesRead + socket.bytesWritten;
     // A closed socket may no longer report its byte counts.
-    if (!(transferred > charged)) return;
+    if (Number.isNaN(transferred) || transferred <= charged) return;
     CHARGED_BYTES.set(socket, transferred);
     this.chargeBytes(transferred - charged);
   }
@@ -108,7 +113,8 @@ export class CallerQuota {
    * because the pause also delays clients that have valid tokens and share the same IP address.
    */
   chargeRejectedConnection(): void {
-    if (this.pauseMs < MAX_PAUSE_MS / 4) this.#rejections.spend(performance.now(), 4);
+    if (this.pauseMs >= MAX_CONNECTION_PAUSE_MS) return;
+    this.#rejections.spend(performance.now(), REJECTED_CONNECTION_COST);
   }
 
   /**
@@ -116,7 +122,7 @@ export class CallerQuota {
    * description for each request, which costs far more than the size of the response suggests.
    */
   chargeApiDescription(): void {
-    this.#rejections.spend(performance.now(), 10);
+    this.#rejections.spend(performance.now(), API_DESCRIPTION_COST);
   }
 
   /**

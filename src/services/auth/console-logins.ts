@@ -10,6 +10,8 @@ const LOGIN_MS = 12 * 3_600_000;
  * The maximum number of console logins per token. At the limit, a new login ends the token's oldest login.
  */
 const MAX_LOGINS = 32;
+/** How many characters of the peer's fingerprint the cookie name contains. */
+const COOKIE_SUFFIX_LENGTH = 8;
 
 /**
  * The login sessions of the console. A login uses two secrets instead of the token. The first is an HttpOnly
@@ -24,7 +26,7 @@ export class ConsoleLogins {
   readonly #logins = new Map<string, { readonly cookie: string; readonly principal: Principal }>();
 
   constructor(fingerprint: string, clock: () => number) {
-    this.#cookieName = `rumeur-${fingerprint.slice(0, 8)}`;
+    this.#cookieName = `rumeur-${fingerprint.slice(0, COOKIE_SUFFIX_LENGTH)}`;
     this.#clock = clock;
   }
 
@@ -43,25 +45,26 @@ export class ConsoleLogins {
       if (login.principal.getEndReason?.()) this.#logins.delete(key);
     }
     const own = [...this.#logins].filter(([, login]) => login.principal.id === principal.id);
-    for (const [key] of own.slice(0, 1 - MAX_LOGINS)) this.#logins.delete(key);
+    const excess = Math.max(0, own.length + 1 - MAX_LOGINS);
+    for (const [key] of own.slice(0, excess)) this.#logins.delete(key);
     const proof = createSecret();
     const cookie = createSecret();
     const expiresAt = this.#clock() + LOGIN_MS;
     const key = computeDigest(proof);
-    const getEndReason = (): string | undefined =>
-      this.#logins.has(key) && this.#clock() < expiresAt
-        ? principal.getEndReason?.()
-        : 'this login has ended';
+    const getEndReason = (): string | undefined => {
+      if (!this.#logins.has(key) || this.#clock() >= expiresAt) return 'this login has ended';
+      return principal.getEndReason?.();
+    };
     this.#logins.set(key, { cookie: computeDigest(cookie), principal: { ...principal, getEndReason } });
     return { proof, cookie };
   }
 
   /** @param cookies the value of the `Cookie` header */
   findPrincipal(proof: unknown, cookies = ''): Principal | undefined {
-    const login = typeof proof === 'string' ? this.#logins.get(computeDigest(proof)) : undefined;
-    return login?.cookie === computeDigest(parse(cookies)[this.#cookieName] ?? '')
-      ? login.principal
-      : undefined;
+    if (typeof proof !== 'string') return undefined;
+    const login = this.#logins.get(computeDigest(proof));
+    const cookie = parse(cookies)[this.#cookieName] ?? '';
+    return login?.cookie === computeDigest(cookie) ? login.principal : undefined;
   }
 
   /** Ends a login and returns its principal. */

@@ -38,7 +38,7 @@ interface Rule {
  * Keys are validated only after authorization, so the key may not be a string at this point. In that case,
  * require a grant on all keys.
  */
-const toKeys = (given: unknown): Keys => (typeof given === 'string' ? given : ALL_KEYS);
+const toKeys = (key: unknown): Keys => (typeof key === 'string' ? key : ALL_KEYS);
 
 function keyPermissions(
   { operation, options }: AccessRequest,
@@ -77,15 +77,14 @@ function listPermissions(request: AccessRequest): Permission[] {
  * too, because its result reveals the value.
  */
 function transactionPermissions(item: unknown, options: Options): Permission[] {
-  const {
-    bucket = getBucket(options),
-    key,
-    version,
-    incr,
-  } = (item ?? {}) as Readonly<Record<string, unknown>>;
-  const accesses: Access[] =
-    version !== undefined ? ['read'] : incr !== undefined ? ['write', 'read'] : ['write'];
-  return accesses.map((access) => [access, typeof bucket === 'string' ? bucket : EVERYWHERE, toKeys(key)]);
+  const fields = (item ?? {}) as Readonly<Record<string, unknown>>;
+  const { bucket = getBucket(options), key, version, incr } = fields;
+  const bucketName = typeof bucket === 'string' ? bucket : EVERYWHERE;
+  const read: Permission = ['read', bucketName, toKeys(key)];
+  const write: Permission = ['write', bucketName, toKeys(key)];
+  if (version !== undefined) return [read];
+  if (incr !== undefined) return [write, read];
+  return [write];
 }
 
 /**
@@ -118,12 +117,11 @@ const wholeBucketRule = (bucket: string): Rule => ({
 export const PERMISSION_RULES: Readonly<Record<Resource, Rule>> = {
   key: {
     on: 'the requested bucket and key',
-    permissions: (request) =>
-      keyPermissions(
-        request,
-        request.subject,
-        request.options.ifVersion !== undefined || request.options.lease !== undefined,
-      ),
+    permissions: (request) => {
+      const { ifVersion, lease } = request.options;
+      const needsRead = ifVersion !== undefined || lease !== undefined;
+      return keyPermissions(request, request.subject, needsRead);
+    },
   },
   content: {
     on: 'the requested bucket and key',

@@ -12,6 +12,8 @@ import { invalidArgument } from '../../contract/parameter-builders.js';
 
 /** The prefix of every token. It helps people and secret scanners to recognize a token. */
 const PREFIX = 'rumeur_';
+const SECRET_BYTES = 32;
+const TOKEN_ID_BYTES = 8;
 /**
  * Matches a valid token name. The maximum length of a name is less than the length of a token secret, so a
  * secret that is pasted as a name is rejected.
@@ -24,11 +26,11 @@ const GRANT_EXAMPLES =
  * Creates a secret of 256 random bits. Such a secret cannot be brute-forced, so storing it does not require a
  * slow password hash.
  */
-export const createSecret = (): string => randomBytes(32).toString('base64url');
+export const createSecret = (): string => randomBytes(SECRET_BYTES).toString('base64url');
 
 /** The id is hexadecimal, so it never starts with a dash on a command line. */
 export const getTokenId = ({ subject }: TokenStatement): string =>
-  Buffer.from(subject, 'base64url').toString('hex', 0, 8);
+  Buffer.from(subject, 'base64url').toString('hex', 0, TOKEN_ID_BYTES);
 
 /**
  * Creates, lists and revokes tokens. Only the digest of a token is stored, as a signed statement in the trust

@@ -18,7 +18,7 @@ import type { ChangeList, Delivery } from '../../replica/core/inputs-and-effects
 import type { Engine, EngineListener, ReadableState } from '../../runtime/replica-engine-interface.js';
 import type { TtlTracker } from '../kv/ttl-tracker.js';
 import { getHostPeer, HOST_TIMEOUT_MS, HostMonitor, MAX_HOSTS } from './host-monitor.js';
-import { type EphemeralKey, EphemeralKeyIndex } from './key-index.js';
+import { type EphemeralKey, EphemeralKeyIndex } from './ephemeral-key-index.js';
 import { LocalOwner, MAX_KEYS_PER_CLIENT, toKeyId } from './local-owner.js';
 import { ReleaseQueue } from './release-queue.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
@@ -35,6 +35,17 @@ const MAX_HOSTED_KEYS = 100_000;
 const MAX_SILENCE_MS = 3_600_000;
 /** How long a closing peer waits for its releases. */
 const CLOSE_TIMEOUT_MS = 5_000;
+
+function isValueOf(entry: Entry, [host, ownerNumber]: Owner): boolean {
+  const [entryHost, entryOwnerNumber] = getOwner(entry) ?? [];
+  return hasValue(entry) && entryHost === host && entryOwnerNumber === ownerNumber;
+}
+
+function createClosedOwner(id: Owner): LocalOwner {
+  const owner = new LocalOwner(id, undefined);
+  owner.isClosed = true;
+  return owner;
+}
 
 /**
  * Tracks the ephemeral keys in the store (see `model/ephemeral-keys.ts`). It hides and shows them as their
@@ -77,8 +88,10 @@ export class EphemeralService implements EngineListener {
     this.#releases = new ReleaseQueue(engine);
     const maxSilenceMs = Math.max(HOST_TIMEOUT_MS, Math.min(MAX_SILENCE_MS, evictAfterMs));
     this.#hosts = new HostMonitor(engine, {
-      hasKeys: (host) =>
-        this.#index.byHost.has(host) || (host === this.#hosts.self && this.remoteKeys.size > 0),
+      hasKeys: (host) => {
+        if (this.#index.byHost.has(host)) return true;
+        return host === this.#hosts.self && this.remoteKeys.size > 0;
+      },
       onChange: (host) => this.#emitVisibility(this.#index.byHost.get(host) ?? []),
       onSilence: (host, silentMs) => {
         this.#reloadIfReopened();
@@ -108,7 +121,7 @@ export class EphemeralService implements EngineListener {
 
   /** Lists the keys that were hidden or shown after an epoch. An epoch of -1 lists all ephemeral keys. */
   listChanged(bucket: BucketName, epoch: number): string[] {
-    const keys = [...(this.#index.inBucket(bucket)?.values() ?? [])];
+    const keys = this.#index.listBucket(bucket);
     return keys.filter(({ changedIn }) => changedIn > epoch).map(({ key }) => key);
   }
 
@@ -116,23 +129,25 @@ export class EphemeralService implements EngineListener {
   countExpiring(bucket: BucketName): number {
     let count = this.#ttl.count(bucket);
     for (const [host, keys] of this.#index.byHost) {
-      if (!this.#hosts.isLive(host)) {
-        for (const key of keys) {
-          if (key.bucket === bucket) count--;
-        }
+      if (this.#hosts.isLive(host)) continue;
+      for (const key of keys) {
+        if (key.bucket === bucket) count--;
       }
     }
     return Math.max(0, count);
   }
 
   openOwner(callerId: string | undefined): LocalOwner {
-    const owner = new LocalOwner([this.#hosts.self, this.#nextOwner++], callerId);
-    this.#owners.set(owner.id[1], owner);
+    const ownerNumber = this.#nextOwner++;
+    const owner = new LocalOwner([this.#hosts.self, ownerNumber], callerId);
+    this.#owners.set(ownerNumber, owner);
     return owner;
   }
 
   closeOwner(owner: LocalOwner): void {
-    if (this.#owners.delete(owner.id[1])) this.#share.charge(owner.callerId, -owner.keys.size);
+    const [, ownerNumber] = owner.id;
+    const wasOpen = this.#owners.delete(ownerNumber);
+    if (wasOpen) this.#share.charge(owner.callerId, -owner.keys.size);
     owner.isClosed = true;
     this.#releases.add(owner.keys);
     if (this.remoteKeys.count(owner) > 0) void this.remoteKeys.flush();
@@ -151,15 +166,16 @@ export class EphemeralService implements EngineListener {
   ): Promise<T> {
     const current = this.#index.inBucket(bucket)?.get(key);
     const id = toKeyId({ bucket, key });
-    const isHeld = (current !== undefined && owner.keys.has(current)) || this.remoteKeys.has(owner, id);
+    const isHeldLocally = current !== undefined && owner.keys.has(current);
+    const isHeld = isHeldLocally || this.remoteKeys.has(owner, id);
     if (!isHeld && !owner.pending.has(id)) {
       this.#checkRoom(owner);
       owner.pending.add(id);
     }
     this.#hosts.announce();
     try {
-      const restore = restores && { restores: toRestoreVersion(restores, this.#engine.now()) };
-      return await write({ owner: owner.id, ...restore });
+      if (!restores) return await write({ owner: owner.id });
+      return await write({ owner: owner.id, restores: toRestoreVersion(restores, this.#engine.now()) });
     } finally {
       owner.pending.delete(id);
     }
@@ -201,13 +217,15 @@ export class EphemeralService implements EngineListener {
   checkClaims(bucket: string, claims: readonly KeyClaim[]): Promise<boolean[]> {
     const { name, vector } = this.#engine.bucket(bucket);
     const { view, error, isComplete } = this.#engine.state;
-    if (error ?? !isComplete) throw error ?? createRecoveringError();
+    if (error) throw error;
+    if (!isComplete) throw createRecoveringError();
     const ops: LocalOp[] = [];
     const areGone = claims.map(({ key, owner, version, release }) => {
       const [entry] = view.get(name, key);
-      const isHeld = entry && hasValue(entry) && getOwner(entry)?.join() === owner.join();
-      if (isHeld && release) ops.push({ key, invalidates: getVersion(entry), owner });
-      if (isHeld && !release && getExpiry(entry) > this.#engine.now()) return false;
+      if (entry && isValueOf(entry, owner)) {
+        if (release) ops.push({ key, invalidates: getVersion(entry), owner });
+        else if (getExpiry(entry) > this.#engine.now()) return false;
+      }
       return version === undefined || vector.covers(dotFromText(version));
     });
     return ops.length === 0 ? Promise.resolve(areGone) : this.#engine.write(name, ops, () => areGone);
@@ -217,8 +235,10 @@ export class EphemeralService implements EngineListener {
   #checkRoom(owner: LocalOwner): void {
     const { keys, pending, isEmbedded, callerId } = owner;
     const held = keys.size + pending.size + this.remoteKeys.count(owner);
-    const hasRoom = this.#share.hasRoom(callerId, pending.size + 1) && this.#hostedCount < MAX_HOSTED_KEYS;
-    if (hasRoom && (isEmbedded || held < MAX_KEYS_PER_CLIENT)) return;
+    const hasConnectionRoom = isEmbedded || held < MAX_KEYS_PER_CLIENT;
+    const hasTokenRoom = this.#share.hasRoom(callerId, pending.size + 1);
+    const hasPeerRoom = this.#hostedCount < MAX_HOSTED_KEYS;
+    if (hasConnectionRoom && hasTokenRoom && hasPeerRoom) return;
     throw new RumeurError('OVERLOADED', `this writer has ${held} ephemeral keys, its current limit`, {
       hint: 'delete the ephemeral keys that are no longer needed, or store several items in one value',
     });
@@ -238,7 +258,9 @@ export class EphemeralService implements EngineListener {
     if (!this.#index.inBucket(bucket) && !frame.hasMeta) return;
     for (let i = start; i < end; i++) {
       const key = keys[i] as string;
-      if (isKnown(key) || (isExpiringChecksum(frame.check(i)) && frame.meta(i)?.owner)) {
+      // The checksum saves decoding the metadata of ordinary values.
+      const isEphemeral = isExpiringChecksum(frame.check(i)) && frame.meta(i)?.owner !== undefined;
+      if (isEphemeral || isKnown(key)) {
         this.#update(bucket, key, list.entry(i), list.before[i - start]);
       }
     }
@@ -251,12 +273,12 @@ export class EphemeralService implements EngineListener {
   onCopyChange({ bucket, after }: CopyChange): void {
     if (after === 'serving') return;
     const isDeleted = this.#engine.placement.catalog.isDeleted(parseStoredName(bucket));
-    for (const key of [...(this.#index.inBucket(bucket)?.values() ?? [])]) {
+    for (const key of this.#index.listBucket(bucket)) {
       if (after === undefined) this.#remove(key, undefined, undefined);
-      if (isDeleted || key.owner[0] !== this.#hosts.self) continue;
-      const closed = (): LocalOwner =>
-        Object.assign(new LocalOwner(key.owner, undefined), { isClosed: true });
-      this.remoteKeys.add(this.#findLocalOwner(key.owner) ?? closed(), bucket, key.key);
+      const [host] = key.owner;
+      if (isDeleted || host !== this.#hosts.self) continue;
+      const owner = this.#findLocalOwner(key.owner) ?? createClosedOwner(key.owner);
+      this.remoteKeys.add(owner, bucket, key.key);
     }
   }
 
@@ -281,7 +303,8 @@ export class EphemeralService implements EngineListener {
     const [host] = owner;
     // This includes the hosts of earlier runs of this peer, whose owners are all gone.
     const isLocal = host === this.#hosts.self || getHostPeer(host) === this.#engine.peerId;
-    this.#hosts.track(host, !isLocal && now - stampMillis(entry.stamp) < HOST_TIMEOUT_MS);
+    const isRecent = now - stampMillis(entry.stamp) < HOST_TIMEOUT_MS;
+    this.#hosts.track(host, !isLocal && isRecent);
     this.#index.add(added);
     const local = this.#findLocalOwner(owner);
     if (local) {
@@ -298,19 +321,26 @@ export class EphemeralService implements EngineListener {
     const local = this.#findLocalOwner(removed.owner);
     if (!local) return;
     if (local.keys.delete(removed)) this.#share.charge(local.callerId, -1);
-    const isRelease = entry && !hasValue(entry) && this.#findLocalOwner(entry.meta?.owner) === local;
-    if (!isRelease || !replaced?.value) return local.markLost(removed);
+    const isTombstone = entry !== undefined && !hasValue(entry);
+    const isRelease = isTombstone && this.#findLocalOwner(entry.meta?.owner) === local;
+    if (!isRelease || !replaced?.value) {
+      local.markLost(removed);
+      return;
+    }
     // Another peer released the key after a long partition. Restore it, because its owner is still connected.
     const { bucket, key, version } = removed;
     const restores = toRestoreVersion(version, this.#engine.now());
     const op = { ...replaced.meta, key, value: replaced.value, restores };
-    this.#engine
-      .write(bucket, [op], () => undefined)
-      .catch(() => this.#index.inBucket(bucket)?.has(key) === true || local.markLost(removed));
+    const written = this.#engine.write(bucket, [op], () => undefined);
+    written.catch(() => {
+      if (!this.#index.inBucket(bucket)?.has(key)) local.markLost(removed);
+    });
   }
 
   #findLocalOwner(owner: Owner | undefined): LocalOwner | undefined {
-    return owner?.[0] === this.#hosts.self ? this.#owners.get(owner[1]) : undefined;
+    if (!owner) return undefined;
+    const [host, ownerNumber] = owner;
+    return host === this.#hosts.self ? this.#owners.get(ownerNumber) : undefined;
   }
 
   /** Indexes a key that was stored before the store was opened. A resumed feed may not know its state. */
@@ -327,8 +357,10 @@ export class EphemeralService implements EngineListener {
     if (state === this.#state || state.error || !state.isComplete) return;
     this.#state = state;
     try {
-      for (const { bucket, key } of [...this.#index.byHost.values()].flatMap((keys) => [...keys])) {
-        this.#update(bucket, key, state.view.get(bucket, key)[0]);
+      const indexed = [...this.#index.byHost.values()].flatMap((keys) => [...keys]);
+      for (const { bucket, key } of indexed) {
+        const [entry] = state.view.get(bucket, key);
+        this.#update(bucket, key, entry);
       }
       this.#ttl.load();
     } catch {
@@ -338,7 +370,8 @@ export class EphemeralService implements EngineListener {
 
   #emitVisibility(keys: Iterable<EphemeralKey>): void {
     for (const changed of keys) {
-      changed.changedIn = ++this.epoch;
+      this.epoch++;
+      changed.changedIn = this.epoch;
       for (const listener of this.#listeners) listener(changed.bucket, changed.key);
     }
   }

@@ -6,6 +6,7 @@ import type { Engine } from '../../runtime/replica-engine-interface.js';
 /** Silence is counted in timer ticks, so that a pause of this process does not count against other hosts. */
 const TICK_MS = 250;
 const HEARTBEAT_MS = 1_000;
+const TICKS_PER_HEARTBEAT = HEARTBEAT_MS / TICK_MS;
 /** A host is down after this long without a heartbeat. */
 export const HOST_TIMEOUT_MS = 4_000;
 /** The timeout for a host whose link to this peer has closed, and whose address cannot be dialled. */
@@ -44,7 +45,8 @@ export class HostMonitor {
     this.#engine = engine;
     this.#observer = observer;
     this.self = `${engine.peerId}.${nanoid(10)}`;
-    this.clock = Object.assign(() => engine.now(), { liveHosts: this.#live.add(this.self) });
+    this.#live.add(this.self);
+    this.clock = Object.assign(() => engine.now(), { liveHosts: this.#live });
   }
 
   get size(): number {
@@ -101,12 +103,14 @@ export class HostMonitor {
   }
 
   #tick(): void {
-    const isHeartbeatDue = ++this.#ticks % (HEARTBEAT_MS / TICK_MS) === 0;
+    this.#ticks++;
+    const isHeartbeatDue = this.#ticks % TICKS_PER_HEARTBEAT === 0;
     if (isHeartbeatDue && this.#silentMs.has(this.self)) this.#sendHeartbeat();
     if (isHeartbeatDue) this.#shareLiveHosts();
     for (const [host, before] of this.#silentMs) {
       const hasKeys = this.#observer.hasKeys(host);
-      const silentMs = host === this.self && hasKeys ? 0 : before + TICK_MS;
+      const isSendingHeartbeats = host === this.self && hasKeys;
+      const silentMs = isSendingHeartbeats ? 0 : before + TICK_MS;
       this.#silentMs.set(host, silentMs);
       if (this.isLive(host) && this.#hasTimedOut(host, silentMs)) this.#setLive(host, false);
       if (!hasKeys && silentMs >= HOST_TIMEOUT_MS) this.#silentMs.delete(host);

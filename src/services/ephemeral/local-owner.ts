@@ -1,5 +1,5 @@
 import type { Owner } from '../../model/entry-metadata.js';
-import type { EphemeralKey } from './key-index.js';
+import type { EphemeralKey } from './ephemeral-key-index.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 
 /** The maximum number of ephemeral keys of one client connection. */

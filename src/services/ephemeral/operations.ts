@@ -84,8 +84,11 @@ const createEarlyRestoreError = (key: string, reason: string): RumeurError =>
     hint: 'retry in a second',
   });
 
+/** A peer id, a dot, and the id of one run of that peer. */
+const HOST_ID = /^[\w-]{21}\.[\w-]{10}$/;
+
 /** The owner in a message from another peer. */
-export const ownerSchema = z.tuple([z.string().regex(/^[\w-]{21}\.[\w-]{10}$/), z.int().nonnegative()]);
+export const ownerSchema = z.tuple([z.string().regex(HOST_ID), z.int().nonnegative()]);
 
 const claim = z.object({
   key: z.string(),
@@ -103,14 +106,14 @@ export const CHECK_CLAIMS = definePeerOperation({
       description: 'the keys to check or release',
       example: [],
       schema: () => claims,
-      parse: (given: unknown) => claims.parse(given),
+      parse: (claimed: unknown) => claims.parse(claimed),
     },
   ],
   options: pickOptions('bucket'),
   access: 'write',
   uses: ['ephemeral'],
-  handler: async ({ services }, [given], options) => ({
-    value: await services.ephemeral.checkClaims(getBucket(options), given),
+  handler: async ({ services }, [claimed], options) => ({
+    value: await services.ephemeral.checkClaims(getBucket(options), claimed),
   }),
 });
 

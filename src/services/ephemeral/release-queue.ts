@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
-import type { EphemeralKey } from './key-index.js';
+import type { EphemeralKey } from './ephemeral-key-index.js';
 import { findCopyError } from '../kv/reads/serving-copy.js';
 
 const MAX_KEYS_PER_COMMIT = 250;

@@ -88,9 +88,9 @@ export class RemoteKeys {
   /** Starts a round for each bucket that has none. It never rejects. */
   sync(): Promise<unknown> {
     for (const bucket of this.#byBucket.keys()) {
-      void getOrCreate(this.#rounds, bucket, () =>
-        this.#runRound(bucket).finally(() => this.#rounds.delete(bucket)),
-      );
+      if (this.#rounds.has(bucket)) continue;
+      const round = this.#runRound(bucket).finally(() => this.#rounds.delete(bucket));
+      this.#rounds.set(bucket, round);
     }
     return Promise.all(this.#rounds.values());
   }
@@ -103,7 +103,8 @@ export class RemoteKeys {
   async #runRound(bucket: BucketName): Promise<void> {
     const all = [...(this.#byBucket.get(bucket) ?? [])];
     const open = all.filter(({ owner }) => !owner.isClosed).slice(0, MAX_CLAIMS);
-    const due = [...all.filter(({ owner }) => owner.isClosed), ...open];
+    const closed = all.filter(({ owner }) => owner.isClosed);
+    const due = [...closed, ...open];
     try {
       while (due.length > 0) await this.#sendClaims(bucket, due.splice(0, MAX_CLAIMS));
     } catch (thrown) {
@@ -124,8 +125,13 @@ export class RemoteKeys {
     const areGone = await this.checkClaims(bucket, claims);
     const queue = this.#byBucket.get(bucket);
     for (const [i, key] of keys.entries()) {
-      if (areGone[i] === true && performance.now() >= key.keepUntil) this.#remove(key);
-      else if (queue?.delete(key)) queue.add(key);
+      if (areGone[i] === true && performance.now() >= key.keepUntil) {
+        this.#remove(key);
+      } else if (queue?.has(key)) {
+        // Move the key to the end of the queue.
+        queue.delete(key);
+        queue.add(key);
+      }
     }
   }
 

@@ -21,7 +21,8 @@ type Causes = Pick<ReadCauses, 'addWrite' | 'findAll'>;
 export const NO_CAUSES: Causes = {
   addWrite(dots, { vector }, { writerId, seq }) {
     // The writer's earlier writes keep the row short.
-    dots.addAll(writerId, add(atMost(vector.get(writerId), seq), seq, seq));
+    const earlier = atMost(vector.get(writerId), seq);
+    dots.addAll(writerId, add(earlier, seq, seq));
   },
   findAll: ({ vector }) => vector,
 };
@@ -33,7 +34,8 @@ interface Versioned {
 
 /** Returns the versions in the reply of a write or a batch. */
 export function listWrittenDots({ value }: Reply): (Dot | undefined)[] {
-  const { results = [value as Versioned] } = value as Versioned;
+  const reply = value as Versioned;
+  const results = reply.results ?? [reply];
   return results.map(({ version }) => (version === undefined ? undefined : dotFromText(version)));
 }
 
@@ -62,7 +64,8 @@ export function findDependencies(
     hasAbsentKey ||= cell.length === 0;
     // A later call may already have replaced this call's own entry. The session does not depend on that write.
     for (const entry of cell) {
-      causes.addWrite(dots, bucket, entry.writerId === own?.writerId ? own : entry, entry.meta);
+      const write = entry.writerId === own?.writerId ? own : entry;
+      causes.addWrite(dots, bucket, write, entry.meta);
     }
   }
   // An absent key may have had any of the collected tombstones.

@@ -64,7 +64,8 @@ export class CoarseBarriers {
     const { found } = barrier;
     const { catalog } = this.#engine.placement;
     // A bucket whose holders are all silent is in no response.
-    const known = new Set([...stable.keys(), ...(found?.vectors.keys() ?? [])] as BucketName[]);
+    const foundNames = found?.vectors.keys() ?? [];
+    const known = new Set([...stable.keys(), ...foundNames] as BucketName[]);
     const names = [...known].filter(
       (name) => coversBucket(row, name) && !catalog.isDeleted(parseStoredName(name)),
     );
@@ -73,9 +74,11 @@ export class CoarseBarriers {
       this.#queryIfDue(row, barrier);
       return false;
     }
-    return names.every(
-      (name) => found.vectors.get(name)?.within(stable.get(name) ?? new VersionVector()) ?? true,
-    );
+    return names.every((name) => {
+      const writes = found.vectors.get(name);
+      if (!writes) return true;
+      return writes.within(stable.get(name) ?? new VersionVector());
+    });
   }
 
   #getBarrier(row: SessionRow): Barrier {
@@ -100,7 +103,10 @@ export class CoarseBarriers {
     if (!isPruned(row)) return false;
     const witnesses = new Set(listWitnesses(row));
     return this.#engine.inspector.listAnnouncements().some(({ peer, number, vectors, copies }) => {
-      if (!witnesses.has(toShortId(peer)) || stampMillis(number) < highest(row.seqs)) return false;
+      if (!witnesses.has(toShortId(peer))) return false;
+      // An older announcement may lack writes that the row has replaced.
+      const prunedAt = highest(row.seqs);
+      if (stampMillis(number) < prunedAt) return false;
       if (!this.#engine.placement.mayPeerHold(peer, bucket.name)) return false;
       // A copy that is moving may be incomplete.
       if (copies?.some(([name]) => name === bucket.name)) return false;

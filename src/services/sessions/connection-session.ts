@@ -46,13 +46,17 @@ export class ConnectionSession {
   constructor(sessions: SessionService, caller: SessionCaller, timeoutMs: number) {
     this.#sessions = sessions;
     this.#caller = caller;
-    this.#waitMs = Math.min(MAX_SESSION_WAIT_MS, Math.max(1, Math.floor(timeoutMs / WAITS_PER_TIMEOUT)));
+    const timeoutShareMs = Math.max(1, Math.floor(timeoutMs / WAITS_PER_TIMEOUT));
+    this.#waitMs = Math.min(MAX_SESSION_WAIT_MS, timeoutShareMs);
   }
 
   /** Applies an untrusted `SessionUpdate` of the client. @throws `SESSION_INVALID` */
   receive(update: unknown): void {
     const { added = '', removed } = Object(update) as SessionUpdate;
-    if (removed !== undefined) return this.#forget(removed);
+    if (removed !== undefined) {
+      this.#forget(removed);
+      return;
+    }
     this.#state.add(parseSession(added));
     this.#limitSize(added);
   }
@@ -63,7 +67,8 @@ export class ConnectionSession {
     // A coarse row summarizes other rows, but does not list them. So a coarse row in the token may refer to
     // any stored row, and a stored coarse row may include any row of the token.
     if (rows.some((row) => isCoarse(row) && !isPruned(row))) state.rows.clear();
-    state.remove([...rows, ...[...state.rows.values()].filter(isCoarse)]);
+    const storedCoarseRows = [...state.rows.values()].filter(isCoarse);
+    state.remove([...rows, ...storedCoarseRows]);
   }
 
   /** Returns the option `session` for a call. */
@@ -103,7 +108,8 @@ export class ConnectionSession {
   #pruneIfDue(): Session {
     const state = this.#state;
     // A pruned row must be renewed when the members change.
-    if (state.rows.size <= MAX_EXACT_ROWS && ![...state.rows.values()].some(isPruned)) return state;
+    const needsPruning = state.rows.size > MAX_EXACT_ROWS || [...state.rows.values()].some(isPruned);
+    if (!needsPruning) return state;
     if (performance.now() < this.#pruneAt) return state;
     this.#pruneAt = performance.now() + PRUNE_INTERVAL_MS;
     return this.#sessions.prune(state, this.#caller);
@@ -115,7 +121,8 @@ export class ConnectionSession {
     if (this.#addedLength < MAX_WIRE_TOKEN_LENGTH) return;
     this.#addedLength = 0;
     const state = this.#state;
-    const limited = parseSession(formatWithin(state, [...state.rows.values()], MAX_WIRE_TOKEN_LENGTH));
+    const token = formatWithin(state, [...state.rows.values()], MAX_WIRE_TOKEN_LENGTH);
+    const limited = parseSession(token);
     state.rows.clear();
     state.add(limited);
   }

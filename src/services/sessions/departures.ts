@@ -31,7 +31,9 @@ async function writeRecords(engine: Engine): Promise<void> {
   const { inspector, peerId } = engine;
   const own = inspector.listAnnouncements().find(({ peer }) => peer === peerId);
   const expiresAt = Math.ceil(engine.now()) + DEPARTURE_TTL_MS;
-  const ops = [...new Set([inspector.writerId, ...(own?.writerIds ?? [])])].map((writerId) => {
+  const announcedIds = own?.writerIds ?? [];
+  const writerIds = new Set([inspector.writerId, ...announcedIds]);
+  const ops = [...writerIds].map((writerId) => {
     const lastSeqs = engine
       .buckets()
       .map(({ name, vector }) => [name, highest(vector.get(writerId))] as const);
@@ -46,10 +48,13 @@ export function findDeparture(engine: Engine, shortId: string): DepartureRecord 
   const { view, error } = engine.state;
   if (error) return undefined;
   const [cell] = view.cells(WRITERS_BUCKET, { prefix: toDepartureKey(shortId) });
-  const entry = cell?.[0];
-  if (!cell || (entry?.meta?.expiresAt ?? 0) <= engine.now()) return undefined;
+  if (!cell) return undefined;
+  const [entry] = cell;
+  const expiresAt = entry?.meta?.expiresAt ?? 0;
+  if (expiresAt <= engine.now()) return undefined;
   const lastSeqs = parseLastSeqs(entry?.value ?? '');
-  const writerId = getCellKey(cell).slice(toDepartureKey('').length) as WriterId;
+  const keyPrefix = toDepartureKey('');
+  const writerId = getCellKey(cell).slice(keyPrefix.length) as WriterId;
   return lastSeqs && { writerId, lastSeqs };
 }
 

@@ -50,8 +50,11 @@ export class ReadCauses {
     const after = meta?.after;
     const { writerId, seq } = write;
     const { vector } = bucket;
-    if (seq <= prefix(vector.get(writerId)) && !after?.some((row) => isMissing(vector, row))) {
-      addDependencies(dots, after).add(writerId, 1, seq);
+    const hasEarlierWrites = seq <= prefix(vector.get(writerId));
+    const lacksDependency = after?.some((row) => isMissing(vector, row));
+    if (hasEarlierWrites && !lacksDependency) {
+      addDependencies(dots, after);
+      dots.add(writerId, 1, seq);
       return;
     }
     const causes = this.#listRecorded(bucket, write, meta);
@@ -70,7 +73,8 @@ export class ReadCauses {
       this.addWrite(dots, bucket, { writerId, seq: highest(seqs) });
     }
     for (const [writerId, writes] of early ?? []) {
-      writes.missing = this.#withoutLost(bucket, { writerId, seq: writes.seq }, writes.missing.minus(vector));
+      const stillMissing = writes.missing.minus(vector);
+      writes.missing = this.#withoutLost(bucket, { writerId, seq: writes.seq }, stillMissing);
       if (writes.missing.size === 0) early?.delete(writerId);
       dots.merge(writes.missing);
     }
@@ -103,13 +107,14 @@ export class ReadCauses {
     const lacking = new VersionVector();
     for (const other of others) lacking.merge(other.minus(vector));
     // A writer that reports a write also reports its causes. This peer has those unless it lacks something.
-    const settled =
-      lacking.size === 0 ? others.reduce((all, other) => all.intersect(other), vector) : gcWatermark;
+    let settled = gcWatermark;
+    if (lacking.size === 0) settled = others.reduce((common, other) => common.intersect(other), vector);
     let left = MAX_LOADED_ENTRIES;
     for (const [writerId, seqs] of vector.minus(settled).entries()) {
       for (const [lo, hi] of pairs(seqs)) {
         for (const entry of state.view.dots(name, writerId, lo, hi, 'falling')) {
-          if (left-- <= 0) break;
+          left--;
+          if (left < 0) break;
           this.#recordArrival(name, entry, entry.meta);
         }
       }
@@ -127,7 +132,8 @@ export class ReadCauses {
 
   #recordArrival(name: BucketName, write: Dot, meta: CausalMeta | undefined): void {
     const after = meta?.after;
-    const bucket = after && this.#engine.buckets().find((one) => one.name === name);
+    if (!after) return;
+    const bucket = this.#engine.buckets().find((candidate) => candidate.name === name);
     if (!bucket || !after.some((row) => isMissing(bucket.vector, row))) return;
     const missing = this.#listRecorded(bucket, write, meta).minus(bucket.vector);
     if (missing.size === 0) return;
@@ -160,11 +166,13 @@ export class ReadCauses {
   #withoutLost(bucket: BucketState, write: Dot, causes: VersionVector, original = write): VersionVector {
     const { inspector } = this.#engine;
     const others = inspector.listRemoteVectors(bucket);
-    const lost = others.reduce((rest, other) => rest.minus(other), causes.minus(bucket.vector));
+    let lost = causes.minus(bucket.vector);
+    for (const other of others) lost = lost.minus(other);
     if (lost.size === 0) return causes;
     const first = this.#recordMiss(bucket, write, lost);
     // In-memory peers are not members, and the local copies of their vectors can be seconds behind.
-    if (inspector.members().length === 0 && performance.now() - first.at <= LOST_AFTER_MS) return causes;
+    const isRecentMiss = performance.now() - first.at <= LOST_AFTER_MS;
+    if (inspector.members().length === 0 && isRecentMiss) return causes;
     const isReportedByAll = (dot: Dot): boolean => others.every((other) => other.covers(dot));
     return [write, original, first.write].some(isReportedByAll) ? causes.minus(lost) : causes;
   }

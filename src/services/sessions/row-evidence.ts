@@ -59,10 +59,10 @@ export class RowEvidence {
       if (!response.status.buckets[name]?.leadership) continue;
       // This writer id belongs to the bucket, and writes nowhere else.
       for (const [id] of vector.entries()) {
-        this.#writers.set(
-          toShortId(id),
-          (bucket) => !this.vectors.get(bucket)?.get(id).length || this.#hasLeader(bucket),
-        );
+        this.#writers.set(toShortId(id), (bucket) => {
+          const written = this.vectors.get(bucket)?.get(id) ?? [];
+          return written.length === 0 || this.#hasLeader(bucket);
+        });
       }
     }
   }
@@ -78,11 +78,14 @@ export class RowEvidence {
   #checkPruned(row: SessionRow, askedAt: number): CoverageCheck {
     const ids = new Set(listWitnesses(row));
     // An earlier response may lack writes that a later token omits under the same row.
-    const isRecent = ({ clockOffsetMs }: PeerResponse): boolean =>
-      askedAt + clockOffsetMs >= highest(row.seqs);
-    const witnesses = this.#responses.filter((one) => ids.has(toShortId(one.id)) && isRecent(one));
+    const prunedAt = highest(row.seqs);
+    const isRecent = ({ clockOffsetMs }: PeerResponse): boolean => askedAt + clockOffsetMs >= prunedAt;
+    const witnesses = this.#responses.filter(
+      (response) => ids.has(toShortId(response.id)) && isRecent(response),
+    );
     if (witnesses.length > 0) {
-      return (bucket) => witnesses.some((one) => isServing(one, bucket)) || this.#hasAllHolders(bucket);
+      return (bucket) =>
+        witnesses.some((response) => isServing(response, bucket)) || this.#hasAllHolders(bucket);
     }
     // A decommissioned witness has handed its writes to the other members.
     const records = this.#engine.inspector.listAnnouncements().filter(({ peer }) => ids.has(toShortId(peer)));

@@ -10,6 +10,7 @@ import {
 } from '../../model/base/session-token.js';
 import { MAX_SESSION_WAIT_MS } from './session-waiters.js';
 
+/** Such as `plain250:`, where the number is `plainWaitMs`. */
 const PLAIN_PREFIX = /^plain(\d{1,4}):/;
 /** Every shard of a call checks the coarse rows. An issued token has less than half as many intervals. */
 const MAX_COARSE_INTERVALS = 256;
@@ -37,7 +38,9 @@ export function parseRequest(text: string): SessionRequest {
   if (coarseRows.flatMap(listWitnesses).length > MAX_WITNESSES) {
     throw createInvalidSessionError('names too many peers');
   }
-  if (coarseRows.reduce((sum, { seqs }) => sum + seqs.length / 2, 0) > MAX_COARSE_INTERVALS) {
+  // Each interval is a pair of numbers.
+  const intervalCount = coarseRows.reduce((sum, { seqs }) => sum + seqs.length / 2, 0);
+  if (intervalCount > MAX_COARSE_INTERVALS) {
     throw createInvalidSessionError('has too many coarse rows');
   }
   const plainWaitMs = waitMs === undefined ? undefined : Math.min(Number(waitMs), MAX_SESSION_WAIT_MS);

@@ -155,11 +155,13 @@ export class SessionService implements EngineListener {
     const isOrderedByLeader = isWrite && policy.usesConsensus && isRecognized && this.#waiters.isEmpty;
     if (isOrderedByLeader || options.consistency !== undefined) return execute();
     const coarseRows = request.coarseRows.filter((row) => coversBucket(row, name));
+    const tokenLength = options.session?.length ?? 0;
+    const explicitWaitMs = coarseRows.length > 0 ? MAX_COARSE_WAIT_MS : undefined;
     const wait = {
       bucket: name,
       callerId: caller.auth.callerId,
-      weight: Math.ceil((options.session?.length ?? 0) / MAX_TOKEN_LENGTH),
-      waitMs: request.plainWaitMs ?? (coarseRows.length > 0 ? MAX_COARSE_WAIT_MS : undefined),
+      weight: Math.ceil(tokenLength / MAX_TOKEN_LENGTH),
+      waitMs: request.plainWaitMs ?? explicitWaitMs,
       isReady: this.#createReadyCheck(request, name, coarseRows),
       onTimeout: () => this.#scope.rejectIfForeign(session),
       getSignal: () => caller.signal ?? caller.disconnectSignal?.(),
@@ -180,7 +182,7 @@ export class SessionService implements EngineListener {
     if (tokens.length === 0) return {};
     const { session } = this.#parse(options.session);
     const received = tokens.map((token) => this.parse(token));
-    const rows = received.flatMap((one) => [...one.rows.values()]);
+    const rows = received.flatMap((part) => [...part.rows.values()]);
     const merged = addRows({ cluster: this.#scope.cluster, rows: session.rows }, rows);
     return { session: this.#format(merged, caller) };
   }
@@ -192,9 +194,11 @@ export class SessionService implements EngineListener {
    */
   coverLaterPages(token: string, bucket: string, routed: readonly BucketName[]): string {
     const { inspector, placement } = this.#engine;
-    const holders = new Set(routed.flatMap((name) => placement.listCopies(name)).map(({ peer }) => peer));
+    const copies = routed.flatMap((name) => placement.listCopies(name));
+    const holders = new Set(copies.map(({ peer }) => peer));
     const records = inspector.listAnnouncements().filter(({ peer }) => holders.has(peer));
-    const writerIds = [inspector.writerId, ...records.flatMap((record) => record.writerIds[0] ?? [])];
+    const holderWriterIds = records.flatMap((record) => record.writerIds.slice(0, 1));
+    const writerIds = [inspector.writerId, ...holderWriterIds];
     this.#hasCoveredScan = true;
     const id = randomInt(1, MAX_COARSE_ID);
     const row = createCoarseRow(`${toUserName(bucket)}@*`, writerIds.map(toShortId), [id, id]);
@@ -214,7 +218,8 @@ export class SessionService implements EngineListener {
   async depart(): Promise<void> {
     const { inspector } = this.#engine;
     const hasWritten = this.#engine.buckets().some(({ vector }) => vector.get(inspector.writerId).length > 0);
-    if (inspector.linkCount > 0 && (hasWritten || this.#hasCoveredScan)) await recordDeparture(this.#engine);
+    const mayBeWitness = hasWritten || this.#hasCoveredScan;
+    if (mayBeWitness && inspector.linkCount > 0) await recordDeparture(this.#engine);
   }
 
   onChanges(list: ChangeList): void {
@@ -283,9 +288,9 @@ export class SessionService implements EngineListener {
     const stable = this.#getStable(bucket);
     // Without members, `stable` also counts the writes that were only sent to the neighbours.
     const isExact = this.#engine.inspector.members().length > 0;
-    const unstable = rows.filter(
-      (row) => !isExact || subtract(row.seqs, stable.get(row.writerId)).length > 0,
-    );
+    const hasUnstableWrites = (row: SessionRow): boolean =>
+      subtract(row.seqs, stable.get(row.writerId)).length > 0;
+    const unstable = isExact ? rows.filter(hasUnstableWrites) : rows;
     const causes = new VersionVector(unstable.map((row) => [row.writerId, row.seqs]));
     return causes.size === 0 ? write() : this.#writeCauses.run(name, causes, stable, write);
   }
@@ -310,7 +315,8 @@ export class SessionService implements EngineListener {
       if (needsCauses && this.#scope.isFetching) return false;
       if (coarseRows.some((row) => this.#mustCatchUp(row))) return false;
       // Check every row, so that their queries start together.
-      return coarseRows.filter((row) => !this.#barriers.isPassed(row, bucket)).length === 0;
+      const blocking = coarseRows.filter((row) => !this.#barriers.isPassed(row, bucket));
+      return blocking.length === 0;
     };
   }
 
@@ -339,8 +345,9 @@ export class SessionService implements EngineListener {
     const bucket = isServing ? this.#engine.bucket(name) : before;
     // The leader may acknowledge a write before it reaches the vector of a leaving copy.
     const hasGroup = bucket.policy.usesConsensus && this.#engine.placement.getCopyState(name) === 'leaving';
-    const dots =
-      isServing || hasGroup ? this.#findDependencies(call, bucket, plainWaitMs !== undefined) : bucket.vector;
+    const isPlain = plainWaitMs !== undefined;
+    const isReadable = isServing || hasGroup;
+    const dots = isReadable ? this.#findDependencies(call, bucket, isPlain) : bucket.vector;
     const added = listUnseen(session, this.#listRows(bucket, dots));
     if (added.length === 0) return reply;
     const next = addRows({ cluster: this.#scope.cluster, rows: session.rows }, added);
@@ -369,15 +376,21 @@ export class SessionService implements EngineListener {
   ): StableView | undefined {
     if (dots.size > MAX_EXACT_WRITERS) return this.#findStableView();
     const { inspector, placement } = this.#engine;
-    const hasOnlyOwnWrites = dots.size === Number(dots.get(inspector.writerId).length > 0);
-    if (hasOnlyOwnWrites || policy.usesConsensus) return undefined;
-    const mayOverflow =
-      placement.isPlaced(name) || vector.size * this.#engine.buckets().length > MIN_ROWS_PER_TOKEN;
-    const view = mayOverflow ? this.#findStableView() : undefined;
+    if (dots.size === 0 || policy.usesConsensus) return undefined;
+    const hasOnlyOwnWrites = dots.size === 1 && dots.get(inspector.writerId).length > 0;
+    if (hasOnlyOwnWrites) return undefined;
+    if (!placement.isPlaced(name)) {
+      // The token cannot overflow if it has room for every writer in every bucket.
+      const estimatedRows = vector.size * this.#engine.buckets().length;
+      if (estimatedRows <= MIN_ROWS_PER_TOKEN) return undefined;
+    }
+    const view = this.#findStableView();
+    const stable = view?.vectors.get(name);
+    if (!view || !stable) return undefined;
     // A client may combine the rows of concurrent calls into a coarse row, whose writers must all answer.
     for (const [writerId] of dots.entries()) {
-      const hasStableWrites = (view?.vectors.get(name)?.get(writerId).length ?? 0) > 0;
-      if (hasStableWrites && !view?.writerIds.has(writerId)) return view;
+      const hasStableWrites = stable.get(writerId).length > 0;
+      if (hasStableWrites && !view.writerIds.has(writerId)) return view;
     }
     return undefined;
   }
@@ -452,11 +465,20 @@ export class SessionService implements EngineListener {
    */
   #whenDurable(bucket: BucketName, rows: readonly SessionRow[], call: CompletedCall): MaybePromise<void> {
     const { writerId } = this.#engine.inspector;
-    const seq = highest(rows.find((row) => row.writerId === writerId)?.seqs ?? NO_INTERVALS);
+    const ownRow = rows.find((row) => row.writerId === writerId);
+    if (!ownRow) return;
+    const seq = highest(ownRow.seqs);
     const durable = this.#durable.get(bucket);
-    if (seq <= (durable?.writerId === writerId ? durable.seq : 0)) return;
-    const record = (): void => void this.#durable.set(bucket, { writerId, seq });
-    if (call.written.some((dot) => dot?.writerId === writerId && dot.seq === seq)) return record();
+    const durableSeq = durable?.writerId === writerId ? durable.seq : 0;
+    if (seq <= durableSeq) return;
+    const record = (): void => {
+      this.#durable.set(bucket, { writerId, seq });
+    };
+    // The call has already waited for the flush of its own write.
+    if (call.written.some((dot) => dot?.writerId === writerId && dot.seq === seq)) {
+      record();
+      return;
+    }
     // A write without ops resolves after all earlier writes. Reads must continue if the disk fails or stalls.
     const flushed = this.#engine.write(bucket, [], () => undefined).catch(() => undefined);
     return waitAtMost(flushed, MAX_SESSION_WAIT_MS).then(record);
@@ -465,7 +487,9 @@ export class SessionService implements EngineListener {
 
 function findMissingWrite({ rows }: Session, name: string, vector: VersionVector): Dot | undefined {
   for (const { bucket, writerId, seqs } of rows.values()) {
-    const seq = bucket === name ? highest(subtract(seqs, vector.get(writerId))) : 0;
+    if (bucket !== name) continue;
+    const missing = subtract(seqs, vector.get(writerId));
+    const seq = highest(missing);
     if (seq > 0) return { writerId, seq };
   }
   return undefined;

@@ -89,11 +89,12 @@ export class SessionWaiters {
   #check(isSelected?: (waiter: Waiter) => boolean): void {
     const now = performance.now();
     for (const waiter of this.#waiters) {
-      if (isSelected?.(waiter) === false) continue;
+      if (isSelected && !isSelected(waiter)) continue;
       try {
         // Check the deadline first. If this peer was frozen, the client may have written a newer value since.
-        if (now >= waiter.deadline) waiter.onTimeout?.();
-        if (waiter.signal?.aborted === true || now >= waiter.deadline) throw createBehindError(waiter);
+        const hasTimedOut = now >= waiter.deadline;
+        if (hasTimedOut) waiter.onTimeout?.();
+        if (hasTimedOut || waiter.signal?.aborted) throw createBehindError(waiter);
         if (waiter.isReady()) this.#remove(waiter).start();
       } catch (thrown) {
         this.#remove(waiter).reject(toRumeurError(thrown));

@@ -94,16 +94,20 @@ export class StableWrites {
       const stable = this.#findStable(name, copies);
       vectors.set(name, stable);
       // An assigned peer may already serve a copy that it has not announced yet.
-      for (const peer of new Set([...copies.keys(), ...this.#engine.placement.listAssigned(name)])) {
-        if (!stable.within(copies.get(peer) ?? new VersionVector())) behind.add(peer);
+      const holders = new Set([...copies.keys(), ...this.#engine.placement.listAssigned(name)]);
+      for (const peer of holders) {
+        const reported = copies.get(peer) ?? new VersionVector();
+        if (!stable.within(reported)) behind.add(peer);
       }
     }
     const upToDate = reports.filter(({ peer }) => !behind.has(peer));
     if (upToDate.length === 0) return;
-    const witnesses = upToDate.sort((a, b) => (a.peer < b.peer ? -1 : 1)).slice(0, MAX_PRUNED_WITNESSES);
+    upToDate.sort((a, b) => (a.peer < b.peer ? -1 : 1));
+    const witnesses = upToDate.slice(0, MAX_PRUNED_WITNESSES);
     const ids = witnesses.map(({ peer }) => toShortId(peer));
     // The time covers every report, because the holders of a shard may not be among the witnesses.
-    const reportedBy = Math.ceil(Math.max(...reports.map(({ at }) => at)));
+    const reportTimes = reports.map(({ at }) => at);
+    const reportedBy = Math.ceil(Math.max(...reportTimes));
     const writerIds = new Set(reports.flatMap((report) => report.writerIds));
     this.#view = {
       row: createCoarseRow(ALL_BUCKETS, [PRUNED_MARK, ...ids], [1, reportedBy]),
@@ -114,7 +118,7 @@ export class StableWrites {
 
   #findStable(name: BucketName, copies: ReadonlyMap<string, VersionVector>): VersionVector {
     const reported = [...copies.values()];
-    const stable = reported.reduce((all, one) => all.intersect(one)).clone();
+    const stable = reported.reduce((common, vector) => common.intersect(vector)).clone();
     const isLocal = this.#engine.placement.getCopyState(name) === 'serving';
     const collected = isLocal ? this.#engine.bucket(name).gcWatermark : undefined;
     // Tokens must stay short while a new member catches up. That member is no witness until then.

@@ -40,7 +40,8 @@ export class WriteCauses {
     try {
       return await call();
     } finally {
-      if (--running.calls === 0) {
+      running.calls--;
+      if (running.calls === 0) {
         this.#running.delete(bucket);
         this.#engine.setWriteDependencies(bucket, undefined);
       }

@@ -22,20 +22,29 @@ export class EphemeralKeyIndex {
     return this.#byBucket.get(bucket);
   }
 
+  /** Returns a copy, so the caller may change the index while it iterates. */
+  listBucket(bucket: BucketName): EphemeralKey[] {
+    const keys = this.#byBucket.get(bucket);
+    return keys ? [...keys.values()] : [];
+  }
+
   get byHost(): ReadonlyMap<string, ReadonlySet<EphemeralKey>> {
     return this.#byHost;
   }
 
   add(added: EphemeralKey): void {
     getOrCreate(this.#byBucket, added.bucket, () => new Map()).set(added.key, added);
-    getOrCreate(this.#byHost, added.owner[0], () => new Set()).add(added);
+    const [host] = added.owner;
+    getOrCreate(this.#byHost, host, () => new Set()).add(added);
   }
 
   delete(removed: EphemeralKey): void {
     const [host] = removed.owner;
     const inBucket = this.#byBucket.get(removed.bucket);
     const ofHost = this.#byHost.get(host);
-    if (inBucket?.delete(removed.key) && inBucket.size === 0) this.#byBucket.delete(removed.bucket);
-    if (ofHost?.delete(removed) && ofHost.size === 0) this.#byHost.delete(host);
+    inBucket?.delete(removed.key);
+    ofHost?.delete(removed);
+    if (inBucket?.size === 0) this.#byBucket.delete(removed.bucket);
+    if (ofHost?.size === 0) this.#byHost.delete(host);
   }
 }
