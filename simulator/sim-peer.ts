@@ -164,11 +164,11 @@ export class SimPeer {
       if (this.#hasStoreFailed()) return;
       throw error;
     }
-    if (next?.done === false) this.take({ kind: 'restore', request: ++this.#lastRequest, ...next.value });
+    if (next?.done === false) this.take({ kind: 'salvage', request: ++this.#lastRequest, ...next.value });
     if (next?.done !== true) return;
     this.#salvaged = undefined;
     this.store.forgetSalvage();
-    this.take({ kind: 'restored' });
+    this.take({ kind: 'salvaged' });
   }
 
   /** Whether the peer has a working store, and has finished restoring any data from a corrupted store. */
@@ -428,7 +428,7 @@ export class SimPeer {
 }
 
 const isRestoreReply = ({ outcome }: ReplicaReply): boolean =>
-  !(outcome instanceof Error) && outcome.kind === 'restored';
+  !(outcome instanceof Error) && outcome.kind === 'salvaged';
 
 /** Forces an entry's lazily loaded fields to be read from the disk. */
 const readAll = ({ value, context, meta }: Entry): unknown => [value, context, meta];

@@ -53,7 +53,7 @@ import { Consensus } from './consensus/consensus.js';
 import { MAX_TRUST_RECORDS } from '../model/security/trust-store.js';
 import { Placement } from './placement/placement.js';
 import { PlacementState } from './placement/placement-state.js';
-import { MemberExchange } from './trust/member-exchange.js';
+import { TrustExchange } from './trust/trust-exchange.js';
 import { TrustReplication } from './trust/trust-replication.js';
 
 export interface ReplicaSettings extends ReplicaOptions {
@@ -102,7 +102,8 @@ export class Replica {
     this.core = core;
     const catalog = core.buckets.get(CATALOG_BUCKET);
     const placementComponents = catalog ? [new Placement(core, placement, catalog, stored)] : [];
-    const broadcast = (settings.broadcast ?? plumtree)(() => !core.isPartialView && isFullMesh(core));
+    const createStrategy = settings.broadcast ?? plumtree;
+    const broadcast = createStrategy(() => !core.isPartialView && isFullMesh(core));
     const transient = new TransientBroadcast(core);
     const consensus = new Consensus(core, stored, (bucket) => buildConsensusOptions(settings, core, bucket), {
       isSuspect: (peer) => this.liveness.isSuspect(peer),
@@ -225,12 +226,11 @@ function registerCoreTables({ tables, buckets, addresses }: ReplicaCore, setting
   if (trustStore) tables.register('trust_records', MAX_TRUST_RECORDS, () => trustStore.records.length);
 }
 
-function createTrustReplication(core: ReplicaCore): (TrustReplication | MemberExchange)[] {
+function createTrustReplication(core: ReplicaCore): (TrustReplication | TrustExchange)[] {
   const { trustStore } = core.options;
   const bucket = core.buckets.get(TRUST_BUCKET);
-  return trustStore && bucket
-    ? [new TrustReplication(core, trustStore, bucket), new MemberExchange(core, trustStore)]
-    : [];
+  if (!trustStore || !bucket) return [];
+  return [new TrustReplication(core, trustStore, bucket), new TrustExchange(core, trustStore)];
 }
 
 function buildConsensusOptions(
@@ -257,6 +257,7 @@ function openCore(
   const initialVoters = Object.values(settings.buckets).flatMap(({ voters }) =>
     typeof voters === 'object' ? voters : [],
   );
+  const inviters = settings.trustStore?.inviters ?? [];
   return {
     options: settings,
     self: {
@@ -273,7 +274,7 @@ function openCore(
     placement,
     links: new Map(),
     addresses: new AddressBook(
-      [...settings.peers, ...initialVoters, ...(settings.trustStore?.inviters ?? [])],
+      [...settings.peers, ...initialVoters, ...inviters],
       stored.addresses,
       { ...backoff, usesDns: settings.usesDns },
       random,
@@ -296,15 +297,17 @@ function openCore(
   };
 }
 
-const openBuckets = (
+function openBuckets(
   { buckets, trustStore }: ReplicaSettings,
   stored: StoredState,
-): Map<BucketName, BucketState> =>
-  new Map(
-    Object.entries<ConfigBucket>(
-      trustStore ? { [TRUST_BUCKET]: { policy: 'fww' }, ...buckets } : buckets,
-    ).map(([name, { policy }]) => {
-      const bucket = name as BucketName;
-      return [bucket, openBucket(bucket, policy, stored.buckets.get(bucket))];
-    }),
-  );
+): Map<BucketName, BucketState> {
+  const configs: ReplicaSettings['buckets'] = trustStore
+    ? { [TRUST_BUCKET]: { policy: 'fww' }, ...buckets }
+    : buckets;
+  const opened = new Map<BucketName, BucketState>();
+  for (const [key, { policy }] of Object.entries(configs)) {
+    const name = key as BucketName;
+    opened.set(name, openBucket(name, policy, stored.buckets.get(name)));
+  }
+  return opened;
+}

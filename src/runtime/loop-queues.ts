@@ -236,7 +236,7 @@ interface ReplyKinds {
   changeBucket: 'bucketChanged';
   verify: 'verified';
   confirm: 'confirmed';
-  restore: 'restored';
+  salvage: 'salvaged';
   recoverQuorum: 'quorumRecovered';
   command: 'commandResult';
 }

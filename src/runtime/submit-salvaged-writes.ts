@@ -20,7 +20,7 @@ export async function replaySalvage(
   let restored = 0;
   for (const batch of salvage.listParts(buckets)) restored += await restore(store, loop, batch);
   store.forgetSalvage();
-  loop.enqueue({ kind: 'restored' });
+  loop.enqueue({ kind: 'salvaged' });
   await store.flushed();
   return { restored, unreadable: salvage.unreadable };
 }
@@ -29,7 +29,7 @@ export async function replaySalvage(
 async function restore(store: Store, loop: ReplicaLoop, batch: SalvagedEntries): Promise<number> {
   for (;;) {
     try {
-      return (await loop.request({ kind: 'restore', bucket: batch.bucket, entries: batch.entries })).count;
+      return (await loop.request({ kind: 'salvage', bucket: batch.bucket, entries: batch.entries })).count;
     } catch (error) {
       if (loop.failure) throw error;
       await store.flushed();

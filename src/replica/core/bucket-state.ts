@@ -94,18 +94,24 @@ export interface BucketState {
   activeSync: ActiveSync | undefined;
 }
 
+function indexConflicts(policy: Policy, stored: StoredBucket | undefined): ConflictIndex | undefined {
+  if (!policy.keepsSiblings) return undefined;
+  return new ConflictIndex(stored?.findSiblingCells?.());
+}
+
 export function openBucket(
   name: BucketName,
-  policy: PolicyName,
+  policyName: PolicyName,
   stored: StoredBucket | undefined,
 ): BucketState {
+  const policy = getPolicy(policyName);
   const hashTree = stored?.hashTree ?? new RangeHashTree();
   const gcWatermark = stored?.gcWatermark.clone() ?? new VersionVector();
   return {
     name,
-    policy: getPolicy(policy),
+    policy,
     copy: 'serving',
-    isVoter: getPolicy(policy).usesConsensus,
+    isVoter: policy.usesConsensus,
     idleSince: -Infinity,
     hasUnflushedVoterId: false,
     mayRelease: undefined,
@@ -120,7 +126,7 @@ export function openBucket(
     stateHash: hashTree.total,
     hashTree,
     keys: stored?.keys ?? 0,
-    conflicts: getPolicy(policy).keepsSiblings ? new ConflictIndex(stored?.findSiblingCells?.()) : undefined,
+    conflicts: indexConflicts(policy, stored),
     tombstones: stored?.tombstones ?? 0,
     droppedUpTo: stored?.droppedUpTo ?? STAMP_ZERO,
     ownSeq: 0,

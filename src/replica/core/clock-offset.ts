@@ -20,10 +20,16 @@ export const CLOCK_JUMP_MS = 1_000;
  * machine slept, in which case the measurements are wrong. A backward jump can only mean that the clock was
  * adjusted, which leaves the measurements valid.
  */
-export const listClockOffsets = (core: ReplicaCore, { now, wall }: ClockReading): number[] =>
-  activeLinks(core)
-    .filter(({ clock }) => wall - now - clock.gap < CLOCK_JUMP_MS)
-    .map(({ clock }) => clock.lead + now - wall);
+export function listClockOffsets(core: ReplicaCore, { now, wall }: ClockReading): number[] {
+  const offsets: number[] = [];
+  for (const { clock } of activeLinks(core)) {
+    const jumpMs = wall - now - clock.gap;
+    if (jumpMs >= CLOCK_JUMP_MS) continue;
+    const remoteWall = now + clock.lead;
+    offsets.push(remoteWall - wall);
+  }
+  return offsets;
+}
 
 /** Returns the cluster's time minus the local time, in milliseconds. */
 export const getClockOffset = (core: ReplicaCore, times: ClockReading): number =>
@@ -36,8 +42,9 @@ export const getClockOffset = (core: ReplicaCore, times: ClockReading): number =
  */
 export function computeMedianOffset(neighbours: readonly number[]): number {
   const sorted = [0, ...neighbours].sort((a, b) => a - b);
-  const high = sorted[sorted.length >> 1] ?? 0;
-  const low = sorted[(sorted.length - 1) >> 1] ?? 0;
+  const middle = (sorted.length - 1) / 2;
+  const low = sorted[Math.floor(middle)] ?? 0;
+  const high = sorted[Math.ceil(middle)] ?? 0;
   return Math.abs(low) <= Math.abs(high) ? low : high;
 }
 
@@ -58,9 +65,10 @@ export function findClockError(core: ReplicaCore, times: ClockReading): RumeurEr
   const offset = getClockOffset(core, times);
   if (Math.abs(offset) <= core.options.maxClockDriftMs) return undefined;
   const seconds = Math.round(Math.abs(offset) / 1000);
+  const direction = offset > 0 ? 'behind' : 'ahead of';
   return new RumeurError(
     'CLOCK_DRIFT',
-    `this machine's clock is ${seconds} s ${offset > 0 ? 'behind' : 'ahead of'} the other peers' clocks`,
+    `this machine's clock is ${seconds} s ${direction} the other peers' clocks`,
     { hint: 'correct the clock (NTP) and retry the write; reads still work' },
   );
 }

@@ -88,7 +88,10 @@ export const withReply =
 /** After a component's `wake` throws, that component is not woken again for this long. */
 const FAILURE_BACKOFF_MS = 1_000;
 
-type Listener<T> = readonly [component: Component, handle: (turn: Turn, ...args: T[]) => unknown];
+interface Listener {
+  readonly component: Component;
+  readonly handle: (turn: Turn, ...args: unknown[]) => unknown;
+}
 
 /**
  * Dispatches peer messages, `ReplicaInput` values and events to the components, and isolates their failures
@@ -96,9 +99,9 @@ type Listener<T> = readonly [component: Component, handle: (turn: Turn, ...args:
  */
 export class ComponentHost {
   readonly #components: readonly Component[];
-  readonly #handlers: ReadonlyMap<string, readonly Listener<unknown>[]>;
-  readonly #inputs: ReadonlyMap<string, readonly Listener<unknown>[]>;
-  readonly #events: ReadonlyMap<string, readonly Listener<unknown>[]>;
+  readonly #handlers: ReadonlyMap<string, readonly Listener[]>;
+  readonly #inputs: ReadonlyMap<string, readonly Listener[]>;
+  readonly #events: ReadonlyMap<string, readonly Listener[]>;
   /** For each component whose `wake` has thrown, the earliest time at which it may be woken again. */
   readonly #backoffUntil = new Map<Component, number>();
 
@@ -111,11 +114,13 @@ export class ComponentHost {
 
   #indexListeners(
     getTable: (component: Component) => object | undefined,
-  ): ReadonlyMap<string, readonly Listener<unknown>[]> {
-    const all = new Map<string, Listener<unknown>[]>();
+  ): ReadonlyMap<string, readonly Listener[]> {
+    const all = new Map<string, Listener[]>();
     for (const component of this.#components) {
-      for (const [kind, handle] of Object.entries(getTable(component) ?? {})) {
-        getOrCreate(all, kind, () => []).push([component, handle as Listener<unknown>[1]]);
+      const table = getTable(component) ?? {};
+      for (const [kind, handle] of Object.entries(table)) {
+        const listeners = getOrCreate(all, kind, () => []);
+        listeners.push({ component, handle: handle as Listener['handle'] });
       }
     }
     return all;
@@ -141,7 +146,7 @@ export class ComponentHost {
    * @throws any error that a handler throws. The caller treats the error as a failure of this link.
    */
   dispatchMessage(turn: Turn, link: Link, message: PeerMessage, size: number): boolean {
-    for (const [, handle] of this.#handlers.get(message.type) ?? []) {
+    for (const { handle } of this.#handlers.get(message.type) ?? []) {
       if (handle(turn, link, message, size) === 'unsolicited') return false;
     }
     return true;
@@ -152,19 +157,22 @@ export class ComponentHost {
    * is safer than continuing after a half-handled link or disk event.
    */
   dispatchInput(turn: Turn, input: ReplicaInput): void {
-    for (const [, handle] of this.#inputs.get(input.kind) ?? []) handle(turn, input);
+    for (const { handle } of this.#inputs.get(input.kind) ?? []) handle(turn, input);
   }
 
   readonly emit = (turn: Turn, event: ReplicaEvent): void => {
-    for (const [component, handle] of this.#events.get(event.kind) ?? []) {
+    for (const { component, handle } of this.#events.get(event.kind) ?? []) {
       this.#guard(turn, component, () => handle(turn, event));
     }
   };
 
   wake(turn: Turn): void {
     for (const component of this.#components) {
-      if (!component.wake || turn.now < (this.#backoffUntil.get(component) ?? -Infinity)) continue;
-      if (this.#guard(turn, component, () => component.wake?.(turn))) this.#backoffUntil.delete(component);
+      if (!component.wake) continue;
+      const backoffUntil = this.#backoffUntil.get(component) ?? -Infinity;
+      if (turn.now < backoffUntil) continue;
+      const hasSucceeded = this.#guard(turn, component, () => component.wake?.(turn));
+      if (hasSucceeded) this.#backoffUntil.delete(component);
       else this.#backoffUntil.set(component, turn.now + FAILURE_BACKOFF_MS);
     }
   }
@@ -172,10 +180,10 @@ export class ComponentHost {
   nextWakeAt(now: number): number {
     let next = Infinity;
     for (const component of this.#components) {
-      next = Math.min(
-        next,
-        Math.max(component.nextWakeAt?.(now) ?? Infinity, this.#backoffUntil.get(component) ?? -Infinity),
-      );
+      const wantedAt = component.nextWakeAt?.(now) ?? Infinity;
+      const backoffUntil = this.#backoffUntil.get(component) ?? -Infinity;
+      const dueAt = Math.max(wantedAt, backoffUntil);
+      next = Math.min(next, dueAt);
     }
     return next;
   }
@@ -205,8 +213,9 @@ const BUG_ERRORS = [TypeError, RangeError, ReferenceError];
  * @throws `error` itself if it does not indicate a bug
  */
 export function reportFailure(turn: Turn, what: string, error: unknown): void {
-  const bug = BUG_ERRORS.some((kind) => error instanceof kind) ? (error as Error) : undefined;
-  if (!bug) throw error;
+  const isBug = BUG_ERRORS.some((kind) => error instanceof kind);
+  if (!isBug) throw error;
+  const bug = error as Error;
   turn.log('error', 'component-error', `internal error in ${what}: ${bug.message}`, {
     component: what,
     stack: bug.stack,

@@ -49,13 +49,15 @@ export class FrameUpdate implements ChangeList {
 
   /** Returns write `i` of the frame. It is the same object each time, because cells compare by identity. */
   entry(i: number): Entry {
-    return (this.#entries ??= this.frame.entries)[i] as Entry;
+    this.#entries ??= this.frame.entries;
+    return this.#entries[i] as Entry;
   }
 
   get changes(): readonly CellUpdate[] {
     if (this.#changes) return this.#changes;
     const { bucket, from, start } = this;
-    const changes: CellUpdate[] = (this.#changes = []);
+    const changes: CellUpdate[] = [];
+    this.#changes = changes;
     for (let i = 0; i < this.before.length; i++) {
       const entry = this.entry(start + i);
       const before = this.before[i] as Cell;

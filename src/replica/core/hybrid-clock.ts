@@ -1,4 +1,4 @@
-import { type Stamp, createStamp, STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
+import { type Stamp, createStamp, MAX_COUNTER, STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
 
 /**
  * The amount by which this peer's last timestamp may exceed the clock drift limit. With a larger excess, this
@@ -13,7 +13,7 @@ const RAN_AHEAD_SLACK_MS = 1000;
  * room for the logical counter, so that a write that has passed validation can always be encoded.
  */
 const MAX_STAMP_MS = 2 ** 48 - 2 ** 32;
-const MAX_STAMP = createStamp(MAX_STAMP_MS, 0xffff);
+const MAX_STAMP = createStamp(MAX_STAMP_MS, MAX_COUNTER);
 
 /**
  * Returns whether `stamp` is above the maximum timestamp, in which case no further write can be timestamped.
@@ -50,7 +50,8 @@ export class HybridClock {
 
   isBeyondHorizon(stamp: Stamp, now: number): boolean {
     if (now !== this.#horizonComputedAt) {
-      [this.#horizonComputedAt, this.#horizonStamp] = [now, createStamp(this.horizon(now), 0xffff)];
+      this.#horizonComputedAt = now;
+      this.#horizonStamp = createStamp(this.horizon(now), MAX_COUNTER);
     }
     return stamp > this.#horizonStamp;
   }
@@ -89,10 +90,15 @@ export class HybridClock {
    * tolerated, because the alternative is to fail in the middle of a write.
    */
   next(now: number, replaced: Stamp | undefined): Stamp {
-    const lowerBound = replaced !== undefined && replaced > this.#last ? replaced : this.#last;
+    if (replaced !== undefined) this.observe(replaced);
     // Cache the timestamp for `now`, which is the same for all writes of one `Replica.handle` call.
-    if (now !== this.#now) [this.#now, this.#earliest] = [now, createStamp(now)];
-    this.#last = this.#earliest > lowerBound ? this.#earliest : ((lowerBound + 1n) as Stamp);
+    if (now !== this.#now) {
+      this.#now = now;
+      this.#earliest = createStamp(now);
+    }
+    // Follow the wall clock if it has advanced, and increment the logical counter otherwise.
+    if (this.#earliest > this.#last) this.#last = this.#earliest;
+    else this.#last = (this.#last + 1n) as Stamp;
     return this.#last;
   }
 

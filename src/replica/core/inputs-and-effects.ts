@@ -79,13 +79,13 @@ export type ReplicaInput =
    * batch.
    */
   | {
-      readonly kind: 'restore';
+      readonly kind: 'salvage';
       readonly request: number;
       readonly bucket: BucketName;
       readonly entries: readonly Entry[];
     }
   /** All writes recovered from the corrupt store have been replayed. */
-  | { readonly kind: 'restored' }
+  | { readonly kind: 'salvaged' }
   /**
    * Waits until `wanted` peers (including this peer) have all the writes in `dots` on disk, or until the
    * timeout. If `dots` is empty, it waits until that many peers have responded.
@@ -175,7 +175,7 @@ export interface ReplicaReply {
 
 /** The result of a successful request. */
 export type RequestOutcome =
-  | { readonly kind: 'restored'; readonly count: number }
+  | { readonly kind: 'salvaged'; readonly count: number }
   | { readonly kind: 'verified'; readonly comparisons: readonly VerifyResult[] }
   | { readonly kind: 'commandResult'; readonly result: CommandResult }
   | { readonly kind: 'quorumRecovered'; readonly result: QuorumRecoveryResult }

@@ -46,7 +46,9 @@ export const isReplicationPaused = ({ memory }: ReplicaCore, { name }: BucketSta
  * @throws RumeurError `MEMORY_FULL`
  */
 export function checkMemory(state: MemoryState, cell: Cell): void {
-  const error = state === 'full' && cell.length > 0 ? undefined : findMemoryError(state);
+  // An overwrite does not grow the index.
+  if (state === 'full' && cell.length > 0) return;
+  const error = findMemoryError(state);
   if (error) throw error;
 }
 

@@ -61,7 +61,8 @@ export function applyRaftLogChange(
   before: StoredRaftLog | undefined,
   { hardState, keepAfterSeq, appended }: RaftLogChange,
 ): StoredRaftLog {
-  const kept = before?.uncommitted.filter(([last]) => last > (keepAfterSeq ?? Infinity)) ?? [];
+  const stored = before?.uncommitted ?? [];
+  const kept = keepAfterSeq === null ? [] : stored.filter(([last]) => last > keepAfterSeq);
   return {
     hardState: hardState ?? before?.hardState ?? EMPTY_HARD_STATE,
     uncommitted: [...kept, ...appended],

@@ -64,7 +64,8 @@ export class LogThrottle {
    */
   level(subject: string, kind: string, now: number): 'warn' | 'debug' {
     const key = `${kind} ${subject}`;
-    if (now - (this.#loggedAt.get(key) ?? -Infinity) < REPEAT_MS) return 'debug';
+    const loggedAt = this.#loggedAt.get(key) ?? -Infinity;
+    if (now - loggedAt < REPEAT_MS) return 'debug';
     this.#loggedAt.set(key, now);
     return 'warn';
   }

@@ -2,15 +2,20 @@ import { isIP } from 'node:net';
 import { isLoopbackHost, isLoopbackUrl } from '../../model/base/address-checks.js';
 import type { Link } from '../../protocol/link-state.js';
 
+const PORT_SUFFIX = / port \d+$/;
+const IPV4_MAPPED_PREFIX = /^::ffff:/;
+
 /** Returns the host at the remote end of a link. */
 export const getRemoteHost = ({ remote }: Link): string =>
-  remote.replace(/ port \d+$/, '').replace(/^::ffff:/, '');
+  remote.replace(PORT_SUFFIX, '').replace(IPV4_MAPPED_PREFIX, '');
 
 /**
  * Returns `false` for a loopback address received from another machine, because this peer cannot use such an
  * address.
  */
 export function isReachableFrom(link: Link, url: string): boolean {
-  const from = getRemoteHost(link);
-  return !isLoopbackUrl(url) || isLoopbackHost(from) || !isIP(from);
+  if (!isLoopbackUrl(url)) return true;
+  const host = getRemoteHost(link);
+  // Only an IP address proves that the sender runs on another machine.
+  return isLoopbackHost(host) || !isIP(host);
 }

@@ -231,8 +231,9 @@ export function activeLinks(core: ReplicaCore): Link[] {
   const byPeer = new Map<PeerId, Link>();
   for (const link of core.links.values()) {
     if (!link.hello || link.closing) continue;
-    const other = byPeer.get(link.hello.peer);
-    byPeer.set(link.hello.peer, other ? pickNewerLink(other, link) : link);
+    const previous = byPeer.get(link.hello.peer);
+    const newest = previous ? pickNewerLink(previous, link) : link;
+    byPeer.set(link.hello.peer, newest);
   }
   return [...byPeer.values()];
 }
@@ -258,10 +259,11 @@ export function findLink(core: ReplicaCore, id: PeerId): Link | undefined {
 /** Resolves a peer id or canonical URL to a peer id, using the address book and the open links. */
 export function resolvePeerId(core: ReplicaCore, target: string): PeerId | undefined {
   if (isId(target)) return target as PeerId;
-  const known = core.addresses.get(target)?.record.id;
-  if (known !== undefined) return known;
+  const storedId = core.addresses.get(target)?.record.id;
+  if (storedId !== undefined) return storedId;
   const links = [...core.links.values()];
-  return links.find(({ url, hello }) => url === target || hello?.url === target)?.hello?.peer;
+  const link = links.find(({ url, hello }) => url === target || hello?.url === target);
+  return link?.hello?.peer;
 }
 
 /** Returns the named bucket, or `undefined` if the link does not replicate that bucket. */

@@ -20,7 +20,6 @@ import type { Stamp } from '../../model/timestamp.js';
 import {
   type CopyRow,
   type StoreBatch,
-  type VectorRow,
   type StoreView,
   type SyncTarget,
   wipesBucket,
@@ -44,6 +43,7 @@ import type {
   WriteOutcome,
 } from './inputs-and-effects.js';
 import type { RaftLogChange } from './raft-hard-state.js';
+import { buildVectorRows, takeRemovalChange, toDroppedRow, toSyncTargetRow } from './batch-rows.js';
 
 /** If a key has more entries than this, its consecutive changes are merged into one update. */
 const LARGE_CELL_ENTRIES = 64;
@@ -141,7 +141,8 @@ export class Turn {
 
   /** Returns the current writes of a key, including those made during the current `Replica.handle` call. */
   get(bucket: BucketState, key: string): Cell {
-    return this.#puts?.get(bucket.name)?.find(key)?.after ?? this.#view.get(bucket.name, key);
+    const change = this.#puts?.get(bucket.name)?.find(key);
+    return change ? change.after : this.#view.get(bucket.name, key);
   }
 
   /**
@@ -172,10 +173,11 @@ export class Turn {
     frame: Frame,
     applyEntry = (entry: Entry): unknown => this.apply(bucket, entry),
   ): void {
-    for (let i = 0; i < frame.count; i++) {
-      const update = this.applyUntilFallback(bucket, frame, i);
-      i = update.end;
-      if (i < frame.count) applyEntry(update.entry(i));
+    let start = 0;
+    while (start < frame.count) {
+      const update = this.applyUntilFallback(bucket, frame, start);
+      if (update.end < frame.count) applyEntry(update.entry(update.end));
+      start = update.end + 1;
     }
   }
 
@@ -194,7 +196,8 @@ export class Turn {
     const puts = this.#getPuts(bucket);
     for (let i = start; i < frame.count; i++) {
       const key = update.keys[i] as string;
-      if (isInternalRecordKey(key) || policy.isReserved?.(key) || frame.meta(i)?.amends) break;
+      if (isInternalRecordKey(key) || policy.isReserved?.(key)) break;
+      if (frame.meta(i)?.amends) break;
       const earlier = puts.find(key);
       const before = earlier?.after ?? stored?.[i] ?? this.#view.get(name, key);
       const check = frame.check(i);
@@ -202,8 +205,10 @@ export class Turn {
       if (before.length === 0) {
         this.#inserted++;
       } else {
-        const after = before.length === 1 ? policy.admit(before, update.entry(i)) : undefined;
-        if (after?.length !== 1 || after[0] !== update.entry(i)) break;
+        if (before.length > 1) break;
+        const after = policy.admit(before, update.entry(i));
+        const isOnlyEntry = after?.length === 1 && after[0] === update.entry(i);
+        if (!isOnlyEntry) break;
         this.#replaced++;
         countEntry(bucket, -1, before[0] as Entry);
         if (hasLive(before)) bucket.keys--;
@@ -227,12 +232,8 @@ export class Turn {
     const before = this.get(bucket, entry.key);
     const stored = findByDot(before, entry);
     if (!stored || !isSameWrite(stored, entry)) return false;
-    this.#replace(
-      bucket,
-      entry,
-      before,
-      before.filter((other) => other !== stored),
-    );
+    const after = before.filter((sibling) => sibling !== stored);
+    this.#replace(bucket, entry, before, after);
     return true;
   }
 
@@ -240,26 +241,29 @@ export class Turn {
     const removed = without(before, after);
     const added = without(after, before);
     for (const old of removed) countEntry(bucket, -1, old);
-    for (const now of added) countEntry(bucket, 1, now);
+    for (const fresh of added) countEntry(bucket, 1, fresh);
     if (added.length !== 1 || after.length !== 1) this.#otherChanges++;
     else if (before.length === 0) this.#inserted++;
     else this.#replaced++;
     this.#getPuts(bucket).put(entry.key, before, after);
     if (isInternalRecordKey(entry.key)) {
-      return this.emit({ kind: 'recorded', bucket, key: entry.key, cell: after });
+      this.emit({ kind: 'recorded', bucket, key: entry.key, cell: after });
+      return;
     }
-    if (bucket.policy.isReserved?.(entry.key) === true) return;
-    const was = withoutShadowed(before);
-    const is = withoutShadowed(after);
-    bucket.keys += Number(hasLive(is)) - Number(hasLive(was));
+    if (bucket.policy.isReserved?.(entry.key)) return;
+    const oldView = withoutShadowed(before);
+    const newView = withoutShadowed(after);
+    if (hasLive(oldView)) bucket.keys--;
+    if (hasLive(newView)) bucket.keys++;
     bucket.conflicts?.update(before, after);
     // Changes to shadowed entries are not reported, because readers never see those entries.
-    const isUnshadowed = was === before && is === after;
-    const [lost, gained] = isUnshadowed ? [removed, added] : [without(was, is), without(is, was)];
+    const isUnshadowed = oldView === before && newView === after;
+    const lost = isUnshadowed ? removed : without(oldView, newView);
+    const gained = isUnshadowed ? added : without(newView, oldView);
     if (lost.some(isDeletable) || gained.some(isDeletable)) {
-      this.#recordChange({ bucket: bucket.name, entry, before: was, cell: is, from: this.source });
+      this.#recordChange({ bucket: bucket.name, entry, before: oldView, cell: newView, from: this.source });
     }
-    const staysAbsent = !is.some(hasValue) && !was.some(hasValue);
+    const staysAbsent = !newView.some(hasValue) && !oldView.some(hasValue);
     if (staysAbsent && gained.length > 0) this.#recordAbsentDelete(bucket.name, entry.key);
   }
 
@@ -269,8 +273,11 @@ export class Turn {
   }
 
   #getPuts({ name }: BucketState): UncommittedCells {
-    let puts = this.#puts?.get(name);
-    if (!puts) (this.#puts ??= new Map()).set(name, (puts = new UncommittedCells(name)));
+    const existing = this.#puts?.get(name);
+    if (existing) return existing;
+    const puts = new UncommittedCells(name);
+    this.#puts ??= new Map();
+    this.#puts.set(name, puts);
     return puts;
   }
 
@@ -280,11 +287,7 @@ export class Turn {
    */
   #recordChange(change: CellUpdate): void {
     const last = this.changes.at(-1);
-    const isMerged =
-      change.cell.length > LARGE_CELL_ENTRIES &&
-      !(last instanceof FrameUpdate) &&
-      last?.entry.key === change.entry.key &&
-      last.bucket === change.bucket;
+    const isMerged = change.cell.length > LARGE_CELL_ENTRIES && isUpdateOfSameKey(last, change);
     if (isMerged) this.changes[this.changes.length - 1] = { ...change, before: last.before };
     else this.changes.push(change);
   }
@@ -344,7 +347,8 @@ export class Turn {
   /** Records the greatest timestamp of any garbage-collected tombstone. */
   setDropped(bucket: BucketState, upTo: Stamp): void {
     bucket.droppedUpTo = upTo;
-    (this.#dropped ??= new Set()).add(bucket);
+    this.#dropped ??= new Set();
+    this.#dropped.add(bucket);
   }
 
   /** Returns the bucket's removal history, and stores the changes that the caller makes to it. */
@@ -355,11 +359,13 @@ export class Turn {
   }
 
   putMember(record: MemberRecord): void {
-    (this.#members ??= new Map()).set(record.peer, record);
+    this.#members ??= new Map();
+    this.#members.set(record.peer, record);
   }
 
   putRaftLogChange(row: RaftLogChange): void {
-    (this.#raftLogChanges ??= []).push(row);
+    this.#raftLogChanges ??= [];
+    this.#raftLogChanges.push(row);
   }
 
   /**
@@ -370,25 +376,23 @@ export class Turn {
    * bucket again during the same call, because `StoreView` still shows the wiped entries.
    */
   putCopy(row: CopyRow): void {
-    (this.#copies ??= []).push(row);
+    this.#copies ??= [];
+    this.#copies.push(row);
     if (!wipesBucket(row)) return;
-    if (this.#puts?.delete(row.bucket) === true) this.#otherChanges++;
-    for (const changed of [
-      this.#vectors,
-      this.#gcWatermarks,
-      this.#dropped,
-      this.#removals,
-      this.#syncTargets,
-    ]) {
-      for (const bucket of changed?.keys() ?? []) {
-        if (bucket.name === row.bucket) changed?.delete(bucket);
+    if (this.#puts?.delete(row.bucket)) this.#otherChanges++;
+    const byBucket = [this.#vectors, this.#gcWatermarks, this.#dropped, this.#removals, this.#syncTargets];
+    for (const changed of byBucket) {
+      if (!changed) continue;
+      for (const bucket of changed.keys()) {
+        if (bucket.name === row.bucket) changed.delete(bucket);
       }
     }
     this.#raftLogChanges = this.#raftLogChanges?.filter(({ bucket }) => bucket !== row.bucket);
   }
 
   removeMember(peer: PeerId): void {
-    (this.#members ??= new Map()).set(peer, undefined);
+    this.#members ??= new Map();
+    this.#members.set(peer, undefined);
   }
 
   /**
@@ -396,12 +400,14 @@ export class Turn {
    * so far are on disk.
    */
   requestFlush(core: { flushes: number }): number {
-    return (this.#flushMark ??= ++core.flushes);
+    this.#flushMark ??= ++core.flushes;
+    return this.#flushMark;
   }
 
   /** Passes a payload to the local listeners. */
   deliver(delivery: Delivery): void {
-    (this.#deliveries ??= []).push(delivery);
+    this.#deliveries ??= [];
+    this.#deliveries.push(delivery);
   }
 
   /**
@@ -426,7 +432,10 @@ export class Turn {
   }
 
   sendBytes(link: Link, bytes: Uint8Array): void {
-    if (!link.patches.queue) return this.#transmit(link, bytes);
+    if (!link.patches.queue) {
+      this.#transmit(link, bytes);
+      return;
+    }
     link.patches.queue.push(bytes);
     link.patches.queuedBytes += bytes.length;
     this.releaseQueue(link);
@@ -440,15 +449,14 @@ export class Turn {
     const { patches, remoteBuckets } = link;
     if (!patches.queue) return;
     const { queue, pending, queuedBytes, sent } = patches;
-    if (pending.size > 0 && queue.length < MAX_QUEUED && queuedBytes < PUSH_WINDOW_BYTES) return;
+    const isFull = queue.length >= MAX_QUEUED || queuedBytes >= PUSH_WINDOW_BYTES;
+    if (pending.size > 0 && !isFull) return;
     patches.queue = undefined;
     patches.queuedBytes = 0;
     const receiverHas = (name: BucketName): boolean => remoteBuckets.has(name);
     for (const item of queue) {
-      this.#transmit(
-        link,
-        item instanceof Uint8Array ? item : encodeMessage(compress(item, sent, receiverHas)),
-      );
+      const bytes = item instanceof Uint8Array ? item : encodeMessage(compress(item, sent, receiverHas));
+      this.#transmit(link, bytes);
     }
   }
 
@@ -474,7 +482,7 @@ export class Turn {
   }
 
   log(level: LogEvent['level'], event: string, message: string, fields?: LogEvent['fields']): void {
-    this.#logEvents.push({ level, event, message, ...(fields ? { fields } : {}) });
+    this.#logEvents.push({ level, event, message, ...(fields && { fields }) });
   }
 
   /**
@@ -513,34 +521,31 @@ export class Turn {
       this.#copies,
     ];
     const isIdle = changed.every((collection) => collection === undefined);
-    if (isIdle && (more.clock ?? more.writerId ?? more.generation ?? more.addresses) === undefined) {
-      return undefined;
+    const untrackedChange = more.clock ?? more.writerId ?? more.generation ?? more.addresses;
+    if (isIdle && untrackedChange === undefined) return undefined;
+    const members: MemberRecord[] = [];
+    const removedMembers: PeerId[] = [];
+    for (const [peer, record] of this.#members ?? []) {
+      if (record) members.push(record);
+      else removedMembers.push(peer);
     }
-    const members = [...(this.#members ?? [])];
     // True if the frames passed to `keepFrame` contain exactly the changes in `puts`.
     const framesMatchPuts =
       this.#otherChanges === 0 && this.#inserted + this.#replaced === this.#framedWrites;
     return {
       // Computed lazily, because the store does not read `puts` when `frames` is set.
       get puts() {
-        return [...(puts?.values() ?? [])].flatMap((ofBucket) => ofBucket.list());
+        return puts ? [...puts.values()].flatMap((cells) => cells.list()) : [];
       },
       frames: framesMatchPuts ? this.#frames : undefined,
       areNew: framesMatchPuts && this.#replaced === 0,
-      vectors: buildRows(this.#vectors, (bucket) => bucket.vector),
-      gcWatermarks: buildRows(this.#gcWatermarks, (bucket) => bucket.gcWatermark),
-      dropped: [...(this.#dropped ?? [])].map(({ name, droppedUpTo }) => ({
-        bucket: name,
-        upTo: droppedUpTo,
-      })),
-      removalChanges:
-        this.#removals &&
-        Array.from(this.#removals, ({ name, removals }) => ({ bucket: name, ...removals.takeChange() })),
-      syncTargets:
-        this.#syncTargets &&
-        Array.from(this.#syncTargets, ({ name, syncTarget }) => ({ bucket: name, target: syncTarget })),
-      members: members.flatMap(([, record]) => record ?? []),
-      removedMembers: members.flatMap(([peer, record]) => (record ? [] : [peer])),
+      vectors: buildVectorRows(this.#vectors, (bucket) => bucket.vector),
+      gcWatermarks: buildVectorRows(this.#gcWatermarks, (bucket) => bucket.gcWatermark),
+      dropped: this.#dropped ? Array.from(this.#dropped, toDroppedRow) : [],
+      removalChanges: this.#removals && Array.from(this.#removals, takeRemovalChange),
+      syncTargets: this.#syncTargets && Array.from(this.#syncTargets, toSyncTargetRow),
+      members,
+      removedMembers,
       clock: more.clock,
       writerId: more.writerId,
       generation: more.generation,
@@ -559,14 +564,10 @@ function markChanged(
   getOrCreate(changed, bucket, () => new Set()).add(writerId);
 }
 
-const buildRows = (
-  changed: ReadonlyMap<BucketState, ReadonlySet<WriterId>> | undefined,
-  getVector: (bucket: BucketState) => VersionVector,
-): VectorRow[] =>
-  [...(changed ?? [])].flatMap(([bucket, writerIds]) =>
-    [...writerIds].map((writerId) => ({
-      bucket: bucket.name,
-      writerId,
-      intervals: getVector(bucket).get(writerId),
-    })),
-  );
+function isUpdateOfSameKey(
+  update: CellUpdate | FrameUpdate | undefined,
+  { bucket, entry }: CellUpdate,
+): update is CellUpdate {
+  if (!update || update instanceof FrameUpdate) return false;
+  return update.bucket === bucket && update.entry.key === entry.key;
+}

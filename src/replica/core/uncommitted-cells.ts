@@ -26,7 +26,8 @@ export class UncommittedCells {
     if (typeof found !== 'number') return found;
     const update = this.#updates[found] as FrameUpdate;
     const i = this.#indexes[found] as number;
-    return this.#add(key, update.before[i - update.start] as Cell, [update.entry(i)]);
+    const before = update.before[i - update.start] as Cell;
+    return this.#add(key, before, [update.entry(i)]);
   }
 
   put(key: string, before: Cell, after: Cell): void {

@@ -12,7 +12,7 @@ import type { MembersMessage, RosterMessage } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import { MAX_RECORD_INTERVALS, sumIntervals, countIntervals, type MemberTable } from './member-table.js';
 import type { Turn } from '../core/turn.js';
-import { acceptsAnnouncement, limitStamps } from '../core/member-links.js';
+import { acceptsAnnouncement, limitStamps } from '../core/restricted-links.js';
 
 /**
  * The minimum interval between requests to the same neighbour. Without it, two peers that reject each other's

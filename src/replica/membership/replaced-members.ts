@@ -4,7 +4,7 @@ import { isSuccessor } from '../../protocol/member-records.js';
 import type { Hello } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import { isRestricted } from '../core/member-links.js';
+import { isRestricted } from '../core/restricted-links.js';
 import { isReachableFrom } from '../core/remote-host.js';
 import type { MemberTable } from './member-table.js';
 import type { MembershipSync } from './membership-sync.js';

@@ -13,7 +13,7 @@ import { activeLinks, actsAsMember, type ReplicaCore } from '../core/replica-cor
 import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn.js';
-import { isRestricted } from '../core/member-links.js';
+import { isRestricted } from '../core/restricted-links.js';
 import type { TransientBroadcast } from './transient-broadcast.js';
 import { AckResponder } from './ack-responder.js';
 import { isEvicted } from '../../protocol/member-records.js';

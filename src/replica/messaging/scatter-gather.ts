@@ -11,7 +11,7 @@ import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
 import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
-import { isRestricted } from '../core/member-links.js';
+import { isRestricted } from '../core/restricted-links.js';
 
 /**
  * Limits new status requests per link. The rate is sufficient even if every peer of a cluster is monitored.

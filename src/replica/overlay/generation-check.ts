@@ -6,7 +6,7 @@ import type { Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import { isRestricted } from '../core/member-links.js';
+import { isRestricted } from '../core/restricted-links.js';
 
 /* Refuses links between different generations. See "Generations" in docs/internals/replication.md. */
 

@@ -5,7 +5,7 @@ import type { Hello } from '../../protocol/messages.js';
 import { LogThrottle } from '../core/rate-limits.js';
 import { activeLinks, type ReplicaCore, buildDigest } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import { usesForeignId } from '../core/member-links.js';
+import { usesForeignId } from '../core/restricted-links.js';
 import type { BanList } from './ban-list.js';
 import { checkGeneration, findEmptyAt } from './generation-check.js';
 import type { PartialView } from './partial-view.js';

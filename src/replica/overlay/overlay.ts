@@ -28,7 +28,7 @@ import { Heartbeat } from './heartbeat.js';
 import { FailureDetector } from './failure-detector.js';
 import { PartialView } from './partial-view.js';
 import type { Turn } from '../core/turn.js';
-import { isRestricted } from '../core/member-links.js';
+import { isRestricted } from '../core/restricted-links.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { isPresumedInSync, countUnconfirmed } from '../sync/remote-vectors.js';

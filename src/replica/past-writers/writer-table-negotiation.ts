@@ -66,7 +66,10 @@ export class WriterTableNegotiation implements Component {
     if (!table || negotiation?.expects !== received) {
       throw new MalformedMessage('pastWriters message out of order');
     }
-    if (hash) return this.#compare(turn, link, bucket, table, hash);
+    if (hash) {
+      this.#compare(turn, link, bucket, table, hash);
+      return;
+    }
     exclude(table, except);
     negotiation.expects = 'hash';
     turn.send(link, { type: 'pastWriters', bucket, hash: table.hash(), except: [] });
@@ -78,13 +81,21 @@ export class WriterTableNegotiation implements Component {
    * decision.
    */
   #compare(turn: Turn, link: Link, bucket: BucketName, table: VersionVector, hash: Uint8Array): void {
-    if (equalBytes(table.hash(), hash)) return finish(turn, link, bucket, table);
+    if (equalBytes(table.hash(), hash)) {
+      finish(turn, link, bucket, table);
+      return;
+    }
     const negotiation = getOrCreate(this.#negotiations, table, (): Negotiation => ({
       rounds: 0,
       expects: 'hash',
     }));
-    const count = EXCLUDED_PER_ROUND[negotiation.rounds++];
-    if (count === undefined) return finish(turn, link, bucket, undefined);
+    const count = EXCLUDED_PER_ROUND[negotiation.rounds];
+    // The last round has failed, so the link starts without a common table.
+    if (count === undefined) {
+      finish(turn, link, bucket, undefined);
+      return;
+    }
+    negotiation.rounds++;
     const recent = this.#core.buckets.get(bucket)?.recentWriters.newest(count) ?? [];
     const except = recent.filter((writerId) => table.get(writerId).length > 0);
     exclude(table, except);

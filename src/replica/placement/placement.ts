@@ -64,7 +64,7 @@ export class Placement implements Component {
         if (!core.isVacating) state.copyChanges++;
         core.isVacating = true;
       },
-      restored: (turn) => this.#lifecycle.onRecovered(turn),
+      salvaged: (turn) => this.#lifecycle.onRecovered(turn),
       flushed: (turn, { mark }) => {
         queries.onFlushed(turn, mark);
         handover.onFlushed(turn, mark);

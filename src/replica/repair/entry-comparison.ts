@@ -32,9 +32,12 @@ const toLowestPrecedence = (item: ListedEntry): Entry => ({
   meta: { amends: toVersionRef({ writerId: item.writerId, seq: 0, stamp: STAMP_ZERO }) },
 });
 
-/** Returns whether `other`, a different write of the same key, may supersede the listed entry. */
-export const supersedes = (policy: Policy, other: Entry, item: ListedEntry): boolean =>
-  other.key === item.key && !isSameDot(other, item) && !policy.admit([other], toLowestPrecedence(item));
+/** Returns whether `competitor`, a different write of the same key, may supersede the listed entry. */
+export function supersedes(policy: Policy, competitor: Entry, item: ListedEntry): boolean {
+  if (competitor.key !== item.key || isSameDot(competitor, item)) return false;
+  const admitted = policy.admit([competitor], toLowestPrecedence(item));
+  return admitted === undefined;
+}
 
 /** Returns whether the listed entry would replace a live entry, judging by versions and timestamps. */
 export function replacesLive(policy: Policy, cell: Cell, item: ListedEntry): boolean {
@@ -75,7 +78,8 @@ export function findListed(cell: Cell, item: ListedEntry): Entry | undefined {
  * but is not stored. The check compares timestamps, and assumes that a tombstone is newer than the writes
  * that it deletes. The result is always `false` under `fww`, which has no tombstones.
  */
-export const mayBeCollected = (bucket: BucketState, write: Dot & { readonly stamp: Stamp }): boolean =>
-  bucket.policy.superseder === 'newer' &&
-  bucket.vector.covers(write) &&
-  (bucket.gcWatermark.covers(write) || write.stamp <= bucket.droppedUpTo);
+export function mayBeCollected(bucket: BucketState, write: Dot & { readonly stamp: Stamp }): boolean {
+  if (bucket.policy.superseder !== 'newer') return false;
+  if (!bucket.vector.covers(write)) return false;
+  return bucket.gcWatermark.covers(write) || write.stamp <= bucket.droppedUpTo;
+}

@@ -41,7 +41,7 @@ export type RepairQuery =
 
 const COARSEST: RangeLevel = 2;
 const WHOLE_WRITER_ID = 3;
-const LAST_INDEX = 2 ** (53 - RANGE_SHIFTS[COARSEST]) - 1;
+const LAST_INDEX = Math.floor(Number.MAX_SAFE_INTEGER / 2 ** RANGE_SHIFTS[COARSEST]);
 const FAN_OUT = 64;
 /**
  * The maximum number of empty top-level blocks that a thorough walk of the hash tree queries. That many
@@ -75,9 +75,9 @@ export class HashTreeWalk {
     this.#view = view;
     this.#bucket = bucket;
     this.#isThorough = isThorough;
-    const writerIds = [...bucket.vector.entries()]
-      .map(([writerId]) => writerId)
-      .sort((a, b) => (a < b ? 1 : -1));
+    const writerIds = Array.from(bucket.vector.entries(), ([writerId]) => writerId);
+    // The stack is visited from its end.
+    writerIds.sort().reverse();
     this.#stack = writerIds.map((writerId) => ({
       writerId,
       level: WHOLE_WRITER_ID,
@@ -137,12 +137,14 @@ export class HashTreeWalk {
    */
   listAgain({ items, spans }: Extract<RepairQuery, { kind: 'listing' }>, answered: number): void {
     const first = items[answered];
-    this.#listingLimit = Math.min(MAX_LISTING_ENTRIES, 2 * (first ? answered : this.#listingLimit));
+    const acceptedLength = first ? answered : this.#listingLimit;
+    this.#listingLimit = Math.min(MAX_LISTING_ENTRIES, 2 * acceptedLength);
     if (!first) return;
     const at = spans.findIndex(
       ({ writerId, from, to }) => writerId === first.writerId && from <= first.seq && first.seq <= to,
     );
-    this.#push(spans.slice(at).map((span, i) => (i === 0 ? { ...span, from: first.seq } : span)));
+    const [interrupted, ...untouched] = spans.slice(at);
+    if (interrupted) this.#push([{ ...interrupted, from: first.seq }, ...untouched]);
   }
 
   #push(spans: readonly Span[]): void {
@@ -154,7 +156,8 @@ export class HashTreeWalk {
     const blocks: HashedBlock[] = [];
     for (let top = this.#stack.at(-1); top?.level === level; top = this.#stack.at(-1)) {
       this.#stack.pop();
-      for (const block of this.#blocks(top.writerId, (level - 1) as RangeLevel, top.from, top.to)) {
+      const childLevel = (level - 1) as RangeLevel;
+      for (const block of this.#blocks(top.writerId, childLevel, top.from, top.to)) {
         if (blocks.length === MAX_QUERY_BLOCKS) {
           this.#stack.push({ ...top, from: block.index });
           return blocks;
@@ -194,11 +197,15 @@ export class HashTreeWalk {
     const size = 2 ** RANGE_SHIFTS[level];
     const covered = this.#bucket.vector.get(writerId);
     let next = from;
-    for (let i = 0; i < covered.length && next <= to; i += 2) {
-      const first = Math.floor((covered[i] as number) / size);
-      const last = Math.min(to, Math.floor((covered[i + 1] as number) / size));
+    for (const [firstSeq, lastSeq] of pairs(covered)) {
+      if (next > to) break;
+      const first = Math.floor(firstSeq / size);
+      const last = Math.min(to, Math.floor(lastSeq / size));
       for (next = Math.max(next, first); next <= last; next++) {
-        if (level === COARSEST && --this.#emptyLeft < 0) return undefined;
+        if (level === COARSEST) {
+          if (this.#emptyLeft === 0) return undefined;
+          this.#emptyLeft--;
+        }
         yield { writerId, level, index: next, sum: EMPTY_BLOCK_HASH };
       }
     }
@@ -214,23 +221,25 @@ export class HashTreeWalk {
     const items: ListedEntry[] = [];
     const spans: Span[] = [];
     let bytes = 0;
+    const isFull = (): boolean => items.length >= this.#listingLimit || bytes >= MAX_LISTING_BYTES;
     for (let top = this.#stack.at(-1); top?.level === 0; top = this.#stack.at(-1)) {
-      if (items.length >= this.#listingLimit || bytes >= MAX_LISTING_BYTES) break;
+      if (isFull()) break;
       const { writerId } = top;
       this.#stack.pop();
       let next = top.from;
-      for (const { seq, key } of this.#readEntries({ ...top, from: next })) {
-        if (items.length >= this.#listingLimit || bytes >= MAX_LISTING_BYTES) {
+      for (const { seq, key } of this.#readEntries(top)) {
+        if (isFull()) {
           this.#stack.push({ ...top, from: next });
-          return { kind: 'listing', items, spans: [...spans, { ...top, to: next - 1 }] };
+          spans.push({ ...top, to: next - 1 });
+          return { kind: 'listing', items, spans };
         }
         const cell = this.#view.get(this.#bucket.name, key);
         const entry = findByDot(cell, { writerId, seq });
-        const isListed =
-          entry !== undefined && (top.isExpiring ? getExpiry(entry) < Infinity : isLive(entry));
-        items.push(...this.#buildDotQueries(writerId, next, isListed ? seq - 1 : seq));
+        const isListed = entry !== undefined && belongsInListing(entry, top);
+        const lastUnlisted = isListed ? seq - 1 : seq;
+        items.push(...this.#buildDotQueries(writerId, next, lastUnlisted));
         if (isListed) items.push(toListedEntry(entry));
-        for (const one of cell) bytes += estimateSize(one);
+        for (const stored of cell) bytes += estimateSize(stored);
         next = seq + 1;
       }
       items.push(...this.#buildDotQueries(writerId, next, top.to));
@@ -247,7 +256,8 @@ export class HashTreeWalk {
     // caller queues the rest of the span.
     for (const entry of this.#view.tombstones(name, writerId, from, to)) {
       if (isInternalRecordKey(entry.key) || getExpiry(entry) === Infinity) continue;
-      else if (entries.push(entry) > this.#listingLimit) break;
+      entries.push(entry);
+      if (entries.length > this.#listingLimit) break;
     }
     return entries;
   }
@@ -257,13 +267,17 @@ export class HashTreeWalk {
    * version vector contains. Returns an empty list unless the walk is thorough.
    */
   #buildDotQueries(writerId: WriterId, from: number, to: number): ListedEntry[] {
+    if (!this.#isThorough) return [];
     const queries: ListedEntry[] = [];
-    for (let seq = from; this.#isThorough && seq <= to; seq++) {
+    for (let seq = from; seq <= to; seq++) {
       if (this.#bucket.vector.covers({ writerId, seq })) queries.push(createDotQuery(writerId, seq));
     }
     return queries;
   }
 }
+
+const belongsInListing = (entry: Entry, { isExpiring }: Span): boolean =>
+  isExpiring ? getExpiry(entry) < Infinity : isLive(entry);
 
 function toSpan({ writerId, level, index }: RangeBlock): Span {
   const size = level === 0 ? 2 ** RANGE_SHIFTS[0] : FAN_OUT;

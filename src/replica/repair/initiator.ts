@@ -21,9 +21,9 @@ import type { Turn } from '../core/turn.js';
 import { adoptWatermark } from '../sync/outdated-neighbours.js';
 import { PurgeRecord } from '../sync/purge-record.js';
 import { MAX_PASSES, ROUND_TRIP_COST_BYTES, STALL_MS, VERIFY_TIMEOUT_MS } from './limits.js';
-import { recordDifferences } from './report-differences.js';
-import { hasStarted, type RepairSession } from './session.js';
-import { applyAnswer } from './apply-diff.js';
+import { recordDifferences } from './record-differences.js';
+import { hasStarted, type RepairSession } from './repair-session.js';
+import { applyAnswer } from './apply-answer.js';
 import { type RepairQuery, HashTreeWalk } from './hash-tree-walk.js';
 
 /**
@@ -39,7 +39,7 @@ import { type RepairQuery, HashTreeWalk } from './hash-tree-walk.js';
  */
 export class RepairInitiator {
   readonly #core: ReplicaCore;
-  readonly #sessions = new Map<BucketState, RepairSession>();
+  readonly #repairs = new Map<BucketState, RepairSession>();
   #lastRequest: number;
 
   constructor(core: ReplicaCore) {
@@ -61,9 +61,10 @@ export class RepairInitiator {
     listsTtlValues = mode === 'purge',
   ): boolean {
     const isUsable = !link.closing && getSharedBucket(this.#core, link, bucket.name) === bucket;
-    const current = this.#sessions.get(bucket);
-    const isBlocked = mode === 'verify' ? current : bucket.activeSync;
-    if (!isUsable || isBlocked) return false;
+    const current = this.#repairs.get(bucket);
+    if (!isUsable) return false;
+    const blockingSync = mode === 'verify' ? current : bucket.activeSync;
+    if (blockingSync) return false;
     if (current) this.#end(turn, current, 'interrupted');
     this.#startPass({ link, bucket, mode, listsTtlValues, startedAt: turn.now, stats: createRepairStats() });
     this.#core.counters.reconciliations++;
@@ -77,7 +78,7 @@ export class RepairInitiator {
   ): void {
     const { link, bucket, mode, listsTtlValues, startedAt, stats } = params;
     stats.passes++;
-    const session: RepairSession = {
+    const repair: RepairSession = {
       link,
       bucket,
       mode,
@@ -87,7 +88,7 @@ export class RepairInitiator {
       request: ++this.#lastRequest,
       n: 0,
       walk: new HashTreeWalk(this.#core.view, bucket, mode === 'verify'),
-      known: bucket.vector.clone(),
+      localVector: bucket.vector.clone(),
       start: undefined,
       firstStart,
       isDeferred: false,
@@ -98,8 +99,8 @@ export class RepairInitiator {
       },
       mustYield: false,
     };
-    this.#sessions.set(bucket, session);
-    if (mode !== 'verify') bucket.activeSync = session;
+    this.#repairs.set(bucket, repair);
+    if (mode !== 'verify') bucket.activeSync = repair;
   }
 
   /**
@@ -108,27 +109,29 @@ export class RepairInitiator {
    * the store yet.
    */
   wake(turn: Turn): void {
-    for (const session of this.#sessions.values()) {
-      const { pending, link, mustYield } = session;
-      if (link.closing) this.#end(turn, session, 'linkDown');
-      else if (mustYield || turn.now >= getDeadline(session)) this.#end(turn, session, 'overdue');
-      else if (pending && turn.now - pending.at >= STALL_MS) this.#end(turn, session, 'stalled');
-      else if (!pending && !turn.hasWritten) this.#sendNextQuery(turn, session);
+    for (const repair of this.#repairs.values()) {
+      const { pending, link, mustYield } = repair;
+      if (link.closing) this.#end(turn, repair, 'linkDown');
+      else if (mustYield || turn.now >= getDeadline(repair)) this.#end(turn, repair, 'overdue');
+      else if (pending && turn.now - pending.at >= STALL_MS) this.#end(turn, repair, 'stalled');
+      else if (!pending && !turn.hasWritten) this.#sendNextQuery(turn, repair);
     }
   }
 
-  #sendNextQuery(turn: Turn, session: RepairSession): void {
-    const { walk, listsTtlValues, start } = session;
-    const next = walk.next() ?? (listsTtlValues && start ? walk.nextExpiring(start.vector) : undefined);
-    if (next) this.#sendQuery(turn, session, next);
+  #sendNextQuery(turn: Turn, repair: RepairSession): void {
+    const { walk, listsTtlValues, start } = repair;
+    let next = walk.next();
+    if (!next && listsTtlValues && start) next = walk.nextExpiring(start.vector);
+    if (next) this.#sendQuery(turn, repair, next);
     // Send one query even for an empty bucket, to get the remote peer's version vector and GC watermark.
-    else if (session.n === 0) this.#sendQuery(turn, session, { kind: 'compare', blocks: [] });
-    else this.#finish(turn, session);
+    else if (repair.n === 0) this.#sendQuery(turn, repair, { kind: 'compare', blocks: [] });
+    else this.#finish(turn, repair);
   }
 
-  #sendQuery(turn: Turn, session: RepairSession, query: RepairQuery): void {
-    const { link, bucket, stats } = session;
-    const header = { request: session.request, n: session.n++, bucket: bucket.name };
+  #sendQuery(turn: Turn, repair: RepairSession, query: RepairQuery): void {
+    const { link, bucket, stats } = repair;
+    const header = { request: repair.request, n: repair.n, bucket: bucket.name };
+    repair.n++;
     const message: CompareMessage | ListingMessage =
       query.kind === 'compare'
         ? { type: 'compare', ...header, blocks: query.blocks }
@@ -137,22 +140,22 @@ export class RepairInitiator {
     turn.sendBytes(link, bytes);
     stats.bytes += bytes.length;
     if (query.kind === 'listing') stats.listed += query.items.length;
-    session.pending = { query, at: turn.now };
+    repair.pending = { query, at: turn.now };
   }
 
-  #finish(turn: Turn, session: RepairSession): void {
-    const { mode, bucket, stats } = session;
+  #finish(turn: Turn, repair: RepairSession): void {
+    const { mode, bucket, stats } = repair;
     if (mode !== 'purge') {
-      this.#end(turn, session, 'done');
-    } else if (hasConcurrentWrites(session)) {
-      if (stats.passes >= MAX_PASSES) this.#end(turn, session, 'concurrentWrites');
-      else this.#startPass(session, session.start);
-    } else if (!session.start || session.isDeferred) {
-      this.#end(turn, session, 'deferred');
+      this.#end(turn, repair, 'done');
+    } else if (hasConcurrentWrites(repair)) {
+      if (stats.passes >= MAX_PASSES) this.#end(turn, repair, 'concurrentWrites');
+      else this.#startPass(repair, repair.start);
+    } else if (!repair.start || repair.isDeferred) {
+      this.#end(turn, repair, 'deferred');
     } else {
-      adoptWatermark(turn, bucket, session.start);
-      bucket.lastPurge = new PurgeRecord(bucket, session.link, session.start);
-      this.#end(turn, session, 'done');
+      adoptWatermark(turn, bucket, repair.start);
+      bucket.lastPurge = new PurgeRecord(bucket, repair.link, repair.start);
+      this.#end(turn, repair, 'done');
     }
   }
 
@@ -162,75 +165,77 @@ export class RepairInitiator {
    * @returns `'unsolicited'` if the message belongs to no running session
    */
   onDiffer(link: Link, message: DifferMessage, size: number): 'unsolicited' | undefined {
-    const session = this.#find(link, message.request);
-    if (!session) return rejectResponse(link);
-    const query = takeQuery(session, message, size);
+    const repair = this.#find(link, message.request);
+    if (!repair) return rejectResponse(link);
+    const query = takeQuery(repair, message, size);
     const { n, start } = message;
-    if (query.kind !== 'compare' || (n === 0) !== (start !== null)) {
+    // The first response of a pass carries `start`, and no other does.
+    const hasValidStart = n === 0 ? start !== null : start === null;
+    if (query.kind !== 'compare' || !hasValidStart) {
       throw new MalformedMessage('repair response does not match the query');
     }
     if (start) {
-      const accepted = acceptStart(session, start);
-      session.start = session.firstStart ?? accepted;
+      const accepted = acceptStart(repair, start);
+      repair.start = repair.firstStart ?? accepted;
     }
     const blocks = message.blocks.map((index) => {
       const block = query.blocks[index];
       if (!block) throw new MalformedMessage('repair response names a block that was not queried');
       return block;
     });
-    session.stats.blocks += blocks.filter(({ level }) => level === 0).length;
-    session.walk.descend(blocks);
+    repair.stats.blocks += blocks.filter(({ level }) => level === 0).length;
+    repair.walk.descend(blocks);
     return undefined;
   }
 
   onAnswer(turn: Turn, link: Link, message: AnswerMessage, size: number): 'unsolicited' | undefined {
-    const session = this.#find(link, message.request);
-    if (!session) return rejectResponse(link);
-    const query = takeQuery(session, message, size);
-    if (query.kind !== 'listing' || !hasStarted(session)) {
+    const repair = this.#find(link, message.request);
+    if (!repair) return rejectResponse(link);
+    const query = takeQuery(repair, message, size);
+    if (query.kind !== 'listing' || !hasStarted(repair)) {
       throw new MalformedMessage('repair response does not match the query');
     }
     const answered =
-      session.mode === 'verify'
-        ? recordDifferences(turn, session, query.items, message)
-        : applyAnswer(this.#core, turn, session, query.items, message);
-    session.walk.listAgain(query, answered);
+      repair.mode === 'verify'
+        ? recordDifferences(turn, repair, query.items, message)
+        : applyAnswer(this.#core, turn, repair, query.items, message);
+    repair.walk.listAgain(query, answered);
     return undefined;
   }
 
   onCancel(turn: Turn, link: Link, request: number, reason: string): void {
-    const session = this.#find(link, request);
-    if (session) this.#end(turn, session, 'cancelled', reason);
+    const repair = this.#find(link, request);
+    if (repair) this.#end(turn, repair, 'cancelled', reason);
   }
 
   onUnshared(turn: Turn, link: Link, bucket: BucketState): void {
-    const session = this.#sessions.get(bucket);
-    if (session?.link === link) this.#end(turn, session, 'cancelled', 'the bucket was deleted or has moved');
+    const repair = this.#repairs.get(bucket);
+    if (repair?.link === link) this.#end(turn, repair, 'cancelled', 'the bucket was deleted or has moved');
   }
 
   #find(link: Link, request: number): RepairSession | undefined {
-    for (const session of this.#sessions.values()) {
-      if (session.link === link && session.request === request) return session;
+    for (const repair of this.#repairs.values()) {
+      if (repair.link === link && repair.request === request) return repair;
     }
     return undefined;
   }
 
-  #end(turn: Turn, session: RepairSession, outcome: RepairOutcome, reason?: string): void {
-    const { bucket, link, mode, stats, startedAt } = session;
-    this.#sessions.delete(bucket);
-    if (bucket.activeSync === session) bucket.activeSync = undefined;
+  #end(turn: Turn, repair: RepairSession, outcome: RepairOutcome, reason?: string): void {
+    const { bucket, link, mode, stats, startedAt } = repair;
+    this.#repairs.delete(bucket);
+    if (bucket.activeSync === repair) bucket.activeSync = undefined;
     this.#core.counters.repairRemoved += stats.dropped;
     this.#core.counters.repaired += stats.repaired;
-    const report = { mode, outcome, reason, ...stats, ms: turn.now - startedAt, lag: measureLag(session) };
+    const report = { mode, outcome, reason, ...stats, ms: turn.now - startedAt, lag: measureLag(repair) };
     turn.emit({ kind: 'repairEnded', link, bucket, report });
   }
 
   nextWakeAt(now: number): number {
     let next = Infinity;
-    for (const session of this.#sessions.values()) {
-      const { pending, link, mustYield } = session;
+    for (const repair of this.#repairs.values()) {
+      const { pending, link, mustYield } = repair;
       if (!pending || link.closing || mustYield) return now;
-      next = Math.min(next, pending.at + STALL_MS, getDeadline(session));
+      next = Math.min(next, pending.at + STALL_MS, getDeadline(repair));
     }
     return next;
   }
@@ -271,34 +276,32 @@ function acceptStart(
  * concurrent if the remote peer already had it when the pass started, but it arrived by some route other than
  * this repair. The pass may not have checked such a write.
  */
-const hasConcurrentWrites = ({ bucket, known, start }: RepairSession): boolean =>
-  start === undefined || bucket.vector.minus(known).intersect(start.vector).size > 0;
+function hasConcurrentWrites({ bucket, localVector, start }: RepairSession): boolean {
+  if (!start) return true;
+  const arrivedMeanwhile = bucket.vector.minus(localVector);
+  return arrivedMeanwhile.intersect(start.vector).size > 0;
+}
 
 /**
  * Measures the lag in both directions. For each of the two peers, it counts the writes that were missing at
  * the start of the session and are still missing.
  */
-function measureLag({ bucket, link, known, start }: RepairSession): RepairReport['lag'] {
+function measureLag({ bucket, link, localVector, start }: RepairSession): RepairReport['lag'] {
   if (!start) return undefined;
   const sent = link.vectors.get(bucket.name);
-  const ahead = known.minus(start.vector);
-  return {
-    behind: start.vector.minus(bucket.vector).count(),
-    ahead: (sent ? ahead.minus(sent) : ahead).count(),
-  };
+  let ahead = localVector.minus(start.vector);
+  if (sent) ahead = ahead.minus(sent);
+  const behind = start.vector.minus(bucket.vector);
+  return { behind: behind.count(), ahead: ahead.count() };
 }
 
 /** Returns the pending query that this response answers, and clears it from the session. */
-function takeQuery(
-  session: RepairSession,
-  message: DifferMessage | AnswerMessage,
-  size: number,
-): RepairQuery {
-  const { pending, stats } = session;
-  if (!pending || message.n !== session.n - 1) {
+function takeQuery(repair: RepairSession, message: DifferMessage | AnswerMessage, size: number): RepairQuery {
+  const { pending, stats } = repair;
+  if (!pending || message.n !== repair.n - 1) {
     throw new MalformedMessage('repair response without a matching query');
   }
-  session.pending = undefined;
+  repair.pending = undefined;
   stats.roundTrips++;
   stats.bytes += size;
   return pending.query;

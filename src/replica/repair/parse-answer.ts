@@ -58,18 +58,17 @@ function matchEntries(
   items: readonly ListedEntry[],
   answer: AnswerMessage,
 ): CompetingEntry[] {
-  const indexes = new Map<string, number[]>();
+  const indexesByKey = new Map<string, number[]>();
+  const indexesByDot = new Map<string, number[]>();
   for (const [index, item] of items.entries()) {
-    for (const name of [`key ${item.key}`, `dot ${dotToText(item)}`]) {
-      getOrCreate(indexes, name, () => []).push(index);
-    }
+    getOrCreate(indexesByKey, item.key, () => []).push(index);
+    getOrCreate(indexesByDot, dotToText(item), () => []).push(index);
   }
   return collectEntries(answer.frames).map((entry) => {
-    const candidates = [
-      ...(indexes.get(`key ${entry.key}`) ?? []),
-      ...(indexes.get(`dot ${dotToText(entry)}`) ?? []),
-    ];
-    const against = [...new Set(candidates)]
+    const sameKey = indexesByKey.get(entry.key) ?? [];
+    const sameDot = indexesByDot.get(dotToText(entry)) ?? [];
+    const candidates = new Set([...sameKey, ...sameDot]);
+    const against = [...candidates]
       .sort((a, b) => a - b)
       .filter((index) => competesWith(bucket, entry, items[index] as ListedEntry));
     const [index] = against;

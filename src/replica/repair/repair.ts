@@ -80,8 +80,8 @@ export class Repair implements Component {
       diverged: (turn, { link, bucket, hasTtlDifference }) =>
         this.#onDiverged(turn, link, bucket, hasTtlDifference),
       repairEnded: (turn, { link, bucket, report }) => {
-        this.#onSessionEnded(turn, link, bucket, report);
-        if (report.mode === 'verify') verification.sessionEnded(turn, report);
+        this.#onRepairEnded(turn, link, bucket, report);
+        if (report.mode === 'verify') verification.onRepairEnded(turn, report);
       },
     };
   }
@@ -102,12 +102,14 @@ export class Repair implements Component {
     return getOrCreate(byBucket, bucket, () => ({ reportedAt: -Infinity, retryAt: -Infinity }));
   }
 
-  #onSessionEnded(turn: Turn, link: Link, bucket: BucketState, report: RepairReport): void {
+  #onRepairEnded(turn: Turn, link: Link, bucket: BucketState, report: RepairReport): void {
     const { mode, outcome, dropped, repaired, roundTrips, bytes } = report;
     const hasChanged = dropped + repaired > 0;
     const hasFailed = FAILURES.has(outcome) && link.shared.has(bucket.name);
     if (mode !== 'verify' && hasFailed) bucket.backoff.add(link, turn.now);
-    const madeNoProgress = outcome === 'done' ? !hasChanged : outcome === 'stalled' || outcome === 'overdue';
+    const hasTimedOut = outcome === 'stalled' || outcome === 'overdue';
+    const foundNothing = outcome === 'done' && !hasChanged;
+    const madeNoProgress = hasTimedOut || foundNothing;
     if (mode === 'repair' && madeNoProgress) this.#getDivergence(link, bucket).retryAt = turn.now + REPORT_MS;
     turn.log(hasChanged ? 'warn' : 'debug', 'reconciled', `reconciled bucket '${bucket.name}' with a peer`, {
       peer: link.hello?.peer,

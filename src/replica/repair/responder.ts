@@ -12,13 +12,14 @@ import type {
   CompareMessage,
   DifferMessage,
   ListingMessage,
+  RepairStart,
 } from '../../protocol/messages.js';
 import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.js';
 import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { RangeLevel } from '../../protocol/hash-tree-blocks.js';
 import { MAX_READ_BYTES } from './limits.js';
-import { diffListing } from './diff-peer-listing.js';
+import { diffListing } from './diff-listing.js';
 import { shortHash, EMPTY_BLOCK_HASH } from './entry-comparison.js';
 
 /**
@@ -40,6 +41,12 @@ const UNITS_PER_TURN = MAX_READ_BYTES / BYTES_PER_UNIT;
 const MIN_TRACKED = 1024;
 
 type RepairRequest = CompareMessage | ListingMessage;
+
+interface RepairResponse {
+  readonly message: DifferMessage | AnswerMessage;
+  /** The work units that computing the message has cost. */
+  readonly cost: number;
+}
 
 /**
  * Answers repair requests from the current contents of the store. It never changes data, and keeps no session
@@ -64,13 +71,23 @@ export class RepairResponder {
 
   enqueue(turn: Turn, link: Link, query: RepairRequest): void {
     const bucket = getSharedBucket(this.#core, link, query.bucket);
-    if (!bucket) return refuse(turn, link, query, 'this peer does not replicate the bucket');
-    getOrCreate(this.#requests, link, () => new Map()).set(bucket, query);
+    if (!bucket) {
+      turn.send(link, {
+        type: 'cancel',
+        request: query.request,
+        reason: 'this peer does not replicate the bucket',
+      });
+      return;
+    }
+    const requests = getOrCreate(this.#requests, link, () => new Map());
+    requests.set(bucket, query);
   }
 
   onUnshared(link: Link, bucket: BucketState): void {
     const requests = this.#requests.get(link);
-    if (requests?.delete(bucket) && requests.size === 0) this.#requests.delete(link);
+    if (!requests) return;
+    requests.delete(bucket);
+    if (requests.size === 0) this.#requests.delete(link);
   }
 
   /** Serves one request per link. Stops early once it has spent `UNITS_PER_TURN` work units. */
@@ -80,18 +97,22 @@ export class RepairResponder {
     for (const [link, requests] of [...this.#requests]) {
       const [next] = requests;
       if (link.closing) this.#requests.delete(link);
-      if (!next || !link.hello || this.#readyAt(link, turn.now) > turn.now) continue;
+      if (!next || !link.hello) continue;
+      if (this.#readyAt(link, turn.now) > turn.now) continue;
       if (budget <= 0) return;
       const [bucket, query] = next;
       requests.delete(bucket);
+      // Move the link to the end of the queue.
       this.#requests.delete(link);
       if (requests.size > 0) this.#requests.set(link, requests);
       const cost = this.#respond(turn, link, bucket, query);
       budget -= cost;
-      getOrCreate(this.#budgets, link.hello.peer, () => new TokenBucket(turn.now, WORK_RATE)).spend(
-        turn.now,
-        cost,
+      const peerBudget = getOrCreate(
+        this.#budgets,
+        link.hello.peer,
+        () => new TokenBucket(turn.now, WORK_RATE),
       );
+      peerBudget.spend(turn.now, cost);
     }
   }
 
@@ -103,36 +124,35 @@ export class RepairResponder {
 
   /** Sends the response to a request, and returns its cost in work units. */
   #respond(turn: Turn, link: Link, bucket: BucketState, query: RepairRequest): number {
-    const [reply, cost] =
+    const { message, cost } =
       query.type === 'compare' ? this.#compareBlocks(bucket, query) : this.#answerListing(bucket, query);
-    const bytes = encodeMessage(reply);
+    const bytes = encodeMessage(message);
     turn.sendBytes(link, bytes);
     return cost + bytes.length / BYTES_PER_UNIT;
   }
 
-  #compareBlocks(bucket: BucketState, { request, n, blocks }: CompareMessage): [DifferMessage, number] {
+  #compareBlocks(bucket: BucketState, { request, n, blocks }: CompareMessage): RepairResponse {
     const indexes = [...blocks.keys()].filter((index) => {
       const block = blocks[index] as CompareMessage['blocks'][number];
       return !equalBytes(this.#getBlockHash(bucket, block), block.sum);
     });
-    const { vector, gcWatermark, consistentFrom } = bucket;
-    const start =
-      n === 0 ? { vector, gcWatermark, ...(hasUncoveredDeletes(bucket) && { consistentFrom }) } : null;
-    return [{ type: 'differ', request, n, blocks: indexes, start }, 1 + blocks.length];
+    const start = n === 0 ? describeStart(bucket) : null;
+    return { message: { type: 'differ', request, n, blocks: indexes, start }, cost: 1 + blocks.length };
   }
 
   #getBlockHash(
     { hashTree }: BucketState,
     { writerId, level, index }: CompareMessage['blocks'][number],
   ): Uint8Array {
-    for (const { sum } of hashTree.blocks(writerId, level as RangeLevel, index, index)) return shortHash(sum);
-    return EMPTY_BLOCK_HASH;
+    const [block] = hashTree.blocks(writerId, level as RangeLevel, index, index);
+    return block ? shortHash(block.sum) : EMPTY_BLOCK_HASH;
   }
 
-  #answerListing(bucket: BucketState, { request, n, items }: ListingMessage): [AnswerMessage, number] {
+  #answerListing(bucket: BucketState, { request, n, items }: ListingMessage): RepairResponse {
     const { drop, entries, answered, bytes } = diffListing(this.#core.view, bucket, items);
     const frames = buildFrames(bucket.name, entries);
-    return [{ type: 'answer', request, n, drop, frames, answered }, 1 + answered + bytes / BYTES_PER_UNIT];
+    const cost = 1 + answered + bytes / BYTES_PER_UNIT;
+    return { message: { type: 'answer', request, n, drop, frames, answered }, cost };
   }
 
   nextWakeAt(now: number): number {
@@ -142,8 +162,10 @@ export class RepairResponder {
   }
 }
 
-const refuse = (turn: Turn, link: Link, { request }: RepairRequest, reason: string): void =>
-  turn.send(link, { type: 'cancel', request, reason });
+function describeStart(bucket: BucketState): RepairStart {
+  const { vector, gcWatermark, consistentFrom } = bucket;
+  return hasUncoveredDeletes(bucket) ? { vector, gcWatermark, consistentFrom } : { vector, gcWatermark };
+}
 
 /**
  * Returns whether the link's send window has room. A requester that stops reading is sent no further

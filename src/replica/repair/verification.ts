@@ -66,20 +66,23 @@ export class Verification {
   /**
    * Queues a `verify` request.
    * @param target a peer id or a canonical URL. Default: all neighbours.
-   * @param bucket the bucket to verify. Default: all buckets.
+   * @param name the bucket to verify. Default: all buckets.
    * @throws RumeurError `BUCKET_UNKNOWN`, `NOT_FOUND`, `OVERLOADED`, or `PEER_UNREACHABLE` if the target is
    *   not connected
    */
-  begin(turn: Turn, request: number, target: string | undefined, bucket: BucketName | undefined): void {
+  begin(turn: Turn, request: number, target: string | undefined, name: BucketName | undefined): void {
     if (this.#waiting.length >= MAX_REQUESTS) {
       const hint = 'retry after some of the queued requests have finished';
       throw new RumeurError('OVERLOADED', `${MAX_REQUESTS} verify requests are already queued`, { hint });
     }
     const peers = this.#resolvePeers(target);
-    // A neighbour that does not hold a bucket is skipped.
-    const jobs = this.#resolveBuckets(bucket).flatMap((one) =>
-      peers.filter((peer) => holds(findLink(this.#core, peer), one)).map((peer) => ({ peer, bucket: one })),
-    );
+    const jobs: VerifyJob[] = [];
+    for (const bucket of this.#resolveBuckets(name)) {
+      for (const peer of peers) {
+        const link = findLink(this.#core, peer);
+        if (holds(link, bucket)) jobs.push({ peer, bucket });
+      }
+    }
     this.#waiting.push({ request, jobs, comparisons: [], examplesLeft: MAX_EXAMPLES });
     this.wake(turn);
   }
@@ -90,8 +93,8 @@ export class Verification {
     }
     const peer = resolvePeerId(this.#core, target);
     if (peer !== undefined && findLink(this.#core, peer)) return [peer];
-    const known = [...this.#core.addresses.active()].map(({ record }) => record);
-    if (!known.some(({ url, id }) => url === target || id === target)) {
+    const addresses = [...this.#core.addresses.active()].map(({ record }) => record);
+    if (!addresses.some(({ url, id }) => url === target || id === target)) {
       const hint = 'getPeers lists the known peers with their URLs and ids';
       throw new RumeurError('NOT_FOUND', `unknown peer '${target}'`, { hint });
     }
@@ -102,7 +105,7 @@ export class Verification {
 
   #resolveBuckets(name: BucketName | undefined): BucketState[] {
     if (name === undefined) {
-      return [...this.#core.buckets.values()].filter((one) => !UNVERIFIED.has(one.name));
+      return [...this.#core.buckets.values()].filter((bucket) => !UNVERIFIED.has(bucket.name));
     }
     const bucket = UNVERIFIED.has(name) ? undefined : this.#core.buckets.get(name);
     if (!bucket) throw new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${name}'`);
@@ -110,7 +113,9 @@ export class Verification {
   }
 
   wake(turn: Turn): void {
-    for (let [verify] = this.#waiting; verify && this.#dueAt <= turn.now; [verify] = this.#waiting) {
+    while (this.#dueAt <= turn.now) {
+      const [verify] = this.#waiting;
+      if (!verify) return;
       const [job] = verify.jobs;
       if (job) {
         this.#startJob(turn, verify, job);
@@ -133,13 +138,13 @@ export class Verification {
   }
 
   /** Called when the running `verify` session has ended. */
-  sessionEnded({ now }: Turn, report: RepairReport): void {
+  onRepairEnded({ now }: Turn, report: RepairReport): void {
     this.#dueAt = now;
     const [verify] = this.#waiting;
-    const until = verify?.jobs[0]?.until ?? 0;
-    if (verify && (report.outcome !== 'interrupted' || now >= until)) {
-      finishJob(verify, report.outcome, report);
-    }
+    if (!verify) return;
+    const until = verify.jobs[0]?.until ?? 0;
+    const willRestart = report.outcome === 'interrupted' && now < until;
+    if (!willRestart) finishJob(verify, report.outcome, report);
   }
 
   nextWakeAt(): number {

@@ -13,7 +13,6 @@ const isConflict = (cell: Cell): boolean =>
  */
 export class ConflictIndex {
   readonly #keys = new SortedKeys();
-  #count = 0;
 
   /**
    * @param stored the stored versions of each key, as one `Cell` per key. It must include every key that has
@@ -24,15 +23,15 @@ export class ConflictIndex {
   }
 
   get count(): number {
-    return this.#count;
+    return this.#keys.size;
   }
 
   /** Updates the index after the stored versions of a key have changed. */
   update(before: Cell, after: Cell): void {
-    const change = Number(isConflict(after)) - Number(isConflict(before));
-    if (change > 0) this.#keys.add(copyString(getCellKey(after)));
-    if (change < 0) this.#keys.remove(getCellKey(before));
-    this.#count += change;
+    const hadConflict = isConflict(before);
+    const hasConflict = isConflict(after);
+    if (hasConflict && !hadConflict) this.#keys.add(copyString(getCellKey(after)));
+    if (hadConflict && !hasConflict) this.#keys.remove(getCellKey(before));
   }
 
   /**

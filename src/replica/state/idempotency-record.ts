@@ -56,12 +56,14 @@ export const fingerprintRequest = (ops: readonly (LocalOp | LeaderOp)[]): string
  * Lists the fields of an op for the fingerprint. It leaves out `expiresAt` if this peer computed it from a
  * TTL, and the causal dependencies, because those values differ between retries.
  */
-const listFields = (op: LocalOp | LeaderOp): unknown[] =>
-  Object.entries(op)
-    .filter(
-      ([name, value]) => value !== undefined && name !== 'after' && !(name === 'expiresAt' && 'ttlMs' in op),
-    )
-    .sort(([a], [b]) => (a < b ? -1 : 1));
+function listFields(op: LocalOp | LeaderOp): unknown[] {
+  const fields = Object.entries(op).filter(([name, value]) => {
+    if (value === undefined || name === 'after') return false;
+    const isComputedExpiry = name === 'expiresAt' && 'ttlMs' in op;
+    return !isComputedExpiry;
+  });
+  return fields.sort(([a], [b]) => (a < b ? -1 : 1));
+}
 
 function encodeField(_name: string, value: unknown): unknown {
   if (value instanceof VersionVector) return [...value.hash()];
@@ -102,7 +104,8 @@ const schema = z.lazy(() => {
  * the record is missing or invalid.
  */
 export function decodeRecord(entry: Entry | undefined): IdempotencyRecord | undefined {
-  const stored = schema.safeParse(JSON.parse(entry?.value ?? 'null')).data;
+  const json = entry?.value ?? 'null';
+  const stored = schema.safeParse(JSON.parse(json)).data;
   if (!stored) return undefined;
   if ('rows' in stored) {
     return { fingerprint: stored.fingerprint, outcome: stored.rows, transaction: stored.transaction };

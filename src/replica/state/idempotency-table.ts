@@ -79,7 +79,9 @@ export class IdempotencyTable {
     const bytes = isRuleKey(key) ? 0 : RECORD_OVERHEAD_BYTES + valueBytes;
     const record = { bucket, key: copyString(key), bytes, deleteAt };
     const id = readRecordId(record.key);
-    getOrCreate(this.#records, bucket, () => new Map()).set(id, this.find(bucket, id).concat(record));
+    const recordsById = getOrCreate(this.#records, bucket, () => new Map());
+    const earlier = this.find(bucket, id);
+    recordsById.set(id, earlier.concat(record));
     this.#deadlines.push(record);
     this.#shares.charge(readCaller(key), record.bytes);
   }
@@ -87,16 +89,18 @@ export class IdempotencyTable {
   remove(bucket: BucketName, key: string): void {
     const id = readRecordId(key);
     const records = this.find(bucket, id);
-    const record = records.find((one) => one.key === key);
+    const record = records.find((indexed) => indexed.key === key);
     if (!record) return;
-    const rest = records.filter((one) => one !== record);
+    const rest = records.filter((indexed) => indexed !== record);
     if (rest.length > 0) this.#records.get(bucket)?.set(id, rest);
     else this.#records.get(bucket)?.delete(id);
     this.#shares.charge(readCaller(key), -record.bytes);
   }
 
   removeBucket(bucket: BucketName): void {
-    for (const records of this.#records.get(bucket)?.values() ?? []) {
+    const recordsById = this.#records.get(bucket);
+    if (!recordsById) return;
+    for (const records of recordsById.values()) {
       for (const { key, bytes } of records) this.#shares.charge(readCaller(key), -bytes);
     }
     this.#records.delete(bucket);
@@ -107,7 +111,8 @@ export class IdempotencyTable {
     while (this.nextDeleteAt <= now) {
       const record = this.#deadlines.pop() as IndexedRecord;
       // Skip stale items. Removing or replacing a record does not remove its item from the priority queue.
-      if (!this.find(record.bucket, readRecordId(record.key)).includes(record)) continue;
+      const current = this.find(record.bucket, readRecordId(record.key));
+      if (!current.includes(record)) continue;
       this.remove(record.bucket, record.key);
       return record;
     }

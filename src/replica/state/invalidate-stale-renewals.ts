@@ -57,13 +57,13 @@ export function invalidateShadowedBy(turn: Turn, bucket: BucketState, entry: Ent
     const cell = turn.get(bucket, entry.key);
     // Look only at the key's entries that come after `entry`. These entries are hidden from readers by
     // `entry`, even if `entry` is itself hidden by an earlier entry.
-    const index = cell.findIndex((other) => isSameDot(other, entry));
+    const index = cell.findIndex((stored) => isSameDot(stored, entry));
     return index < 0 ? EMPTY_CELL : findShadowed(cell).slice(index);
   };
   const hidden = listHidden();
   // A release that outlived the delete of its ephemeral key would let the owner restore the value.
-  for (const other of hidden) {
-    if (isRelease(other)) turn.remove(bucket, other);
+  for (const stored of hidden) {
+    if (isRelease(stored)) turn.remove(bucket, stored);
   }
   const renewal = hidden.find(isRenewal);
   if (!renewal) return true;

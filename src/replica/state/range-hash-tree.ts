@@ -4,6 +4,9 @@ import { type Hash128, SetHash } from '../../model/state-hash.js';
 import { getBlockIndex, RANGE_SHIFTS, type RangeLevel } from '../../protocol/hash-tree-blocks.js';
 import { TtlHash } from './ttl-hash.js';
 
+const FINEST: RangeLevel = 0;
+const COARSEST: RangeLevel = 2;
+
 /** The hash of the live entries whose dots (write ids) belong to one block. */
 export interface BlockHash {
   readonly index: number;
@@ -38,20 +41,21 @@ export class RangeHashTree {
     this.total.update(by, hash);
     block.update(by, hash);
     if (by > 0 || !block.isZero) return;
+    // The block has become empty.
     this.#last = undefined;
-    const fine = this.#writerIds.get(writerId)?.get(getBlockIndex(seq, 2));
-    fine?.delete(getBlockIndex(seq, 0));
-    if (fine?.size === 0) this.#writerIds.get(writerId)?.delete(getBlockIndex(seq, 2));
+    const blocks = this.#writerIds.get(writerId);
+    const coarseIndex = getBlockIndex(seq, COARSEST);
+    const fine = blocks?.get(coarseIndex);
+    if (!blocks || !fine) return;
+    fine.delete(getBlockIndex(seq, FINEST));
+    if (fine.size === 0) blocks.delete(coarseIndex);
   }
 
   #getBlock(writerId: WriterId, seq: number): SetHash {
-    const index = getBlockIndex(seq, 0);
+    const index = getBlockIndex(seq, FINEST);
     if (this.#last?.index === index && this.#last.writerId === writerId) return this.#last.sum;
-    const fine = getOrCreate(
-      getOrCreate(this.#writerIds, writerId, createBlocks),
-      getBlockIndex(seq, 2),
-      createHashes,
-    );
+    const blocks = getOrCreate(this.#writerIds, writerId, createBlocks);
+    const fine = getOrCreate(blocks, getBlockIndex(seq, COARSEST), createHashes);
     this.#last = { writerId, index, sum: getOrCreate(fine, index, createHash) };
     return this.#last.sum;
   }
@@ -68,12 +72,13 @@ export class RangeHashTree {
   ): Generator<BlockHash, undefined, undefined> {
     const all = this.#writerIds.get(writerId);
     if (!all) return undefined;
-    const [first, last] = [from, to].map((index) => Math.floor(index * getSizeRatio(level, 2)));
-    const coarse = [...all.keys()].filter((index) => index >= (first as number) && index <= (last as number));
+    const first = Math.floor(from * getSizeRatio(level, COARSEST));
+    const last = Math.floor(to * getSizeRatio(level, COARSEST));
+    const coarse = [...all.keys()].filter((index) => index >= first && index <= last);
     for (const index of coarse.sort(ascending)) {
       const sums = new Map<number, SetHash>();
       for (const [fine, sum] of all.get(index) ?? []) {
-        const block = Math.floor(fine * getSizeRatio(0, level));
+        const block = Math.floor(fine * getSizeRatio(FINEST, level));
         if (block >= from && block <= to) getOrCreate(sums, block, createHash).add(sum.words);
       }
       for (const block of [...sums.keys()].sort(ascending)) {

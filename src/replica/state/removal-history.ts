@@ -31,7 +31,7 @@ export class RemovalHistory {
   /** @param gcWatermark the bucket's GC watermark, which the caller keeps up to date */
   constructor(gcWatermark: VersionVector, stored?: RemovalList) {
     this.#gcWatermark = gcWatermark;
-    this.#list = [...(stored?.removals ?? [])];
+    this.#list = stored ? [...stored.removals] : [];
     for (const { stamp } of this.#list) {
       if (stamp > this.#latestStamp) this.#latestStamp = stamp;
     }
@@ -74,7 +74,8 @@ export class RemovalHistory {
     if (removal.stamp > this.#latestStamp) this.#latestStamp = removal.stamp;
     this.#list.push(removal);
     if (this.#list.length < MAX_REMOVALS) return;
-    this.#forgotten = this.#summarize(this.#list.splice(0, TRIMMED_REMOVALS));
+    const trimmed = this.#list.splice(0, TRIMMED_REMOVALS);
+    this.#forgotten = this.#summarize(trimmed);
     this.#trimmedCount += TRIMMED_REMOVALS;
   }
 
@@ -90,12 +91,14 @@ export class RemovalHistory {
   select(claims: VersionVector): RemovalList | undefined {
     if (claims.intersect(this.#gcWatermark).size === 0) return undefined;
     const removals = this.#list.filter((removal) => claims.covers(removal));
+    // Keep the newest removals that fit, and report the older ones as forgotten.
     let characters = 0;
     const lastOmitted = removals.findLastIndex(({ key }) => {
       characters += key.length;
       return characters > MAX_SELECTED_CHARACTERS;
     });
-    const { dots, expiredUpTo } = this.#summarize(removals.splice(0, lastOmitted + 1));
+    const omitted = removals.splice(0, lastOmitted + 1);
+    const { dots, expiredUpTo } = this.#summarize(omitted);
     const forgotten = { dots: dots.intersect(claims), expiredUpTo };
     return removals.length > 0 || forgotten.dots.size > 0 ? { removals, forgotten } : undefined;
   }

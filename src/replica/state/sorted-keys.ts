@@ -30,8 +30,10 @@ export class SortedKeys {
     const block = this.#blocks[at] as Block;
     block.isSorted = false;
     this.size++;
-    if (block.keys.push(key) <= MAX_BLOCK_KEYS) return;
-    const keys = sortBlock(block).splice(MAX_BLOCK_KEYS >> 1);
+    block.keys.push(key);
+    if (block.keys.length <= MAX_BLOCK_KEYS) return;
+    // Move the upper half of the keys to a new block.
+    const keys = sortBlock(block).splice(MAX_BLOCK_KEYS / 2);
     this.#blocks.splice(at + 1, 0, { from: keys[0] as string, keys, isSorted: true });
   }
 
@@ -75,9 +77,11 @@ export class SortedKeys {
     const isNative = isNativelyOrdered(key);
     const startsAfterKey = (at: number): boolean => {
       const block = this.#blocks[at];
-      return block === undefined || (isNative ? block.from > key : compareUtf8(block.from, key) > 0);
+      if (!block) return true;
+      return isNative ? block.from > key : compareUtf8(block.from, key) > 0;
     };
-    if (startsAfterKey(this.#last) || !startsAfterKey(this.#last + 1)) {
+    const isInLastBlock = !startsAfterKey(this.#last) && startsAfterKey(this.#last + 1);
+    if (!isInLastBlock) {
       this.#last = lowerBound(this.#blocks.length, startsAfterKey) - 1;
     }
     return this.#last;
@@ -85,7 +89,9 @@ export class SortedKeys {
 }
 
 function sortBlock(block: Block): string[] {
-  if (!block.isSorted) block.keys.sort(block.keys.every(isNativelyOrdered) ? undefined : compareUtf8);
+  if (block.isSorted) return block.keys;
+  if (block.keys.every(isNativelyOrdered)) block.keys.sort();
+  else block.keys.sort(compareUtf8);
   block.isSorted = true;
   return block.keys;
 }

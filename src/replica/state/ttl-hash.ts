@@ -51,16 +51,19 @@ export class TtlHash {
     const low = Math.min(cutoff, this.#cutoff);
     const high = Math.max(cutoff, this.#cutoff);
     const by = cutoff > this.#cutoff ? -1 : 1;
-    const minutes =
-      high - low < this.#byMinute.size
-        ? Array.from({ length: high - low }, (_, i) => low + 1 + i)
-        : [...this.#byMinute.keys()].filter((minute) => minute > low && minute <= high);
-    for (const minute of minutes) {
+    for (const minute of this.#listMinutes(low, high)) {
       const hash = this.#byMinute.get(minute);
       if (hash) this.#afterCutoff.update(by, hash.words);
     }
     this.#cutoff = cutoff;
     return this.#afterCutoff.toBytes();
+  }
+
+  /** Lists the minutes in `(low, high]`. For a long range, it is cheaper to list only those with values. */
+  #listMinutes(low: number, high: number): number[] {
+    const length = high - low;
+    if (length < this.#byMinute.size) return Array.from({ length }, (_, i) => low + 1 + i);
+    return [...this.#byMinute.keys()].filter((minute) => minute > low && minute <= high);
   }
 }
 

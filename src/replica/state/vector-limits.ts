@@ -36,7 +36,8 @@ export const hasTooManyGaps = (vector: VersionVector): boolean =>
  */
 export function checkVectorGrowth(vector: VersionVector, more: VersionVector): void {
   if (more.size > MAX_WRITER_IDS) throw new MalformedMessage('claims name too many writer ids');
-  if (vector.intervalCount() + more.intervalCount() <= MAX_GAPS + vector.size) return;
+  const worstCaseGaps = vector.intervalCount() + more.intervalCount() - vector.size;
+  if (worstCaseGaps <= MAX_GAPS) return;
   const whole = vector.clone();
   whole.merge(more);
   if (hasTooManyGaps(whole)) throw new MalformedMessage('claims leave too many gaps');
@@ -97,7 +98,10 @@ export function findOverWriterLimit(vector: VersionVector, more: VersionVector):
   let free = MAX_REMOTE_WRITERS - vector.size;
   if (more.size <= free) return overLimit;
   for (const [writerId, set] of more.entries()) {
-    if (vector.get(writerId).length === 0 && --free < 0) overLimit.addAll(writerId, set);
+    const isNewWriter = vector.get(writerId).length === 0;
+    if (!isNewWriter) continue;
+    if (free > 0) free--;
+    else overLimit.addAll(writerId, set);
   }
   return overLimit;
 }

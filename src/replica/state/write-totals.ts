@@ -42,7 +42,10 @@ function count(
   expiresAt: number,
 ): void {
   const { hashTree } = totals;
-  if (isValueChecksum(check)) return hashTree.update(by, writerId, seq, hashWrite(writerId, seq, key, check));
+  if (isValueChecksum(check)) {
+    hashTree.update(by, writerId, seq, hashWrite(writerId, seq, key, check));
+    return;
+  }
   if (isInternalRecordKey(key)) return;
   totals.tombstones += by;
   if (expiresAt < Infinity) hashTree.ttl.update(by, expiresAt, hashWrite(writerId, seq, key, check));

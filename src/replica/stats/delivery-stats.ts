@@ -29,7 +29,10 @@ export class DeliveryStats implements Component {
       // Skip local writes.
       if (!from) continue;
       let counts = this.#counts.get(from.peer);
-      if (!counts) this.#counts.set(from.peer, (counts = { push: 0, delta: 0, repair: 0 }));
+      if (!counts) {
+        counts = { push: 0, delta: 0, repair: 0 };
+        this.#counts.set(from.peer, counts);
+      }
       counts[from.via] += change instanceof FrameUpdate ? change.changeCount : 1;
     }
   }

@@ -64,7 +64,8 @@ export class TrustReplication implements Component {
   /** An eviction comes with an unsigned ban of the peer id. If the eviction is invalid, so is the ban. */
   #liftInvalidBan(turn: Turn, peer: PeerId): void {
     const { state } = this.#trustStore;
-    if (state.isReinstated(state.findKey(peer) ?? '')) turn.emit({ kind: 'readmitted', peer });
+    const key = state.findKey(peer);
+    if (key !== undefined && state.isReinstated(key)) turn.emit({ kind: 'readmitted', peer });
   }
 
   #loadCell(cell: Cell): void {
@@ -82,13 +83,14 @@ export class TrustReplication implements Component {
     const isMissing = ({ id }: { id: string }): boolean => turn.get(this.#bucket, id).length === 0;
     const ops = records.filter(isMissing).map(({ id, json }) => ({ key: id, value: json }));
     if (ops.length > 0) turn.emit({ kind: 'internalWrite', write: { bucket: TRUST_BUCKET, ops } });
+    // The write is synchronous, so a record that is still missing was rejected.
     if (records.some(isMissing)) this.#writeAt = turn.now + RETRY_MS;
     else this.#storedCount += records.length;
   }
 
   nextWakeAt(): number {
     // A temporary peer only reads the records. Its own admissions of other peers stay local.
-    // `MemberExchange` sends the records of a peer with the role `member`.
+    // `TrustExchange` sends the records of a peer with the role `member`.
     if (this.#core.options.temporary || this.#trustStore.state.isRestricted) return Infinity;
     return this.#storedCount < this.#trustStore.records.length ? this.#writeAt : Infinity;
   }

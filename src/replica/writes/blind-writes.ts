@@ -35,21 +35,16 @@ export function writeBlind(core: ReplicaCore, turn: Turn, writes: readonly Local
   for (let i = 0; i < writes.length && core.memory === 'ok'; i++) {
     const { bucket: name, ops } = writes[i] as LocalWrite;
     const op = ops[0];
+    if (!op || ops.length > 1 || !isBlind(op)) break;
     const bucket = draft?.bucket.name === name ? draft.bucket : core.buckets.get(name);
-    if (
-      !op ||
-      ops.length > 1 ||
-      !isBlind(op) ||
-      !bucket?.policy.hasBlindWrites ||
-      bucket.copy !== 'serving'
-    ) {
-      break;
-    }
+    if (bucket?.copy !== 'serving') break;
+    if (!bucket.policy.hasBlindWrites) break;
     if (draft?.bucket !== bucket) draft = drafts.get(bucket);
     if (!draft?.hasRoom(op)) {
       if (findWriterLimitError(bucket)) break;
       draft?.commit();
-      drafts.set(bucket, (draft = new FrameDraft(core, turn, bucket, outcomes)));
+      draft = new FrameDraft(core, turn, bucket, outcomes);
+      drafts.set(bucket, draft);
     }
     if (!draft.add(op)) break;
   }
@@ -108,7 +103,8 @@ class FrameDraft {
     // If the clock is beyond the horizon, so is an earlier write of the same key in this draft.
     if (clock.isBeyondHorizon(clock.last, this.#turn.wall)) return false;
     const meta = this.#buildMeta(op);
-    this.#positions.push(this.#outcomes.push(PENDING) - 1);
+    this.#positions.push(this.#outcomes.length);
+    this.#outcomes.push(PENDING);
     this.#keys.push(key);
     this.#values.push(value ?? '');
     this.#metas.push(meta);
@@ -121,9 +117,10 @@ class FrameDraft {
   /** Reuses the metadata of the previous write if it is equal, so that it is serialised only once. */
   #buildMeta({ expiresAt, tags, after }: BlindOp): EntryMeta | undefined {
     const meta = after ? { ...buildMeta(expiresAt, tags), after } : buildMeta(expiresAt, tags);
-    const last = meta && this.#metas.at(-1);
-    const isSame =
-      last && last.expiresAt === meta.expiresAt && last.tags === meta.tags && last.after === after;
+    if (!meta) return undefined;
+    const last = this.#metas.at(-1);
+    if (!last) return meta;
+    const isSame = last.expiresAt === meta.expiresAt && last.tags === meta.tags && last.after === after;
     return isSame ? last : meta;
   }
 
@@ -157,7 +154,11 @@ class FrameDraft {
   /** The outcomes do not refer to the frame, because compaction may delete its file. */
   #recordOutcomes({ frame, before: replaced }: FrameUpdate): void {
     let offset: number | undefined;
-    const now = (): number => this.#turn.wall + (offset ??= getClockOffset(this.#core, this.#turn));
+    // The cluster's time is computed only if a replaced value has a TTL.
+    const now = (): number => {
+      offset ??= getClockOffset(this.#core, this.#turn);
+      return this.#turn.wall + offset;
+    };
     now.liveHosts = this.#core.liveHosts;
     for (let i = 0; i < frame.count; i++) {
       const before = replaced[i] as Cell;
@@ -171,7 +172,8 @@ class FrameDraft {
         meta: this.#metas[i],
         check: this.#checks[i] as number,
       };
-      this.#outcomes[this.#positions[i] as number] = [{ found, entry, cell: [entry] }];
+      const position = this.#positions[i] as number;
+      this.#outcomes[position] = [{ found, entry, cell: [entry] }];
     }
   }
 }

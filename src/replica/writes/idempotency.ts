@@ -53,18 +53,20 @@ export function writeIdempotent(core: ReplicaCore, turn: Turn, write: Idempotent
   const { bucket, ops } = write;
   const recordId = toRecordId(write.idempotencyKey);
   const fingerprint = fingerprintRequest(ops);
-  const known = findOutcome(readRecords(core, turn, bucket, recordId), fingerprint);
-  if (known instanceof RumeurError) return known;
-  if (known) return known.map((row, i) => toResult(row, ops[i]?.key ?? ''));
+  const recorded = findOutcome(readRecords(core, turn, bucket, recordId), fingerprint);
+  if (recorded instanceof RumeurError) return recorded;
+  if (recorded) return recorded.map((row, i) => toResult(row, ops[i]?.key ?? ''));
   const unsure = ops.find((op) => 'increment' in op && mayLackRecord(core, turn, bucket, op.key));
   if (unsure) return createMissingRecordError(unsure.key);
-  const written = core.idempotency.checkCapacity(recordId) ?? write.execute();
+  const capacityError = core.idempotency.checkCapacity(recordId);
+  const written = capacityError ?? write.execute();
   const outcome = written instanceof RumeurError ? written : written.map(toRow);
   if (written instanceof RumeurError && !isFinalRejection(written)) return written;
   // Append the record's own dot (write id) to make its key unique. Records then never overwrite each other,
   // regardless of the bucket's policy.
   const key = recordId + dotToText({ writerId: core.writerId, seq: bucket.ownSeq + 1 });
-  write.append(key, encodeRecord({ fingerprint, outcome }, turn.wall + getClockOffset(core, turn)));
+  const clusterTime = turn.wall + getClockOffset(core, turn);
+  write.append(key, encodeRecord({ fingerprint, outcome }, clusterTime));
   return written;
 }
 
@@ -81,7 +83,8 @@ function mayLackRecord(core: ReplicaCore, turn: Turn, bucket: BucketState, key: 
     if (gaps.length > 0) missing.addAll(writerId, gaps);
   }
   if (missing.size === 0) return false;
-  return findPeerWithWrites(core, bucket, (vector) => vector.intersect(missing).size > 0) !== undefined;
+  const source = findPeerWithWrites(core, bucket, (vector) => vector.intersect(missing).size > 0);
+  return source !== undefined;
 }
 
 const createMissingRecordError = (key: string): RumeurError =>
@@ -118,8 +121,11 @@ function findOutcome(
   fingerprint: string,
 ): RecordedOutcome | undefined {
   if (records.length === 0) return undefined;
-  const outcomes = records.filter((one) => one.fingerprint === fingerprint).map(({ outcome }) => outcome);
-  return outcomes.find(hasWritten) ?? outcomes[0] ?? createKeyReusedError();
+  const outcomes = records
+    .filter((record) => record.fingerprint === fingerprint)
+    .map(({ outcome }) => outcome);
+  if (outcomes.length === 0) return createKeyReusedError();
+  return outcomes.find(hasWritten) ?? outcomes[0];
 }
 
 const hasWritten = (outcome: RecordedOutcome): boolean =>
@@ -128,7 +134,7 @@ const hasWritten = (outcome: RecordedOutcome): boolean =>
 const toRow = ({ found, entry, sum }: OpResult): OpResultRow => ({
   found,
   ...(entry ? { version: dotToText(entry), timestamp: stampToText(entry.stamp) } : {}),
-  ...(sum === undefined ? {} : { sum }),
+  ...(sum !== undefined && { sum }),
 });
 
 /**
@@ -136,7 +142,7 @@ const toRow = ({ found, entry, sum }: OpResult): OpResultRow => ({
  * left empty.
  */
 function toResult({ found, version, timestamp, sum }: OpResultRow, key: string): OpResult {
-  const result = { found, cell: [], ...(sum === undefined ? {} : { sum }) };
+  const result = { found, cell: [], ...(sum !== undefined && { sum }) };
   if (version === undefined) return result;
   const written = stampFromText(timestamp ?? '') ?? STAMP_ZERO;
   return { ...result, entry: { ...dotFromText(version), key, stamp: written, value: null, check: 0 } };
@@ -183,10 +189,16 @@ export class RecordRetention {
     const { idempotency, options } = this.#core;
     // A record without an expiry time can only be a forgery. Do not schedule it for deletion. Such a record
     // is included in the state hash, so deleting it would make this peer diverge from the others.
-    if (!entry || isLive(entry)) return idempotency.remove(bucket, key);
+    if (!entry || isLive(entry)) {
+      idempotency.remove(bucket, key);
+      return;
+    }
     const isRule = isRuleKey(key);
     // A repeated invalidation keeps its place in the queue, which would otherwise grow with each call.
-    if (isRule && idempotency.find(bucket, readRecordId(key)).some((known) => known.key === key)) return;
+    if (isRule) {
+      const indexed = idempotency.find(bucket, readRecordId(key));
+      if (indexed.some((record) => record.key === key)) return;
+    }
     const now = turn.wall + getClockOffset(this.#core, turn);
     // Add the allowed clock drift, because the clock of the peer that wrote the record may be behind. The
     // deadline is in monotonic time, so later jumps of the wall clock do not move it.
@@ -203,8 +215,9 @@ export class RecordRetention {
     const { buckets, idempotency } = this.#core;
     for (let i = 0; i < MAX_DELETES_PER_TURN; i++) {
       const record = idempotency.takeExpired(turn.now);
-      const bucket = record && buckets.get(record.bucket);
-      if (!record || !bucket) return;
+      if (!record) return;
+      const bucket = buckets.get(record.bucket);
+      if (!bucket) return;
       const cell = turn.get(bucket, record.key);
       if (this.#isRepeatedRule(turn, cell)) {
         this.update(turn, bucket.name, record.key, cell);

@@ -86,7 +86,8 @@ export class LocalWriter {
   }
 
   onBucketOpened(bucket: BucketState): void {
-    bucket.ownSeq = bucket.ownSeqAtOpen = highest(bucket.vector.get(this.#core.writerId));
+    bucket.ownSeq = highest(bucket.vector.get(this.#core.writerId));
+    bucket.ownSeqAtOpen = bucket.ownSeq;
   }
 
   onBucketClosed(bucket: BucketState): void {
@@ -110,25 +111,29 @@ export class LocalWriter {
     return this.#core.links.size === 0;
   }
 
-  write(turn: Turn, writes: readonly LocalWrite[], isAwaited = true): void {
+  write(turn: Turn, writes: readonly LocalWrite[], origin: 'caller' | 'internal' = 'caller'): void {
+    const isAwaited = origin === 'caller';
     const fresh: NewEntries = new Map();
     const delayed: NewEntries = new Map();
     const rejection = findClockError(this.#core, turn);
     // Check whether the logical clock ran ahead of the wall clock. Skip the check if the wall clock is known
     // to be wrong, because a wrong wall clock can make a correct timestamp appear to be in the future.
     const { clock } = this.#core;
-    if (!rejection && (!this.#isAlone || isExhausted(clock.last)) && clock.ranAhead(turn.wall)) {
+    const trustsWallClock = !this.#isAlone || isExhausted(clock.last);
+    if (!rejection && trustsWallClock && clock.ranAhead(turn.wall)) {
       this.#changeWriterId(turn, 'the wall clock ran ahead and was corrected');
     }
     if (this.#core.writerId === this.#departedId) {
       this.#changeWriterId(turn, 'this peer has returned after it left the cluster', 'info');
     }
     // An internal write runs in an event listener, where an exception would not stop the replica.
-    const outcomes = rejection || !isAwaited ? [] : writeBlind(this.#core, turn, writes);
+    const mayWriteBlind = isAwaited && !rejection;
+    const outcomes = mayWriteBlind ? writeBlind(this.#core, turn, writes) : [];
     for (const write of writes.slice(outcomes.length)) {
       const isDelayed = write.ops[0]?.idempotencyKey !== undefined && activeLinks(this.#core).length > 0;
       const limitError = isAwaited ? findWriterLimitError(this.#core.buckets.get(write.bucket)) : undefined;
-      outcomes.push(this.#tryWrite(turn, write, isDelayed ? delayed : fresh, rejection ?? limitError));
+      const newEntries = isDelayed ? delayed : fresh;
+      outcomes.push(this.#tryWrite(turn, write, newEntries, rejection ?? limitError));
     }
     if (isAwaited) turn.writeOutcomes = outcomes;
     for (const [bucket, entries] of fresh) publish(turn, bucket, entries);
@@ -139,8 +144,11 @@ export class LocalWriter {
 
   /** Broadcasts the writes that were waiting for this flush. */
   onFlushed(turn: Turn, upTo: number): void {
-    while ((this.#awaitingFlush[0]?.mark ?? Infinity) <= upTo) {
-      for (const [bucket, entries] of this.#awaitingFlush.shift()?.fresh ?? []) {
+    for (;;) {
+      const oldest = this.#awaitingFlush[0];
+      if (!oldest || oldest.mark > upTo) return;
+      this.#awaitingFlush.shift();
+      for (const [bucket, entries] of oldest.fresh) {
         turn.emit({ kind: 'wrote', bucket, entries, wasDelayed: true });
       }
     }
@@ -192,14 +200,17 @@ export class LocalWriter {
     const prepared = new Array<Prepared | undefined>(ops.length);
     let batch: OpenBatch | undefined;
     try {
-      if (ops.length === 1 && !slot) prepared[0] = this.#validateOp(turn, bucket, ops[0] as LocalOp);
-      else batch = this.#validateBatch(turn, bucket, ops, prepared, slot ? [planRecord(ops.length)] : []);
+      if (ops.length === 1 && !slot) {
+        prepared[0] = this.#validateOp(turn, bucket, ops[0] as LocalOp);
+      } else {
+        const extraEntries = slot ? [planRecord(ops.length)] : [];
+        batch = this.#validateBatch(turn, bucket, ops, prepared, extraEntries);
+      }
       if (slot) slot.batch = batch;
     } catch (error) {
       return toRumeurError(error);
     }
-    let entries = fresh.get(bucket);
-    if (!entries) fresh.set(bucket, (entries = []));
+    const entries = getOrCreate(fresh, bucket, createEntryList);
     const results = new Array<OpResult>(ops.length);
     for (let i = 0; i < ops.length; i++) {
       const op = ops[i] as LocalOp;
@@ -209,8 +220,12 @@ export class LocalWriter {
       const entry = content && this.#issue(turn, bucket, op.key, cell, content, batch);
       if (entry) entries.push(entry);
       const result = entry ? { found, entry, cell: turn.get(bucket, op.key) } : { found, cell };
-      results[i] =
-        'increment' in op ? { ...result, sum: counterValue(this.#filterVisible(turn, result.cell)) } : result;
+      if ('increment' in op) {
+        const visible = this.#filterVisible(turn, result.cell);
+        results[i] = { ...result, sum: counterValue(visible) };
+      } else {
+        results[i] = result;
+      }
     }
     return results;
   }
@@ -240,8 +255,9 @@ export class LocalWriter {
       this.#validateInOrder(turn, bucket, ops, planned);
     } else {
       for (const [i, op] of ops.entries()) {
-        const { content } = (prepared[i] = this.#validateOp(turn, bucket, op));
-        if (content) planned.push(plan(op.key, content));
+        const validated = this.#validateOp(turn, bucket, op);
+        prepared[i] = validated;
+        if (validated.content) planned.push(plan(op.key, validated.content));
       }
     }
     if (planned.length < 2) return undefined;
@@ -268,14 +284,13 @@ export class LocalWriter {
       // timestamp is not too far in the future. Skip the check if that timestamp was assigned to an earlier
       // op of the same batch. A timestamp assigned within the batch may be slightly beyond the clock drift
       // limit.
-      this.#checkHorizon(
-        turn,
-        op.key,
-        content.above === simulatedStamps.get(op.key) ? undefined : content.above,
-      );
+      const replacesEarlierOp = content.above === simulatedStamps.get(op.key);
+      if (!replacesEarlierOp) this.#checkHorizon(turn, op.key, content.above);
       planned.push(plan(op.key, content));
+      // No real write has such a high sequence number.
       const seq = Number.MAX_SAFE_INTEGER - ops.length + i;
-      const stamp = ((content.above ?? clock.last) + 1n) as Stamp;
+      const lowerBound = content.above ?? clock.last;
+      const stamp = (lowerBound + 1n) as Stamp;
       const entry = sealEntry({ writerId, seq, stamp, key: op.key, ...content });
       simulatedStamps.set(op.key, stamp);
       simulated.set(op.key, bucket.policy.admit(cell, entry) ?? cell);
@@ -295,19 +310,18 @@ export class LocalWriter {
     // A renewal of an expired value does nothing. A delete of an expired value still writes a tombstone, so
     // that the delete wins against a concurrent renewal on another peer.
     if ('touch' in op && !found) return { cell, found, content: undefined };
-    // An invalidation frees memory, so a full heap must not reject its rule.
-    if (typeof content?.value === 'string' && !isSystemBucket(bucket.name) && !isInternalRecordKey(op.key)) {
-      checkMemory(this.#core.memory, cell);
-    }
-    if ('value' in op && content?.value === null && !isSystemBucket(bucket.name)) {
-      checkDeleteMemory(this.#core.memory, cell);
-    }
+    if (content && !isSystemBucket(bucket.name)) this.#checkMemory(op, content, cell);
     const causes = findDependencies(op, visible, bucket, this.#core.writerId);
-    return {
-      cell,
-      found,
-      content: content && causes ? { ...content, meta: { ...content.meta, ...causes } } : content,
-    };
+    if (content && causes) content = { ...content, meta: { ...content.meta, ...causes } };
+    return { cell, found, content };
+  }
+
+  /** @throws RumeurError `MEMORY_FULL` */
+  #checkMemory(op: LocalOp, { value }: WriteContent, cell: Cell): void {
+    const { memory } = this.#core;
+    // An invalidation frees memory, so a full heap must not reject its rule.
+    if (value !== null && !isInternalRecordKey(op.key)) checkMemory(memory, cell);
+    if (value === null && 'value' in op) checkDeleteMemory(memory, cell);
   }
 
   #filterVisible(turn: Turn, cell: Cell): Cell {
@@ -317,7 +331,8 @@ export class LocalWriter {
   }
 
   #checkHorizon(turn: Turn, key: string, above: Stamp | undefined): void {
-    if (above === undefined || (this.#isAlone && !isExhausted(above))) return;
+    if (above === undefined) return;
+    if (this.#isAlone && !isExhausted(above)) return;
     if (this.#core.clock.isBeyondHorizon(above, turn.wall)) throw createFutureStampError(key);
   }
 
@@ -363,7 +378,9 @@ export class LocalWriter {
   replaceRetiredWriter(turn: Turn, affected?: readonly BucketState[]): void {
     const { writerId: former, writerRetiredReason } = this.#core;
     if (writerRetiredReason === undefined) return;
-    const buckets = [...this.#core.buckets.values()].filter((bucket) => affected?.includes(bucket) ?? true);
+    const buckets = [...this.#core.buckets.values()].filter(
+      (bucket) => !affected || affected.includes(bucket),
+    );
     const toReissue = buckets.map((bucket) => ({
       bucket,
       writer: this.#getWriterState(bucket),
@@ -437,7 +454,10 @@ export class LocalWriter {
     const former = this.#core.writerId;
     this.#core.writerId = this.#core.random.id() as WriterId;
     if (this.#core.clock.ranAhead(turn.wall)) this.#core.clock.restart(turn.wall);
-    for (const bucket of this.#core.buckets.values()) bucket.ownSeq = bucket.ownSeqAtOpen = 0;
+    for (const bucket of this.#core.buckets.values()) {
+      bucket.ownSeq = 0;
+      bucket.ownSeqAtOpen = 0;
+    }
     turn.log(level, 'writer-id-changed', `switched to a new writer id: ${reason}`, {
       former,
       writerId: this.#core.writerId,
@@ -453,11 +473,18 @@ const plan = (key: string, { value, context, meta, above }: WriteContent): Plann
   above,
 });
 
+const createEntryList = (): Entry[] => [];
+
+/** Upper bounds for the length of an idempotency record: its fixed part, and the result of one op. */
+const RECORD_BASE_LENGTH = 512;
+const RECORD_LENGTH_PER_OP = 128;
+
 /**
  * Returns a placeholder for an idempotency record, for use in checking the size of a batch. The placeholder
  * is at least as large as the real record of a write with `opCount` ops.
  */
-const planRecord = (opCount: number): Planned => plan('', { value: ' '.repeat(512 + 128 * opCount) });
+const planRecord = (opCount: number): Planned =>
+  plan('', { value: ' '.repeat(RECORD_BASE_LENGTH + RECORD_LENGTH_PER_OP * opCount) });
 
 const hasKeyTwice = (ops: readonly LocalOp[]): boolean =>
   ops.length > 1 && new Set(ops.map(({ key }) => key)).size < ops.length;
@@ -473,7 +500,9 @@ function publish(turn: Turn, bucket: BucketState, entries: readonly Entry[]): vo
 
 function cover(turn: Turn, bucket: BucketState, entries: readonly Entry[]): void {
   const [first] = entries;
-  if (first) turn.cover(bucket, first.writerId, fromAscending(entries.map(({ seq }) => seq)));
+  if (!first) return;
+  const seqs = fromAscending(entries.map(({ seq }) => seq));
+  turn.cover(bucket, first.writerId, seqs);
 }
 
 const createFutureStampError = (key: string): RumeurError =>
@@ -505,7 +534,8 @@ export interface OpenBatch {
 function findGreatestAbove(writes: readonly { readonly above?: Stamp | undefined }[]): Stamp | undefined {
   let greatest: Stamp | undefined;
   for (const { above } of writes) {
-    if (above !== undefined && (greatest === undefined || above > greatest)) greatest = above;
+    if (above === undefined) continue;
+    if (greatest === undefined || above > greatest) greatest = above;
   }
   return greatest;
 }

@@ -1,4 +1,4 @@
-import { add, equal, highest, type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
+import { add, highest, intersect, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Graft } from '../../protocol/messages.js';
@@ -59,16 +59,18 @@ export class RollbackDetector {
     const suspected = [...this.#suspected];
     this.#suspected.clear();
     const isStarting = now < this.#startedAt + STARTUP_MS && this.#core.writerId === this.#storedWriterId;
-    return !isStarting && suspected.every((bucket) => this.#isOpenToMember(bucket)) ? suspected : undefined;
+    if (isStarting) return undefined;
+    const mayBeForged = suspected.every((bucket) => this.#isOpenToMemberRole(bucket));
+    return mayBeForged ? suspected : undefined;
   }
 
   /** The link does not matter, because an admin also relays the writes that a member has forged. */
-  #isOpenToMember({ name }: BucketState): boolean {
+  #isOpenToMemberRole({ name }: BucketState): boolean {
     const { options, placement } = this.#core;
     const trust = options.trustStore?.state;
-    return [...(trust?.members.keys() ?? [])].some(
-      (key) => trust?.getRole(key) === 'member' && placement.mayHold({ key }, name),
-    );
+    if (!trust) return false;
+    const restrictedKeys = [...trust.members.keys()].filter((key) => trust.getRole(key) === 'member');
+    return restrictedKeys.some((key) => placement.mayHold({ key }, name));
   }
 
   /**
@@ -78,7 +80,8 @@ export class RollbackDetector {
    */
   onLocalWrite(bucket: BucketState, firstSeq: number, lastSeq: number): void {
     if (bucket.ownSeqAtOpen === 0 || activeLinks(this.#core).length > 0) return;
-    this.#offlineWrites.set(bucket, add(this.#offlineWrites.get(bucket) ?? NO_INTERVALS, firstSeq, lastSeq));
+    const earlier = this.#offlineWrites.get(bucket) ?? NO_INTERVALS;
+    this.#offlineWrites.set(bucket, add(earlier, firstSeq, lastSeq));
   }
 
   /**
@@ -93,7 +96,8 @@ export class RollbackDetector {
     this.clearOfflineWrites(bucket);
     const { writerId, writerRetiredReason } = this.#core;
     if (bucket.ownSeqAtOpen === 0 || writerRetiredReason !== undefined) return;
-    if (equal(subtract(offline, covered.get(writerId)), offline)) return;
+    const reused = intersect(offline, covered.get(writerId));
+    if (reused.length === 0) return;
     this.#suspected.add(bucket);
     this.#core.writerRetiredReason = 'another peer has different writes with the versions of this peer';
     turn.reportViolation(link, 'different writes with the versions of this peer', ROLLBACK_CLAIM_WEIGHT);
@@ -121,8 +125,9 @@ export class RollbackDetector {
    */
   check(turn: Turn, link: Link): void {
     for (const bucket of this.#core.buckets.values()) {
-      const known = [bucket.vector, bucket.gcWatermark, link.vectors.get(bucket.name)];
-      if (known.some((dots) => dots && this.#check(bucket, dots))) {
+      const vectors = [bucket.vector, bucket.gcWatermark, link.vectors.get(bucket.name)];
+      const revealsRollback = vectors.some((dots) => dots && this.#check(bucket, dots));
+      if (revealsRollback) {
         turn.reportViolation(
           link,
           'writes that this peer never made under its writer id',

@@ -8,7 +8,7 @@ import { invalidateIfCollected } from '../state/invalidate-stale-renewals.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn.js';
 
-type SalvagedBatch = Extract<ReplicaInput, { kind: 'restore' }>;
+type SalvagedBatch = Extract<ReplicaInput, { kind: 'salvage' }>;
 
 /** How long to wait for a first neighbour. */
 const CONNECT_WAIT_MS = 5_000;
@@ -59,10 +59,8 @@ export class SalvageReplay {
     const { request, bucket: name, entries } = this.#batch;
     this.#batch = undefined;
     const bucket = this.#core.buckets.get(name);
-    turn.reply(request, {
-      kind: 'restored',
-      count: bucket ? applySalvaged(this.#core, turn, bucket, entries) : 0,
-    });
+    const count = bucket ? applySalvaged(this.#core, turn, bucket, entries) : 0;
+    turn.reply(request, { kind: 'salvaged', count });
   }
 
   nextWakeAt(now: number): number {
@@ -71,7 +69,11 @@ export class SalvageReplay {
 
   #readyAt(now: number): number {
     const links = activeLinks(this.#core);
-    if (links.length === 0) return this.#knowsOthers ? (this.#linkedAt ?? now) + CONNECT_WAIT_MS : now;
+    if (links.length === 0) {
+      if (!this.#knowsOthers) return now;
+      const aloneSince = this.#linkedAt ?? now;
+      return aloneSince + CONNECT_WAIT_MS;
+    }
     this.#linkedAt = now;
     return links.reduce((ready, link) => Math.max(ready, this.#getWaitDeadline(link, now)), now);
   }
@@ -81,9 +83,9 @@ export class SalvageReplay {
    * because that member may dial this peer.
    */
   get #knowsOthers(): boolean {
-    return (
-      this.#core.members.hasOthers || this.#core.addresses.active()[Symbol.iterator]().next().done !== true
-    );
+    if (this.#core.members.hasOthers) return true;
+    const [firstAddress] = this.#core.addresses.active();
+    return firstAddress !== undefined;
   }
 
   /**
@@ -101,7 +103,8 @@ export class SalvageReplay {
     }
     let awaited = this.#awaited.get(link);
     if (!awaited || left < awaited.remaining) {
-      this.#awaited.set(link, (awaited = { remaining: left, since: now }));
+      awaited = { remaining: left, since: now };
+      this.#awaited.set(link, awaited);
     }
     return awaited.since + STALL_MS;
   }
@@ -111,9 +114,14 @@ export class SalvageReplay {
    * its version vectors.
    */
   #countMissing(link: Link): number {
-    const buckets = [...link.shared.keys()].flatMap((name) => getSharedBucket(this.#core, link, name) ?? []);
-    if (buckets.some(({ name }) => !link.completeVectors.has(name))) return Infinity;
-    return buckets.reduce((sum, bucket) => sum + findMissingDots(link, bucket).count(), 0);
+    let missing = 0;
+    for (const name of link.shared.keys()) {
+      const bucket = getSharedBucket(this.#core, link, name);
+      if (!bucket) continue;
+      if (!link.completeVectors.has(name)) return Infinity;
+      missing += findMissingDots(link, bucket).count();
+    }
+    return missing;
   }
 }
 

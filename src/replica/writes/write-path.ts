@@ -56,8 +56,10 @@ export class WritePath implements Component {
     this.inputs = {
       writes: (turn, { writes }) => writer.write(turn, writes),
       flushed: (turn, { mark }) => writer.onFlushed(turn, mark),
-      restore: (turn, input) => salvage.enqueue(turn, input),
-      restored: () => void (core.isRecovered = true),
+      salvage: (turn, input) => salvage.enqueue(turn, input),
+      salvaged: () => {
+        core.isRecovered = true;
+      },
     };
     this.on = {
       bucketOpened: (turn, { bucket }) => {
@@ -70,7 +72,7 @@ export class WritePath implements Component {
         core.idempotency.removeBucket(bucket.name);
       },
       ownWritesWiped: (turn) => writer.onOwnWritesWiped(turn),
-      internalWrite: (turn, { write }) => writer.write(turn, [write], false),
+      internalWrite: (turn, { write }) => writer.write(turn, [write], 'internal'),
       wrote: (_turn, { bucket, entries, wasDelayed }) => {
         const first = entries[0];
         const last = entries.at(-1);

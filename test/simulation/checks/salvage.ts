@@ -53,7 +53,7 @@ export class SalvageChecker {
 
   handled(peer: SimPeer, { persist, replies }: Effects): void {
     const isRestore = replies.some(
-      ({ outcome }) => !(outcome instanceof Error) && outcome.kind === 'restored',
+      ({ outcome }) => !(outcome instanceof Error) && outcome.kind === 'salvaged',
     );
     const restart = this.#restarts.get(peer);
     if (!isRestore || !restart) return;

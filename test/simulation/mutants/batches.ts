@@ -88,7 +88,7 @@ const separateWrites = injectBugs(() => ({
 }));
 
 const cutSalvage = (input: ReplicaInput): ReplicaInput =>
-  input.kind === 'restore'
+  input.kind === 'salvage'
     ? { ...input, entries: input.entries.filter(({ seq, batch }) => seq !== batch?.first) }
     : input;
 
@@ -164,7 +164,7 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'batches: repair accepts single writes of a batch',
-    faults: ['evict', 'cut', 'heal', 'breakLink', 'join', 'restore', 'backUp'],
+    faults: ['evict', 'cut', 'heal', 'breakLink', 'join', 'salvage', 'backUp'],
     draw: { ...draw, setup: { durableWatermarkIntervalMs: 100, membersOnly: false } },
     inject: rewriteMessages((message, from) => {
       if (message.type !== 'answer') return message;

@@ -42,7 +42,7 @@ function skipWaitForNeighbours(replica: Replica): void {
   const { members, core } = replica;
   intercept(replica, {
     input: (input) => {
-      if (input.kind !== 'restore') return input;
+      if (input.kind !== 'salvage') return input;
       override(members, { hasOthers: false });
       override(core.addresses, { active: () => [] });
       return input;

@@ -175,7 +175,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'isLocal',
   ]),
   mutant('unsigned bans: a member bans another peer', /forgery/, 31, [
-    'replica/core/member-links',
+    'replica/core/restricted-links',
     'if (!isRestricted(core, link) || isOwnRecord(core, link, version)) return version;',
     'return version;',
   ]),

@@ -42,14 +42,14 @@ class RecoveringReplica extends TestReplica {
   }
 
   restore(...ops: UnsealedEntry[]): this {
-    this.handle({ kind: 'restore', request: 1, bucket: BUCKET, entries: ops.map(sealEntry) });
+    this.handle({ kind: 'salvage', request: 1, bucket: BUCKET, entries: ops.map(sealEntry) });
     return this;
   }
 
   /** The number of restored writes, or `undefined` until the replica has replied. */
   get restored(): number | undefined {
     const outcome = this.replies.at(-1)?.outcome;
-    return outcome && 'kind' in outcome && outcome.kind === 'restored' ? outcome.count : undefined;
+    return outcome && 'kind' in outcome && outcome.kind === 'salvaged' ? outcome.count : undefined;
   }
 
   /** Connects a neighbour that has not sent its vector yet. */
@@ -144,7 +144,7 @@ describe('replaying salvaged writes', () => {
   test('ignores the writes of a bucket that no longer exists', () => {
     const subject = new RecoveringReplica();
     const entries = [sealEntry(op('a', 1, 1, 'x'))];
-    subject.handle({ kind: 'restore', request: 1, bucket: 'other' as typeof BUCKET, entries });
+    subject.handle({ kind: 'salvage', request: 1, bucket: 'other' as typeof BUCKET, entries });
     subject.advance(NO_NEIGHBOUR_MS);
     expect(subject.restored).toBe(0);
     expect(subject.batches.flatMap(({ puts }) => puts)).toEqual([]);

@@ -7,7 +7,7 @@ import type { Turn } from '../core/turn.js';
 import { parseAnswer } from './parse-answer.js';
 import { recordDifference } from '../core/repair-result.js';
 import { isDotQuery, findListed } from './entry-comparison.js';
-import type { StartedSession } from './session.js';
+import type { StartedRepair } from './repair-session.js';
 
 /** How a local entry that was sent for comparison relates to a competing entry on the remote peer. */
 type Relation = 'superseded' | 'content' | 'inFlight';
@@ -20,18 +20,18 @@ type Relation = 'superseded' | 'content' | 'inFlight';
  */
 export function recordDifferences(
   turn: Turn,
-  session: StartedSession,
+  repair: StartedRepair,
   items: readonly ListedEntry[],
   answer: AnswerMessage,
 ): number {
-  const { bucket, start, stats } = session;
+  const { bucket, start, stats } = repair;
   const remoteVector = start.vector;
   const { competing, gone, answered } = parseAnswer(bucket, items, answer);
   const relations = new Map<ListedEntry, Relation>();
   for (const { entry, items: against } of competing) {
     for (const item of against) {
       if (!isDotQuery(item)) relations.set(item, classify(bucket, entry, item));
-      else if (isSameDot(entry, item)) recordMissing(turn, session, entry);
+      else if (isSameDot(entry, item)) recordMissing(turn, repair, entry);
     }
   }
   const coversRemote = remoteVector.within(bucket.vector);
@@ -41,7 +41,8 @@ export function recordDifferences(
     if (!findListed(turn.get(bucket, item.key), item)) continue;
     // The result is inconclusive if the remote peer sent no competing entry but has writes that the local
     // peer lacks. One of those writes may be a delete whose tombstone has been garbage-collected.
-    const relation = relations.get(item) ?? (coversRemote ? 'absent' : 'inFlight');
+    const withoutCompetitor = coversRemote ? 'absent' : 'inFlight';
+    const relation = relations.get(item) ?? withoutCompetitor;
     if (relation === 'inFlight') stats.inconclusive++;
     else recordDifference(stats, item, relation);
   }
@@ -57,16 +58,19 @@ function classify(bucket: BucketState, competing: Entry, item: ListedEntry): Rel
  * Records a difference for an entry that the remote peer stores. The local version vector includes the entry,
  * but the local store does not hold it as a live value.
  */
-function recordMissing(turn: Turn, { bucket, start, stats }: StartedSession, entry: Entry): void {
+function recordMissing(turn: Turn, { bucket, start, stats }: StartedRepair, entry: Entry): void {
   if (!isLive(entry)) return;
   const cell = turn.get(bucket, entry.key);
   const sameDot = findByDot(cell, entry);
-  if (sameDot && isSameWrite(sameDot, entry)) return;
+  if (sameDot) {
+    if (!isSameWrite(sameDot, entry)) recordDifference(stats, entry, 'content');
+    return;
+  }
   // The difference is inconclusive if the entry was replaced locally by a write that the remote peer has not
   // received yet. If this peer stores nothing for the key, the replacing write may be a delete whose
   // tombstone has been garbage-collected.
   const isInFlight =
     cell.length > 0 ? cell.some((own) => !start.vector.covers(own)) : !bucket.vector.within(start.vector);
-  if (!sameDot && isInFlight) stats.inconclusive++;
-  else recordDifference(stats, entry, sameDot ? 'content' : 'missing');
+  if (isInFlight) stats.inconclusive++;
+  else recordDifference(stats, entry, 'missing');
 }

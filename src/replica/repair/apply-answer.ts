@@ -16,7 +16,7 @@ import { adoptWatermark } from '../sync/outdated-neighbours.js';
 import { parseAnswer } from './parse-answer.js';
 import { recordDifference } from '../core/repair-result.js';
 import { findListed, mayBeCollected } from './entry-comparison.js';
-import type { StartedSession } from './session.js';
+import type { StartedRepair } from './repair-session.js';
 
 /**
  * Applies the remote peer's response to a listing of local entries. It stores the entries that the remote
@@ -28,40 +28,43 @@ import type { StartedSession } from './session.js';
 export function applyAnswer(
   core: ReplicaCore,
   turn: Turn,
-  session: StartedSession,
+  repair: StartedRepair,
   items: readonly ListedEntry[],
   answer: AnswerMessage,
 ): number {
-  const { competing, gone, answered } = parseAnswer(session.bucket, items, answer);
+  const { competing, gone, answered } = parseAnswer(repair.bucket, items, answer);
   const superseded = new Set<ListedEntry>();
   const waiting = new Set<ListedEntry>();
   for (const { entry, items: against } of competing) {
-    const isApplied = belongsToMissingBatch(session.bucket, entry)
-      ? mustRemoveSupersededNow(session, entry)
-      : applyCompeting(core, turn, session, entry, against);
+    const mayRemoveSuperseded = belongsToMissingBatch(repair.bucket, entry)
+      ? mustRemoveSupersededNow(repair, entry)
+      : applyCompeting(core, turn, repair, entry, against);
     for (const item of against) {
       superseded.add(item);
-      if (!isApplied) waiting.add(item);
-      if (isSameDot(entry, item)) recordDifference(session.stats, item, 'content');
+      if (!mayRemoveSuperseded) waiting.add(item);
+      if (isSameDot(entry, item)) recordDifference(repair.stats, item, 'content');
     }
   }
   const dropped: Dot[] = [];
   for (const item of gone) {
     // Skip writes that the remote peer received after the session started. The remote peer sent its GC
     // watermark at the start of the session, so that watermark does not account for these writes.
-    if (!session.start.vector.covers(item)) continue;
-    recordDifference(session.stats, item, superseded.has(item) ? 'superseded' : 'absent');
-    if (!waiting.has(item) && purge(turn, session, item)) dropped.push(item);
+    if (!repair.start.vector.covers(item)) continue;
+    recordDifference(repair.stats, item, superseded.has(item) ? 'superseded' : 'absent');
+    // Keep the entry until the write that supersedes it can be applied.
+    if (waiting.has(item)) continue;
+    const wasRemoved = purge(turn, repair, item);
+    if (wasRemoved) dropped.push(item);
   }
   // Add the versions of the removed entries to the local GC watermark, because the remote one may lack them.
   // This peer stores neither the removed entries nor their tombstones. Without the update, a delta that this
   // peer serves could mark those versions as delivered.
-  const { gcWatermark, vector } = session.bucket;
+  const { gcWatermark, vector } = repair.bucket;
   turn.raiseGcWatermark(
-    session.bucket,
+    repair.bucket,
     widenGcWatermark(gcWatermark, VersionVector.fromDots(dropped), vector),
   );
-  if (dropped.length > 0) recordPurge(turn, session);
+  if (dropped.length > 0) recordPurge(turn, repair);
   return answered;
 }
 
@@ -70,7 +73,7 @@ export function applyAnswer(
  * which writes its data anticipates (rule "whole reads"). Claims in that watermark still need a finished purge
  * (rule "fresh purge").
  */
-function recordPurge(turn: Turn, { bucket, mode, start }: StartedSession): void {
+function recordPurge(turn: Turn, { bucket, mode, start }: StartedRepair): void {
   turn.emit({ kind: 'purge', bucket, remote: start });
   if (mode !== 'purge' || bucket.policy.usesConsensus) return;
   bucket.mayHavePurged = true;
@@ -97,7 +100,7 @@ const belongsToMissingBatch = ({ vector, policy }: BucketState, entry: Entry): b
  * TTL renewals are an exception. A renewal extends the lifetime of an earlier value, and that value is kept.
  * If the value were removed, the renewal would appear to extend a value that was garbage-collected.
  */
-function mustRemoveSupersededNow({ start }: StartedSession, entry: Entry): boolean {
+function mustRemoveSupersededNow({ start }: StartedRepair, entry: Entry): boolean {
   return !isLive(entry) && !isRenewal(entry) && start.gcWatermark.covers(entry);
 }
 
@@ -108,32 +111,29 @@ function mustRemoveSupersededNow({ start }: StartedSession, entry: Entry): boole
 function applyCompeting(
   core: ReplicaCore,
   turn: Turn,
-  session: StartedSession,
+  repair: StartedRepair,
   entry: Entry,
   against: readonly ListedEntry[],
 ): boolean {
-  const { bucket, stats } = session;
+  const { bucket, stats } = repair;
   if (mustWait(core, turn, bucket, entry)) {
     stats.deferred++;
     // If the deferred entry is a tombstone whose version is in the remote GC watermark, this session
     // must not count as a finished purge.
     // Otherwise the remote peer could garbage-collect the tombstone, and the local
     // peer would never learn of the delete.
-    if (!isLive(entry) && session.start.gcWatermark.covers(entry)) session.isDeferred = true;
+    if (!isLive(entry) && repair.start.gcWatermark.covers(entry)) repair.isDeferred = true;
     return false;
   }
-  const own = against
-    .map((item) => findListed(turn.get(bucket, item.key), item))
-    .filter((other) => other !== undefined);
-  const sameDot = own.find((other) => isSameDot(other, entry));
-  const duplicate = sameDot && isSameWrite(sameDot, entry) ? undefined : sameDot;
-  if (duplicate) {
-    resolveDuplicateDot(turn, session, entry, duplicate);
+  const localEntries = against.map((item) => findListed(turn.get(bucket, item.key), item));
+  const sameDot = localEntries.find((local) => local !== undefined && isSameDot(local, entry));
+  if (sameDot && !isSameWrite(sameDot, entry)) {
+    resolveDuplicateDot(turn, repair, entry, sameDot);
   } else {
     core.clock.observe(entry.stamp);
     invalidateIfCollected(turn, bucket, entry);
     if (!mayBeCollected(bucket, entry) && turn.apply(bucket, entry)) stats.repaired++;
-    cover(turn, session, entry);
+    cover(turn, repair, entry);
   }
   return true;
 }
@@ -146,9 +146,8 @@ function applyCompeting(
  *   will deliver that entry later.
  */
 function mustWait(core: ReplicaCore, turn: Turn, bucket: BucketState, entry: Entry): boolean {
-  if (core.clock.isBeyondHorizon(entry.stamp, turn.wall) || !canAddWriter(bucket.vector, entry.writerId)) {
-    return true;
-  }
+  if (core.clock.isBeyondHorizon(entry.stamp, turn.wall)) return true;
+  if (!canAddWriter(bucket.vector, entry.writerId)) return true;
   if (bucket.vector.covers(entry) || !isLive(entry)) return false;
   return isFragmented(bucket.vector);
 }
@@ -157,31 +156,33 @@ function mustWait(core: ReplicaCore, turn: Turn, bucket: BucketState, entry: Ent
  * Resolves two different writes that have the same version, possibly under different keys. Every peer sorts
  * the two writes in the same way and keeps the one that sorts last.
  */
-function resolveDuplicateDot(turn: Turn, session: StartedSession, entry: Entry, duplicate: Entry): void {
-  const { bucket, stats } = session;
-  if (!session.hasDuplicateDots) {
+function resolveDuplicateDot(turn: Turn, repair: StartedRepair, entry: Entry, duplicate: Entry): void {
+  const { bucket, stats } = repair;
+  if (!repair.hasDuplicateDots) {
     const dot = dotToText(entry);
     const message = `version ${dot} was used for two different writes; keeping the write that sorts last`;
     turn.log('error', 'duplicate-write-id', message, { bucket: bucket.name, key: entry.key });
-    session.hasDuplicateDots = true;
+    repair.hasDuplicateDots = true;
   }
-  if ((compareEntries(entry, duplicate) || compareUtf8(entry.key, duplicate.key)) <= 0) return;
+  const order = compareEntries(entry, duplicate) || compareUtf8(entry.key, duplicate.key);
+  if (order <= 0) return;
   // Remove the losing write first, because the store can index only one entry per version.
   turn.remove(bucket, duplicate);
   if (turn.apply(bucket, entry)) stats.repaired++;
   else stats.dropped++;
 }
 
-function cover(turn: Turn, { bucket, known }: StartedSession, { writerId, seq }: Entry): void {
-  known.add(writerId, seq, seq);
+function cover(turn: Turn, { bucket, localVector }: StartedRepair, { writerId, seq }: Entry): void {
+  localVector.add(writerId, seq, seq);
   if (!bucket.vector.covers({ writerId, seq })) turn.cover(bucket, writerId, [seq, seq]);
 }
 
 /** Removes a listed entry if it is unchanged since the listing, and returns whether it was removed. */
-function purge(turn: Turn, { bucket, stats }: StartedSession, item: ListedEntry): boolean {
+function purge(turn: Turn, { bucket, stats }: StartedRepair, item: ListedEntry): boolean {
   const entry = findListed(turn.get(bucket, item.key), item);
-  if (entry) invalidateShadowedBy(turn, bucket, entry);
-  if (!entry || !turn.remove(bucket, entry)) return false;
+  if (!entry) return false;
+  invalidateShadowedBy(turn, bucket, entry);
+  if (!turn.remove(bucket, entry)) return false;
   // No write supersedes an expired value, so no delta will bring its removal.
   if (getExpiry(entry) <= turn.wall) turn.editRemovals(bucket).add(toRemoval(entry));
   stats.dropped++;

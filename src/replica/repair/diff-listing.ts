@@ -69,22 +69,22 @@ export function diffListing(
   const drop: number[] = [];
   const entries = new Map<string, Entry>();
   const listed = new Map(items.map((item) => [dotToText(item), item]));
-  let sent = 0;
+  let sentBytes = 0;
   let answered = 0;
   for (const [index, item] of items.entries()) {
     answered = index + 1;
     const { isGone, competing } = diffEntry(view, cells, bucket, item);
     if (isGone) drop.push(index);
-    for (const other of competing) {
-      const dot = dotToText(other);
-      if (entries.has(dot) || isAsListed(other, listed.get(dot))) continue;
-      entries.set(dot, other);
-      sent += estimateSize(other);
+    for (const competitor of competing) {
+      const dot = dotToText(competitor);
+      if (entries.has(dot) || isAsListed(competitor, listed.get(dot))) continue;
+      entries.set(dot, competitor);
+      sentBytes += estimateSize(competitor);
       // Stop when the response reaches `MAX_ANSWER_BYTES`, even in the middle of a key with many entries. A
       // delta delivers the remaining entries.
-      if (sent >= MAX_ANSWER_BYTES) break;
+      if (sentBytes >= MAX_ANSWER_BYTES) break;
     }
-    if (sent >= MAX_ANSWER_BYTES || cells.bytes >= MAX_READ_BYTES) break;
+    if (sentBytes >= MAX_ANSWER_BYTES || cells.bytes >= MAX_READ_BYTES) break;
   }
   return { drop, entries: [...entries.values()], answered, bytes: cells.bytes };
 }
@@ -137,8 +137,7 @@ function findDotUnderOtherKey(
   bucket: BucketState,
   item: ListedEntry,
 ): Entry | undefined {
-  for (const row of view.dots(bucket.name, item.writerId, item.seq, item.seq, 'rising')) {
-    return findByDot(cells.get(row.key), item);
-  }
-  return undefined;
+  const [row] = view.dots(bucket.name, item.writerId, item.seq, item.seq, 'rising');
+  if (!row) return undefined;
+  return findByDot(cells.get(row.key), item);
 }

@@ -24,7 +24,7 @@ export interface RepairSession extends ActiveSync {
    * The local version vector at the start of the pass, plus the write ids of the entries received during the
    * pass.
    */
-  readonly known: VersionVector;
+  readonly localVector: VersionVector;
   /** The remote vector and GC watermark at the start of the pass. Set by the first response. */
   start: RepairStart | undefined;
   /** A repeated pass keeps the `start` of the first. With a newer one, steady writes would disturb every pass. */
@@ -41,6 +41,6 @@ export interface RepairSession extends ActiveSync {
 }
 
 /** A session that has received its first response. */
-export type StartedSession = RepairSession & { readonly start: NonNullable<RepairSession['start']> };
+export type StartedRepair = RepairSession & { readonly start: NonNullable<RepairSession['start']> };
 
-export const hasStarted = (session: RepairSession): session is StartedSession => session.start !== undefined;
+export const hasStarted = (repair: RepairSession): repair is StartedRepair => repair.start !== undefined;

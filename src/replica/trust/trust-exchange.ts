@@ -16,8 +16,8 @@ const INTERVAL_MS = 20;
  * Exchanges trust records on the links that have a peer with the role `member` at either end. Such links do
  * not share the trust bucket, because a `member` could fill it, or make its vector cover a withheld eviction.
  */
-export class MemberExchange implements Component {
-  readonly name = 'member-exchange';
+export class TrustExchange implements Component {
+  readonly name = 'trust-exchange';
   readonly #core: ReplicaCore;
   readonly #trustStore: TrustStore;
   /** The records in the order in which they are sent, and their ids. */
@@ -32,17 +32,19 @@ export class MemberExchange implements Component {
     trust: (_turn, { identity }, { records }) => {
       const store = this.#trustStore;
       const role = identity && getAccess(store.state, identity)?.role;
+      if (!role) return;
       if (role === 'admin') {
         for (const json of records) store.add(json);
-      } else if (role && !addRecordsFromMember(store, records)) {
-        throw new MalformedMessage('a trust record has an invalid signature');
+        return;
       }
+      const areValid = addRecordsFromMember(store, records);
+      if (!areValid) throw new MalformedMessage('a trust record has an invalid signature');
     },
   };
 
   readonly on: EventListeners = {
     linked: (turn, { link }) => this.#send(turn, [link]),
-    unlinked: (_turn, { link }) => void this.#sent.delete(link),
+    unlinked: (_turn, { link }) => this.#sent.delete(link),
     trustChanged: (turn) => this.#send(turn, this.#core.links.values()),
   };
 
@@ -56,7 +58,9 @@ export class MemberExchange implements Component {
     for (const link of links) {
       const { identity, hello, closing } = link;
       if (!identity || !hello || closing) continue;
-      if (!this.#sent.has(link) && !state.isRestricted && state.getRole(identity.key) !== 'member') continue;
+      const hasRestrictedEnd = state.isRestricted || state.getRole(identity.key) === 'member';
+      // An exchange that has started continues even if a role changes.
+      if (!hasRestrictedEnd && !this.#sent.has(link)) continue;
       this.#fillOutbox();
       const from = this.#sent.get(link) ?? 0;
       const records = this.#listBatch(from);

@@ -11,27 +11,29 @@ import type { Hello } from '../../protocol/messages.js';
 import type { ReplicaCore } from './replica-core.js';
 
 /** Whether the link is authenticated, and the remote peer is not an admin. */
-export function isRestricted({ options: { trustStore } }: ReplicaCore, { identity }: Link): boolean {
-  return (
-    trustStore !== undefined &&
-    identity !== undefined &&
-    getAccess(trustStore.state, identity)?.role !== 'admin'
-  );
+export function isRestricted({ options }: ReplicaCore, { identity }: Link): boolean {
+  if (!options.trustStore || !identity) return false;
+  const access = getAccess(options.trustStore.state, identity);
+  return access?.role !== 'admin';
 }
 
 /** Whether a `member` claims the peer id of another key. */
 export function usesForeignId(core: ReplicaCore, link: Link, { peer }: Hello): boolean {
   const { trustStore } = core.options;
   if (!trustStore || !isRestricted(core, link)) return false;
-  // A peer that has renewed its key keeps its id.
-  const isOther = (key: string | undefined): boolean =>
-    key !== undefined && key !== link.identity?.key && !trustStore.state.isEvicted(key);
+  const isForeignKey = (key: string | undefined): boolean => {
+    if (key === undefined || key === link.identity?.key) return false;
+    // A peer that has renewed its key keeps its id.
+    return !trustStore.state.isEvicted(key);
+  };
   const owner = peer === core.self.peer ? trustStore.self : trustStore.state.findKey(peer);
-  if (owner !== undefined) return isOther(owner);
+  if (owner !== undefined) return isForeignKey(owner);
   // The id is not declared yet, or is disputed. The first link keeps it.
-  return [...core.links.values()].some(
-    (other) => other !== link && !other.closing && other.hello?.peer === peer && isOther(other.identity?.key),
-  );
+  for (const existing of core.links.values()) {
+    if (existing === link || existing.closing) continue;
+    if (existing.hello?.peer === peer && isForeignKey(existing.identity?.key)) return true;
+  }
+  return false;
 }
 
 /** A `member` may report that another peer is down, which that peer can refute. It may evict only itself. */
@@ -46,9 +48,14 @@ export function limitStamps<V extends MemberVersion>(core: ReplicaCore, link: Li
  */
 export function acceptsAnnouncement(core: ReplicaCore, link: Link, record: MemberRecord): boolean {
   const state = core.options.trustStore?.state;
-  if (!state || !isRestricted(core, link) || isOwnRecord(core, link, record)) return true;
-  const role = state.getRole(state.findKey(record.peer) ?? '');
-  return !isEvicted(record) && (role === 'member' || (role === 'admin' && state.isRestricted));
+  if (!state || !isRestricted(core, link)) return true;
+  if (isOwnRecord(core, link, record)) return true;
+  if (isEvicted(record)) return false;
+  const key = state.findKey(record.peer);
+  if (key === undefined) return false;
+  const role = state.getRole(key);
+  if (role === 'admin') return state.isRestricted;
+  return role === 'member';
 }
 
 const isOwnRecord = ({ options }: ReplicaCore, { identity }: Link, { peer }: MemberVersion): boolean =>
