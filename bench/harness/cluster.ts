@@ -4,7 +4,7 @@ import type { ServerGroup } from '../systems/servers/server-process.js';
 import { startServers } from '../systems/servers/rivals.js';
 import { now } from './test-data.js';
 import type { ResourceUsage } from './peer-driver.js';
-import { ChildPeer } from './remote-peer.js';
+import { ChildPeer } from './child-peer.js';
 
 export interface BenchClusterOptions extends Pick<BenchPeerSettings, 'variant' | 'config' | 'beforeDir'> {
   /** An empty directory for the peers' data. */

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { printDiagnostic } from '../output.js';
 import { FORCED_EXIT_CODE, handleInterrupts } from '../shutdown.js';
-import { DemoProcess, type ProcessOptions } from './peer-process.js';
 import { pollUntil } from '../../src/contract/poll-until.js';
+import { DemoProcess, type ProcessOptions } from './demo-process.js';
 
 const POLL_MS = 50;
 
@@ -29,9 +29,9 @@ export class DemoCluster {
   }
 
   get folder(): string {
-    return resolve(
-      this.#dataFolder ?? (this.#temporaryFolder ??= mkdtempSync(join(tmpdir(), 'rumeur-demo-'))),
-    );
+    if (this.#dataFolder !== undefined) return resolve(this.#dataFolder);
+    this.#temporaryFolder ??= mkdtempSync(join(tmpdir(), 'rumeur-demo-'));
+    return resolve(this.#temporaryFolder);
   }
 
   /** A signal that is aborted when the demo starts to shut down. */
@@ -78,13 +78,16 @@ export class DemoCluster {
     // Also clean up on process exit, because the `finally` block below does not always run (for example, when
     // stdout is closed).
     process.once('exit', () => {
-      this.#kill(this.#temporaryFolder === undefined ? 'SIGTERM' : 'SIGKILL');
-      if (this.#temporaryFolder) {
-        rmSync(this.#temporaryFolder, { recursive: true, force: true, maxRetries: 5 });
+      if (this.#temporaryFolder === undefined) {
+        this.#kill('SIGTERM');
+        return;
       }
+      this.#kill('SIGKILL');
+      rmSync(this.#temporaryFolder, { recursive: true, force: true, maxRetries: 5 });
     });
     try {
-      await Promise.race([ended, scenario().then(() => ended)]);
+      await Promise.race([ended, scenario()]);
+      await ended;
       return this.#exitCode;
     } finally {
       this.#abort.abort();

@@ -1,12 +1,14 @@
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { DemoCluster } from './cluster.js';
-import { formatLogLine } from './peer-process.js';
+import { formatLogLine } from './demo-process.js';
 
 /**
  * Matches the log lines worth showing: leader changes, errors, and non-JSON lines such as a start-up failure.
  */
 const RELEVANT_LOG = /"(elected|stepped-down|leader-discovered)"|"level":[56]0|^[^{]/;
+/** For example `stop 1` or `kill node2`. */
+const TYPED_COMMAND = /^(stop|kill|start) +(?:node)?(\d)$/;
 const COMMANDS =
   'Type stop 1, kill 1 or start 1 here (or 2, or 3). Ctrl-C stops all nodes and removes their data.';
 
@@ -25,24 +27,27 @@ ${COMMANDS}
  * @returns the exit code
  */
 export function runLeaderScenario(cluster: DemoCluster, ports: readonly number[]): Promise<number> {
-  let elections = 0;
+  let hasShownInstructions = false;
   const nodes = ports.map((port, i) => {
     const name = `node${i + 1}`;
     const log = (text: string): void => console.log(`${name} | ${text}`);
+    const seedPorts = ports.filter((seedPort) => seedPort !== port);
     const node = cluster.add(name, {
       args: ['start'],
       env: {
         ...process.env,
         NODE_ID: name,
         PORT: String(port),
-        PEERS: ports.flatMap((other) => (other === port ? [] : `127.0.0.1:${other}`)).join(),
+        PEERS: seedPorts.map((seedPort) => `127.0.0.1:${seedPort}`).join(),
         RUMEUR_BUCKETS: '{"default":{"policy":"leader"}}',
         RUMEUR_DATA_DIR: join(cluster.folder, name),
       },
       onOutput: () => log(`running on port ${port}, pid ${node.child?.pid}`),
       onLog(line) {
         if (RELEVANT_LOG.test(line)) log(formatLogLine(line));
-        if (line.includes('"elected"') && ++elections === 1) console.log(formatInstructions(ports));
+        if (hasShownInstructions || !line.includes('"elected"')) return;
+        hasShownInstructions = true;
+        console.log(formatInstructions(ports));
       },
       onExit({ code }) {
         log('stopped');
@@ -54,10 +59,11 @@ export function runLeaderScenario(cluster: DemoCluster, ports: readonly number[]
   return cluster.run(async () => {
     for (const node of nodes) void node.start();
     for await (const line of createInterface({ input: process.stdin, signal: cluster.signal })) {
-      const [, command, number] = /^(stop|kill|start) +(?:node)?(\d)$/.exec(line.trim()) ?? [];
+      const [, command, number] = TYPED_COMMAND.exec(line.trim()) ?? [];
       const node = nodes[Number(number) - 1];
       if (!node) console.log(COMMANDS);
-      else if (command !== 'start') await node.stop(command === 'kill' ? 'SIGKILL' : 'SIGTERM');
+      else if (command === 'stop') await node.stop('SIGTERM');
+      else if (command === 'kill') await node.stop('SIGKILL');
       else if (node.isRunning) console.log(`${node.name} | already running`);
       else void node.start();
     }

@@ -1,127 +1,112 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { join } from 'node:path';
+/**
+ * The launcher of peer processes, which the demo, the tests and the benchmarks share. It starts one process,
+ * reads its output and reports its end. A restart is a new `PeerProcess`.
+ */
+import { type ChildProcess, type SerializationType, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { pc } from '../format/colors.js';
-import { PACKAGE_ROOT } from '../target-peer.js';
 
-/** How long `stop` waits before it sends SIGKILL. A peer normally closes within two seconds. */
-const STOP_TIMEOUT_MS = 5000;
+/** What `start` prints when the peer listens: `ready <name> <url> <peer id>`. */
+const READY_LINE = /^ready .+ (\S+) (\S+)$/;
+
+export interface ReadyPeer {
+  readonly url: string;
+  readonly id: string;
+}
 
 export interface ProcessExit {
   /** `null` if a signal killed the process. */
   readonly code: number | null;
-  /**
-   * How the process ended, such as `was killed by SIGKILL`. Messages print this text after the peer's name.
-   */
+  readonly signal: NodeJS.Signals | null;
+  /** How the process ended, such as `was killed by SIGKILL`. Messages print this after the peer's name. */
   readonly description: string;
 }
 
-export interface ProcessOptions {
-  /** The script to run, relative to the package root. Default: `cli.js`. */
-  readonly program?: string;
-  readonly args: readonly string[];
-  readonly env?: NodeJS.ProcessEnv;
-  /** Whether to open an IPC channel to the process. */
-  readonly ipc?: boolean;
+export interface PeerProcessOptions {
+  /** The command that runs Node.js, with any wrapper such as strace. Default: the running binary. */
+  readonly command?: readonly string[];
+  /** Default: the environment of this process. */
+  readonly env?: NodeJS.ProcessEnv | undefined;
+  /** Opens an IPC channel with this serialization. */
+  readonly ipc?: SerializationType | undefined;
+  /** Default: `ignore`. */
+  readonly stdin?: 'ignore' | 'pipe';
+  /** A number is a file descriptor. The caller must read a pipe. Default: `inherit`. */
+  readonly stderr?: 'inherit' | 'pipe' | number;
   /** Receives each line of stdout. */
   readonly onOutput?: (line: string) => void;
-  /** Receives each line of stderr, and spawn errors. */
-  readonly onLog: (line: string) => void;
-  /**
-   * Called when the process has exited, after its last line of output. `isExpected` is true if the exit
-   * followed a call to `stop` or an abort of `signal`.
-   */
-  readonly onExit: (exit: ProcessExit, isExpected: boolean) => void;
-  /** After this signal has aborted, `start` throws. */
-  readonly signal?: AbortSignal;
 }
 
-/** Runs a peer in a child process. The peer can be stopped and started again. */
-export class DemoProcess {
-  readonly name: string;
-  readonly #options: ProcessOptions;
-  #child: ChildProcess | undefined;
-  #exited: Promise<ProcessExit> | undefined;
-  #isRunning = false;
+/** A Node.js process that runs a peer. Its promises never reject. */
+export class PeerProcess {
+  readonly child: ChildProcess;
+  /** The first line of stdout, or `undefined` if the process ends without one. */
+  readonly firstLine: Promise<string | undefined>;
+  /** Resolves when the process has ended, or has failed to start. */
+  readonly exited: Promise<ProcessExit>;
+  /** Like `exited`, but also waits for the last output. */
+  readonly closed: Promise<ProcessExit>;
+  #isStopRequested = false;
 
-  constructor(name: string, options: ProcessOptions) {
-    this.name = name;
-    this.#options = options;
-  }
-
-  /** The most recently started child process. */
-  get child(): ChildProcess | undefined {
-    return this.#child;
-  }
-
-  /** True from the call to `start` until `stop` is called or the process exits. */
-  get isRunning(): boolean {
-    return this.#isRunning;
-  }
-
-  /**
-   * Starts the process. Resolves with the URL and id that the process prints in its "ready" line. Resolves
-   * with `undefined` if the process exits before printing that line.
-   */
-  start(): Promise<{ url: string; id: string } | undefined> {
-    const { program = 'cli.js', args, env, ipc, onOutput, onLog, onExit, signal } = this.#options;
-    signal?.throwIfAborted();
-    const child = spawn(process.execPath, [join(PACKAGE_ROOT, program), ...args], {
+  /** @param args the options of Node.js, the script, and the script's arguments */
+  constructor(args: readonly string[], options: PeerProcessOptions = {}) {
+    const { command = [], env, ipc, stdin = 'ignore', stderr = 'inherit', onOutput } = options;
+    const [program = process.execPath, ...leadingArgs] = command;
+    const channel = ipc ? 'ipc' : 'ignore';
+    const child = spawn(program, [...leadingArgs, ...args], {
       env,
-      stdio: ['ignore', 'pipe', 'pipe', ipc ? 'ipc' : 'ignore'],
+      stdio: [stdin, 'pipe', stderr, channel],
+      serialization: ipc,
     });
-    if (child.stderr) createInterface({ input: child.stderr }).on('line', onLog);
-    child.on('error', ({ message }) => onLog(message));
-    this.#child = child;
-    this.#isRunning = true;
-    this.#exited = new Promise((resolve) =>
-      child.once('close', (code, killedBy) => {
-        const description = killedBy === null ? `exited with code ${code}` : `was killed by ${killedBy}`;
-        const isExpected = !this.#isRunning || signal?.aborted === true;
-        this.#isRunning = false;
-        onExit({ code, description }, isExpected);
-        resolve({ code, description });
-      }),
-    );
-    return new Promise((resolve) => {
+    this.child = child;
+    this.exited = waitForExit(child);
+    this.closed = new Promise((resolve) => child.once('close', () => resolve(this.exited)));
+    this.firstLine = new Promise((resolve) => {
       child.once('close', () => resolve(undefined));
       if (!child.stdout) return;
-      createInterface({ input: child.stdout }).on('line', (line) => {
-        onOutput?.(line);
-        const [, url, id] = /^ready \S+ (\S+) (\S+)$/.exec(line) ?? [];
-        if (url !== undefined && id !== undefined) resolve({ url, id });
-      });
+      const lines = createInterface({ input: child.stdout });
+      lines.once('line', resolve);
+      if (onOutput) lines.on('line', onOutput);
     });
   }
 
-  /**
-   * Sends the signal, followed by SIGKILL if the process is still running after five seconds. Resolves with
-   * `undefined` if the peer was never started.
-   */
-  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<ProcessExit | undefined> {
-    const timer = setTimeout(() => this.#child?.kill('SIGKILL'), STOP_TIMEOUT_MS);
-    this.#isRunning = false;
-    this.#child?.kill(signal);
-    const exit = await this.#exited;
-    clearTimeout(timer);
-    return exit;
+  get hasExited(): boolean {
+    return this.child.exitCode !== null || this.child.signalCode !== null;
+  }
+
+  get isStopRequested(): boolean {
+    return this.#isStopRequested;
+  }
+
+  /** Passes the text of a piped stderr to the listener. */
+  readStderr(listener: (text: string) => void): void {
+    this.child.stderr?.setEncoding('utf8').on('data', listener);
+  }
+
+  /** Sends the signal if the process is running, and waits until it has ended. */
+  stop(signal: NodeJS.Signals): Promise<ProcessExit> {
+    this.#isStopRequested = true;
+    this.child.kill(signal);
+    return this.exited;
   }
 }
 
-const LEVELS: Readonly<Record<number, string>> = {
-  40: pc.yellow('WARN '),
-  50: pc.red('ERROR '),
-  60: pc.red('FATAL '),
-};
+function waitForExit(child: ChildProcess): Promise<ProcessExit> {
+  return new Promise((resolve) => {
+    child.once('exit', (code, signal) => {
+      const description = signal === null ? `exited with code ${code}` : `was killed by ${signal}`;
+      resolve({ code, signal, description });
+    });
+    child.on('error', ({ message }) => {
+      // A message to a dying process also causes an error. The `exit` event reports that case.
+      if (child.pid !== undefined) return;
+      resolve({ code: child.exitCode, signal: null, description: `could not start: ${message}` });
+    });
+  });
+}
 
-/** Reduces a JSON log line to its level and message. Returns any other line unchanged. */
-export function formatLogLine(line: string): string {
-  let entry: unknown;
-  try {
-    entry = JSON.parse(line);
-  } catch {
-    return line;
-  }
-  if (typeof entry !== 'object' || entry === null || !('msg' in entry) || !('level' in entry)) return line;
-  return `${LEVELS[Number(entry.level)] ?? ''}${String(entry.msg)}`;
+/** Returns `undefined` for any other line. */
+export function parseReadyLine(line: string): ReadyPeer | undefined {
+  const [, url, id] = READY_LINE.exec(line) ?? [];
+  if (url === undefined || id === undefined) return undefined;
+  return { url, id };
 }

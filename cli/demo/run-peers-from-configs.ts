@@ -5,8 +5,10 @@ import { formatError, printDiagnostic } from '../output.js';
 import { PROGRAM_NAME } from '../program-name.js';
 import { findConfig } from '../target-peer.js';
 import type { DemoCluster } from './cluster.js';
-import { formatLogLine } from './peer-process.js';
+import { formatLogLine } from './demo-process.js';
 
+const CONNECT_TIMEOUT_MS = 10_000;
+const FOLDER_OR_EXTENSION = /^.*[/\\]|\.json$/gi;
 const COLORS = [pc.cyan, pc.magenta, pc.yellow, pc.green, pc.blue, pc.red];
 
 /**
@@ -16,25 +18,27 @@ const COLORS = [pc.cyan, pc.magenta, pc.yellow, pc.green, pc.blue, pc.red];
  * @throws RumeurError `CONFIG_INVALID` if a config does not exist
  */
 export function runConfigs(cluster: DemoCluster, configs: readonly string[]): Promise<number> {
-  const names = configs.map((config) => config.replace(/^.*[/\\]|\.json$/gi, ''));
+  const names = configs.map((config) => config.replace(FOLDER_OR_EXTENSION, ''));
   const width = Math.max(...names.map((name) => name.length));
   const peers = configs.map((config, i) => {
     const name = names[i] ?? config;
-    const prefix = (COLORS[i % COLORS.length] ?? pc.cyan)(`${name.padEnd(width)} |`);
+    const color = COLORS[i % COLORS.length] ?? pc.cyan;
+    const prefix = color(`${name.padEnd(width)} |`);
     return cluster.add(name, {
       args: [findConfig(config), 'start'],
       onOutput: (line) => console.log(`${prefix} ${line}`),
       onLog: (line) => console.log(`${prefix} ${formatLogLine(line)}`),
       onExit: ({ code, description }) =>
-        cluster.end(code === 0 ? 0 : 1, `${name} ${description}; stopping the others`),
+        cluster.end(code === 0 ? 0 : 1, `${name} ${description}; stopping the otherIds`),
     });
   });
   return cluster.run(async () => {
-    const ready = (await Promise.all(peers.map((peer) => peer.start()))).filter((peer) => peer !== undefined);
+    const started = await Promise.all(peers.map((peer) => peer.start()));
+    const ready = started.filter((peer) => peer !== undefined);
     try {
       for (const { url, id } of ready) {
-        const others = ready.map((other) => other.id).filter((other) => other !== id);
-        await waitForLinks(cluster, url, others);
+        const otherIds = ready.filter((peer) => peer.id !== id).map((peer) => peer.id);
+        await waitForLinks(cluster, url, otherIds);
       }
       if (!cluster.signal.aborted) console.log(formatInstructions(names));
     } catch (error) {
@@ -44,11 +48,11 @@ export function runConfigs(cluster: DemoCluster, configs: readonly string[]): Pr
 }
 
 async function waitForLinks(cluster: DemoCluster, url: string, ids: readonly string[]): Promise<void> {
-  const client = await openConnection(url, 10_000);
+  const client = await openConnection(url, CONNECT_TIMEOUT_MS);
   try {
     await cluster.waitUntil(async () => {
-      const { value: known } = await client.call('getPeers', {});
-      return ids.every((id) => known.some((peer) => peer.id === id && peer.state === 'connected'));
+      const { value: peers } = await client.call('getPeers', {});
+      return ids.every((id) => peers.some((peer) => peer.id === id && peer.state === 'connected'));
     });
   } finally {
     client.close();

@@ -1,4 +1,5 @@
-import { DemoProcess, type ProcessExit } from '../../cli/demo/peer-process.js';
+import { DemoProcess } from '../../cli/demo/demo-process.js';
+import type { ProcessExit } from '../../cli/demo/peer-process.js';
 
 export interface Demo {
   /** The URLs of peer1, peer2 and so on. */

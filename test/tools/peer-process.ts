@@ -1,11 +1,12 @@
 import { Worker } from 'node:worker_threads';
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Socket } from 'socket.io-client';
+import { parseReadyLine, PeerProcess } from '../../cli/demo/peer-process.js';
 import type { ConfigInput, PeerInfo, Status } from '../../src/index.js';
 import { eventually } from './eventually.js';
 import { connect, type Ack, call, callForValue } from './socket-client.js';
@@ -34,8 +35,8 @@ interface CliOptions {
 
 /** Runs one CLI command until it exits or `signal` kills it. */
 export function cli(args: readonly string[], options: CliOptions = {}): Promise<CliResult> {
-  const isPlain = options.cwd === undefined && options.signal === undefined && NODE === process.execPath;
-  return isPlain ? runInThread(args, options) : runInProcess(args, options);
+  const canUseThread = options.cwd === undefined && options.signal === undefined && NODE === process.execPath;
+  return canUseThread ? runInThread(args, options) : runInProcess(args, options);
 }
 
 /** Idle CLI threads, each with the timer that terminates it. */
@@ -44,8 +45,9 @@ const IDLE_MS = 1000;
 
 /** Runs the CLI in a reused worker thread, because loading the CLI takes longer than most commands. */
 async function runInThread(args: readonly string[], { input = '', env }: CliOptions): Promise<CliResult> {
-  const [thread, end] = [...idleThreads][0] ?? [newThread()];
-  clearTimeout(end);
+  const [idleThread] = idleThreads.keys();
+  const thread = idleThread ?? newThread();
+  clearTimeout(idleThreads.get(thread));
   idleThreads.delete(thread);
   const response = once(thread, 'message') as Promise<[CliResult]>;
   thread.postMessage({ args, env, input });
@@ -71,7 +73,8 @@ function runInProcess(args: readonly string[], options: CliOptions): Promise<Cli
       [CLI, ...args],
       { cwd: options.cwd, env, maxBuffer: 2 ** 28, signal: options.signal, killSignal: 'SIGKILL' },
       (error, stdout, stderr) => {
-        const code = error ? (typeof error.code === 'number' ? error.code : -1) : 0;
+        const failureCode = typeof error?.code === 'number' ? error.code : -1;
+        const code = error ? failureCode : 0;
         const settle = (): void => resolve({ code, stdout, stderr });
         // When a process is killed, this callback runs before the process has exited. Wait for the exit.
         if (child.exitCode === null && child.signalCode === null) child.once('exit', settle);
@@ -119,13 +122,10 @@ export class Cluster {
     return eventually(
       'all peers hold the same state',
       async () => {
-        const buckets = await Promise.all(
-          running.map(async (peer) => (await peer.status()).buckets['default']),
-        );
-        const states = new Set(
-          buckets.map((bucket) => JSON.stringify([bucket?.hash, sorted(bucket?.vector ?? {})])),
-        );
-        return states.size === 1 ? (buckets[0]?.hash ?? '') : '';
+        const statuses = await Promise.all(running.map((peer) => peer.status()));
+        const states = new Set(statuses.map(formatDefaultBucket));
+        if (states.size !== 1) return '';
+        return statuses[0]?.buckets['default']?.hash ?? '';
       },
       { withinMs },
     );
@@ -137,8 +137,12 @@ export class Cluster {
   }
 }
 
-const sorted = (vector: Record<string, string>): [string, string][] =>
-  Object.entries(vector).sort(([a], [b]) => (a < b ? -1 : 1));
+/** Returns a text that is equal for peers with the same state hash and version vector. */
+function formatDefaultBucket({ buckets }: Status): string {
+  const { hash, vector = {} } = buckets['default'] ?? {};
+  const rows = Object.entries(vector).sort(([a], [b]) => (a < b ? -1 : 1));
+  return JSON.stringify({ hash, rows });
+}
 
 /** A peer in a child process: `node cli.js <config> start`. */
 export class TestPeer {
@@ -163,7 +167,7 @@ export class TestPeer {
    * Whether the peer reads its configuration from `env` alone. If so, only CLI commands use the config file.
    */
   isConfiguredByEnv = false;
-  #child: ChildProcess | undefined;
+  #process: PeerProcess | undefined;
   #socket: Socket | undefined;
 
   constructor(name: string, config: string, folder: string) {
@@ -173,51 +177,44 @@ export class TestPeer {
   }
 
   get running(): boolean {
-    return this.#child !== undefined;
+    return this.#process !== undefined && !this.#process.hasExited;
   }
 
   get pid(): number | undefined {
-    return this.#child?.pid;
+    return this.running ? this.#process?.child.pid : undefined;
   }
 
   async start(): Promise<void> {
-    const env = { ...process.env, ...this.env };
-    const program =
-      this.program === undefined
-        ? [this.build, ...(this.isConfiguredByEnv ? [] : [this.config]), 'start']
-        : [this.program, this.config];
-    const words = [...this.launcher, NODE, ...this.flags, ...program];
-    const child = spawn(words[0] ?? NODE, words.slice(1), { env, stdio: ['ignore', 'pipe', 'pipe'] });
-    this.#child = child;
-    child.stderr.setEncoding('utf8').on('data', (text: string) => (this.log += text));
-    const ready = await new Promise<string>((resolve, reject) => {
-      let out = '';
-      child.stdout.setEncoding('utf8').on('data', (text: string) => {
-        out += text;
-        if (out.includes('\n')) resolve(out);
-      });
-      child.once('error', reject);
-      child.once('exit', (code, signal) => {
-        if (this.#child === child) this.#child = undefined;
-        reject(new Error(`${this.name} ended with ${String(code ?? signal)}: ${this.log}`));
-      });
+    const started = new PeerProcess(this.#listArguments(), {
+      command: [...this.launcher, NODE, ...this.flags],
+      env: { ...process.env, ...this.env },
+      stderr: 'pipe',
     });
-    const [word, , url = '', id = ''] = ready.trim().split(' ');
-    if (word !== 'ready') throw new Error(`${this.name} printed ${JSON.stringify(ready)}`);
-    this.url = url;
-    this.id = id;
+    this.#process = started;
+    started.readStderr((text) => (this.log += text));
+    const line = await started.firstLine;
+    if (line === undefined) {
+      const { description } = await started.closed;
+      throw new Error(`${this.name} ${description}: ${this.log}`);
+    }
+    const ready = parseReadyLine(line);
+    if (!ready) throw new Error(`${this.name} printed ${JSON.stringify(line)}`);
+    this.url = ready.url;
+    this.id = ready.id;
+  }
+
+  #listArguments(): string[] {
+    if (this.program !== undefined) return [this.program, this.config];
+    if (this.isConfiguredByEnv) return [this.build, 'start'];
+    return [this.build, this.config, 'start'];
   }
 
   /** Sends a signal and waits for the process to exit. Returns the exit code, or `null` if it was killed. */
   async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<number | null> {
-    const child = this.#child;
     this.#socket?.disconnect();
     this.#socket = undefined;
-    if (!child) return null;
-    const exited = once(child, 'exit');
-    child.kill(signal);
-    const [code] = (await exited) as [number | null];
-    this.#child = undefined;
+    if (!this.#process || this.#process.hasExited) return null;
+    const { code } = await this.#process.stop(signal);
     return code;
   }
 

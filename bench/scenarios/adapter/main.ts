@@ -3,14 +3,16 @@
  * four processes. The first server broadcasts, and each of the other two has one WebSocket client. More clients
  * would measure Socket.IO's own fan-out, which is the same for every adapter.
  */
-import { type ChildProcess, fork } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { io, type Socket } from 'socket.io-client';
+import { PeerProcess } from '../../../cli/demo/peer-process.js';
 import { eventually } from '../../../test/tools/eventually.js';
 import { parsePositive } from '../../../test/tools/parse-positive.js';
 import { BackgroundLoad, describeMachine } from '../../harness/machine-info.js';
@@ -19,6 +21,7 @@ import { getServerVersion, locateServer } from '../../systems/servers/rivals.js'
 import { formatNumber, formatSummary, median, quantile, summarize } from '../../harness/stats.js';
 import type { Order, System } from './server.js';
 
+const SERVER_SCRIPT = fileURLToPath(new URL('server.js', import.meta.url));
 /** Each credit lets the sender emit this many broadcasts, and this many credits are outstanding. */
 const BATCH = 250;
 const CREDITS = 8;
@@ -108,7 +111,7 @@ async function runRound(system: System, folder: string): Promise<Round> {
   const clients: Socket[] = [];
   const start = (order: Order): Promise<{ port: number; address: string }> => {
     const execArgv = profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${join(profile, system)}`];
-    const child = fork(new URL('server.js', import.meta.url), { execArgv });
+    const { child } = new PeerProcess([...execArgv, SERVER_SCRIPT], { ipc: 'json' });
     children.unshift(child);
     return ask(child, order);
   };

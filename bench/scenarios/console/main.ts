@@ -1,12 +1,15 @@
-import { type ChildProcess, fork } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
+import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import type { Browser } from 'playwright-core';
+import { PeerProcess } from '../../../cli/demo/peer-process.js';
 import { launchChromium } from '../../../test/system/browser/chromium.js';
 import { parsePositive } from '../../../test/tools/parse-positive.js';
 import { describeMachine } from '../../harness/machine-info.js';
 import { quantile, formatNumber, formatSummary, summarize } from '../../harness/stats.js';
 
+const CLUSTER_SCRIPT = fileURLToPath(new URL('cluster.js', import.meta.url));
 const LOADS = 7;
 const ROWS = 6;
 
@@ -25,13 +28,13 @@ async function withCluster<T>(
   writes: number,
   use: (url: string, child: ChildProcess) => Promise<T>,
 ): Promise<T> {
-  const child = fork(new URL('cluster.js', import.meta.url), [count, writes].map(String), {
-    execArgv: ['--expose-gc'],
-  });
+  const args = ['--expose-gc', CLUSTER_SCRIPT, String(count), String(writes)];
+  const cluster = new PeerProcess(args, { ipc: 'json' });
   try {
-    return await use(await nextMessage<string>(child), child);
+    const url = await nextMessage<string>(cluster.child);
+    return await use(url, cluster.child);
   } finally {
-    child.kill();
+    await cluster.stop('SIGTERM');
   }
 }
 

@@ -51,7 +51,9 @@ export class PlaygroundController {
   open(): Promise<void> {
     // Make fault requests wait until start-up has finished, because a browser tab left open from the previous
     // demo may already be sending them.
-    return (this.#faultQueue = this.#open());
+    const opened = this.#open();
+    this.#faultQueue = opened;
+    return opened;
   }
 
   async #open(): Promise<void> {
@@ -63,14 +65,19 @@ export class PlaygroundController {
   }
 
   async #isReady(): Promise<boolean> {
-    const all = (await this.#gather([])).reports.map((text) => (JSON.parse(text) as NodeSummary).status);
-    const views = all.map(({ buckets }) => buckets[LEADER_BUCKET]?.leadership);
-    const ends = all.flatMap(({ links }) => [...new Set(links.map(({ peer }) => peer))]);
-    return (
-      ends.length === 2 * this.#links.length &&
-      views.some((view) => view?.role === 'leader') &&
-      views.every((view) => view !== undefined && view.commitIndex > 0)
-    );
+    const { reports } = await this.#gather([]);
+    const statuses = reports.map((text) => (JSON.parse(text) as NodeSummary).status);
+    let linkEnds = 0;
+    for (const { links } of statuses) {
+      const neighbours = new Set(links.map(({ peer }) => peer));
+      linkEnds += neighbours.size;
+    }
+    // Both ends must report each link.
+    if (linkEnds !== 2 * this.#links.length) return false;
+    const views = statuses.map(({ buckets }) => buckets[LEADER_BUCKET]?.leadership);
+    const hasLeader = views.some((view) => view?.role === 'leader');
+    const haveAllCommitted = views.every((view) => view !== undefined && view.commitIndex > 0);
+    return hasLeader && haveAllCommitted;
   }
 
   get #topology(): DemoTopology {
@@ -99,11 +106,17 @@ export class PlaygroundController {
   async #apply(fault: Fault, receiver: string, respondEarly: () => void): Promise<void> {
     if (this.#cluster.signal.aborted) throw new RumeurError('PEER_UNREACHABLE', 'the demo is ending');
     if (fault.do === 'slow') return this.#setDelays(fault.links, { delayMs: fault.delayMs });
-    if (!('peer' in fault)) return this.#setDelays(fault.links, fault.do === 'cut' ? { cut: true } : HEALTHY);
+    if (!('peer' in fault)) {
+      const change = fault.do === 'cut' ? { cut: true } : HEALTHY;
+      return this.#setDelays(fault.links, change);
+    }
     const peer = this.#findPeer(fault.peer);
-    const isNoOp = (fault.do === 'start') === (peer.state === 'running');
-    if (isNoOp) return;
-    if (fault.do === 'start') return this.#start(peer);
+    const isRunning = peer.state === 'running';
+    if (fault.do === 'start') {
+      if (!isRunning) await this.#start(peer);
+      return;
+    }
+    if (!isRunning) return;
     if (this.#running.length === 1) {
       throw new RumeurError(
         'ARGUMENT_INVALID',
@@ -142,23 +155,24 @@ export class PlaygroundController {
   }
 
   #findPeer(name: string): ManagedPeer {
-    const peer = this.peers.find((one) => one.name === name);
+    const peer = this.peers.find((candidate) => candidate.name === name);
     if (peer) return peer;
     throw new RumeurError('NOT_FOUND', `this demo has no peer ${JSON.stringify(name)}`, {
-      hint: `its peers are ${this.peers.map((one) => one.name).join(', ')}`,
+      hint: `its peers are ${this.peers.map((candidate) => candidate.name).join(', ')}`,
     });
   }
 
   #findLink(pair: LinkEnds): DemoLink {
-    const one = this.#findPeer(pair[0]).name;
-    const other = this.#findPeer(pair[1]).name;
-    const own = this.#links.filter(({ ends }) => ends.includes(one));
-    const link = own.find(({ ends }) => isSameLink(ends, pair));
+    const from = this.#findPeer(pair[0]).name;
+    const to = this.#findPeer(pair[1]).name;
+    const ownLinks = this.#links.filter(({ ends }) => ends.includes(from));
+    const link = ownLinks.find(({ ends }) => isSameLink(ends, pair));
     if (link) return link;
-    throw new RumeurError('NOT_FOUND', `there is no link between ${one} and ${other}`, {
-      hint: `${one} has links to ${own.map(({ ends }) => getOtherEnd(ends, one)).join(', ') || 'no peer'}`,
+    const neighbours = ownLinks.map(({ ends }) => getOtherEnd(ends, from));
+    throw new RumeurError('NOT_FOUND', `there is no link between ${from} and ${to}`, {
+      hint: `${from} has links to ${neighbours.join(', ') || 'no peer'}`,
     });
   }
 }
 
-const getOtherEnd = ([one, other]: LinkEnds, name: string): string => (one === name ? other : one);
+const getOtherEnd = ([a, b]: LinkEnds, name: string): string => (a === name ? b : a);

@@ -20,7 +20,8 @@ export class LinkFaults {
   }
 
   wrapTransport(open: TransportFactory, events: TransportEvents): Transport {
-    return (this.#transport = new FaultyTransport(open, events, (url) => this.#delays[url]));
+    this.#transport = new FaultyTransport(open, events, (url) => this.#delays[url]);
+    return this.#transport;
   }
 }
 
@@ -121,7 +122,10 @@ export class DelayLine {
   #timer: NodeJS.Timeout | undefined;
 
   after(delayMs: number, action: () => void): void {
-    if (delayMs === 0 && this.#waiting.length === 0) return action();
+    if (delayMs === 0 && this.#waiting.length === 0) {
+      action();
+      return;
+    }
     this.#waiting.push({ dueAt: performance.now() + delayMs, action });
     if (this.#waiting.length === 1) this.#runUntil(performance.now());
   }

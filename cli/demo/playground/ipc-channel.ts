@@ -43,14 +43,14 @@ interface Port extends Pick<EventEmitter, 'on'> {
 /** Bidirectional RPC between a process and its child. */
 export class IpcChannel<Local extends Calls<Local>, Remote extends Calls<Remote>> {
   readonly #port: Port;
-  readonly #other: string;
+  readonly #remoteName: string;
   readonly #pending = new Map<number, (response: Pick<IpcResponse, 'value' | 'error'>) => void>();
   #lastId = 0;
 
-  /** @param other the name that error messages use for the remote process */
-  constructor(port: Port, other: string, handlers: Local) {
+  /** @param remoteName the name that error messages use for the remote process */
+  constructor(port: Port, remoteName: string, handlers: Local) {
     this.#port = port;
-    this.#other = other;
+    this.#remoteName = remoteName;
     port.on('message', (message: IpcRequest | IpcResponse) => {
       if ('name' in message) void this.#respond(message, handlers);
       else this.#pending.get(message.id)?.(message);
@@ -70,7 +70,7 @@ export class IpcChannel<Local extends Calls<Local>, Remote extends Calls<Remote>
   ): Promise<Awaited<ReturnType<Remote[Name]>>> {
     const id = ++this.#lastId;
     return new Promise((resolve, reject) => {
-      const message = `${this.#other} did not respond within ${timeoutMs} ms`;
+      const message = `${this.#remoteName} did not respond within ${timeoutMs} ms`;
       const timer = setTimeout(
         () => this.#pending.get(id)?.({ error: { code: 'TIMEOUT', message } }),
         timeoutMs,
@@ -87,7 +87,8 @@ export class IpcChannel<Local extends Calls<Local>, Remote extends Calls<Remote>
 
   async #respond({ id, name, argument }: IpcRequest, handlers: Local): Promise<void> {
     try {
-      this.#send({ id, value: await handlers[name as keyof Local](argument as never) });
+      const value = await handlers[name as keyof Local](argument as never);
+      this.#send({ id, value });
     } catch (thrown) {
       this.#send({ id, error: toRumeurError(thrown).toBody() });
     }
@@ -101,7 +102,7 @@ export class IpcChannel<Local extends Calls<Local>, Remote extends Calls<Remote>
 
   #rejectPending(): void {
     for (const settle of this.#pending.values()) {
-      settle({ error: { code: 'PEER_UNREACHABLE', message: `${this.#other} has exited` } });
+      settle({ error: { code: 'PEER_UNREACHABLE', message: `${this.#remoteName} has exited` } });
     }
   }
 }

@@ -4,7 +4,7 @@ import { toRumeurError } from '../../../src/model/base/errors.js';
 import type { TracedWrite } from '../../../src/protocol/messages.js';
 import { printDiagnostic } from '../../output.js';
 import type { DemoCluster } from '../cluster.js';
-import { formatLogLine, type DemoProcess } from '../peer-process.js';
+import { formatLogLine, type DemoProcess } from '../demo-process.js';
 import { type ControllerCalls, IpcChannel, type PeerCalls, START_TIMEOUT_MS } from './ipc-channel.js';
 import type { PeerPlan } from './topology.js';
 import type { LinkDelays } from './faulty-transport.js';
@@ -35,7 +35,7 @@ export class ManagedPeer {
     this.#process = cluster.add(name, {
       program: 'dist/bin/playground-peer.js',
       args: [name],
-      ipc: true,
+      ipc: 'json',
       onLog(line) {
         // Hide `member-down` warnings. The user caused the outage on purpose, and every peer would report it.
         if (!line.includes('"event":"member-down"')) printDiagnostic(`${name} | ${formatLogLine(line)}`);

@@ -24,20 +24,23 @@ export function runPlayground(cluster: DemoCluster, options: PlaygroundOptions):
   const scenario = async (onError: (error: Error) => void): Promise<void> => {
     const basicPlan = buildPlan(options.ports, cluster.folder);
     const plan = options.hasOperations ? addOperations(basicPlan, cluster.folder) : basicPlan;
-    const controller = new PlaygroundController(cluster, plan, () =>
-      onError(
-        new RumeurError('PEER_UNREACHABLE', 'all peers of the demo have exited', {
-          hint: 'restart the demo',
-        }),
-      ),
-    );
+    const onAllExited = (): void => {
+      const hint = 'restart the demo';
+      onError(new RumeurError('PEER_UNREACHABLE', 'all peers of the demo have exited', { hint }));
+    };
+    const controller = new PlaygroundController(cluster, plan, onAllExited);
     await controller.open();
     const peers = controller.peers.map(({ name, url, pid }) => ({ name, url, pid }));
     const ready = { ready: true, url: peers[0]?.url, peers, data: cluster.folder };
     if (options.hasOperations && ready.url !== undefined) await writeEvents(cluster, ready.url);
     await print(options.json ? `${JSON.stringify(ready)}\n` : formatInstructions(ready.url, options));
   };
-  return cluster.run(() => new Promise((_resolve, reject) => void scenario(reject).catch(reject)));
+  // The playground has no end of its own, so this promise settles only if it fails.
+  const runUntilFailure = (): Promise<never> =>
+    new Promise((_resolve, reject) => {
+      scenario(reject).catch(reject);
+    });
+  return cluster.run(runUntilFailure);
 }
 
 function formatInstructions(
@@ -47,7 +50,9 @@ function formatInstructions(
   const operations = hasOperations
     ? 'The Network page shows the backups and the connector. For the shards, open Data, events, Placement.'
     : `To see shards, backups and a connector, run "${PROGRAM_NAME} demo --scenario operations" instead.`;
-  return `${ports.length === 1 ? 'One peer is' : `${ports.length} peers are`} running. Open
+  const subject = ports.length === 1 ? 'One peer is' : `${ports.length} peers are`;
+  const dataNote = dataFolder === undefined ? ' and removes its data' : `; its data stays in ${dataFolder}`;
+  return `${subject} running. Open
 
   ${pc.bold(url)}
 
@@ -58,6 +63,6 @@ or type in another terminal:
   ${PROGRAM_NAME} help fault
 
 ${operations}
-Ctrl-C ends the demo${dataFolder === undefined ? ' and removes its data' : `; its data stays in ${dataFolder}`}.
+Ctrl-C ends the demo${dataNote}.
 `;
 }

@@ -7,6 +7,8 @@ export const MAX_DEMO_PEERS = 12;
 export const LEADER_BUCKET = 'seats';
 const MAX_MESH_PEERS = 5;
 const VOTERS = 3;
+/** Short, so that a healed link comes back at once. */
+const DIAL_BACKOFF_MS = [100, 300] as const;
 
 export type LinkEnds = DemoLink['ends'];
 
@@ -31,26 +33,34 @@ export function buildLinks(count: number): LinkEnds[] {
   // The first and third peers are voters, so they need a direct link. For both peers, that link serves as
   // their shortcut across the ring. Exclude these two peers when assigning the remaining shortcuts.
   const others = indexes.filter((index) => index !== 0 && index !== VOTERS - 1);
-  const across = new Map(others.map((index, i) => [index, others[i + (others.length >> 1)]]));
-  const isLinked = (a: number, b: number): boolean =>
-    count <= MAX_MESH_PEERS || b < VOTERS || b - a === 1 || b - a === count - 1 || across.get(a) === b;
-  return indexes.flatMap((a) =>
-    indexes.filter((b) => a < b && isLinked(a, b)).map((b): LinkEnds => [formatName(a), formatName(b)]),
-  );
+  const halfway = Math.floor(others.length / 2);
+  const across = new Map(others.map((index, i) => [index, others[i + halfway]]));
+  const isMesh = count <= MAX_MESH_PEERS;
+  const links: LinkEnds[] = [];
+  for (let a = 0; a < count; a++) {
+    for (let b = a + 1; b < count; b++) {
+      const areVoters = b < VOTERS;
+      const areRingNeighbours = b - a === 1 || b - a === count - 1;
+      const isShortcut = across.get(a) === b;
+      if (isMesh || areVoters || areRingNeighbours || isShortcut) links.push([formatName(a), formatName(b)]);
+    }
+  }
+  return links;
 }
 
-export const isSameLink = ([one, other]: LinkEnds, [a, b]: LinkEnds): boolean =>
-  (one === a && other === b) || (one === b && other === a);
+export const isSameLink = ([from, to]: LinkEnds, [a, b]: LinkEnds): boolean =>
+  (from === a && to === b) || (from === b && to === a);
 
 export function buildPlan(ports: readonly number[], folder: string): PlaygroundPlan {
   const pairs = buildLinks(ports.length);
-  const all = ports.map((port, i) => ({ name: formatName(i), port, url: `http://127.0.0.1:${port}` }));
-  const voters = all.slice(0, all.length < VOTERS ? 1 : VOTERS).map(({ url }) => url);
-  const plans = all.map(({ name, port, url }): PeerPlan => {
-    const peers = all
-      .filter((other) => pairs.some((pair) => isSameLink(pair, [name, other.name])))
-      .map((other) => other.url);
-    const reachesVoters = voters.every((at) => at === url || peers.includes(at));
+  const addresses = ports.map((port, i) => ({ name: formatName(i), port, url: `http://127.0.0.1:${port}` }));
+  const voterCount = addresses.length < VOTERS ? 1 : VOTERS;
+  const voters = addresses.slice(0, voterCount).map(({ url }) => url);
+  const plans = addresses.map(({ name, port, url }): PeerPlan => {
+    const peers = addresses
+      .filter((remote) => pairs.some((pair) => isSameLink(pair, [name, remote.name])))
+      .map((remote) => remote.url);
+    const reachesVoters = voters.every((voter) => voter === url || peers.includes(voter));
     const config: ConfigInput = {
       name,
       port,
@@ -59,8 +69,8 @@ export function buildPlan(ports: readonly number[], folder: string): PlaygroundP
       cluster: 'rumeur-demo',
       // Use a separate folder for each cluster size. If a small demo reused the data of a larger one, it
       // would wait for members that no longer exist.
-      dataDir: join(folder, `demo-of-${all.length}`, name),
-      allowedOrigins: all.flatMap((one) => [one.url, `http://localhost:${one.port}`]),
+      dataDir: join(folder, `demo-of-${addresses.length}`, name),
+      allowedOrigins: addresses.flatMap((address) => [address.url, `http://localhost:${address.port}`]),
       buckets: {
         carts: { policy: 'siblings' },
         visits: { policy: 'counter' },
@@ -71,7 +81,7 @@ export function buildPlan(ports: readonly number[], folder: string): PlaygroundP
         // client to the leader instead of forwarding the write.
         [LEADER_BUCKET]: { policy: 'leader', ...(reachesVoters && { voters, forward: true }) },
       },
-      gossip: { discovery: false, dialBackoffMs: [100, 300] },
+      gossip: { discovery: false, dialBackoffMs: DIAL_BACKOFF_MS },
       // Limit the peer's table of known addresses to its configured neighbours. Without this limit, a peer
       // with no link to the leader would learn the leader's address, fail to dial it, and mark the leader as
       // down.

@@ -52,7 +52,7 @@ export class ProgressDisplay {
       this.#draw(peers);
     } else if (performance.now() - this.#lastLineAt >= LINE_EVERY_MS) {
       this.#lastLineAt = performance.now();
-      const parts = peers.map(({ name, keys, note }) => `${name} ${note === '' ? formatCount(keys) : note}`);
+      const parts = peers.map(({ name, keys, note }) => `${name} ${note || formatCount(keys)}`);
       process.stderr.write(`${parts.join(', ')} of ${formatCount(this.#total)} keys\n`);
     }
   }
@@ -63,8 +63,8 @@ export class ProgressDisplay {
     const options = { forceRedraw: true, hideCursor: true, gracefulExit: false };
     this.#multi ??= new MultiBar({ format: FORMAT, stream: process.stderr, ...options });
     for (const { name, keys, note } of peers) {
-      let bar = this.#bars.get(name);
-      if (!bar) this.#bars.set(name, (bar = this.#multi.create(this.#total, 0)));
+      const bar = this.#bars.get(name) ?? this.#multi.create(this.#total, 0);
+      this.#bars.set(name, bar);
       bar.update(Math.min(keys, this.#total), { name, keys: formatCount(keys), note });
     }
   }

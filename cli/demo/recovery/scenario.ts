@@ -10,13 +10,14 @@ import { DEFAULT_BUCKET } from '../../../src/model/base/ids.js';
 import { formatError } from '../../output.js';
 import { FORCED_EXIT_CODE } from '../../shutdown.js';
 import type { DemoCluster } from '../cluster.js';
-import type { DemoProcess } from '../peer-process.js';
+import type { DemoProcess } from '../demo-process.js';
 import { type DataSet, loadCities } from './cities-dataset.js';
 import { formatCount, ProgressDisplay } from './progress-display.js';
 import { type ConnectedPeer, SyncMonitor } from './sync-monitor.js';
 
 /** For each peer, the indexes of the seed peers that it dials at start-up. No peer uses peer4 as a seed. */
 const SEEDS = [[1, 2], [0, 2], [0, 1], [1]];
+const LATE_PEER_INDEX = 3;
 /** When peer3 is killed and when peer4 joins, as fractions of the import's progress. */
 const CRASH_AT = 0.4;
 const JOIN_AT = 0.6;
@@ -45,7 +46,8 @@ export async function runRecoveryScenario(cluster: DemoCluster, options: Recover
   const scenario = new RecoveryScenario(cluster, await loadCities(options.maxRecords), options);
   const onError = async (error: Error): Promise<void> => {
     await wait(EXIT_GRACE_MS);
-    cluster.end(1, `demo: ${error instanceof RumeurError ? formatError(error) : error.message}`);
+    const message = error instanceof RumeurError ? formatError(error) : error.message;
+    cluster.end(1, `demo: ${message}`);
   };
   return cluster.run(
     () => scenario.run().then(() => cluster.end(0), onError),
@@ -91,8 +93,14 @@ class RecoveryScenario {
     let joined: Promise<ConnectedPeer> | undefined;
     await this.#import(first, (written) => {
       // Ignore errors here. Both promises are awaited after the import, and their errors are reported then.
-      if (written >= CRASH_AT * entries.length) void (crashed ??= this.#crash(third, written)).catch(ignore);
-      if (written >= JOIN_AT * entries.length) void (joined ??= this.#join()).catch(ignore);
+      if (written >= CRASH_AT * entries.length) {
+        crashed ??= this.#crash(third, written);
+        crashed.catch(ignore);
+      }
+      if (written >= JOIN_AT * entries.length) {
+        joined ??= this.#join();
+        joined.catch(ignore);
+      }
     });
     await crashed;
     const fourth = await (joined ?? this.#join());
@@ -133,7 +141,8 @@ class RecoveryScenario {
     return this.#cluster.add(name, {
       args: [path, 'start'],
       onLog(line) {
-        if (log.push(`  ${line}`) > MAX_LOG_LINES) log.shift();
+        log.push(`  ${line}`);
+        if (log.length > MAX_LOG_LINES) log.shift();
       },
       onExit: ({ description }, isExpected) => {
         if (!isExpected) this.#cluster.end(1, [`demo: ${name} ${description}`, ...log].join('\n'));
@@ -157,7 +166,7 @@ class RecoveryScenario {
   }
 
   async #join(): Promise<ConnectedPeer> {
-    const peer = await this.#connect(this.#create(3));
+    const peer = await this.#connect(this.#create(LATE_PEER_INDEX));
     await this.#monitor.add(peer);
     this.#display.log(`peer4 joins at ${peer.url} with peer2 as its seed; no other config lists peer4`);
     return peer;

@@ -79,7 +79,7 @@ test(
 
     await peer.kill('SIGTERM');
     peer.flags = ['--max-old-space-size=64'];
-    await expect(peer.start()).rejects.toThrow(/ended with 4[^]*do not fit in a heap of 64 MB/);
+    await expect(peer.start()).rejects.toThrow(/exited with code 4[^]*do not fit in a heap of 64 MB/);
     peer.flags = ['--max-old-space-size=128'];
     await peer.start();
     expect(await countKeys(peer)).toBe(batches * BATCH);

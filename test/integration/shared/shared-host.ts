@@ -1,8 +1,9 @@
-import { type ChildProcess, fork } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { PeerProcess } from '../../../cli/demo/peer-process.js';
 import type { ConfigInput, Database, OpenSharedOptions } from '../../../src/index.js';
 import { openHandle } from '../../../src/node/shared/open-handle.js';
 import type { OwnerRecord } from '../../../src/node/shared/shared-directory.js';
@@ -41,9 +42,8 @@ export class SharedHost {
   }
 
   async startWorker(): Promise<ChildProcess> {
-    const worker = fork(join(ROOT, 'test/integration/shared/worker.mjs'), [JSON.stringify(this.config)], {
-      execArgv: [],
-    });
+    const script = join(ROOT, 'test/integration/shared/worker.mjs');
+    const { child: worker } = new PeerProcess([script, JSON.stringify(this.config)], { ipc: 'json' });
     this.#workers.push(worker);
     await once(worker, 'message');
     return worker;

@@ -1,4 +1,5 @@
-import { type ChildProcess, fork } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
+import { PeerProcess } from '../../../cli/demo/peer-process.js';
 
 /** Reports that a child process exited or hung. The `how` field is the signal, the exit code or `hang`. */
 export class ChildExitError extends Error {
@@ -16,7 +17,6 @@ export class ChildExitError extends Error {
  */
 export class RpcProcess {
   readonly #file: string;
-  readonly #options: readonly string[];
   readonly #timeoutMs: number;
   #child: ChildProcess | undefined;
   /** The signal or exit code, if the process ended while no request was pending. */
@@ -24,11 +24,9 @@ export class RpcProcess {
   /** The stderr output of the current child process. */
   log = '';
 
-  /** @param options Node.js options for the child */
-  constructor(file: string, timeoutMs: number, options: readonly string[] = []) {
+  constructor(file: string, timeoutMs: number) {
     this.#file = file;
     this.#timeoutMs = timeoutMs;
-    this.#options = options;
   }
 
   /**
@@ -41,7 +39,8 @@ export class RpcProcess {
       this.end();
       return Promise.reject(new ChildExitError(how));
     }
-    const child = (this.#child ??= this.#start());
+    this.#child ??= this.#start();
+    const child = this.#child;
     return new Promise((resolve, reject) => {
       const done = (): void => {
         clearTimeout(timer);
@@ -64,14 +63,10 @@ export class RpcProcess {
   }
 
   #start(): ChildProcess {
-    const child = fork(this.#file, [], {
-      execArgv: [...this.#options],
-      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
-    });
+    const started = new PeerProcess([this.#file], { ipc: 'json', stderr: 'pipe' });
     this.log = '';
-    child.stderr?.setEncoding('utf8').on('data', (text: string) => (this.log += text));
-    // Ignore errors from sending to a dying process, because the `exit` event reports the failure.
-    child.on('error', () => undefined);
+    started.readStderr((text) => (this.log += text));
+    const { child } = started;
     child.on('exit', (code, signal) => {
       if (this.#child === child) this.#end = signal ?? String(code);
     });

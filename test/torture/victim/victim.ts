@@ -1,5 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { createInterface } from 'node:readline';
+import { PeerProcess } from '../../../cli/demo/peer-process.js';
 import type { Status } from '../../../src/index.js';
 import { compiled, NODE } from '../tools/paths.js';
 import type { VictimCommand, Reading, VictimOptions, BurstResult } from './protocol.js';
@@ -20,47 +19,36 @@ export type End = NodeJS.Signals | number;
 export class Victim {
   readonly ended: Promise<End>;
   log = '';
-  readonly #child: ChildProcess;
+  readonly #process: PeerProcess;
   readonly #responses: unknown[] = [];
   #notify: () => void = () => undefined;
   #end: End | undefined;
 
-  /**
-   * @param launcher command prefix, such as strace with its options
-   * @param node Node.js options
-   */
-  constructor(
-    options: VictimOptions,
-    launcher: readonly string[] = [],
-    env: NodeJS.ProcessEnv = {},
-    node: readonly string[] = [],
-  ) {
-    const args = [...launcher, NODE, ...node, compiled('victim/main.js'), JSON.stringify(options)];
-    this.#child = spawn(args[0] ?? NODE, args.slice(1), {
+  /** @param launcher command prefix, such as strace with its options */
+  constructor(options: VictimOptions, launcher: readonly string[] = [], env: NodeJS.ProcessEnv = {}) {
+    this.#process = new PeerProcess([compiled('victim/main.js'), JSON.stringify(options)], {
+      command: [...launcher, NODE],
       env: { ...process.env, ...env },
-      stdio: ['pipe', 'pipe', 'pipe'],
-    });
-    this.#child.stderr?.setEncoding('utf8').on('data', (text: string) => (this.log += text));
-    // Ignore errors from writing to a dead process, because the `ended` promise reports the exit.
-    this.#child.stdin?.on('error', () => undefined);
-    if (this.#child.stdout) {
-      createInterface({ input: this.#child.stdout }).on('line', (line) => {
+      stdin: 'pipe',
+      stderr: 'pipe',
+      onOutput: (line) => {
         this.#responses.push(JSON.parse(line));
         this.#notify();
-      });
-    }
-    this.ended = new Promise((resolve, reject) => {
-      this.#child.once('error', reject);
-      this.#child.once('close', (code, signal) => {
-        this.#end = signal ?? code ?? 0;
-        this.#notify();
-        resolve(this.#end);
-      });
+      },
+    });
+    this.#process.readStderr((text) => (this.log += text));
+    // Ignore errors from writing to a dead process, because the `ended` promise reports the exit.
+    this.#process.child.stdin?.on('error', () => undefined);
+    this.ended = this.#process.closed.then(({ code, signal, description }) => {
+      if (this.#process.child.pid === undefined) throw new Error(`the victim ${description}`);
+      this.#end = signal ?? code ?? 0;
+      this.#notify();
+      return this.#end;
     });
   }
 
   get pid(): number {
-    return this.#child.pid ?? 0;
+    return this.#process.child.pid ?? 0;
   }
 
   get end(): End | undefined {
@@ -89,7 +77,7 @@ export class Victim {
   }
 
   #request(command: VictimCommand): Promise<unknown> {
-    this.#child.stdin?.write(`${JSON.stringify(command)}\n`);
+    this.#process.child.stdin?.write(`${JSON.stringify(command)}\n`);
     return this.#nextResponse();
   }
 
@@ -108,7 +96,7 @@ export class Victim {
   }
 
   async kill(): Promise<End> {
-    this.#child.kill('SIGKILL');
+    await this.#process.stop('SIGKILL');
     return this.ended;
   }
 }

@@ -8,7 +8,7 @@ import {
 import { formatStatus } from '../../../cli/commands/status.js';
 import { formatDuration } from '../../../cli/format/units.js';
 import { formatChangeJson, formatChange } from '../../../cli/commands/watch.js';
-import { formatLogLine } from '../../../cli/demo/peer-process.js';
+import { formatLogLine } from '../../../cli/demo/demo-process.js';
 import { buildHelp, parseCommand } from '../../../cli/command-parser-and-help.js';
 import { parseArgv } from '../../../cli/argv.js';
 import { COMMAND_GROUPS, COMMANDS, listCommands } from '../../../cli/command-registry.js';

@@ -1,6 +1,6 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import type { ChildProcess } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
+import { PeerProcess } from '../../../../cli/demo/peer-process.js';
 import type { HistoryRecorder } from '../recorder.js';
 import { type ProxyRoutes, ROUTES_VARIABLE } from './routes.js';
 
@@ -19,39 +19,27 @@ export interface RoutedProcessOptions {
 }
 
 /** A Node.js process on a host of the routed network. An exit without `stop` is a violation. */
-export class RoutedProcess {
-  readonly child: ChildProcess;
+export class RoutedProcess extends PeerProcess {
   /** Resolves at the first output. Rejects if the process exits before. */
   readonly started: Promise<void>;
-  #isStopped = false;
 
   constructor(args: readonly string[], options: RoutedProcessOptions) {
     const env = { [ROUTES_VARIABLE]: JSON.stringify(options.routes) };
     const log = openSync(options.logFile, 'a');
     const nodeArgs = ['--import', ROUTES_MODULE, ...args];
-    this.child = spawn(process.execPath, nodeArgs, { env, stdio: ['ignore', 'pipe', log] });
+    super(nodeArgs, { env, stderr: log });
     closeSync(log);
     children.add(this.child);
+    void this.exited.then(() => children.delete(this.child));
     this.started = this.#watch(options);
   }
 
   async #watch({ name, recorder }: RoutedProcessOptions): Promise<void> {
-    const { child } = this;
-    await new Promise((resolve, reject) => {
-      child.stdout?.on('data', resolve);
-      child.once('exit', (code) => {
-        children.delete(child);
-        reject(new Error(`${name} did not start: exit code ${String(code)}`));
-      });
+    const line = await this.firstLine;
+    if (line === undefined)
+      throw new Error(`${name} did not start: exit code ${String(this.child.exitCode)}`);
+    void this.exited.then(({ description }) => {
+      if (!this.isStopRequested) recorder.fail(`crash: ${name} ${description}`);
     });
-    child.once('exit', (code) => {
-      if (!this.#isStopped) recorder.fail(`crash: ${name} exited with ${String(code)}`);
-    });
-  }
-
-  async stop(signal: NodeJS.Signals): Promise<void> {
-    this.#isStopped = true;
-    this.child.kill(signal);
-    if (children.has(this.child)) await once(this.child, 'exit');
   }
 }

@@ -1,6 +1,5 @@
-import { fork, type ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
+import { PeerProcess } from '../../cli/demo/peer-process.js';
 import type {
   ChangeArrival,
   DriverResult,
@@ -20,20 +19,18 @@ interface PendingDriverCall {
 
 /** The runner's handle for a peer that runs in a child process. */
 export class ChildPeer {
-  readonly #child: ChildProcess;
+  readonly #process: PeerProcess;
   readonly #waiting = new Map<number, PendingDriverCall>();
-  readonly #exited: Promise<unknown>;
-  #last = 0;
+  #lastId = 0;
   #onArrival: (arrival: ChangeArrival) => void = () => undefined;
 
   /** @param profileDir The directory for a CPU profile, which is written on exit. */
   constructor(profileDir?: string) {
     const profile = profileDir === undefined ? [] : ['--cpu-prof', '--cpu-prof-dir', profileDir];
-    this.#child = fork(CHILD, [], { execArgv: ['--expose-gc', ...profile], serialization: 'advanced' });
-    this.#exited = once(this.#child, 'exit');
-    this.#child.on('message', (message) => this.#receive(message as DriverMessage));
-    this.#child.on('exit', (code, signal) => {
-      const error = new Error(`the peer's process exited with ${signal ?? String(code)}`);
+    this.#process = new PeerProcess(['--expose-gc', ...profile, CHILD], { ipc: 'advanced' });
+    this.#process.child.on('message', (message) => this.#receive(message as DriverMessage));
+    void this.#process.exited.then(({ description }) => {
+      const error = new Error(`the peer's process ${description}`);
       for (const { reject } of this.#waiting.values()) reject(error);
       this.#waiting.clear();
     });
@@ -43,10 +40,12 @@ export class ChildPeer {
     method: M,
     ...[argument]: DriverArgument<M> extends undefined ? [] : [DriverArgument<M>]
   ): Promise<DriverResult<M>> {
-    const call: DriverCall = { id: ++this.#last, method, argument };
+    const call: DriverCall = { id: ++this.#lastId, method, argument };
     return new Promise((resolve, reject) => {
       this.#waiting.set(call.id, { resolve: (answer) => resolve(answer as DriverResult<M>), reject });
-      this.#child.send(call, (error) => error && reject(error));
+      this.#process.child.send(call, (error) => {
+        if (error) reject(error);
+      });
     });
   }
 
@@ -79,12 +78,11 @@ export class ChildPeer {
   /** Closes the peer gracefully and waits for its process to exit. */
   async close(): Promise<void> {
     await this.call('close');
-    await this.#exited;
+    await this.#process.exited;
   }
 
   /** Kills the process if it is still running. */
   async kill(): Promise<void> {
-    if (this.#child.exitCode === null && this.#child.signalCode === null) this.#child.kill('SIGKILL');
-    await this.#exited;
+    await this.#process.stop('SIGKILL');
   }
 }
