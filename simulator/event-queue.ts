@@ -26,7 +26,10 @@ export class EventQueue {
   add(at: number, run: () => void): void {
     const event = { at, order: this.#order++, run };
     const milli = Math.floor(at);
-    if (milli <= this.#opened) return this.#present.push(event);
+    if (milli <= this.#opened) {
+      this.#present.push(event);
+      return;
+    }
     const list = this.#later.get(milli);
     if (list) {
       list.push(event);
@@ -40,7 +43,8 @@ export class EventQueue {
   takeUntil(until: number): ScheduledEvent | undefined {
     if (this.#present.length === 0) this.#open();
     const next = this.#present.peek();
-    return next && next.at <= until ? this.#present.pop() : undefined;
+    if (!next || next.at > until) return undefined;
+    return this.#present.pop();
   }
 
   #open(): void {

@@ -70,7 +70,10 @@ export class SimMemoryStore implements SimStore, StoreView {
 
   #rows(bucket: BucketName): Rows {
     let rows = this.#buckets.get(bucket);
-    if (!rows) this.#buckets.set(bucket, (rows = { cells: new Map(), dots: new Map() }));
+    if (!rows) {
+      rows = { cells: new Map(), dots: new Map() };
+      this.#buckets.set(bucket, rows);
+    }
     return rows;
   }
 
@@ -104,7 +107,8 @@ export class SimMemoryStore implements SimStore, StoreView {
     const keys = [...cells.keys()].filter(
       (key) => key !== range.after && compareUtf8(key, lower) >= 0 && !isBeyond(key),
     );
-    keys.sort(range.reverse === true ? (a, b) => compareUtf8(b, a) : compareUtf8);
+    keys.sort(compareUtf8);
+    if (range.reverse) keys.reverse();
     for (const key of keys) yield cells.get(key) ?? EMPTY_CELL;
     return undefined;
   }
@@ -120,7 +124,8 @@ export class SimMemoryStore implements SimStore, StoreView {
     const first = Math.max(lo, 1);
     const last = Math.min(hi, entries.length - 1);
     for (let i = 0; i <= last - first; i++) {
-      const entry = entries[order === 'rising' ? first + i : last - i];
+      const seq = order === 'rising' ? first + i : last - i;
+      const entry = entries[seq];
       if (entry) yield entry;
     }
     return undefined;

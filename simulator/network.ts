@@ -69,6 +69,7 @@ export type Tamper<Peer> = (from: Peer, to: Peer, bytes: Uint8Array) => Uint8Arr
 
 /** A dial that gets no response fails after this many milliseconds. */
 const DIAL_TIMEOUT_MS = 3000;
+const DEFAULT_OPTIONS: NetworkOptions = { delayMs: [1, 40], duplicates: 0, lost: {}, coalesces: false };
 
 /** Delivers messages between peers, in order within each link, and injects network faults on request. */
 export class SimNetwork<Peer extends NetworkPeer> {
@@ -97,7 +98,7 @@ export class SimNetwork<Peer extends NetworkPeer> {
   constructor(world: NetworkHost<Peer>, options: Partial<NetworkOptions>) {
     this.#world = world;
     this.#random = world.stream('network');
-    this.#options = { delayMs: [1, 40], duplicates: 0, lost: {}, coalesces: false, ...options };
+    this.#options = { ...DEFAULT_OPTIONS, ...options };
   }
 
   get size(): number {
@@ -110,8 +111,13 @@ export class SimNetwork<Peer extends NetworkPeer> {
     this.#world.after(this.#drawDelay(this.#random, this.#options.delayMs), () => {
       if (from.incarnation !== incarnation) return;
       const to = this.#world.peerAt(url);
-      const mode = to && (this.#getPartitionMode(from, to) ?? this.#getPartitionMode(to, from));
-      if (!to || (!to.running && mode === undefined) || mode === 'drop') {
+      if (!to) {
+        from.take({ kind: 'dialFailed', url, reason: 'refused' });
+        return;
+      }
+      const mode = this.#getPartitionMode(from, to) ?? this.#getPartitionMode(to, from);
+      const reachesClosedPort = mode === undefined && !to.running;
+      if (reachesClosedPort || mode === 'drop') {
         from.take({ kind: 'dialFailed', url, reason: 'refused' });
       } else if (mode !== undefined) {
         this.#world.after(DIAL_TIMEOUT_MS, () => {
@@ -125,12 +131,16 @@ export class SimNetwork<Peer extends NetworkPeer> {
 
   #open(from: Peer, to: Peer, url: string): void {
     const getIdentity = this.authenticate?.(from, to);
-    if (this.authenticate && !getIdentity) return from.take({ kind: 'dialFailed', url, reason: 'no member' });
-    const ends = [this.#end(from), this.#end(to)] as const;
-    this.#links.add({ ends });
+    if (this.authenticate && !getIdentity) {
+      from.take({ kind: 'dialFailed', url, reason: 'no member' });
+      return;
+    }
+    const outbound = this.#createEnd(from);
+    const inbound = this.#createEnd(to);
+    this.#links.add({ ends: [outbound, inbound] });
     from.take({
       kind: 'linkOpened',
-      link: ends[0].link,
+      link: outbound.link,
       direction: 'out',
       remote: url,
       url,
@@ -138,14 +148,14 @@ export class SimNetwork<Peer extends NetworkPeer> {
     });
     to.take({
       kind: 'linkOpened',
-      link: ends[1].link,
+      link: inbound.link,
       direction: 'in',
       remote: from.url,
       identity: getIdentity?.(from),
     });
   }
 
-  #end(peer: Peer): LinkEnd<Peer> {
+  #createEnd(peer: Peer): LinkEnd<Peer> {
     const link = this.#links.nextId();
     const random = this.#world.stream(`link ${link}`);
     const [min, max] = this.#options.delayMs;
@@ -192,7 +202,9 @@ export class SimNetwork<Peer extends NetworkPeer> {
     const { lost, duplicates } = this.#options;
     const share = lost[kind] ?? 0;
     if (share > 0 && random.float() < share) return 0;
-    return kind === 'push' && duplicates > 0 && random.float() < duplicates ? 2 : 1;
+    const mayDuplicate = kind === 'push' && duplicates > 0;
+    if (mayDuplicate && random.float() < duplicates) return 2;
+    return 1;
   }
 
   #watchPush(from: Peer, to: LinkEnd<Peer>, bytes: Uint8Array): void {
@@ -244,10 +256,14 @@ export class SimNetwork<Peer extends NetworkPeer> {
     }
     const { now } = this.#world;
     const message = { link: to.link, bytes };
-    if (to.packet?.sentAt === now) return void to.packet.messages.push(message);
+    if (to.packet?.sentAt === now) {
+      to.packet.messages.push(message);
+      return;
+    }
     const messages = [message];
     if (this.#options.coalesces) to.packet = { sentAt: now, messages };
-    this.#arrive(to, this.getDistanceMs?.(from, to.peer) ?? 0, () => {
+    const distanceMs = this.getDistanceMs?.(from, to.peer) ?? 0;
+    this.#arrive(to, distanceMs, () => {
       if (to.packet?.messages === messages) to.packet = undefined;
       if (!to.open || to.peer.incarnation !== to.incarnation) return;
       for (const { bytes: arrived } of messages) {
@@ -303,8 +319,12 @@ export class SimNetwork<Peer extends NetworkPeer> {
   sever(peer: Peer, silent: boolean): void {
     for (const { ends } of this.#links.listByPeer(peer)) {
       for (const end of ends) {
-        const isPartitioned = end.peer !== peer && this.#getPartitionMode(peer, end.peer) !== undefined;
-        if (end.peer === peer || !(silent || isPartitioned)) this.#notifyClosed(end, 'broken');
+        if (end.peer === peer) {
+          this.#notifyClosed(end, 'broken');
+          continue;
+        }
+        const isReachable = this.#getPartitionMode(peer, end.peer) === undefined;
+        if (isReachable && !silent) this.#notifyClosed(end, 'broken');
       }
     }
   }
@@ -323,10 +343,8 @@ export class SimNetwork<Peer extends NetworkPeer> {
   /** Returns whether the link delivers messages in both directions. */
   isHealthy(id: LinkId): boolean {
     const ends = this.#links.ends(id);
-    return (
-      ends?.every((end) => end.open && !end.hasLostMessage && end.incarnation === end.peer.incarnation) ===
-      true
-    );
+    if (!ends) return false;
+    return ends.every((end) => end.open && !end.hasLostMessage && end.incarnation === end.peer.incarnation);
   }
 
   /** Breaks the n-th link and drops its messages in flight. Returns false if there are no links. */
@@ -427,5 +445,9 @@ const kinds: PeerMessage['type'][] = [];
  * Returns a message's type. A push message consists only of an encoded frame of writes, and has no type
  * number. All other messages have their type number in byte 1.
  */
-export const getMessageType = (bytes: Uint8Array): PeerMessage['type'] =>
-  bytes[0] === FRAME_KIND ? 'push' : (kinds[bytes[1] ?? 0] ??= decodeMessage(bytes).type);
+export function getMessageType(bytes: Uint8Array): PeerMessage['type'] {
+  if (bytes[0] === FRAME_KIND) return 'push';
+  const typeNumber = bytes[1] ?? 0;
+  kinds[typeNumber] ??= decodeMessage(bytes).type;
+  return kinds[typeNumber];
+}

@@ -7,6 +7,8 @@ import type { MemberRecord } from '../src/protocol/member-records.js';
 
 /** The cache size, which is far larger than the number of frames in flight at any time. */
 const MAX_CACHED_FRAMES = 4096;
+/** The cache key is a prefix of the frame. A hit is then compared in full. */
+const MAX_KEY_BYTES = 64;
 
 /**
  * A frame decoder shared by all peers of a simulation. Each frame is decoded only once, and all stores share
@@ -20,11 +22,15 @@ export class FrameCache {
   readonly open = (message: Uint8Array): Frame => {
     // Ignore the hop count, which differs between copies.
     const rest = message.subarray(HOPS_OFFSET + 1);
-    const key = Buffer.from(rest.buffer, rest.byteOffset, Math.min(64, rest.length)).toString('latin1');
-    const known = this.#frames.get(key);
-    if (known && equalBytes(known.bytes.subarray(HOPS_OFFSET + 1), rest)) return known;
+    const keyLength = Math.min(MAX_KEY_BYTES, rest.length);
+    const key = Buffer.from(rest.buffer, rest.byteOffset, keyLength).toString('latin1');
+    const cached = this.#frames.get(key);
+    if (cached && equalBytes(cached.bytes.subarray(HOPS_OFFSET + 1), rest)) return cached;
     const frame = Frame.open(message);
-    if (this.#frames.size >= MAX_CACHED_FRAMES) this.#frames.delete(this.#frames.keys().next().value ?? '');
+    if (this.#frames.size >= MAX_CACHED_FRAMES) {
+      const [oldestKey = ''] = this.#frames.keys();
+      this.#frames.delete(oldestKey);
+    }
     this.#frames.set(key, frame);
     return frame;
   };
@@ -46,11 +52,11 @@ export class AnnouncementCache {
    * vectors and writer ids. Otherwise returns `record` unchanged.
    */
   readonly intern = (record: MemberRecord): MemberRecord => {
-    const known = this.#latest.get(record.peer);
-    if (known?.number === record.number) {
-      return { ...record, vectors: known.vectors, writerIds: known.writerIds };
+    const cached = this.#latest.get(record.peer);
+    if (cached?.number === record.number) {
+      return { ...record, vectors: cached.vectors, writerIds: cached.writerIds };
     }
-    if (!known || known.number < record.number) this.#latest.set(record.peer, record);
+    if (!cached || cached.number < record.number) this.#latest.set(record.peer, record);
     return record;
   };
 }

@@ -14,6 +14,7 @@ class WaitingInputs {
 
   add(input: ReplicaInput): void {
     const last = this.#inputs.at(-1);
+    if (last?.kind === 'wake' && input.kind === 'wake') return;
     if (last?.kind === 'received' && input.kind === 'received') {
       this.#inputs[this.#inputs.length - 1] = {
         kind: 'received',
@@ -21,7 +22,7 @@ class WaitingInputs {
       };
     } else if (last?.kind === 'writes' && input.kind === 'writes') {
       this.#inputs[this.#inputs.length - 1] = { kind: 'writes', writes: [...last.writes, ...input.writes] };
-    } else if (last?.kind !== 'wake' || input.kind !== 'wake') {
+    } else {
       this.#inputs.push(input);
     }
   }
@@ -85,7 +86,10 @@ export class SimInbox {
       if (now < this.#slow.until) this.#stoppedUntil = now + this.#slow.everyMs;
       else this.#slow = undefined;
     }
-    if (this.isAwake && this.#waiting.length === 0) return this.#handle(input);
+    if (this.isAwake && this.#waiting.length === 0) {
+      this.#handle(input);
+      return;
+    }
     if (this.#waiting.length === 0) this.#drainAt(this.#stoppedUntil);
     this.#waiting.add(input);
   }

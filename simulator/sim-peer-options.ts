@@ -77,6 +77,9 @@ export const DEFAULTS: SimPeerOptions = {
   settings: {},
 };
 
+const ANTI_ENTROPY_MS = [1000, 15_000] as const;
+const DIAL_BACKOFF_MS = [200, 5000] as const;
+
 export function buildReplicaSettings(
   url: string,
   options: SimPeerOptions,
@@ -90,7 +93,7 @@ export function buildReplicaSettings(
     discovery: options.discovery,
     fullMeshMaxPeers: 50,
     activeViewSize: 8,
-    antiEntropyMs: [1000, 15000],
+    antiEntropyMs: ANTI_ENTROPY_MS,
     maxClockDriftMs: 60_000,
     pingMs: 5000,
     pingTimeoutMs: 15_000,
@@ -106,7 +109,7 @@ export function buildReplicaSettings(
     peers: options.peers,
     addresses: 512,
     leader: { heartbeatMs: 50, electionTimeoutMs: 200 },
-    dialBackoffMs: [200, 5000],
+    dialBackoffMs: DIAL_BACKOFF_MS,
     ...options.settings,
     durable: options.durable && options.settings.temporary !== true,
   };

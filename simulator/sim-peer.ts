@@ -31,6 +31,9 @@ import {
 import { SimLog, type SimStore } from './sim-store.js';
 import type { SimNetwork, NetworkObserver } from './network.js';
 
+/** A timer never fires exactly on time, so virtual time always advances. */
+const MIN_TIMER_DELAY_MS = 0.01;
+
 /** Hooks for checks and measurements. A hook may throw, but must not change the state of the simulation. */
 export interface SimObserver extends NetworkObserver<SimPeer> {
   /** Called after a process has started and before it handles any event. */
@@ -133,13 +136,13 @@ export class SimPeer {
     const random = this.#random;
     this.disk.full = undefined;
     this.store = this.#openStore();
-    const words = [random.uint32(), random.uint32(), random.uint32(), random.uint32()] as const;
+    const seedWords = [random.uint32(), random.uint32(), random.uint32(), random.uint32()] as const;
     const { initial } = this.store;
     this.replica = new Replica(
       buildReplicaSettings(this.url, this.options, this.#world.policies),
       this.injectedBugs.opened?.(initial) ?? initial,
       this.view,
-      words,
+      seedWords,
     );
     this.injectedBugs.replica?.(this.replica);
     this.#salvaged = this.store.salvage()?.listParts(this.replica.core.buckets);
@@ -147,14 +150,14 @@ export class SimPeer {
     this.incarnation++;
     this.inspect(() => this.#world.observer.started?.(this));
     this.take({ kind: 'wake' });
-    this.#restoreMore();
+    this.#salvageMore();
   }
 
   /**
-   * Restores the next batch of writes that were salvaged from a corrupted store. In a real peer,
+   * Submits the next batch of writes that were salvaged from a corrupted store. In a real peer,
    * src/runtime/submit-salvaged-writes.ts does this.
    */
-  #restoreMore(): void {
+  #salvageMore(): void {
     let next;
     try {
       next = this.#salvaged?.next();
@@ -164,15 +167,18 @@ export class SimPeer {
       if (this.#hasStoreFailed()) return;
       throw error;
     }
-    if (next?.done === false) this.take({ kind: 'salvage', request: ++this.#lastRequest, ...next.value });
-    if (next?.done !== true) return;
+    if (!next) return;
+    if (!next.done) {
+      this.take({ kind: 'salvage', request: ++this.#lastRequest, ...next.value });
+      return;
+    }
     this.#salvaged = undefined;
     this.store.forgetSalvage();
     this.take({ kind: 'salvaged' });
   }
 
-  /** Whether the peer has a working store, and has finished restoring any data from a corrupted store. */
-  get isRestored(): boolean {
+  /** Whether the peer has a working store, and has finished salvaging any data from a corrupted store. */
+  get isRecovered(): boolean {
     return this.running && !this.#hasFailed && this.#salvaged === undefined;
   }
 
@@ -307,7 +313,10 @@ export class SimPeer {
     if (this.running) this.crash();
     this.disk.restore(copy, unnoticed);
     this.durableState.reset();
-    if (unnoticed) this.tainted = this.#world.tainted = true;
+    if (unnoticed) {
+      this.tainted = true;
+      this.#world.tainted = true;
+    }
     this.#world.observer.diskReplaced?.(this);
     return true;
   }
@@ -351,8 +360,10 @@ export class SimPeer {
     let step: Effects;
     try {
       step = this.replica.handle(input, { mono: now, wall: time + this.options.skewMs });
-      const batch = step.persist && (this.injectedBugs.commit?.(step.persist) ?? step.persist);
-      if (batch) this.store.commit(batch);
+      if (step.persist) {
+        const batch = this.injectedBugs.commit?.(step.persist) ?? step.persist;
+        this.store.commit(batch);
+      }
     } catch (error) {
       // If the store failed while the replica was handling this event, the error is expected and the process
       // is about to end.
@@ -360,18 +371,20 @@ export class SimPeer {
       throw error;
     }
     this.inspect(() => observer.handled?.(this, input, step));
-    this.#perform(step, input.kind === 'writes' ? input.writes : []);
+    const writes = input.kind === 'writes' ? input.writes : [];
+    this.#perform(step, writes);
   }
 
   #perform(step: Effects, writes: readonly LocalWrite[]): void {
     const { network } = this.#world;
     this.#acknowledge(step, writes);
-    if (step.replies.some(isRestoreReply)) this.store.whenFlushed(() => this.#restoreMore());
+    if (step.replies.some(isSalvageReply)) this.store.whenFlushed(() => this.#salvageMore());
     for (const { link, bytes } of step.sends) network.send(this, link, bytes);
     for (const { link, reason } of step.closes) network.close(this, link, reason);
     for (const url of step.dials) network.dial(this, url);
     if (step.logEvents.length > 0) this.logEvents.push(...step.logEvents);
-    this.#timer.set(step.wakeAt, 0.01 + this.#random.float() * this.options.busyMs);
+    const lateMs = MIN_TIMER_DELAY_MS + this.#random.float() * this.options.busyMs;
+    this.#timer.set(step.wakeAt, lateMs);
   }
 
   /**
@@ -427,7 +440,7 @@ export class SimPeer {
   }
 }
 
-const isRestoreReply = ({ outcome }: ReplicaReply): boolean =>
+const isSalvageReply = ({ outcome }: ReplicaReply): boolean =>
   !(outcome instanceof Error) && outcome.kind === 'salvaged';
 
 /** Forces an entry's lazily loaded fields to be read from the disk. */

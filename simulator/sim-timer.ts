@@ -45,6 +45,7 @@ export class SimTimer {
   }
 
   stop(): void {
-    this.#wakeAt = this.#alarmAt = Infinity;
+    this.#wakeAt = Infinity;
+    this.#alarmAt = Infinity;
   }
 }

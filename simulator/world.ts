@@ -16,6 +16,10 @@ export const BUCKET = DEFAULT_BUCKET;
 /** The simulated wall-clock time at which every simulation starts, in milliseconds since 1970. */
 export const EPOCH = 1_700_000_000_000;
 
+const UINT32_RANGE = 2 ** 32;
+const FNV_OFFSET_BASIS = 0x811c9dc5;
+const FNV_PRIME = 0x01000193;
+
 export interface WorldOptions {
   readonly network?: Partial<NetworkOptions>;
   /** The buckets of all peers, and their policies. */
@@ -62,7 +66,9 @@ export class World {
    * not affect the numbers drawn in another.
    */
   stream(name: string): Random {
-    return new Random([this.seed >>> 0, Math.floor(this.seed / 2 ** 32), hashFnv1a(name), 2]);
+    const lowWord = this.seed >>> 0;
+    const highWord = Math.floor(this.seed / UINT32_RANGE);
+    return new Random([lowWord, highWord, hashFnv1a(name), 2]);
   }
 
   addPeer(options: Partial<SimPeerOptions> = {}): SimPeer {
@@ -136,7 +142,7 @@ export class World {
 
   /** Whether all peers are running, and all replicas of each bucket have the same version vector and data. */
   get isConverged(): boolean {
-    if (this.peers.some(({ isRestored }) => !isRestored)) return false;
+    if (this.peers.some(({ isRecovered }) => !isRecovered)) return false;
     return this.buckets.every((name) =>
       this.groupByPolicy(name).every((group) => haveSameState(name, group)),
     );
@@ -167,20 +173,20 @@ function haveSameState(name: BucketName, [first, ...others]: readonly SimPeer[])
   const hash = stateHash.toText();
   const cutoff = toCutoff(YEAR_2100);
   return others.every((peer) => {
-    const other = peer.getBucket(name);
+    const bucket = peer.getBucket(name);
     // Compare the hashes first, because that is cheap and almost always detects a missing write.
     return (
-      other.stateHash.toText() === hash &&
-      other.vector.within(vector) &&
-      vector.within(other.vector) &&
-      equalBytes(other.hashTree.ttl.read(cutoff), hashTree.ttl.read(cutoff))
+      bucket.stateHash.toText() === hash &&
+      bucket.vector.within(vector) &&
+      vector.within(bucket.vector) &&
+      equalBytes(bucket.hashTree.ttl.read(cutoff), hashTree.ttl.read(cutoff))
     );
   });
 }
 
 /** FNV-1a, 32 bits. */
 function hashFnv1a(text: string): number {
-  let hash = 0x811c9dc5;
-  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
+  let hash = FNV_OFFSET_BASIS;
+  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), FNV_PRIME);
   return hash >>> 0;
 }

@@ -46,7 +46,10 @@ export class SimFile {
     if (corruptRanges.length === 0) return bytes;
     const copy = Buffer.from(bytes);
     for (const [from, to] of corruptRanges) {
-      for (let i = Math.max(from - at, 0); i < Math.min(to - at, copy.length); i++) copy[i] = ~(copy[i] ?? 0);
+      const start = Math.max(from - at, 0);
+      const end = Math.min(to - at, copy.length);
+      // Corruption inverts every bit.
+      for (let i = start; i < end; i++) copy[i] = ~copy.readUInt8(i);
     }
     return copy;
   }
@@ -67,7 +70,9 @@ export class SimFile {
    * @param kept fraction (0 to 1) of the unflushed bytes that survive
    */
   losePower(kept: number): void {
-    this.#size = this.flushed += Math.floor((this.#size - this.flushed) * kept);
+    const unflushed = this.#size - this.flushed;
+    this.flushed += Math.floor(unflushed * kept);
+    this.#size = this.flushed;
   }
 }
 
@@ -109,15 +114,15 @@ export class SimDisk {
 
   create(name: string, inode = this.tick()): SimFile {
     const file = new SimFile(inode, this.tick());
-    this.#rename(name, file);
+    this.#changeEntry(name, file);
     return file;
   }
 
   remove(name: string): void {
-    this.#rename(name, undefined);
+    this.#changeEntry(name, undefined);
   }
 
-  #rename(...change: readonly [name: string, file: SimFile | undefined]): void {
+  #changeEntry(...change: readonly [name: string, file: SimFile | undefined]): void {
     setName(this.#files, change);
     this.#changes.push(change);
   }
@@ -152,7 +157,8 @@ export class SimDisk {
    */
   corrupt(position: number, length: number): DiskCorruption | undefined {
     const logs = [...this.#files].filter(([name]) => name.endsWith('.log'));
-    let from = Math.floor(position * logs.reduce((sum, [, { flushed }]) => sum + flushed, 0));
+    const flushedBytes = logs.reduce((sum, [, file]) => sum + file.flushed, 0);
+    let from = Math.floor(position * flushedBytes);
     for (const [name, file] of logs) {
       if (from < file.flushed) {
         const to = Math.min(from + length, file.flushed);
@@ -168,7 +174,8 @@ export class SimDisk {
     this.#files = new Map();
     this.#durableFiles = new Map();
     this.#changes = [];
-    this.isUnreliable = this.isRolledBack = false;
+    this.isUnreliable = false;
+    this.isRolledBack = false;
   }
 
   /** Copies the data that would survive a power loss now. */

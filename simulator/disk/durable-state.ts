@@ -8,7 +8,7 @@ export class DurableState {
   readonly #disk: SimDisk;
   #state = new StoreMetadata();
   #segment = 0;
-  #at = 0;
+  #offset = 0;
 
   constructor(disk: SimDisk) {
     this.#disk = disk;
@@ -17,7 +17,8 @@ export class DurableState {
   /** Call this after the files on the disk have been replaced. */
   reset(): void {
     this.#state = new StoreMetadata();
-    this.#segment = this.#at = 0;
+    this.#segment = 0;
+    this.#offset = 0;
   }
 
   read(): StoreMetadata {
@@ -28,7 +29,7 @@ export class DurableState {
       if (segment < this.#segment) continue;
       if (segment > this.#segment) {
         this.#segment = segment;
-        this.#at = 0;
+        this.#offset = 0;
       }
       this.#readSegment();
     }
@@ -38,12 +39,12 @@ export class DurableState {
   #readSegment(): void {
     const name = segmentFileName(this.#segment);
     const file = this.#disk.durableFiles.get(name);
-    if (!file || this.#at >= file.flushed) return;
+    if (!file || this.#offset >= file.flushed) return;
     const reader = new RecordReader({ read: (_, at, length) => file.read(at, length) }, name);
-    while (this.#at < file.flushed) {
-      const record = reader.read(this.#at, 'headers');
-      if (!record || this.#at + record.length > file.flushed) return;
-      this.#at += record.length;
+    while (this.#offset < file.flushed) {
+      const record = reader.read(this.#offset, 'headers');
+      if (!record || this.#offset + record.length > file.flushed) return;
+      this.#offset += record.length;
       if (record.kind === 'checkpoint') {
         this.#state.reset(record.metadata);
       } else {

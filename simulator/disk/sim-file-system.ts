@@ -79,7 +79,10 @@ export class SimFileSystem implements FileSystem {
 
   /** The bytes are unflushed until the operation completes, so a power loss can keep any part of them. */
   appendAndFlush(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
-    if (this.#disk.full === 'refuses') return this.append(name, parts, done);
+    if (this.#disk.full === 'refuses') {
+      this.append(name, parts, done);
+      return;
+    }
     const file = this.#file(name);
     const start = file.size;
     for (const part of parts) file.append(part);
@@ -95,7 +98,10 @@ export class SimFileSystem implements FileSystem {
   #flushRange(file: SimFile, start: number, done: IoCallback): void {
     const { size } = file;
     this.#later(this.#schedule.flushMs(), () => {
-      if (this.#disk.full === 'fails') return done(systemError('EIO'));
+      if (this.#disk.full === 'fails') {
+        done(systemError('EIO'));
+        return;
+      }
       if (file.flushed >= start) file.flushed = Math.max(file.flushed, size);
       done(null);
     });

@@ -20,6 +20,11 @@ export type BroadcastMode =
 const DELTA_CHUNK_BYTES = 65_536;
 /** Delay between two joins in a partial-view cluster, in milliseconds. */
 const JOIN_MS = 20;
+/** Early peers are the seeds of many later ones, so the link limit must be well above the mean degree. */
+const MIN_LINK_LIMIT = 64;
+const LINK_LIMIT_PER_DEGREE = 4;
+/** Below this share of all candidates, redrawing duplicates is cheaper than a shuffle. */
+const SPARSE_SHARE = 0.25;
 
 /** The broadcast messages. The protocol tolerates the loss of any of them. */
 const BROADCAST: readonly PeerMessage['type'][] = ['push', 'have', 'graft', 'prune'];
@@ -50,14 +55,16 @@ export function addGraph(
 ): void {
   let links = 0;
   for (let i = 0; i < peers; i++) {
-    const wanted = Math.max(1, Math.round(((i + 1) * degree) / 2) - links);
+    // Each link adds to the degree of two peers.
+    const targetLinks = Math.round(((i + 1) * degree) / 2);
+    const wanted = Math.max(1, targetLinks - links);
     const seeds = drawDistinct(world.random, i, Math.min(i, wanted));
     links += seeds.length;
     world.addPeer({
       ...getPeerOptions(i),
       peers: seeds.map(buildPeerUrl),
       discovery: false,
-      links: Math.max(64, degree * 4),
+      links: Math.max(MIN_LINK_LIMIT, degree * LINK_LIMIT_PER_DEGREE),
     });
   }
 }
@@ -75,14 +82,15 @@ export function addMesh(world: World, peers: number, getPeerOptions: PeerOptions
 /** Adds peers one at a time. Each joins through one earlier peer and then discovers others. */
 export function addPartialViewPeers(world: World, peers: number, options: Partial<SimPeerOptions>): void {
   for (let i = 0; i < peers; i++) {
-    world.addPeer({ ...options, peers: drawDistinct(world.random, i, Math.min(i, 1)).map(buildPeerUrl) });
+    const seeds = drawDistinct(world.random, i, Math.min(i, 1));
+    world.addPeer({ ...options, peers: seeds.map(buildPeerUrl) });
     world.run(world.now + JOIN_MS);
   }
 }
 
 /** Picks `count` distinct random integers from 0 to `below - 1`. */
 export function drawDistinct(random: Random, below: number, count: number): number[] {
-  if (count * 4 < below) {
+  if (count < below * SPARSE_SHARE) {
     const chosen = new Set<number>();
     while (chosen.size < count) chosen.add(random.integer(0, below - 1));
     return [...chosen];

@@ -62,14 +62,18 @@ export class DeliveryTracker {
 
   #getPayload(bytes: Uint8Array): MessagePayload {
     let payload = this.#payloads.get(bytes);
-    if (payload === undefined) this.#payloads.set(bytes, (payload = this.#decodePayload(bytes)));
+    if (payload === undefined) {
+      payload = this.#decodePayload(bytes);
+      this.#payloads.set(bytes, payload);
+    }
     return payload;
   }
 
   #decodePayload(bytes: Uint8Array): MessagePayload {
     const message = decodeMessage(bytes);
     if (message.type !== 'push' && message.type !== 'chunk') return EMPTY_PAYLOAD;
-    const dots = collectEntries(message.type === 'push' ? listFrames(message) : message.frames);
+    const frames = message.type === 'push' ? listFrames(message) : message.frames;
+    const dots = collectEntries(frames);
     const writes = dots.map((dot) => this.#writes.get(dotToText(dot))).filter((write) => write !== undefined);
     return { size: dots.length, writes };
   }

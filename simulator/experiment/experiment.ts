@@ -22,6 +22,11 @@ const DOWN_MS = 5_000;
 const TIMEOUT_MS = 600_000;
 /** The number of points in the chart that shows how writes spread over time. */
 const POINTS = 12;
+/** The chart starts at the first of this many quantiles of the delivery times. */
+const CHART_QUANTILES = 20;
+/** The smallest ratio between the times of two adjacent points. */
+const MIN_POINT_RATIO = 1.2;
+const PARTITION_AFTER_MS = WRITE_MS / 4;
 
 /**
  * The approximate progress (0 to 1) at two milestones: when the cluster has formed, and after the last write
@@ -29,6 +34,15 @@ const POINTS = 12;
  */
 const PROGRESS_FORMED = 0.1;
 const PROGRESS_WRITTEN = 0.9;
+
+interface StagePlan {
+  readonly stage: ExperimentProgress['stage'];
+  readonly untilMs: number;
+  /** Returns the progress of the whole run, from 0 to 1. */
+  readonly getShare: () => number;
+  /** Ends the stage early. */
+  readonly isDone?: () => boolean;
+}
 
 /**
  * Forms a cluster and writes to it while injecting message loss, crashes and a partition. Then waits for
@@ -38,8 +52,7 @@ export function runExperiment(
   options: ExperimentOptions,
   progress: (now: ExperimentProgress) => void = () => undefined,
 ): ExperimentResult {
-  const { peers } = options;
-  const { delayMs } = options;
+  const { peers, delayMs } = options;
   const world = new World(options.seed, {
     network: {
       lost: buildLossRates(options.loss / 100),
@@ -48,35 +61,35 @@ export function runExperiment(
   });
   const trace = new DeliveryTracker(world);
   world.observer = trace.observer;
-  const reportProgress =
-    (stage: ExperimentProgress['stage'], share: () => number, holds = () => false) =>
-    (): boolean => {
-      progress({ stage, share: share(), virtualMs: world.now });
-      return holds();
-    };
+  const runStage = ({ stage, untilMs, getShare, isDone }: StagePlan): boolean => {
+    const check = throttleCheck(world, () => {
+      progress({ stage, share: getShare(), virtualMs: world.now });
+      return isDone?.() ?? false;
+    });
+    return world.run(untilMs, check);
+  };
   const victims = drawDistinct(world.random, peers, Math.round((peers * options.crash) / 100));
   addPeers(world, options, new Set(victims));
-  const forming = reportProgress('forming', () => (PROGRESS_FORMED * world.now) / FORM_MS);
-  world.run(FORM_MS, throttleCheck(world, forming));
+  runStage({ stage: 'forming', untilMs: FORM_MS, getShare: () => (PROGRESS_FORMED * world.now) / FORM_MS });
   const links = world.network.size;
   const bytesBefore = world.peers.map(({ bytesSent }) => bytesSent);
   const sent = startTrafficMeter(world);
   const window = trace.begin();
   const lastAt = injectFaults(world, options, victims);
-  const writing = reportProgress(
-    'writing',
-    () =>
-      PROGRESS_FORMED + ((PROGRESS_WRITTEN - PROGRESS_FORMED) * (world.now - FORM_MS)) / (lastAt - FORM_MS),
-  );
-  world.run(lastAt, throttleCheck(world, writing));
-  const all = Math.max(1, window.writes * (peers - 1));
-  const arrived = (): number => Math.min(1, window.needed / all);
-  const settling = reportProgress(
-    'settling',
-    () => PROGRESS_WRITTEN + (1 - PROGRESS_WRITTEN) * arrived(),
-    () => world.isConverged,
-  );
-  const converged = world.run(lastAt + TIMEOUT_MS, throttleCheck(world, settling));
+  const elapsedShare = (): number => (world.now - FORM_MS) / (lastAt - FORM_MS);
+  runStage({
+    stage: 'writing',
+    untilMs: lastAt,
+    getShare: () => PROGRESS_FORMED + (PROGRESS_WRITTEN - PROGRESS_FORMED) * elapsedShare(),
+  });
+  const expectedDeliveries = Math.max(1, window.writes * (peers - 1));
+  const arrived = (): number => Math.min(1, window.needed / expectedDeliveries);
+  const converged = runStage({
+    stage: 'settling',
+    untilMs: lastAt + TIMEOUT_MS,
+    getShare: () => PROGRESS_WRITTEN + (1 - PROGRESS_WRITTEN) * arrived(),
+    isDone: () => world.isConverged,
+  });
   return {
     options,
     links,
@@ -119,8 +132,8 @@ function injectFaults(world: World, options: ExperimentOptions, victims: readonl
     plan(afterMs + DOWN_MS, () => peer.start());
   }
   if (partitionMs > 0) {
-    plan(WRITE_MS / 4, () => split(world));
-    plan(WRITE_MS / 4 + partitionMs, () => world.network.heal());
+    plan(PARTITION_AFTER_MS, () => split(world));
+    plan(PARTITION_AFTER_MS + partitionMs, () => world.network.heal());
   }
   const writers = drawDistinct(random, peers.length, options.writers).map((index) => peers[index] as SimPeer);
   for (let i = 0; i < writes; i++) {
@@ -134,7 +147,7 @@ function injectFaults(world: World, options: ExperimentOptions, victims: readonl
 
 /** Partitions the cluster into two random halves and drops the links between them. */
 function split(world: World): void {
-  const half = drawDistinct(world.random, world.peers.length, world.peers.length >> 1);
+  const half = drawDistinct(world.random, world.peers.length, Math.floor(world.peers.length / 2));
   world.network.split(new Set(half.map((index) => world.peers[index] as SimPeer)));
 }
 
@@ -184,17 +197,22 @@ function summarize(values: readonly number[]): { mean: number; max: number } {
  * Samples the fraction of writes delivered over time. The sample times are spaced logarithmically, because
  * delivery times have a long tail.
  */
-function buildChart(sorted: Float32Array, all: number): { afterMs: number; share: number }[] {
+function buildChart(sorted: Float32Array, expectedDeliveries: number): { afterMs: number; share: number }[] {
   const last = sorted.at(-1);
   if (last === undefined || last === 0) return [];
-  const first = Math.max(1, sorted[Math.floor(sorted.length / 20)] ?? 1);
-  const ratio = Math.max(1.2, (last / first) ** (1 / (POINTS - 1)));
+  const firstIndex = Math.floor(sorted.length / CHART_QUANTILES);
+  const first = Math.max(1, sorted[firstIndex] ?? 1);
+  const evenRatio = (last / first) ** (1 / (POINTS - 1));
+  const ratio = Math.max(MIN_POINT_RATIO, evenRatio);
   const points: { afterMs: number; share: number }[] = [];
   let arrived = 0;
-  for (let i = 0, at = first; i < POINTS && arrived < sorted.length; i++, at *= ratio) {
-    const afterMs = Math.ceil(i === POINTS - 1 ? last : at);
+  let sampleMs = first;
+  while (points.length < POINTS && arrived < sorted.length) {
+    if (points.length === POINTS - 1) sampleMs = last;
+    const afterMs = Math.ceil(sampleMs);
     while (arrived < sorted.length && (sorted[arrived] as number) <= afterMs) arrived++;
-    points.push({ afterMs, share: arrived / all });
+    points.push({ afterMs, share: arrived / expectedDeliveries });
+    sampleMs *= ratio;
   }
   return points;
 }

@@ -80,21 +80,25 @@ export function runCrash(options: CrashOptions): CrashResult {
     world.run(world.now + STEP_MS);
     progress(Math.min(1, world.now / endAt));
   };
-  while (world.now < formed) step();
+  const runUntil = (time: number): void => {
+    while (world.now < time) step();
+  };
+  runUntil(formed);
   const order = drawDistinct(world.random, peers, peers).map((index) => world.peers[index] as SimPeer);
   const victims = order.slice(0, Math.round(peers * options.crash));
   const survivors = order.slice(victims.length);
   const writers = survivors.slice(0, WRITERS);
   for (let i = 0; i < WARM_UP; i++) {
     write(writers, `warm ${i}`);
-    for (let until = world.now + 1000; world.now < until;) step();
+    runUntil(world.now + 1000);
   }
   for (const victim of victims) victim.crash({ silent: options.silent });
   const crashed = trace.begin();
-  const recovery = measureRecovery(world, crashed, () => write(writers, 'crash'), step);
+  write(writers, 'crash');
+  const recovery = measureRecovery(world, crashed, step);
   const healed = trace.begin();
   write(writers, 'healed');
-  for (let until = world.now + AFTER_MS; world.now < until;) step();
+  runUntil(world.now + AFTER_MS);
   const pushed = healed.newByPush / Math.max(1, writers.length * (survivors.length - 1));
   return {
     survivors: survivors.length,
@@ -104,17 +108,15 @@ export function runCrash(options: CrashOptions): CrashResult {
   };
 }
 
-/** Calls `begin`, which makes the writes, and then samples how far they have spread. */
+/** Samples how far the writes made at the crash have spread. */
 function measureRecovery(
   world: World,
   crashed: MeasurementWindow,
-  begin: () => void,
   step: () => void,
 ): Pick<CrashResult, 'reached' | 'allMs'> {
   const at = world.now;
   const reached: { afterMs: number; share: number }[] = [];
   let allMs: number | null = null;
-  begin();
   while (world.now < at + HEAL_MS) {
     step();
     const afterMs = SAMPLE_AT_MS[reached.length] ?? Infinity;

@@ -40,6 +40,9 @@ export const TREE_WARM_UP_WRITES = 5;
 
 /** The cap on hop counts. It is higher than any real path length, and still fits in a byte. */
 const MAX_HOPS = 254;
+/** Values of `TrackedWrite.hops`. */
+const NOT_ARRIVED = 0;
+const AT_WRITER = 1;
 
 /** Delivery statistics for the writes made during one period. */
 export class MeasurementWindow {
@@ -97,7 +100,7 @@ export class MeasurementWindow {
       hops: new Uint8Array(count),
       afterMs: new Float32Array(count),
     };
-    traced.hops[writer.index] = 1;
+    traced.hops[writer.index] = AT_WRITER;
     if (traced.isGrown) this.grown.writes++;
     this.#writes.push(traced);
     return traced;
@@ -113,8 +116,9 @@ export class MeasurementWindow {
     if (!to.running) return;
     this.received++;
     if (isGrown) this.grown.received++;
-    if (hops[to.index] !== 0) return;
-    hops[to.index] = Math.min(MAX_HOPS, Math.max(1, hops[from.index] ?? 0)) + 1;
+    if (hops[to.index] !== NOT_ARRIVED) return;
+    const senderHops = Math.max(AT_WRITER, hops[from.index] ?? NOT_ARRIVED);
+    hops[to.index] = Math.min(MAX_HOPS, senderHops) + 1;
     afterMs[to.index] = this.#world.now - madeAt;
     this.minBytes += bytes;
     if (isGrown) this.grown.needed++;
@@ -129,11 +133,12 @@ export class MeasurementWindow {
     let lasts = 0;
     for (const { hops } of this.#writes) {
       let last = 0;
-      for (const n of hops) {
-        if (n < 2) continue;
+      for (const stored of hops) {
+        if (stored <= AT_WRITER) continue;
+        const hopCount = stored - AT_WRITER;
         count++;
-        sum += n - 1;
-        last = Math.max(last, n - 1);
+        sum += hopCount;
+        last = Math.max(last, hopCount);
       }
       lasts += last;
       max = Math.max(max, last);
@@ -144,8 +149,11 @@ export class MeasurementWindow {
   get lastPeer(): LastArrivals {
     const lasts = this.#writes.map(({ afterMs }) => afterMs.reduce((last, ms) => Math.max(last, ms), 0));
     lasts.sort((a, b) => a - b);
-    const at = (share: number): number => Math.round(lasts[Math.ceil(share * lasts.length) - 1] ?? 0);
-    return { medianMs: at(0.5), p99Ms: at(0.99), maxMs: at(1) };
+    const quantile = (share: number): number => {
+      const rank = Math.ceil(share * lasts.length);
+      return Math.round(lasts[rank - 1] ?? 0);
+    };
+    return { medianMs: quantile(0.5), p99Ms: quantile(0.99), maxMs: quantile(1) };
   }
 
   /**
@@ -156,8 +164,8 @@ export class MeasurementWindow {
     const times = new Float32Array(this.needed);
     let at = 0;
     for (const { hops, afterMs } of this.#writes) {
-      for (const [index, n] of hops.entries()) {
-        if (n > 1) times[at++] = afterMs[index] as number;
+      for (const [index, stored] of hops.entries()) {
+        if (stored > AT_WRITER) times[at++] = afterMs[index] as number;
       }
     }
     return times.sort();
@@ -173,9 +181,9 @@ export class MeasurementWindow {
     const { running } = this.#world;
     for (const { hops } of this.#writes) {
       for (const { index } of running) {
-        if (hops[index] === 1) continue;
+        if (hops[index] === AT_WRITER) continue;
         all++;
-        if (hops[index] !== 0) reached++;
+        if (hops[index] !== NOT_ARRIVED) reached++;
       }
     }
     return all === 0 ? 1 : reached / all;

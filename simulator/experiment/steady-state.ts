@@ -78,9 +78,9 @@ export function runSteady(options: SteadyOptions): SteadyResult {
     ...buildMeasuredSettings(world, strategy),
     ...(antiEntropyMs !== undefined && { antiEntropyMs: [antiEntropyMs, antiEntropyMs] as const }),
   };
-  const peer = (): Partial<SimPeerOptions> => ({ durable: false, light: true, settings });
-  if (degree === 'mesh') addMesh(world, peers, peer);
-  else addGraph(world, { peers, degree }, peer);
+  const getPeerOptions = (): Partial<SimPeerOptions> => ({ durable: false, light: true, settings });
+  if (degree === 'mesh') addMesh(world, peers, getPeerOptions);
+  else addGraph(world, { peers, degree }, getPeerOptions);
   const writers = drawDistinct(world.random, peers, options.writers).map(
     (index) => world.peers[index] as SimPeer,
   );
@@ -118,10 +118,8 @@ function writeAll(world: World, writers: readonly SimPeer[], count: number, burs
       const afterMs = EVERY_MS * (i + world.random.float());
       world.after(afterMs, () => {
         const key = `key-${writer.index}-${Math.floor(world.now)}`;
-        writer.setAll(
-          Array.from({ length: burst }, (_, n) => (n === 0 ? key : `${key}-${n}`)),
-          `value-${i}`,
-        );
+        const keys = Array.from({ length: burst }, (_, n) => (n === 0 ? key : `${key}-${n}`));
+        writer.setAll(keys, `value-${i}`);
       });
     }
   }

@@ -41,5 +41,7 @@ function subtractCounts(
   before: ReadonlyMap<string, number>,
 ): Record<string, number> {
   const counts = [...now].map(([kind, count]) => [kind, count - (before.get(kind) ?? 0)] as const);
-  return Object.fromEntries(counts.filter(([, count]) => count > 0).sort(([, a], [, b]) => b - a));
+  const increases = counts.filter(([, count]) => count > 0);
+  increases.sort(([, a], [, b]) => b - a);
+  return Object.fromEntries(increases);
 }

@@ -43,9 +43,9 @@ export function compareBroadcasts(
   progress: Progress = () => undefined,
 ): BroadcastComparison {
   const graph = buildRandomGraph(scenario);
-  const play = (kind: BroadcastMode['kind'], done: number): WriteSpread => {
+  const play = (kind: BroadcastMode['kind'], finishedRuns: number): WriteSpread => {
     const world = createWorld(scenario, graph, { kind });
-    const reportProgress: Progress = (share) => progress((done + share) / 2);
+    const reportProgress: Progress = (share) => progress((finishedRuns + share) / 2);
     warmUp(world, (share) => reportProgress(PROGRESS_WARMED_UP * share));
     return traceWrite(world, scenario, graph, (share) =>
       reportProgress(PROGRESS_WARMED_UP + (1 - PROGRESS_WARMED_UP) * share),
@@ -101,7 +101,8 @@ function traceWrite(
   const tracer = new WriteTracer(getWriter(world).index);
   const lost = buildLossRates(loss / 100);
   network.tamper = (from, to, bytes) => {
-    if (world.random.float() < (lost[getMessageType(bytes)] ?? 0)) return undefined;
+    const lossRate = lost[getMessageType(bytes)] ?? 0;
+    if (world.random.float() < lossRate) return undefined;
     tracer.sent(from.index, to.index, bytes, since());
     return bytes;
   };
@@ -118,7 +119,9 @@ function traceWrite(
   const { needed, duplicates } = tracer;
   while (needed.length < peers - 1) {
     step(world);
-    progress(Math.min(1, since() / partitionMs) * (needed.length / (peers - 1)));
+    const partitionShare = Math.min(1, since() / partitionMs);
+    const reachedShare = needed.length / (peers - 1);
+    progress(partitionShare * reachedShare);
   }
   // Run one more step, because the peers that received the write last are still forwarding it.
   step(world);

@@ -18,14 +18,18 @@ export interface PeerGraph {
 export function buildRandomGraph({ peers, links, seed }: BroadcastScenario): PeerGraph {
   const random = Random.fromNumber(seed);
   const half = Math.ceil(peers / 2);
-  const needed: Pair[] = [];
-  const others: Pair[] = [];
+  const treeLinks: Pair[] = [];
+  const extraLinks: Pair[] = [];
   for (let later = 1; later < peers; later++) {
-    const parent = random.integer(later > half ? half : 0, later - 1);
+    // The first peer of the second half takes its parent from the first half, which joins the two trees.
+    const firstCandidate = later > half ? half : 0;
+    const parent = random.integer(firstCandidate, later - 1);
     for (let earlier = 0; earlier < later; earlier++) {
-      (earlier === parent ? needed : others).push([earlier, later]);
+      if (earlier === parent) treeLinks.push([earlier, later]);
+      else extraLinks.push([earlier, later]);
     }
   }
-  random.shuffle(others);
-  return { links: [...needed, ...others].slice(0, Math.round((peers * links) / 2)), half };
+  random.shuffle(extraLinks);
+  const linkCount = Math.round((peers * links) / 2);
+  return { links: [...treeLinks, ...extraLinks].slice(0, linkCount), half };
 }

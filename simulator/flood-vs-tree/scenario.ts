@@ -33,8 +33,9 @@ export const SCENARIO_LIMITS: Readonly<Record<keyof BroadcastScenario, readonly 
 export function parseScenario(texts: Readonly<Record<string, string | undefined>>): BroadcastScenario {
   const read = (name: keyof BroadcastScenario): number => {
     const [min, max] = SCENARIO_LIMITS[name];
-    const given = Math.round(parseFloat(texts[name] ?? ''));
-    return Number.isNaN(given) ? DEFAULT_SCENARIO[name] : Math.min(max, Math.max(min, given));
+    const parsed = Math.round(parseFloat(texts[name] ?? ''));
+    if (Number.isNaN(parsed)) return DEFAULT_SCENARIO[name];
+    return Math.min(max, Math.max(min, parsed));
   };
   const peers = read('peers');
   const links = Math.min(read('links'), peers - 1);

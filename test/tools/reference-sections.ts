@@ -40,7 +40,8 @@ async function renderCommands(): Promise<string> {
   try {
     for (const name of [undefined, ...listCommands().map(([listed]) => listed)]) {
       const help = stripVTControlCharacters(await buildHelp(name)).replaceAll(PROGRAM_NAME, 'rumeur');
-      parts.push(...(name ? [`### ${name}`] : []), fence('text', help));
+      if (name) parts.push(`### ${name}`);
+      parts.push(fence('text', help));
     }
   } finally {
     process.stdout.isTTY = isTTY;
@@ -104,36 +105,39 @@ const entries = buildEntries('http://localhost:3001', String);
 /**
  * Renders one section per operation. `renderParameters` describes the parameters in a separate, shared table.
  */
-const renderCalls = (transport: CallForm['name']): string =>
-  entries
-    .flatMap(({ name, summary, forms, details }) =>
-      forms
-        .filter((form) => form.name === transport)
-        .flatMap(({ form, response: answer, example }) => {
-          const names = details
-            .filter((one) => (one.transport ?? transport) === transport)
-            .map((one) => code(one.name));
-          const isHttp = transport === 'HTTP';
-          return [
-            `### ${isHttp ? code(form) : name}`,
-            escapeProse(toSentence(summary)),
-            fence(isHttp ? 'sh' : 'js', example),
-            [
-              ...(isHttp ? [] : [`- Signature: ${code(form)}`]),
-              ...(isHttp && names.length > 0 ? [`- [Parameters](#parameters): ${names.join(', ')}`] : []),
-              `- Returns: ${code(answer)}`,
-            ].join('\n'),
-          ];
-        }),
-    )
-    .join('\n\n');
+function renderCalls(transport: CallForm['name']): string {
+  const parts: string[] = [];
+  for (const entry of entries) {
+    const forms = entry.forms.filter((form) => form.name === transport);
+    for (const form of forms) parts.push(...renderCall(entry, form));
+  }
+  return parts.join('\n\n');
+}
+
+type CallEntry = (typeof entries)[number];
+
+const listParameters = ({ details }: CallEntry, transport: CallForm['name']): CallEntry['details'] =>
+  details.filter((detail) => detail.transport === undefined || detail.transport === transport);
+
+function renderCall(entry: CallEntry, { name: transport, form, response, example }: CallForm): string[] {
+  const summary = escapeProse(toSentence(entry.summary));
+  const facts = [`- Returns: ${code(response)}`];
+  if (transport !== 'HTTP') {
+    facts.unshift(`- Signature: ${code(form)}`);
+    return [`### ${entry.name}`, summary, fence('js', example), facts.join('\n')];
+  }
+  const names = listParameters(entry, transport).map(({ name }) => code(name));
+  if (names.length > 0) facts.unshift(`- [Parameters](#parameters): ${names.join(', ')}`);
+  return [`### ${code(form)}`, summary, fence('sh', example), facts.join('\n')];
+}
 
 function renderParameters(transport: CallForm['name']): string {
   const rows = entries
     .filter(({ forms }) => forms.some(({ name }) => name === transport))
-    .flatMap(({ details }) => details.filter((one) => (one.transport ?? transport) === transport))
+    .flatMap((entry) => listParameters(entry, transport))
     .map(({ name, text }) => [code(name), escapeProse(text)]);
-  const unique = [...new Map(rows.map((row) => [row.join(), row])).values()];
+  const rowsByText = new Map(rows.map((row) => [row.join(), row]));
+  const unique = [...rowsByText.values()];
   return table(
     ['Name', 'Description'],
     unique.sort(([a = ''], [b = '']) => a.localeCompare(b, 'en')),
@@ -192,18 +196,25 @@ const SCOPES: Readonly<Record<Resource, string>> = {
   own: 'no grant is needed',
 };
 
+function describeAccess(access: string, resource: Resource): string {
+  if (resource === 'own') return '';
+  const needsRead = resource === 'content' || resource === 'rangeContent';
+  return needsRead ? `read,${access}` : access;
+}
+
 const renderPermissions = (): string =>
   table(
     ['Operation', 'Access', 'The grant must cover'],
     OPERATIONS.map(({ name, access, resource }) => [
       code(name),
-      resource === 'own' ? '' : code(/content$/i.test(resource) ? `read,${access}` : access),
+      code(describeAccess(access, resource)),
       SCOPES[resource],
     ]),
   );
 
 function readDocstring(node: ts.Node): string {
   const comment = ts.getJSDocCommentsAndTags(node).filter(ts.isJSDoc).at(-1)?.getText() ?? '';
+  // Remove the comment markers, turn links into code, and start a paragraph at each tag.
   const text = comment
     .replace(/^\/\*\*\s*|\s*\*\/$/g, '')
     .replace(/^ *\* ?/gm, '')
@@ -219,9 +230,10 @@ function readDocstring(node: ts.Node): string {
 /** Returns the source text of a declaration, without its body or initialiser. */
 function readSignature(node: ts.Node): string {
   const { body, initializer } = node as { body?: ts.Node; initializer?: ts.Node };
-  const text = node
-    .getText()
-    .slice(0, ((body ?? initializer)?.getStart() ?? node.getEnd()) - node.getStart());
+  const implementation = body ?? initializer;
+  const end = implementation?.getStart() ?? node.getEnd();
+  const text = node.getText().slice(0, end - node.getStart());
+  // Remove the modifiers, one level of indentation, and the trailing punctuation.
   return text
     .replace(/^export |\basync /g, '')
     .replace(/\n {2}/g, '\n')
@@ -236,10 +248,11 @@ const isPublic = (member: ts.ClassElement | ts.TypeElement): boolean =>
 
 function renderDeclaration(node: ts.Statement): string[] {
   const isExported = node.getText().startsWith('export ');
-  if (isExported && (ts.isFunctionDeclaration(node) || ts.isTypeAliasDeclaration(node))) {
+  if (!isExported) return [];
+  if (ts.isFunctionDeclaration(node) || ts.isTypeAliasDeclaration(node)) {
     return [`### ${node.name?.text ?? ''}`, readDocstring(node), fence('ts', readSignature(node))];
   }
-  if (!isExported || !(ts.isInterfaceDeclaration(node) || ts.isClassDeclaration(node))) return [];
+  if (!ts.isInterfaceDeclaration(node) && !ts.isClassDeclaration(node)) return [];
   const members = [...node.members].filter(isPublic);
   const heritage = (node.heritageClauses ?? []).map((clause) => code(clause.getText().replace(/\s+/g, ' ')));
   const head = [`### ${node.name?.text ?? ''}`, heritage.join(' '), readDocstring(node)];
@@ -279,6 +292,11 @@ const renderModules = (...files: string[]): string =>
 
 const FOLDERS = { 'Start here': '', Guides: 'guides/', Reference: 'reference/', Internals: 'internals/' };
 
+function formatPageLink({ path, text }: MarkdownPage): string {
+  const title = /^# (.*)$/m.exec(text)?.[1] ?? path;
+  return `- [${title}](${path.slice('docs/'.length)})`;
+}
+
 /** Lists every page of docs/ by its title. */
 function renderContents(): string {
   const pages = readPages().filter(({ path }) => path !== 'docs/index.md');
@@ -286,7 +304,7 @@ function renderContents(): string {
     .flatMap(([heading, folder]) => {
       const links = pages
         .filter(({ path }) => path.replace(/[^/]+$/, '') === `docs/${folder}`)
-        .map(({ path, text }) => `- [${/^# (.*)$/m.exec(text)?.[1] ?? path}](${path.slice('docs/'.length)})`);
+        .map(formatPageLink);
       return links.length === 0 ? [] : [`## ${heading}`, links.sort().join('\n')];
     })
     .join('\n\n');

@@ -131,7 +131,7 @@ export class InvariantObserver implements SimObserver {
       for (const [writerId, intervals] of vector.entries()) covered.set(`${name} ${writerId}`, intervals);
     }
     this.#covered.set(peer, covered);
-    if (!peer.isRestored) {
+    if (!peer.isRecovered) {
       this.corruptedPeers.add(peer);
       this.#idempotency.corrupted();
       this.#salvage.restartedEmpty(peer);

@@ -38,7 +38,7 @@ export class SalvageChecker {
 
   /** Call this when a peer restarts with an empty store after corruption. */
   restartedEmpty(peer: SimPeer): void {
-    const others = this.#world.running.filter((other) => other !== peer && other.isRestored);
+    const others = this.#world.running.filter((other) => other !== peer && other.isRecovered);
     this.#restarts.set(peer, {
       at: this.#world.now,
       others: others.map((other) => ({
