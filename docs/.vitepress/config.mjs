@@ -46,7 +46,8 @@ function adaptLinks({ tokens, env }) {
 
 /** A markdown-it rule. It copies the column heading to each cell, for the stacked tables on a phone. */
 function labelCells({ tokens }) {
-  let [headings, column] = [[], 0];
+  let headings = [];
+  let column = 0;
   for (const [index, token] of tokens.entries()) {
     if (token.type === 'table_open') headings = [];
     else if (token.type === 'tr_open') column = 0;

@@ -44,8 +44,10 @@ export function createApp(db, sessions, password) {
 
   app.post('/session', limitLogins, (req, res, next) => {
     const user = typeof req.body?.user === 'string' ? req.body.user.trim().slice(0, 20) : '';
-    if (!user || typeof req.body.password !== 'string' || !isEqual(req.body.password, password))
+    const isPasswordCorrect = typeof req.body?.password === 'string' && isEqual(req.body.password, password);
+    if (!user || !isPasswordCorrect) {
       return res.status(401).json({ error: 'Enter a name and the correct password.' });
+    }
     // A new session id prevents session fixation.
     req.session.regenerate((error) => {
       if (error) return next(error);

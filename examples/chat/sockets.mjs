@@ -24,8 +24,9 @@ export function serveSockets(io, db) {
 
   // A logout at any process deletes the session's key. So does its expiry.
   async function followLogouts() {
-    for await (const change of db.changes({ prefix: SESSIONS }))
+    for await (const change of db.changes({ prefix: SESSIONS })) {
       if (!change.upToDate && change.deleted) io.local.in(change.key).disconnectSockets(true);
+    }
   }
 
   /** @param {Socket} socket */

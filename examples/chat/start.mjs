@@ -26,8 +26,9 @@ const exited = Promise.race(servers.map(({ child }) => once(child, 'exit')));
 
 if (await Promise.race([ready.then(() => true), exited.then(() => false)])) {
   console.log(`\nThe chat is running. Log in with any name and the password "${CHAT_PASSWORD}".\n`);
-  for (const { name, port, child } of servers)
+  for (const { name, port, child } of servers) {
     console.log(`  ${name}  http://localhost:${port}  (to crash it: kill -9 ${child.pid})`);
+  }
   console.log('\nPress Ctrl-C to stop.');
 } else {
   console.error('The chat did not start. Is it already running? CHAT_PORTS and CHAT_PEERS set other ports.');

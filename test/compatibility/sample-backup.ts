@@ -13,7 +13,8 @@ export async function describeBackup(bytes: Uint8Array): Promise<DescribedBackup
   const { header, chunks } = await readBackup(streamBytes(bytes));
   const writes: DescribedBackup['writes'] = {};
   for await (const { bucket, cells } of chunks) {
-    (writes[bucket.name] ??= []).push(...cells.flat().map(describeEntry));
+    const earlier = writes[bucket.name] ?? [];
+    writes[bucket.name] = [...earlier, ...cells.flat().map(describeEntry)];
   }
   return { header: JSON.parse(encodeHeader(header).toString()) as DescribedBackup['header'], writes };
 }

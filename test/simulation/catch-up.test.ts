@@ -26,7 +26,9 @@ test('a peer catches up although a neighbour is ahead at every check', () => {
 
 test('a restarted voter is catching up until it has the committed writes', () => {
   const cluster = new LeaderCluster(1);
-  const [leader, , lagging] = [cluster.add([0, 1, 2]), cluster.add([0, 1, 2]), cluster.add([0, 1, 2])];
+  const leader = cluster.add([0, 1, 2]);
+  cluster.add([0, 1, 2]);
+  const lagging = cluster.add([0, 1, 2]);
   cluster.within(2_000);
   lagging.leave();
   for (let i = 0; i < 300; i++) {
@@ -42,7 +44,9 @@ test('a restarted voter is catching up until it has the committed writes', () =>
 
 test('a voter that lost its disk is catching up until the leader has restored its vote', () => {
   const cluster = new LeaderCluster(1);
-  const [leader, , wiped] = [cluster.add([0, 1, 2]), cluster.add([0, 1, 2]), cluster.add([0, 1, 2])];
+  const leader = cluster.add([0, 1, 2]);
+  cluster.add([0, 1, 2]);
+  const wiped = cluster.add([0, 1, 2]);
   cluster.within(2_000);
   wiped.wipe();
   wiped.start();

@@ -1,7 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { BucketName } from '../../src/model/base/ids.js';
 import { counterValue } from '../../src/model/policies/counter.js';
-import type { SimPeer } from '../../simulator/sim-peer.js';
 import { buildPeerUrl, World } from '../../simulator/world.js';
 import { IDEMPOTENCY_PLANS } from './mutants/idempotency.js';
 import { runPlan } from './run-plan.js';
@@ -11,10 +10,8 @@ const VISITS = 'visits' as BucketName;
 test('an idempotent write is applied once, regardless of when its peer crashes or whether it was replicated', () => {
   for (let crashAfter = 0; crashAfter <= 100; crashAfter += 4) {
     const world = new World(crashAfter, { policies: { [VISITS]: 'counter' } });
-    const [one, other] = [
-      world.addPeer({ flushMs: [40, 80] }),
-      world.addPeer({ peers: [buildPeerUrl(0)] }),
-    ] as [SimPeer, SimPeer];
+    const one = world.addPeer({ flushMs: [40, 80] });
+    const other = world.addPeer({ peers: [buildPeerUrl(0)] });
     world.run(world.now + 2_000);
     const increment = (): void => one.write(VISITS, { key: 'k', increment: 1, idempotencyKey: 'an id' });
     increment();

@@ -19,23 +19,20 @@ export class ApiValidator {
   }
 
   static async fetch(url: string): Promise<ApiValidator> {
-    const read = async (name: string): Promise<object> =>
-      (await (await fetch(`${url}/${name}.json`)).json()) as object;
+    const read = async (name: string): Promise<object> => {
+      const response = await fetch(`${url}/${name}.json`);
+      return (await response.json()) as object;
+    };
     return new ApiValidator(await read('openapi'), await read('asyncapi'));
   }
 
   /** Returns the schema errors of a JSON response, or `undefined` if it is valid or the route is unknown. */
   validateResponse(method: string, path: string, status: number, body: unknown): string | undefined {
-    const http = findRoute(method, path.split('?', 1)[0] ?? '')?.operation.http;
+    const [pathname = ''] = path.split('?', 1);
+    const http = findRoute(method, pathname)?.operation.http;
     if (!http) return undefined;
-    const answer = [
-      'responses',
-      status === 202 ? '202' : status < 400 ? '200' : 'default',
-      'content',
-      'application/json',
-      'schema',
-    ];
-    return validateAt(this.#http, ['paths', http.path, method.toLowerCase(), ...answer], body);
+    const response = ['paths', http.path, method.toLowerCase(), 'responses', toResponseKey(status)];
+    return validateAt(this.#http, [...response, 'content', 'application/json', 'schema'], body);
   }
 
   /** Returns the schema errors of a Socket.IO message, such as `get`, `getResponse` or `change`. */
@@ -49,8 +46,15 @@ function validateAt(
   pointer: readonly string[],
   value: unknown,
 ): string | undefined {
+  // A JSON Pointer escapes a slash as `~1`.
   const steps = pointer.map((step) => encodeURIComponent(step.replaceAll('/', '~1')));
   const validate = schemas.getSchema(`peer#/${steps.join('/')}`);
   if (!validate) return `no schema at ${pointer.join(' ')}`;
   return validate(value) === true ? undefined : schemas.errorsText(validate.errors);
+}
+
+/** Returns the key under which the OpenAPI document describes responses with this status. */
+function toResponseKey(status: number): string {
+  if (status === 202) return '202';
+  return status < 400 ? '200' : 'default';
 }

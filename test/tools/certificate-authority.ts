@@ -41,22 +41,7 @@ function createCertificate(
 ): { cert: string; key: string } {
   const cert = `${base}.crt`;
   const key = `${base}.key`;
-  execFileSync(
-    requireProgram('faketime'),
-    [
-      '-f',
-      `-${daysAgo}d`,
-      requireProgram('openssl'),
-      ...NEW_CERT_ARGS,
-      ...args,
-      '-out',
-      cert,
-      '-keyout',
-      key,
-    ],
-    {
-      stdio: 'pipe',
-    },
-  );
+  const openssl = [requireProgram('openssl'), ...NEW_CERT_ARGS, ...args, '-out', cert, '-keyout', key];
+  execFileSync(requireProgram('faketime'), ['-f', `-${daysAgo}d`, ...openssl], { stdio: 'pipe' });
   return { cert: readFileSync(cert, 'utf8'), key: readFileSync(key, 'utf8') };
 }

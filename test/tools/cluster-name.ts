@@ -10,5 +10,6 @@ export const TEST_CLUSTER = `test-${randomBytes(4).toString('hex')}`;
 /** Adds {@link TEST_CLUSTER} to a config that names no cluster. */
 export function withTestCluster<T extends object>(config: T & Pick<ConfigInput, 'cluster'>): T {
   const { cluster = TEST_CLUSTER } = config;
-  return { ...config, cluster: typeof cluster === 'object' ? { name: TEST_CLUSTER, ...cluster } : cluster };
+  if (typeof cluster !== 'object') return { ...config, cluster };
+  return { ...config, cluster: { name: TEST_CLUSTER, ...cluster } };
 }

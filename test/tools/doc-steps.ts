@@ -15,7 +15,12 @@ export interface DocStep {
   readonly prints: string | undefined;
 }
 
-const STEPS = /^```(sh|js)\n(.*?)^```$(?:\n\n```text\n(.*?)\n```$)?|<!-- Ctrl-C(?: (\w+))? -->/gms;
+/** A shell or JavaScript block. The groups are its language, its code, and any text block directly below. */
+const CODE_BLOCK = /^```(sh|js)\n(.*?)^```$(?:\n\n```text\n(.*?)\n```$)?/;
+/** The group is the optional name of a peer. */
+const INTERRUPT = /<!-- Ctrl-C(?: (\w+))? -->/;
+const STEPS = new RegExp(`${CODE_BLOCK.source}|${INTERRUPT.source}`, 'gms');
+const REGEXP_SYNTAX = /[\\^$.*+?()[\]{}|]/g;
 
 /** Returns the runnable instructions of a page, in order. */
 export function parseSteps(page: string): DocStep[] {
@@ -29,9 +34,10 @@ export function parseSteps(page: string): DocStep[] {
       return [{ kind: 'program', line: line + 1, text: code, prints: extractExpectedOutput(code) }];
     }
     // Split the block into commands. A trailing backslash continues a command on the next line.
-    return [...code.matchAll(/(?:\\\n|.)+/g)].map(({ 0: written, index }) => {
-      const [text = '', prints = below] = written.split(/ +# /);
-      return { kind: 'command', line: line + countLines(code.slice(0, index)), text, prints };
+    const commands = [...code.matchAll(/(?:\\\n|.)+/g)];
+    return commands.map((command) => {
+      const [text = '', prints = below] = command[0].split(/ +# /);
+      return { kind: 'command', line: line + countLines(code.slice(0, command.index)), text, prints };
     });
   });
 }
@@ -63,6 +69,6 @@ const extractExpectedOutput = (code: string): string =>
  * Returns whether the actual output matches the output shown in a page. A `…` in the page matches any text.
  */
 export function matchesDocumentedOutput(printed: string, shown: string): boolean {
-  const parts = shown.split('…').map((part) => part.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'));
+  const parts = shown.split('…').map((part) => part.replace(REGEXP_SYNTAX, '\\$&'));
   return new RegExp(`^${parts.join('.*')}$`, 's').test(printed.trimEnd());
 }

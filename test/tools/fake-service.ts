@@ -204,14 +204,18 @@ export class FakeService {
 
   scan(bucket: string, { prefix = '', after, limit, maxBytes = Infinity, keysOnly }: ScanRange): Page<Row> {
     const wanted = [...this.#rows(bucket).values()]
-      .filter(({ key }) => key.startsWith(prefix) && (after === undefined || compareUtf8(key, after) > 0))
+      .filter(({ key }) => key.startsWith(prefix))
+      .filter(({ key }) => after === undefined || compareUtf8(key, after) > 0)
       .sort((a, b) => compareUtf8(a.key, b.key))
       .map((row) => (keysOnly === true ? { ...row, value: '' } : row));
     let bytes = 0;
-    const fits = (row: Row, index: number): boolean =>
-      (bytes += row.key.length + row.value.length) <= maxBytes || index === 0;
-    const end = wanted.slice(0, limit).findIndex((row, index) => !fits(row, index));
-    const rows = wanted.slice(0, end < 0 ? limit : end);
+    const rows: Row[] = [];
+    for (const row of wanted.slice(0, limit)) {
+      bytes += row.key.length + row.value.length;
+      // A page has at least one row, whatever its size.
+      if (bytes > maxBytes && rows.length > 0) break;
+      rows.push(row);
+    }
     const last = rows.at(-1);
     return wanted.length > rows.length && last ? { rows, after: last.key } : { rows };
   }
@@ -319,7 +323,7 @@ export class FakeService {
     else rows.set(key, { key, value, ...written });
     for (const watch of [...this.watches]) {
       if (watch.bucket === bucket && key.startsWith(watch.prefix)) {
-        watch.listener({ bucket, key, value: value && value, ...written });
+        watch.listener({ bucket, key, value, ...written });
       }
     }
     return { found, ...written };

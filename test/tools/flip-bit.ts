@@ -6,9 +6,12 @@ import { join } from 'node:path';
  * @returns the names of the corrupted segments
  */
 export function flipBit(dataDir: string, text: string): string[] {
-  const corrupted = readdirSync(dataDir).filter(
-    (name) => name.endsWith('.log') && flipBitInSegment(dataDir, name, text),
-  );
+  const segments = readdirSync(dataDir).filter((name) => name.endsWith('.log'));
+  const corrupted: string[] = [];
+  for (const name of segments) {
+    const isFound = flipBitInSegment(dataDir, name, text);
+    if (isFound) corrupted.push(name);
+  }
   if (corrupted.length === 0) throw new Error(`${text} was not found in ${dataDir}`);
   return corrupted;
 }
@@ -17,11 +20,10 @@ function flipBitInSegment(dataDir: string, name: string, text: string): boolean 
   const path = join(dataDir, name);
   const bytes = readFileSync(path);
   const file = openSync(path, 'r+');
-  let at = bytes.indexOf(text);
-  const isFound = at >= 0;
-  for (; at >= 0; at = bytes.indexOf(text, at + 1)) {
-    writeSync(file, Uint8Array.of((bytes[at] ?? 0) ^ 1), 0, 1, at);
+  for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text, at + 1)) {
+    const flipped = bytes.readUInt8(at) ^ 1;
+    writeSync(file, Uint8Array.of(flipped), 0, 1, at);
   }
   closeSync(file);
-  return isFound;
+  return bytes.includes(text);
 }

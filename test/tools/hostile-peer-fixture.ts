@@ -26,6 +26,7 @@ const BUCKETS: ConfigInput['buckets'] = {
   sums: { policy: 'counter' },
   tags: { policy: 'set' },
 };
+const MIB = 1024 * 1024;
 const CARTS = { bucket: 'carts' };
 
 /** Builds a write. Pass `json: null` to build a tombstone. */
@@ -40,9 +41,9 @@ export function buildWrite(
     context,
   }: { json?: string | null; ms?: number; counter?: number; context?: VersionVector } = {},
 ): Entry {
+  // The low 16 bits of a timestamp hold its counter.
   const stamp = ((BigInt(ms) << 16n) + BigInt(counter)) as Stamp;
-  const value = json;
-  return sealEntry({ writerId, seq, stamp, key, value, context });
+  return sealEntry({ writerId, seq, stamp, key, value: json, context });
 }
 
 /** Builds a PUSH message. All `writes` must have the same writer id. */
@@ -73,15 +74,15 @@ export class HostilePeerFixture {
   #testCount = 0;
 
   static async open(): Promise<HostilePeerFixture> {
-    const scene = new HostilePeerFixture();
+    const fixture = new HostilePeerFixture();
     const config = { port: 0, gossip: FAST_GOSSIP, buckets: BUCKETS } as const;
-    scene.victim = scene.cluster.configure('victim', config);
-    scene.victim.env = WITH_INSPECTOR;
-    await scene.victim.start();
-    scene.friend = await scene.cluster.start('friend', { ...config, peers: [scene.victim.url] });
-    await scene.friend.connected(1);
-    for (let i = 0; i < 5; i++) await scene.victim.set(`before ${i}`, { i });
-    return scene;
+    fixture.victim = fixture.cluster.configure('victim', config);
+    fixture.victim.env = WITH_INSPECTOR;
+    await fixture.victim.start();
+    fixture.friend = await fixture.cluster.start('friend', { ...config, peers: [fixture.victim.url] });
+    await fixture.friend.connected(1);
+    for (let i = 0; i < 5; i++) await fixture.victim.set(`before ${i}`, { i });
+    return fixture;
   }
 
   /** The victim's log output since the test began. */
@@ -90,7 +91,8 @@ export class HostilePeerFixture {
   }
 
   async begin(): Promise<void> {
-    this.writerId = (await this.victim.set('before', 'whole')).version.slice(0, 21) as WriterId;
+    const { version } = await this.victim.set('before', 'whole');
+    this.writerId = version.slice(0, version.indexOf('.')) as WriterId;
     await this.victim.value('set', 'cart', ['whole'], CARTS);
     this.#logOffset = this.victim.log.length;
     this.#testCount++;
@@ -120,7 +122,8 @@ export class HostilePeerFixture {
     expect(await peer.get('after that')).toBe(this.#testCount);
     expect((await peer.status()).readOnly).toBe(false);
     const errors = peer.log.split('\n').filter((line) => /"level":(50|60)/.test(line));
-    expect(errors.filter((line) => !expectedErrors.some((event) => line.includes(event)))).toEqual([]);
+    const unexpected = errors.filter((line) => !expectedErrors.some((event) => line.includes(event)));
+    expect(unexpected).toEqual([]);
   }
 
   /** Waits until both peers have the same data in all buckets. */
@@ -160,8 +163,10 @@ export class HostilePeerFixture {
   async flood(messages: (i: number) => PeerMessage, count: number): Promise<void> {
     for (let i = 0; i < count && !this.raw.closed; i++) {
       this.raw.send(messages(i));
-      if (this.raw.backlog > 2 ** 22 || i % 100 === 99) {
-        await eventually('the send buffer drains', () => this.raw.closed || this.raw.backlog < 2 ** 20);
+      const isBacklogged = this.raw.backlog > 4 * MIB;
+      const endsBatch = (i + 1) % 100 === 0;
+      if (isBacklogged || endsBatch) {
+        await eventually('the send buffer drains', () => this.raw.closed || this.raw.backlog < MIB);
       }
     }
   }

@@ -31,8 +31,13 @@ export const buildUpgradeRequest = (fields: Fields = {}): string =>
 export function requestStatus(socket: Socket, request: string): Promise<number> {
   socket.write(request);
   return new Promise((resolve) => {
-    socket.once('data', (bytes) => resolve(Number(String(bytes).split(' ')[1])));
-    for (const event of ['end', 'close']) socket.once(event, () => resolve(0)).resume();
+    socket.once('data', (bytes) => {
+      const [, status] = String(bytes).split(' ');
+      resolve(Number(status));
+    });
+    socket.once('end', () => resolve(0));
+    socket.once('close', () => resolve(0));
+    socket.resume();
   });
 }
 
@@ -45,9 +50,8 @@ export class HandshakeChannel {
   constructor(socket: TLSSocket, role: HandshakeRole) {
     this.socket = socket;
     this.#role = role;
-    this.#lines = createInterface(socket)
-      .on('error', () => undefined)
-      [Symbol.asyncIterator]();
+    const reader = createInterface(socket).on('error', () => undefined);
+    this.#lines = reader[Symbol.asyncIterator]();
   }
 
   get #channelBinding(): string {
@@ -65,7 +69,9 @@ export class HandshakeChannel {
 
   /** @returns the next line from the remote side, or `null` at the end of the stream */
   async receive(): Promise<Line | null> {
-    return JSON.parse((await this.#lines.next()).value ?? 'null') as Line | null;
+    const { value: line } = await this.#lines.next();
+    if (line === undefined) return null;
+    return JSON.parse(line) as Line | null;
   }
 
   exchange(line: Line | null): Promise<Line | null> {
@@ -77,8 +83,8 @@ export class HandshakeChannel {
    * Proves possession of a private key, then sends the handshake line that asserts cluster membership.
    * @returns the remote side's response to the membership line
    */
-  async claim(as: TrustStore, claim: Line = {}): Promise<Line | null> {
-    await this.exchange(this.buildProof(as));
+  async claim(identity: TrustStore, claim: Line = {}): Promise<Line | null> {
+    await this.exchange(this.buildProof(identity));
     return this.exchange({ path: [], macs: [], ...claim });
   }
 }
@@ -114,7 +120,9 @@ export class Intruder {
   }
 
   async dial(peer: Target, options?: ConnectionOptions): Promise<HandshakeChannel> {
-    return new HandshakeChannel(await this.encrypt(await this.upgrade(peer), options), 'dialer');
+    const upgraded = await this.upgrade(peer);
+    const secure = await this.encrypt(upgraded, options);
+    return new HandshakeChannel(secure, 'dialer');
   }
 
   async listen(onConnection: (socket: Socket) => void): Promise<Target & { url: string }> {
@@ -175,7 +183,8 @@ export class Intruder {
 export async function acceptsGarbage(socket: Socket, mebibytes = 64): Promise<boolean> {
   const garbage = Buffer.alloc(2 ** 20, 'x');
   for (let sent = 0; sent < mebibytes; sent++) {
-    if (await new Promise((resolve) => socket.write(garbage, resolve))) return false;
+    const error = await new Promise((resolve) => socket.write(garbage, resolve));
+    if (error) return false;
   }
   return true;
 }

@@ -51,8 +51,10 @@ export class LockedJob {
 
   /** Returns the pids of the script's processes that are still running. */
   running(): number[] {
-    const pids = existsSync(this.#pidFile) ? readFileSync(this.#pidFile, 'utf8').split('\n').map(Number) : [];
-    return (listProcesses() ?? []).map(({ pid }) => pid).filter((pid) => pids.includes(pid));
+    if (!existsSync(this.#pidFile)) return [];
+    const pids = readFileSync(this.#pidFile, 'utf8').split('\n').map(Number);
+    const processes = listProcesses() ?? [];
+    return processes.map(({ pid }) => pid).filter((pid) => pids.includes(pid));
   }
 
   kill(): void {

@@ -2,6 +2,12 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
+/** The line between the head and the body of a table. */
+const TABLE_RULE = /^\|[-| ]+\|$/;
+const UNESCAPED_PIPE = /(?<!\\)\|/;
+/** Hidden folders, and the output of TypeDoc. */
+const SKIPPED_FOLDER = /^(\.|api$)/;
+
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
 export interface MarkdownPage {
@@ -20,7 +26,7 @@ export interface Block {
 const listFolders = (folder: string): string[] => [
   folder,
   ...readdirSync(join(ROOT, folder), { withFileTypes: true })
-    .filter((entry) => entry.isDirectory() && !/^(\.|api$)/.test(entry.name))
+    .filter((entry) => entry.isDirectory() && !SKIPPED_FOLDER.test(entry.name))
     .flatMap((entry) => listFolders(`${folder}/${entry.name}`)),
 ];
 
@@ -37,7 +43,7 @@ export function readPages(): MarkdownPage[] {
 }
 
 export function readPage(path: string): MarkdownPage {
-  const page = readPages().find((one) => one.path === path);
+  const page = readPages().find((candidate) => candidate.path === path);
   if (page === undefined) throw new Error(`${path} is missing`);
   return page;
 }
@@ -70,16 +76,13 @@ export const extractProse = (page: MarkdownPage): string => page.text.replace(/^
 /** Returns the body rows of all tables with at least `columns` columns. */
 export function parseTableRows(page: MarkdownPage, columns: number): string[][] {
   const lines = extractProse(page).split('\n');
-  return lines
-    .filter(
-      (line, i) =>
-        line.startsWith('|') && !/^\|[-| ]+\|$/.test(line) && !/^\|[-| ]+\|$/.test(lines[i + 1] ?? ''),
-    )
-    .map((line) =>
-      line
-        .slice(1, -1)
-        .split(/(?<!\\)\|/)
-        .map((cell) => cell.trim()),
-    )
-    .filter((cells) => cells.length >= columns);
+  const rows: string[][] = [];
+  for (const [i, line] of lines.entries()) {
+    if (!line.startsWith('|') || TABLE_RULE.test(line)) continue;
+    const isHead = TABLE_RULE.test(lines[i + 1] ?? '');
+    if (isHead) continue;
+    const cells = line.slice(1, -1).split(UNESCAPED_PIPE);
+    if (cells.length >= columns) rows.push(cells.map((cell) => cell.trim()));
+  }
+  return rows;
 }

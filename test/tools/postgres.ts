@@ -1,5 +1,4 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { chownSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,6 +7,7 @@ import pg from 'pg';
 import { eventually } from './eventually.js';
 import { findFreePorts } from './ports.js';
 import { requireProgram } from './programs.js';
+import { stopProcess } from './stop-process.js';
 
 const run = promisify(execFile);
 
@@ -65,18 +65,19 @@ export class Postgres {
     child.kill('SIGSTOP');
     const { stdout } = await run(requireProgram('ps'), ['-o', 'pid=', '--ppid', String(child.pid)]);
     for (const pid of stdout.match(/\d+/g) ?? []) process.kill(Number(pid), 'SIGKILL');
-    if (child.kill('SIGKILL')) await once(child, 'exit');
+    await stopProcess(child, 'SIGKILL');
   }
 
   /** Stops the server and deletes its data. */
   async stop(): Promise<void> {
-    if (this.#child?.kill('SIGQUIT') === true) await once(this.#child, 'exit');
+    await stopProcess(this.#child, 'SIGQUIT');
     rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
   }
 
   /** Creates an empty database, and returns its URL. */
   async createDatabase(): Promise<string> {
-    const name = `test${++this.#databases}`;
+    this.#databases++;
+    const name = `test${this.#databases}`;
     await this.query(`CREATE DATABASE ${name}`);
     return this.#urlOf(name);
   }

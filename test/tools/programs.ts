@@ -81,8 +81,9 @@ export function requireProgram(name: keyof typeof PACKAGES | keyof typeof CONDA_
   const path = findProgram(name);
   if (path !== undefined) return path;
   const source = name in PACKAGES ? 'Debian' : 'conda-forge';
+  const packages = { ...PACKAGES, ...CONDA_PACKAGES };
   throw new Error(
     `this test needs the program '${name}', which is not on the PATH. ` +
-      `Install the ${source} package ${{ ...PACKAGES, ...CONDA_PACKAGES }[name]}, or run '.ci/install-packages' for all test programs.`,
+      `Install the ${source} package ${packages[name]}, or run '.ci/install-packages' for all test programs.`,
   );
 }

@@ -67,7 +67,8 @@ export class ProxiedCluster {
       for (const proxy of [peer.front, ...peer.links]) proxy.heal();
       this.signal(peer, 'SIGCONT');
     }
-    await Promise.all(this.peers.filter(({ process }) => !process.running).map((peer) => this.start(peer)));
+    const stopped = this.peers.filter(({ process }) => !process.running);
+    await Promise.all(stopped.map((peer) => this.start(peer)));
     await this.waitUntilReady();
   }
 
@@ -82,7 +83,8 @@ export class ProxiedCluster {
   async findLeader(): Promise<ProxiedPeer> {
     const leader = await eventually('a peer is the leader', async () => {
       for (const peer of this.peers.filter(({ process }) => process.running)) {
-        if (((await peer.process.value('voters')) as { role: string }).role === 'leader') return peer;
+        const { role } = (await peer.process.value('voters')) as { role: string };
+        if (role === 'leader') return peer;
       }
       return undefined;
     });
@@ -91,8 +93,7 @@ export class ProxiedCluster {
 
   async close(): Promise<void> {
     await this.cluster.stop();
-    for (const proxy of new Set(this.peers.flatMap(({ front, links }) => [front, ...links]))) {
-      await proxy.close();
-    }
+    const proxies = new Set(this.peers.flatMap(({ front, links }) => [front, ...links]));
+    for (const proxy of proxies) await proxy.close();
   }
 }

@@ -16,7 +16,7 @@ export class Proxy {
   readonly #server: Server;
   readonly #target: TcpNetConnectOpts;
   /** Maps each socket to the stream that receives its incoming data. */
-  readonly #flows = new Map<Socket, { readonly to: Writable; readonly way: Direction }>();
+  readonly #flows = new Map<Socket, { readonly to: Writable; readonly direction: Direction }>();
   readonly #held = new Set<Direction>();
   #isPartitioned = false;
   /** The total number of bytes forwarded, in both directions. */
@@ -49,20 +49,20 @@ export class Proxy {
     }
     const far = connect(this.#target);
     const isSlow = this.isSlow(near.remotePort ?? 0);
-    for (const [socket, other, direction] of [
-      [near, far, 'towards'],
-      [far, near, 'back'],
-    ] as const) {
-      const to = this.#delay(isSlow);
-      to.pipe(other);
-      this.#flows.set(socket, { to, way: direction });
-      socket.on('error', () => other.destroy());
-      socket.on('close', () => {
-        this.#flows.delete(socket);
-        other.destroy();
-      });
-      if (!this.#held.has(direction)) socket.pipe(to);
-    }
+    this.#pipe(near, far, 'towards', isSlow);
+    this.#pipe(far, near, 'back', isSlow);
+  }
+
+  #pipe(socket: Socket, destination: Socket, direction: Direction, isSlow: boolean): void {
+    const to = this.#delay(isSlow);
+    to.pipe(destination);
+    this.#flows.set(socket, { to, direction });
+    socket.on('error', () => destination.destroy());
+    socket.on('close', () => {
+      this.#flows.delete(socket);
+      destination.destroy();
+    });
+    if (!this.#held.has(direction)) socket.pipe(to);
   }
 
   #delay(isSlow: boolean): Transform {
@@ -91,10 +91,9 @@ export class Proxy {
 
   /** Silently stalls traffic in one or both directions. The data is delivered after `heal`. */
   hold(which: Direction | 'both'): void {
-    for (const direction of which === 'both' ? (['towards', 'back'] as const) : [which]) {
-      this.#held.add(direction);
-    }
-    for (const [socket, { to, way: direction }] of this.#flows) {
+    const directions: Direction[] = which === 'both' ? ['towards', 'back'] : [which];
+    for (const direction of directions) this.#held.add(direction);
+    for (const [socket, { to, direction }] of this.#flows) {
       if (this.#held.has(direction)) socket.unpipe(to).pause();
     }
   }
@@ -106,7 +105,7 @@ export class Proxy {
    */
   reset(which: Direction): void {
     this.hold('both');
-    for (const [socket, { way: direction }] of this.#flows) {
+    for (const [socket, { direction }] of this.#flows) {
       if (direction !== which) continue;
       this.#flows.delete(socket);
       socket.removeAllListeners('close').destroy();
@@ -122,7 +121,7 @@ export class Proxy {
   /** Undoes `partition` and `hold`. */
   heal(): void {
     this.#isPartitioned = false;
-    for (const [socket, { to, way: direction }] of this.#flows) {
+    for (const [socket, { to, direction }] of this.#flows) {
       if (this.#held.has(direction)) socket.pipe(to);
     }
     this.#held.clear();

@@ -44,6 +44,7 @@ export class RawPeer {
     );
     const raw = new RawPeer(ws, id);
     await once(ws, 'message');
+    // The Socket.IO CONNECT packet.
     ws.send('40');
     await once(ws, 'message');
     return raw;

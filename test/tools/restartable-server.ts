@@ -1,11 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { eventually } from './eventually.js';
 import { findFreePorts } from './ports.js';
 import { type PACKAGES, requireProgram } from './programs.js';
+import { stopProcess } from './stop-process.js';
 
 /** A server that runs as one process. It keeps its port and its data from one `start` to the next. */
 export abstract class RestartableServer {
@@ -20,14 +20,17 @@ export abstract class RestartableServer {
 
   /** Starts the server, also after `kill`, and waits until it accepts requests. */
   async start(): Promise<void> {
-    if (this.port === 0) [this.port = 0] = await findFreePorts(1);
+    if (this.port === 0) {
+      const [port = 0] = await findFreePorts(1);
+      this.port = port;
+    }
     this.#child = spawn(requireProgram(this.program), this.listArguments(), { stdio: 'ignore' });
     await eventually(`${this.program} accepts requests`, () => this.probe(), { everyMs: 50 });
   }
 
   /** Ends the server with SIGKILL. */
   async kill(): Promise<void> {
-    if (this.#child?.kill('SIGKILL') === true) await once(this.#child, 'exit');
+    await stopProcess(this.#child, 'SIGKILL');
   }
 
   async restart(): Promise<void> {

@@ -13,7 +13,8 @@ const USED = '(({ heapUsed, external }) => heapUsed + external)(process.memoryUs
  * version.
  */
 export async function measureRetainedMemory(peer: TestPeer): Promise<number> {
-  const [, url] = [...peer.log.matchAll(/Debugger listening on (ws:\S+)/g)].at(-1) ?? [];
+  const announcements = [...peer.log.matchAll(/Debugger listening on (ws:\S+)/g)];
+  const url = announcements.at(-1)?.[1];
   if (url === undefined) throw new Error(`${peer.name} has no inspector: start it with WITH_INSPECTOR`);
   const inspector = new WebSocket(url);
   try {

@@ -29,13 +29,13 @@ const getTypes = ({ type }: Schema): readonly string[] | undefined =>
 function flatten(schema: Schema): Schema {
   const alternatives = schema.anyOf ?? schema.oneOf;
   if (!alternatives) return schema;
-  const type = alternatives.flatMap((one) => getTypes(one) ?? []);
-  return { ...alternatives.reduce((merged, one) => ({ ...merged, ...one })), type };
+  const type = alternatives.flatMap((alternative) => getTypes(alternative) ?? []);
+  return { ...alternatives.reduce((merged, alternative) => ({ ...merged, ...alternative })), type };
 }
 
 /** Generates values that satisfy a schema. */
-export function validValues(given: Schema): fc.Arbitrary<unknown> {
-  const schema = flatten(given);
+export function validValues(original: Schema): fc.Arbitrary<unknown> {
+  const schema = flatten(original);
   const types = getTypes(schema);
   if (types === undefined) return fc.oneof(anything, fc.constantFrom(...TRICKY_STRINGS));
   return fc.oneof(...types.map((type) => valuesOfType(type, schema)));
@@ -61,35 +61,35 @@ export function validRecords(
   properties: Readonly<Record<string, Schema>>,
   required: readonly string[] = [],
 ): fc.Arbitrary<Record<string, unknown>> {
-  const members = Object.entries(properties).map(([name, schema]) => [name, validValues(schema)] as const);
-  return fc.record(Object.fromEntries(members), { requiredKeys: [...required] });
+  const generators = Object.entries(properties).map(([name, schema]) => [name, validValues(schema)] as const);
+  return fc.record(Object.fromEntries(generators), { requiredKeys: [...required] });
 }
 
 /** Generates values that violate a schema: wrong type, out of range, or one invalid nested value. */
-export function invalidValues(given: Schema): fc.Arbitrary<unknown>[] {
-  const schema = flatten(given);
+export function invalidValues(original: Schema): fc.Arbitrary<unknown>[] {
+  const schema = flatten(original);
   const types = getTypes(schema);
   if (types === undefined) return [];
   const { minimum, maximum, minLength = 0, maxLength, minItems = 0, maxItems, items, properties } = schema;
-  const others = SAMPLES.filter((value) => !types.some((type) => hasType(type, value)));
-  const found: fc.Arbitrary<unknown>[] = [fc.constantFrom(...others)];
-  if (minimum !== undefined) found.push(fc.constantFrom(minimum - 1, minimum - 1000, -1e300));
-  if (maximum !== undefined) found.push(fc.constantFrom(maximum + 1, 1e300));
+  const wrongTypes = SAMPLES.filter((value) => !types.some((type) => hasType(type, value)));
+  const violations: fc.Arbitrary<unknown>[] = [fc.constantFrom(...wrongTypes)];
+  if (minimum !== undefined) violations.push(fc.constantFrom(minimum - 1, minimum - 1000, -1e300));
+  if (maximum !== undefined) violations.push(fc.constantFrom(maximum + 1, 1e300));
   if (types.includes('string')) {
-    if (minLength > 0) found.push(fc.constant(''));
+    if (minLength > 0) violations.push(fc.constant(''));
     if (maxLength !== undefined) {
-      found.push(fc.constantFrom('k'.repeat(maxLength + 1), '𝄞'.repeat(maxLength)));
+      violations.push(fc.constantFrom('k'.repeat(maxLength + 1), '𝄞'.repeat(maxLength)));
     }
   }
   if (types.includes('array')) {
-    if (minItems > 0) found.push(fc.constant([]));
+    if (minItems > 0) violations.push(fc.constant([]));
     if (maxItems !== undefined) {
-      found.push(validValues(items ?? {}).map((item) => new Array<unknown>(maxItems + 1).fill(item)));
+      violations.push(validValues(items ?? {}).map((item) => new Array<unknown>(maxItems + 1).fill(item)));
     }
-    for (const item of invalidValues(items ?? {})) found.push(fc.tuple(validValues(items ?? {}), item));
+    for (const item of invalidValues(items ?? {})) violations.push(fc.tuple(validValues(items ?? {}), item));
   }
-  if (properties) found.push(...invalidRecords(properties, schema.required));
-  return found;
+  if (properties) violations.push(...invalidRecords(properties, schema.required));
+  return violations;
 }
 
 /** Generates records with one invalid, missing or unknown property. */
@@ -113,5 +113,6 @@ function hasType(type: string, value: unknown): boolean {
   if (type === 'null') return value === null;
   if (type === 'array') return Array.isArray(value);
   if (type === 'integer') return Number.isInteger(value);
-  return typeof value === type && value !== null && (type !== 'object' || !Array.isArray(value));
+  if (value === null || Array.isArray(value)) return false;
+  return typeof value === type;
 }

@@ -1,5 +1,4 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,6 +6,7 @@ import { S3 } from '@aws-sdk/client-s3';
 import { eventually } from './eventually.js';
 import { findFreePorts } from './ports.js';
 import { requireProgram } from './programs.js';
+import { stopProcess } from './stop-process.js';
 
 const createIdentity = (name: string, actions: string[]): object => ({
   name,
@@ -67,7 +67,7 @@ export class Seaweed {
   }
 
   async stop(): Promise<void> {
-    if (this.#child?.kill('SIGKILL') === true) await once(this.#child, 'exit');
+    await stopProcess(this.#child, 'SIGKILL');
     rmSync(this.#folder, { recursive: true, force: true });
   }
 }

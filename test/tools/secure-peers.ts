@@ -35,13 +35,15 @@ export class SecurePeers {
    */
   async openInvited(name: string, by: Peer, config?: Partial<ConfigInput>): Promise<Peer> {
     const peer = await this.open(name, config);
-    await peer.join((await by.invite()).invitation);
+    const { invitation } = await by.invite();
+    await peer.join(invitation);
     await waitUntilLinked(peer, by);
     return peer;
   }
 
   read({ name }: Pick<Peer, 'name'>, file: keyof ReturnType<typeof getKeyFilePaths>): string {
-    return readFileSync(getKeyFilePaths(join(this.folder, name))[file], 'utf8').trim();
+    const paths = getKeyFilePaths(join(this.folder, name));
+    return readFileSync(paths[file], 'utf8').trim();
   }
 
   /** Writes a file to the temporary folder and returns its path. */
@@ -56,16 +58,16 @@ export class SecurePeers {
   }
 }
 
-export const isLinked = async (one: Peer, other: Peer): Promise<boolean> =>
-  (await one.getPeers()).some(({ id, state }) => id === other.id && state === 'connected');
+export const isLinked = async (peer: Peer, remote: Peer): Promise<boolean> =>
+  (await peer.getPeers()).some(({ id, state }) => id === remote.id && state === 'connected');
 
 /** Waits until the peers form a full mesh and are in sync. */
 export const waitUntilLinked = (...peers: Peer[]): Promise<unknown> =>
   eventually(`${peers.map(({ name }) => name).join(', ')} are linked`, async () => {
-    for (const one of peers) {
-      if (!(await one.status()).inSync) return false;
-      for (const other of peers) {
-        if (one !== other && !(await isLinked(one, other))) return false;
+    for (const peer of peers) {
+      if (!(await peer.status()).inSync) return false;
+      for (const remote of peers) {
+        if (peer !== remote && !(await isLinked(peer, remote))) return false;
       }
     }
     return true;

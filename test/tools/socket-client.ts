@@ -57,7 +57,8 @@ export function collect(socket: Socket, event: string, count: number): Promise<u
   const seen: unknown[] = [];
   return new Promise((resolve) => {
     const listener = (message: unknown): void => {
-      if (seen.push(message) < count) return;
+      seen.push(message);
+      if (seen.length < count) return;
       socket.off(event, listener);
       resolve(seen);
     };

@@ -44,7 +44,8 @@ export class StallableDisk extends MemoryFileSystem {
     this.busySince = performance.now();
     return () => {
       this.#end = () => {
-        this.#end = this.busySince = undefined;
+        this.#end = undefined;
+        this.busySince = undefined;
         done(this.#failure);
       };
       if (!this.#isHeld) this.#end();
@@ -60,7 +61,11 @@ export class StallableDisk extends MemoryFileSystem {
     for (const name of this.list()) {
       const { size } = this.identify(name);
       const bytes = Buffer.alloc(size);
-      for (let at = 0; at < size;) at += this.read(name, at, size - at).copy(bytes, at);
+      let offset = 0;
+      while (offset < size) {
+        const part = this.read(name, offset, size - offset);
+        offset += part.copy(bytes, offset);
+      }
       change(name, bytes);
       copy.create(name);
       copy.append(name, [bytes], () => undefined);

@@ -22,15 +22,17 @@ export class Terminal {
   }
 
   async waitForOutput(part: string): Promise<void> {
-    await eventually(
-      `the command prints '${part}'`,
-      () => this.text.includes(part) || Promise.reject(new Error(this.text)),
-    );
+    await eventually(`the command prints '${part}'`, () => {
+      if (!this.text.includes(part)) throw new Error(this.text);
+      return true;
+    });
   }
 
   async kill(): Promise<void> {
     const { pid, exitCode, signalCode } = this.child;
-    if (pid !== undefined && (exitCode ?? signalCode) === null) process.kill(-pid, 'SIGKILL');
+    const isRunning = exitCode === null && signalCode === null;
+    // A negative pid addresses the whole process group.
+    if (pid !== undefined && isRunning) process.kill(-pid, 'SIGKILL');
     await this.ended;
   }
 }

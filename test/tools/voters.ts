@@ -48,6 +48,7 @@ export async function http(
   body?: unknown,
 ): Promise<[number, Record<string, unknown>]> {
   const json = { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
-  const response = await fetch(url, { method, ...(body === undefined ? {} : json) });
+  const request = body === undefined ? { method } : { method, ...json };
+  const response = await fetch(url, request);
   return [response.status, (await response.json()) as Record<string, unknown>];
 }

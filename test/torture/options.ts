@@ -101,12 +101,9 @@ function selectSuites(
     );
   }
   const counted = suites.filter(({ name }) => counts[name] !== undefined);
-  const wanted =
-    only !== undefined
-      ? suites.filter(({ name }) => names.includes(name))
-      : counted.length > 0
-        ? counted
-        : suites;
+  let wanted = suites;
+  if (only !== undefined) wanted = suites.filter(({ name }) => names.includes(name));
+  else if (counted.length > 0) wanted = counted;
   return wanted.map((suite) => ({ suite, count: counts[suite.name] ?? suite.count }));
 }
 

@@ -35,7 +35,8 @@ async function showPage() {
   clearTimeout(draftTimer);
   $('status').textContent = `Served by ${server}`;
   $('login').hidden = Boolean(session.user);
-  $('chat').hidden = $('logout').hidden = !session.user;
+  $('chat').hidden = !session.user;
+  $('logout').hidden = !session.user;
   $('logout').textContent = `Log out ${session.user ?? ''}`;
   $('messages').replaceChildren();
   input.value = session.draft ?? '';

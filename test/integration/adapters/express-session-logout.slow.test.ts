@@ -71,7 +71,8 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
     const [first, second] = pair.peers;
     [dbA, dbB] =
       implementation === 'remote' ? [await connect(first.url), await connect(second.url)] : pair.peers;
-    [a, b] = [await serve(dbA), await serve(dbB)];
+    a = await serve(dbA);
+    b = await serve(dbB);
   });
   afterEach(() => pair.proxy.heal());
   afterAll(async () => {

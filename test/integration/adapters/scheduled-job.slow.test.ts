@@ -52,7 +52,10 @@ function tick(index: number, name: string, now: number, ending = 'return'): Prom
   const worker = workers[index] as ChildProcess;
   return new Promise((resolve) => {
     const onMessage = ({ period }: { period?: number }): void => {
-      if (period !== undefined) return void started.push(period);
+      if (period !== undefined) {
+        started.push(period);
+        return;
+      }
       worker.off('message', onMessage);
       resolve();
     };

@@ -13,7 +13,9 @@ let peers: Peer[] = [];
 afterEach(() => Promise.all(peers.map((peer) => peer.close())), 60_000);
 
 test('a backup under load has every acknowledged write of other peers, and only whole batches', async () => {
-  const [one, two, three] = (peers = await openVoters());
+  const voters = await openVoters();
+  peers = voters;
+  const [one, two, three] = voters;
   await waitUntilLinked(one, two, three);
   const keys = Array.from({ length: 20 }, (_, i) => `batch-${i}`);
   const acknowledged = { default: -1, plain: -1 };
@@ -45,7 +47,9 @@ test('a backup under load has every acknowledged write of other peers, and only 
 }, 120_000);
 
 test('a backup names the unreachable peers and the buckets without a leader', async () => {
-  const [one, two, three] = (peers = await openVoters());
+  const voters = await openVoters();
+  peers = voters;
+  const [one, two, three] = voters;
   await waitUntilLinked(one, two, three);
   await one.bucket('plain').set('city', 'Lyon');
   await Promise.all([two.close(), three.close()]);

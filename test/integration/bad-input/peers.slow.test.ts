@@ -62,7 +62,7 @@ describe('addPeer and removePeer', () => {
       for (const event of ['addPeer', 'removePeer']) {
         const { ok, error } = await peer.call(event, rubbish);
         const code = isName && event === 'removePeer' ? 'NOT_FOUND' : 'ARGUMENT_INVALID';
-        expect([event, rubbish, ok, error?.code]).toEqual([event, rubbish, false, code]);
+        expect({ event, rubbish, ok, code: error?.code }).toEqual({ event, rubbish, ok: false, code });
         expect(error?.message.length).toBeLessThan(500);
       }
     }

@@ -77,7 +77,8 @@ describe('unusual keys and values round-trip exactly', () => {
 
   async function expectAll(peer: TestPeer): Promise<void> {
     for (const [key, text] of ROWS) {
-      expect([key, await peer.value('get', key, { raw: true })]).toEqual([key, text]);
+      const stored = await peer.value('get', key, { raw: true });
+      expect({ key, value: stored }).toEqual({ key, value: text });
     }
     const keys = (await peer.value('keys')) as string[];
     expect(keys).toEqual(ROWS.map(([key]) => key).sort(compareUtf8));
@@ -99,7 +100,8 @@ describe('unusual keys and values round-trip exactly', () => {
   test('as parsed Socket.IO values', async () => {
     for (const [key, text] of ROWS) {
       const value = await two.get(key);
-      expect([key, JSON.stringify(value)]).toEqual([key, JSON.stringify(JSON.parse(text))]);
+      const json = JSON.stringify(value);
+      expect({ key, json }).toEqual({ key, json: JSON.stringify(JSON.parse(text)) });
     }
     expect(({} as { polluted?: boolean }).polluted).toBeUndefined();
   });
@@ -129,7 +131,7 @@ describe('unusual keys and values round-trip exactly', () => {
         code: 0,
       });
       const got = await cli(['--url', one.url, 'get', '--', key]);
-      expect([key, got.stdout]).toEqual([key, `${text}\n`]);
+      expect({ key, stdout: got.stdout }).toEqual({ key, stdout: `${text}\n` });
     }
     const path = join(cluster.folder, 'value.txt');
     const text = 'a\r\n\ttext 𝄞 \u0000 __proto__';
@@ -172,7 +174,8 @@ describe('unusual keys and values round-trip exactly', () => {
     ];
     for (const [code, name, ...args] of cases) {
       const result = await cli(['--url', one.url, ...args]);
-      expect([args[0], result.code, result.stdout]).toEqual([args[0], code, '']);
+      const [command] = args;
+      expect({ command, ...result }).toMatchObject({ command, code, stdout: '' });
       expect(result.stderr).toContain(name);
     }
     expect(await one.call('get', 'deep')).toMatchObject({ found: false });

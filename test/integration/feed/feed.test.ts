@@ -144,7 +144,10 @@ describe('change feed', () => {
       if (items++ % 500 === 0) await one?.set(`many/${4999 - (items % 7)}`, 'new');
       state.set(key, value);
     }
-    for (const [key, value] of state) expect([key, await one?.get(key)]).toEqual([key, value]);
+    for (const [key, value] of state) {
+      const stored = await one?.get(key);
+      expect({ key, value: stored }).toEqual({ key, value });
+    }
     expect(state.size).toBe(5000);
   });
 

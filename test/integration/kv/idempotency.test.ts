@@ -103,7 +103,8 @@ describe('in buckets without a leader', () => {
     const vectors = await readVectors(b);
     const expectReplays = async (peer: Peer): Promise<void> => {
       for (const [name, request] of CASES) {
-        expect([name, await settle(request(peer, name))]).toEqual([name, outcomes[name]]);
+        const outcome = await settle(request(peer, name));
+        expect({ name, outcome }).toEqual({ name, outcome: outcomes[name] });
       }
       expect(await readVectors(peer)).toEqual(vectors);
     };

@@ -11,7 +11,8 @@ let two: Peer;
 let three: Peer;
 
 beforeAll(async () => {
-  peers = [one, two, three] = await openVoters();
+  [one, two, three] = await openVoters();
+  peers = [one, two, three];
   // Make the peer load its HTTP modules now. Loading them during a test would block the process for longer
   // than the lock TTLs below.
   await http('GET', `${two.url}/locks`);

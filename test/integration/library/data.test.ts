@@ -119,7 +119,8 @@ describe('ranges', () => {
       else await peer.set(`r/${n}`, n);
     }
     for (const [range, keys] of ranges) {
-      expect([range, (await all(peer.keys({ ...range, bucket }))).join(' ')]).toEqual([range, keys]);
+      const listed = (await all(peer.keys({ ...range, bucket }))).join(' ');
+      expect({ range, keys: listed }).toEqual({ range, keys });
     }
   });
 

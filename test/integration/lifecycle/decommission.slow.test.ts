@@ -15,7 +15,8 @@ let peers: SecurePeers;
 let ports: number[];
 
 beforeEach(async () => {
-  [peers, ports] = [new SecurePeers(), await findFreePorts(4)];
+  peers = new SecurePeers();
+  ports = await findFreePorts(4);
 });
 afterEach(() => peers.close());
 

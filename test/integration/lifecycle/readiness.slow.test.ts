@@ -73,7 +73,8 @@ test('a rolling restart that waits for readiness never loses the majority', asyn
     await running[i]?.close();
     const other = running[(i + 1) % 3] as Peer;
     await eventually('two voters commit a write', () => other.set('round', i));
-    const restarted = (running[i] = await start(i));
+    const restarted = await start(i);
+    running[i] = restarted;
     await restarted.whenSynced();
     expect(await restarted.get('round')).toBe(i);
   }

@@ -21,7 +21,8 @@ let peers: SecurePeers;
 let backups: string;
 beforeEach(() => {
   peers = new SecurePeers();
-  mkdirSync((backups = join(peers.folder, 'backups')));
+  backups = join(peers.folder, 'backups');
+  mkdirSync(backups);
 });
 afterEach(() => peers.close());
 

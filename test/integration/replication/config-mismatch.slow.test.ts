@@ -51,7 +51,8 @@ describe('a config that contradicts the stored data', () => {
     bytes[middle] = (bytes[middle] ?? 0) ^ 255;
     writeFileSync(log, bytes);
     await expectRefusals();
-    const again = (peer = await open('counter', 'shop'));
+    const again = await open('counter', 'shop');
+    peer = again;
     await eventually('the data is restored', async () => (await again.get('n', { bucket: 'c' })) === 3);
   });
 });

@@ -13,7 +13,10 @@ const FLOODER = new URL('../../../dist/test/integration/security/flooder.js', im
 let cluster: Cluster;
 let peers: SecurePeers;
 const intruder = new Intruder();
-beforeEach(() => void ([cluster, peers] = [new Cluster(), new SecurePeers()]));
+beforeEach(() => {
+  cluster = new Cluster();
+  peers = new SecurePeers();
+});
 afterEach(() => {
   intruder.close();
   return Promise.all([cluster.stop(), peers.close()]);

@@ -82,7 +82,10 @@ jest.setTimeout(180_000);
     chmodSync(folder, 0o755);
     network = await NamespaceNetwork.open(4, true);
     const at = (index: number): Machine => new Machine(network, index, folder);
-    [host1, host2, host3, host4] = [at(0), at(1), at(2), at(3)];
+    host1 = at(0);
+    host2 = at(1);
+    host3 = at(2);
+    host4 = at(3);
   });
 
   afterAll(async () => {

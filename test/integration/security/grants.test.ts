@@ -248,7 +248,10 @@ test('a permitted key in the query does not give access to the key in the path',
 
 test('without a token, only the public pages are available, and they reveal no data', async () => {
   for (const [, , request, body] of MATRIX) {
-    if (request) expect([request, (await sendHttp(undefined, request, body))[0]]).toEqual([request, 401]);
+    if (request) {
+      const [status] = await sendHttp(undefined, request, body);
+      expect({ request, status }).toEqual({ request, status: 401 });
+    }
   }
   for (const path of OPEN) {
     expect(await sendHttp(undefined, `GET ${path}`)).toEqual([

@@ -83,20 +83,22 @@ describe.each(ENDPOINTS)('%s', (_what, method, path, upgrade, okStatus) => {
   };
   const expectForbidden = async (headers: OutgoingHttpHeaders): Promise<void> => {
     const { status, body } = await probe(headers);
-    expect([headers, status]).toEqual([headers, 403]);
+    expect({ headers, status }).toEqual({ headers, status: 403 });
     expect(JSON.parse(body)).toMatchObject({ code: 'FORBIDDEN' });
   };
 
   test("accepts the peer's own host names", async () => {
     const own = [host, '127.0.0.1', '192.168.7.7:80', `[::1]:${port}`, '[2001:db8::7]', 'a.localhost'];
     for (const name of [...own, 'shop.example', 'SHOP.example.:99', 'intranet:1']) {
-      expect([name, (await probe({ host: name })).status]).toEqual([name, okStatus]);
+      const status = (await probe({ host: name })).status;
+      expect({ name, status }).toEqual({ name, status: okStatus });
     }
   });
 
   test('accepts its own origin and the allowed origins', async () => {
     for (const origin of [`http://${host}`, 'http://shop.example:8000', 'https://app.example']) {
-      expect([origin, (await probe({ host, origin })).status]).toEqual([origin, okStatus]);
+      const status = (await probe({ host, origin })).status;
+      expect({ origin, status }).toEqual({ origin, status: okStatus });
     }
   });
 

@@ -28,7 +28,8 @@ beforeAll(async () => {
   await Promise.all([eu.whenSynced(), us.whenSynced()]);
   await createBucket('eu', eu);
   await createBucket('us', us);
-  [atOffice, atUs] = [await connect(office.url), await connect(us.url)];
+  atOffice = await connect(office.url);
+  atUs = await connect(us.url);
   // A forwarded write may fail while duplicate links close.
   for (const socket of [atOffice, atUs]) {
     await eventually('the links are stable', async () => (await commit(socket, transfer('first'))).ok);

@@ -83,7 +83,10 @@ export class OpLog {
     const policy = getPolicy(peer.getBucket(name).policy.name);
     const id = `${name} ${policy.name}`;
     let log = this.#logs.get(id);
-    if (!log) this.#logs.set(id, (log = new BucketLog(policy)));
+    if (!log) {
+      log = new BucketLog(policy);
+      this.#logs.set(id, log);
+    }
     return log;
   }
 

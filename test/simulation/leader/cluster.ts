@@ -86,8 +86,11 @@ export class LeaderCluster {
         kind: 'commands',
         commands: [{ request, bucket: BUCKET, command, withinMs: WITHIN_MS }],
       }),
-      (outcome) =>
-        then(outcome instanceof Error ? outcome : outcome.kind === 'commandResult' ? outcome.result : {}),
+      (outcome) => {
+        if (outcome instanceof Error) then(outcome);
+        else if (outcome.kind === 'commandResult') then(outcome.result);
+        else then({});
+      },
     );
   }
 

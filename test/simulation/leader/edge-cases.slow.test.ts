@@ -48,7 +48,8 @@ function startCluster(voters: number, all = voters): Peers {
 
 describe('bootstrap', () => {
   test('waits for all voters and reports the missing one', () => {
-    const [one] = [cluster.add([0, 1, 2]), cluster.add([0, 1, 2])];
+    const one = cluster.add([0, 1, 2]);
+    cluster.add([0, 1, 2]);
     expect(set(one, 'k')).toMatchObject({
       code: 'NOT_LEADER',
       hint: expect.stringContaining(buildPeerUrl(2)),

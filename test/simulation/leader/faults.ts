@@ -32,7 +32,8 @@ export class LeaderFaults {
 
   constructor(cluster: LeaderCluster, history: CommitHistory, clients: SimClients, voters: number) {
     const { world } = cluster;
-    const random = (this.#random = world.stream('faults'));
+    const random = world.stream('faults');
+    this.#random = random;
     this.#cluster = cluster;
     this.#history = history;
     this.#clients = clients;
@@ -116,11 +117,9 @@ export class LeaderFaults {
   #partition(victim: SimPeer): void {
     const { peers, network } = this.#cluster.world;
     const random = this.#random;
-    const [share = 0, how = 'drop', direction] = [
-      random.pick([0, 0.4]),
-      random.pick(PARTITION_MODES),
-      random.pick(['out', 'in', 'both', 'both']),
-    ];
+    const share = random.pick([0, 0.4]) ?? 0;
+    const how = random.pick(PARTITION_MODES) ?? 'drop';
+    const direction = random.pick(['out', 'in', 'both', 'both']);
     const side = peers.filter((peer) => peer === victim || random.float() < share);
     network.heal();
     for (const one of side) {

@@ -10,7 +10,10 @@ let [leader, second, third, observer] = [] as unknown as [SimPeer, SimPeer, SimP
 beforeEach(() => {
   cluster = new LeaderCluster(1);
   const add = (): SimPeer => cluster.add([0, 1, 2]);
-  [leader, second, third, observer] = [add(), add(), add(), add()];
+  leader = add();
+  second = add();
+  third = add();
+  observer = add();
   cluster.within(2_000);
   for (const peer of cluster.world.peers) {
     expect(view(peer)).toMatchObject({ leader: { id: leader.replica.peerId } });

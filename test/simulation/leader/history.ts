@@ -61,7 +61,8 @@ export class CommitHistory {
   }
 
   #add({ url }: SimPeer, { writerId, seq, key, value }: Entry): void {
-    if (writerId !== (this.#writerId ??= writerId)) {
+    this.#writerId ??= writerId;
+    if (writerId !== this.#writerId) {
       throw new Violation('two bootstrap configs', `${url} commits under a different bootstrap config`);
     }
     if (seq === this.writes.length + 1) this.writes.push({ seq, key, value });

@@ -137,7 +137,8 @@ export class BatchBuilder {
   }
 
   setAddresses(addresses: readonly AddressRecord[]): void {
-    this.model.addresses = this.#addresses = addresses;
+    this.model.addresses = addresses;
+    this.#addresses = addresses;
   }
 
   setWriterId(writerId: WriterId): void {

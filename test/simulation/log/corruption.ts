@@ -49,7 +49,8 @@ export function corruptFile(disk: Disk, random: Random, history: StateHistory): 
     const safe = history.flushPoints.filter(
       ({ segment, size }) => segment < number || (segment === number && size <= record.at),
     );
-    history.flushed = history.written = Math.max(0, ...safe.map(({ state }) => state));
+    history.written = Math.max(0, ...safe.map(({ state }) => state));
+    history.flushed = history.written;
   }
   return { touched: record.kind === 'checkpoint' ? undefined : listAffectedKeys(record) };
 }
@@ -119,7 +120,8 @@ export class OnlineBackup {
   constructor(disk: Disk, random: Random, minState: number) {
     this.minState = minState;
     this.#disk = disk;
-    random.shuffle((this.#left = [...disk.names.keys()]));
+    this.#left = [...disk.names.keys()];
+    random.shuffle(this.#left);
   }
 
   /**

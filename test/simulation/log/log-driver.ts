@@ -68,7 +68,11 @@ export class LogDriver {
     if (this.#reading && this.#world.drawBoolean(0.7)) return this.#salvage();
     let chosen = random.float() * acts.reduce((sum, [weight]) => sum + weight, 0);
     for (const [weight, act] of acts) {
-      if ((chosen -= weight) < 0) return void act();
+      chosen -= weight;
+      if (chosen < 0) {
+        act();
+        return;
+      }
     }
   }
 
@@ -87,7 +91,8 @@ export class LogDriver {
     const state = (this.#log.quarantined.length === 0 ? random.pick(states) : undefined) ?? 'complete';
     turn.putCopy(random.pick(writers.buckets) as BucketName, state, random.integer(1, 3));
     if (state === 'complete') return;
-    turn.setWriterId((this.#writerId = random.id() as WriterId));
+    this.#writerId = random.id() as WriterId;
+    turn.setWriterId(this.#writerId);
     this.#world.count('wiped');
   }
 
@@ -114,7 +119,8 @@ export class LogDriver {
     if (hasMore === undefined) return;
     // The files of an online backup may be inconsistent, so replay may report corruption.
     const history = this.#world.saveBackup(copy.files, UNKNOWN_EXTENT);
-    history.flushed = history.written = copy.minState;
+    history.flushed = copy.minState;
+    history.written = copy.minState;
   }
 
   #salvage(): void {
@@ -124,7 +130,10 @@ export class LogDriver {
     const reading = this.#reading;
     this.#reading = undefined;
     const { done, value } = reading.next();
-    if (done !== true) return void (this.#reading = reading);
+    if (done !== true) {
+      this.#reading = reading;
+      return;
+    }
     this.#turn((turn) => {
       for (const { bucket, cell } of value) this.#world.writers.restoreSalvaged(turn, bucket, cell);
     });

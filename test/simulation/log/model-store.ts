@@ -38,7 +38,8 @@ export class ModelStore {
     if (bucket === undefined) {
       const vector = new VersionVector();
       const gcWatermark = new VersionVector();
-      this.buckets.set(name, (bucket = { cells: new Map(), vector, gcWatermark, droppedUpTo: STAMP_ZERO }));
+      bucket = { cells: new Map(), vector, gcWatermark, droppedUpTo: STAMP_ZERO };
+      this.buckets.set(name, bucket);
     }
     return bucket;
   }

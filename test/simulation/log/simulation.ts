@@ -76,7 +76,10 @@ export class LogSimulation {
     if (this.#fs && world.drawBoolean((isCritical ? 0.06 : 0.015) * world.faultRate)) return this.#crash();
     if (!this.#fs) return this.#start();
     if (this.#replay) return this.#continueReplay(this.#replay);
-    if (driver?.isClosing === true) return void this.#fs.step();
+    if (driver?.isClosing === true) {
+      this.#fs.step();
+      return;
+    }
     const acts = this.#isReady || (this.#bug.sendsEarly === true && !this.#mustRestartEmpty);
     if (acts && world.drawBoolean(0.5)) driver?.act();
     else this.#fs.step();
@@ -209,7 +212,8 @@ export class LogSimulation {
           : undefined;
       world.history = new StateHistory();
       world.history.present.inheritMetadata(log.state);
-      world.corruption = world.backup = undefined;
+      world.corruption = undefined;
+      world.backup = undefined;
       this.#mustRestartEmpty = false;
       world.count('empty restarts');
     }
@@ -234,7 +238,10 @@ export class LogSimulation {
       this.#mustRestartEmpty = true;
       this.#world.corruption ??= NOTHING_LOST;
     }
-    this.#fs = this.#replay = this.#driver = this.#ended = undefined;
+    this.#fs = undefined;
+    this.#replay = undefined;
+    this.#driver = undefined;
+    this.#ended = undefined;
     this.#isReady = false;
   }
 

@@ -16,7 +16,8 @@ export class Faults {
 
   constructor(cluster: PlacementCluster, members: Members) {
     const { world } = cluster;
-    const random = (this.#random = world.stream('faults'));
+    const random = world.stream('faults');
+    this.#random = random;
     this.#cluster = cluster;
     this.#members = members;
     const kinds: ((victim: SimPeer) => void)[] = [
@@ -77,10 +78,8 @@ export class Faults {
   #partition(victim: SimPeer): void {
     const { world } = this.#cluster;
     const random = this.#random;
-    const [share = 0, mode = 'drop'] = [
-      random.pick([0, 0.4]),
-      random.pick(['drop', ...PARTITION_MODES] as const),
-    ];
+    const share = random.pick([0, 0.4]) ?? 0;
+    const mode = random.pick(['drop', ...PARTITION_MODES] as const) ?? 'drop';
     const side = world.peers.filter((peer) => peer === victim || random.float() < share);
     world.network.heal();
     this.#cluster.note('partitions', victim, `${mode} ${side.map(formatPeer).join(' ')}`);

@@ -46,11 +46,10 @@ export class Members {
     this.#model.peers.push({ labels: [labels], stage: temporary ? 'temporary' : 'member', isRestricted });
     if (labels['zone'] !== undefined) this.#cluster.count('joins with a zone');
     const peer = this.#cluster.add({ ...links, flushMs, settings: { ...settings, ...options, ...own } });
-    this.#cluster.note(
-      temporary ? 'temporary joins' : isRestricted ? 'member joins' : 'joins',
-      peer,
-      JSON.stringify(labels),
-    );
+    let event = 'joins';
+    if (temporary) event = 'temporary joins';
+    else if (isRestricted) event = 'member joins';
+    this.#cluster.note(event, peer, JSON.stringify(labels));
   }
 
   /** Adds a member whose signed labels match no bucket, and whose config claims other labels. */

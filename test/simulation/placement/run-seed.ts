@@ -63,7 +63,8 @@ class PlacementRun {
     const { seed } = cluster.world;
     this.#scenario =
       seed % SCENARIO_EVERY === 1 ? SCENARIOS[((seed - 1) / SCENARIO_EVERY) % SCENARIOS.length] : undefined;
-    const shape = (this.#shape = new Shape(cluster.world.stream('shape'), this.#scenario !== undefined));
+    const shape = new Shape(cluster.world.stream('shape'), this.#scenario !== undefined);
+    this.#shape = shape;
     cluster.note(`${shape.topology} clusters`);
     this.#members = new Members(cluster, this.#model, shape);
     this.#operator = new Operator(cluster, this.#model, shape);

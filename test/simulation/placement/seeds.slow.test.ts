@@ -42,7 +42,8 @@ test.each([145, 157, 6_653, 18_450, 19_071])(
 );
 
 test('a seed always produces the same run', () => {
-  const [first, second] = [[], []] as [string[], string[]];
+  const first: string[] = [];
+  const second: string[] = [];
   runPlacementSeed(1, (line) => first.push(line));
   runPlacementSeed(1, (line) => second.push(line));
   expect(second).toEqual(first);

@@ -35,7 +35,10 @@ export class SeedSummary {
   #passed = 0;
 
   add(result: PlacementRunResult): void {
-    if ('kind' in result) return void this.failures.push(result);
+    if ('kind' in result) {
+      this.failures.push(result);
+      return;
+    }
     this.#passed++;
     for (const [name, count] of result.tally) this.#counts.set(name, (this.#counts.get(name) ?? 0) + count);
   }

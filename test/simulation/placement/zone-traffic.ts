@@ -39,7 +39,8 @@ export class ZonedCluster {
   #writes = 0;
 
   constructor(seed: number, setup: ZoneSetup) {
-    const world = (this.world = new World(seed, { network: { delayMs: [0.5, 2], coalesces: true } }));
+    const world = new World(seed, { network: { delayMs: [0.5, 2], coalesces: true } });
+    this.world = world;
     this.#setup = setup;
     world.network.getDistanceMs = (from, to) => {
       if (!this.#isCrossing(from, to)) return 0;
@@ -133,6 +134,7 @@ export class ZonedCluster {
 
 function countWrites(bytes: Uint8Array): number {
   const message = decodeMessage(bytes);
-  const frames = message.type === 'push' ? listFrames(message) : 'frames' in message ? message.frames : [];
+  const pulled = 'frames' in message ? message.frames : [];
+  const frames = message.type === 'push' ? listFrames(message) : pulled;
   return frames.reduce((sum, frame) => sum + (frame.bucket === BUCKET ? frame.count : 0), 0);
 }

@@ -35,16 +35,18 @@ export class TransactionClients {
     let first: string | undefined;
     const onOutcome = (outcome: TransactionOutcome | RumeurError): void => {
       record(outcome);
-      cluster.count(
-        outcome instanceof Error ? outcome.code : 'rows' in outcome ? 'commits' : 'failed checks',
-      );
-      if (outcome instanceof Error) return;
+      if (outcome instanceof Error) {
+        cluster.count(outcome.code);
+        return;
+      }
+      cluster.count('rows' in outcome ? 'commits' : 'failed checks');
       const text = JSON.stringify(
         'rows' in outcome ? outcome.rows.map((row) => [row.found, row.sum]) : outcome,
       );
       if (first !== undefined) cluster.count('replays');
       else if ('rows' in outcome) this.#onCommitted(request, onCommit);
-      if (text !== (first ??= text)) throw new Violation('two outcomes', `${first}, and then ${text}`);
+      first ??= text;
+      if (text !== first) throw new Violation('two outcomes', `${first}, and then ${text}`);
     };
     if (random.float() < 0.3) this.#driveTwice(request, onOutcome);
     else this.#drive(this.#coordinate(request, undefined), request, onOutcome);

@@ -76,10 +76,9 @@ export class TransactionCluster {
       }
     }
     for (const { request, outcome } of replies) {
-      this.#reply(
-        request,
-        outcome instanceof Error ? outcome : outcome.kind === 'commandResult' ? outcome.result : {},
-      );
+      if (outcome instanceof Error) this.#reply(request, outcome);
+      else if (outcome.kind === 'commandResult') this.#reply(request, outcome.result);
+      else this.#reply(request, {});
     }
     for (const delivery of deliveries) {
       if ('overdue' in delivery) this.after(0, () => this.onOverdue?.(peer, delivery.overdue));
@@ -133,7 +132,9 @@ export class TransactionCluster {
       peer,
       (request) => ({ kind: 'commands', commands: [{ request, ...input }] }),
       (reply) => {
-        const id = 'header' in command ? command.header.id : 'id' in command ? command.id : '';
+        let id = '';
+        if ('header' in command) id = command.header.id;
+        else if ('id' in command) id = command.id;
         this.trace?.(`${bucket} ${command.do} ${id} -> ${JSON.stringify(reply)}`);
         then(reply);
       },

@@ -29,7 +29,10 @@ export class TransactionSummary {
   readonly #counts = new Map<string, number>();
 
   add(result: TransactionRunResult): void {
-    if ('kind' in result) return void this.failures.push(result);
+    if ('kind' in result) {
+      this.failures.push(result);
+      return;
+    }
     this.passed++;
     for (const [name, count] of result.tally) this.#counts.set(name, this.#get(name) + count);
   }

@@ -162,7 +162,8 @@ describe('a client in a browser', () => {
       ['EVENT_UNKNOWN', 'gett', 'k'],
     ];
     for (const [code, event, ...args] of codes) {
-      expect([event, await call(event, ...args)]).toMatchObject([event, { ok: false, error: { code } }]);
+      const ack = await call(event, ...args);
+      expect({ event, ack }).toMatchObject({ event, ack: { ok: false, error: { code } } });
     }
     // Binary types that a browser page can send.
     for (const binary of [

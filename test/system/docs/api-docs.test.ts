@@ -112,13 +112,11 @@ describe('the /docs page', () => {
           '-c',
           `${example} --oauth2-bearer ${token} -s -o /dev/null -w '%{http_code}'`,
         ]);
-        expect([example, stdout]).toEqual([example, '200']);
+        expect({ example, stdout }).toEqual({ example, stdout: '200' });
       } else {
         const [name, ...args] = JSON.parse(`[${event}]`) as [string, ...unknown[]];
-        expect([example, await call(socket, name, ...args)]).toEqual([
-          example,
-          expect.objectContaining({ ok: true }),
-        ]);
+        const ack = await call(socket, name, ...args);
+        expect({ example, ack }).toEqual({ example, ack: expect.objectContaining({ ok: true }) });
         tried.add(name);
       }
     }

@@ -44,7 +44,8 @@ export class Kubelet {
     this.#directory = directory;
     this.#plane = plane;
     this.#network = network;
-    const root = (this.#root = join(directory, 'root'));
+    const root = join(directory, 'root');
+    this.#root = root;
     createBaseRoot(root);
     writeFileSync(join(root, 'etc/resolv.conf'), network.resolvConf);
     writeFileSync(join(root, 'etc/hosts'), '127.0.0.1 localhost\n');
@@ -115,7 +116,10 @@ export class Kubelet {
     try {
       for (let wasReady: boolean | undefined; isWanted();) {
         const isReady = waiting.length === 0 && running.every((one) => one.isReady);
-        if (isReady !== wasReady) await this.#reportStatus(name, place.address, (wasReady = isReady));
+        if (isReady !== wasReady) {
+          wasReady = isReady;
+          await this.#reportStatus(name, place.address, isReady);
+        }
         const next = running.every((one) => one.isStarted) ? waiting.shift() : undefined;
         if (next) running.push(await this.#startContainer(pod, next, place));
         await pause(POLL_MS);

@@ -70,7 +70,8 @@ options ndots:5\n`;
   publish(records: readonly string[]): void {
     const text = records.join('\n');
     if (text === this.#records) return;
-    writeFileSync(this.#hostsFile, (this.#records = text));
+    this.#records = text;
+    writeFileSync(this.#hostsFile, text);
     this.#dnsmasq.kill('SIGHUP');
   }
 

@@ -293,7 +293,10 @@ describe('after the other tests', () => {
     const squatter = createTlsServer(authority.issue(), (socket) =>
       socket
         .on('error', () => socket.destroy())
-        .on('data', (bytes) => socket.end((received += String(bytes)))),
+        .on('data', (bytes) => {
+          received += String(bytes);
+          socket.end(received);
+        }),
     );
     await listening(squatter, port);
     expect(await expectFailure(first.cli('get', 'city'))).toContain('does not have the private key of first');

@@ -5,6 +5,7 @@ import { pause, type UnansweredAttempts } from './clients.js';
 import { drainPeer } from './drain-peer.js';
 import type { ChaosTestbed, PeerSlot } from './testbed.js';
 import { type LinkFault, listPairs } from './network.js';
+import { pickWeighted } from '../../tools/pick-weighted.js';
 
 /** How long a fault waits for a peer to reach the required state. */
 const TIMEOUT_MS = 20_000;
@@ -100,8 +101,7 @@ export class ChaosFaultInjector {
   }
 
   #pickFault(): Fault {
-    let left = this.#random.float() * this.#faults.reduce((sum, { weight }) => sum + weight, 0);
-    return this.#faults.find(({ weight }) => (left -= weight) < 0) ?? (this.#faults[0] as Fault);
+    return pickWeighted(this.#faults, this.#random) as Fault;
   }
 
   /** Returns a random duration. Short durations are more likely than long ones. */

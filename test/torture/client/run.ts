@@ -118,7 +118,9 @@ async function injectFaults(
     if (second) await injectSecond(cluster, second);
     await sleep(FAULT_MS[0] + random() * (FAULT_MS[1] - FAULT_MS[0]));
     const gapMs = Math.round(Math.max(workload.longestGapMs, performance.now() - workload.succeededAt));
-    (recoveryMs[second ? 'two faults' : kind] ??= []).push(gapMs);
+    const label = second ? 'two faults' : kind;
+    recoveryMs[label] ??= [];
+    recoveryMs[label].push(gapMs);
     await cluster.heal();
   }
   for (const [kind, targetMs] of Object.entries(RECOVERY_TARGETS_MS)) {

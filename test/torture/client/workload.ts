@@ -162,7 +162,8 @@ export class MirrorWatcher {
         return;
       } catch (error) {
         if (!(error instanceof RumeurError) || error.code !== 'CURSOR_EXPIRED') {
-          return void (this.error = error);
+          this.error = error;
+          return;
         }
         this.restarts++;
         this.values.clear();

@@ -26,7 +26,9 @@ export function checkPeerData(
     isChanged = true;
     const name = one.key.join(' ');
     if (lostKeys.has(name) && isEarlierValue(one, result, wanted)) continue;
-    const kind = 'code' in result ? 'not readable' : result.text === null ? 'lost' : 'wrong value';
+    let kind = 'wrong value';
+    if ('code' in result) kind = 'not readable';
+    else if (result.text === null) kind = 'lost';
     const text = `${name}: ${JSON.stringify(result).slice(0, 60)}`;
     wrong.set(kind, [...(wrong.get(kind) ?? []), text]);
   }

@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import type { Random } from '../../../src/model/base/random.js';
 import { segmentFileName } from '../../../src/storage/log/segment-frame-source.js';
 import { findNewestSegment } from '../tools/segments.js';
+import { pickWeighted } from '../../tools/pick-weighted.js';
 
 const BLOCK = 4096;
 
@@ -70,9 +71,8 @@ export function corruptStore(directory: string, kind: CorruptionKind, random: Ra
 /** Picks a file with a probability proportional to its size. */
 function drawFile(directory: string, random: Random): string {
   const names = readdirSync(directory).filter((name) => /\.(log|closed)$/.test(name));
-  const sizes = names.map((name) => statSync(join(directory, name)).size);
-  let left = random.float() * sizes.reduce((sum, size) => sum + size, 0);
-  return names.find((_, index) => (left -= sizes[index] ?? 0) < 0) ?? names[0] ?? '';
+  const files = names.map((name) => ({ name, weight: statSync(join(directory, name)).size }));
+  return pickWeighted(files, random)?.name ?? '';
 }
 
 function change(

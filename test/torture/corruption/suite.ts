@@ -106,7 +106,8 @@ class CorruptionSuite implements OpenSuite {
       mayBeSilent: false,
       isReported: false,
     };
-    const scope = isAlone ? 'alone' : corruptedCount === 1 ? 'one of three' : 'three of three';
+    const clusterScope = corruptedCount === 1 ? 'one of three' : 'three of three';
+    const scope = isAlone ? 'alone' : clusterScope;
     const group = `${kind}, ${scope}, ${isRunning ? 'running' : 'at start'}`;
     try {
       const { outcome, problems } = await this.#runCase(id, testCase, isRunning);

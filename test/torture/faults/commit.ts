@@ -70,7 +70,9 @@ export async function runCommitFault(
     await victim.kill();
   }
   const { isHit, problems } = checkTrace(trace, new Set(listDataPaths(directory)), acks);
-  const outcome = !isHit && fault ? 'not reached' : observed.refusals > 0 ? 'rejected' : 'acknowledged';
+  let outcome = 'acknowledged';
+  if (fault && !isHit) outcome = 'not reached';
+  else if (observed.refusals > 0) outcome = 'rejected';
   const all = [...observed.problems, ...problems];
   const died = all.some(({ kind }) => kind.startsWith('died'));
   return { outcome: died ? 'died' : outcome, problems: all };

@@ -8,6 +8,7 @@ import { eventually } from '../../tools/eventually.js';
 import { findNewestSegment } from '../tools/segments.js';
 import { EXIT_SIGNAL } from './signal.js';
 import { IMPORTED, type LoadedCluster } from './loaded-cluster.js';
+import { pickWeighted } from '../../tools/pick-weighted.js';
 
 const TIMEOUT_MS = 20_000;
 const IMPORTED_KEYS = 3000;
@@ -134,6 +135,5 @@ async function whileCompacting(world: LoadedCluster, slot: PeerSlot, random: Ran
 
 /** Picks a random scenario by weight. */
 export function drawKillScenario(random: Random): KillScenario {
-  let left = random.float() * KILL_SCENARIOS.reduce((sum, { weight }) => sum + weight, 0);
-  return KILL_SCENARIOS.find(({ weight }) => (left -= weight) < 0) ?? (KILL_SCENARIOS[0] as KillScenario);
+  return pickWeighted(KILL_SCENARIOS, random) as KillScenario;
 }

@@ -117,8 +117,9 @@ export class LeaderClients {
     const ack = await request.catch(() => undefined);
     const outcome = ack ? (ack.error?.code ?? 'ok') : NO_RESPONSE;
     const row = (ack?.value ?? {}) as Row;
-    const result =
-      outcome === 'ok' ? parseResult(row, op) : outcome === 'PRECONDITION_FAILED' ? false : undefined;
+    let result;
+    if (outcome === 'ok') result = parseResult(row, op);
+    else if (outcome === 'PRECONDITION_FAILED') result = false;
     const call = { op, begin, end: performance.now(), ...(result !== undefined && { result }) };
     const staysOpen = isWrite && result === undefined && !NOT_APPLIED.includes(outcome);
     if (result !== undefined || staysOpen) key.calls.push(call);

@@ -78,7 +78,10 @@ export class VoterFaultInjector {
   }
 
   async #inject(): Promise<void> {
-    if (this.#deck.length === 0) this.#random.shuffle((this.#deck = [...DECK]));
+    if (this.#deck.length === 0) {
+      this.#deck = [...DECK];
+      this.#random.shuffle(this.#deck);
+    }
     const kind = this.#deck.pop() as string;
     if (this.#voters.all.some(({ clock }) => clock)) this.#jumpClock();
     const victim = this.#pickVictim(kind);

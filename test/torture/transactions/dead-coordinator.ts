@@ -83,7 +83,8 @@ export async function checkInterrupted({ all }: BankCluster): Promise<ReportLine
 /** @param maxTimeouts the longest allowed time until the keys are usable, in election timeouts */
 export function reportKills(kills: readonly CoordinatorKill[], maxTimeouts: number): ReportLine {
   const times = kills.map(({ usableAfterMs }) => usableAfterMs / ELECTION_TIMEOUT_MS).sort((a, b) => a - b);
-  const [median = NaN, longest = NaN] = [times[times.length >> 1], times.at(-1)];
+  const median = times[Math.floor(times.length / 2)] ?? NaN;
+  const longest = times.at(-1) ?? NaN;
   const locked = kills.filter(({ leftLocks }) => leftLocks).length;
   return {
     text: `killed coordinators ${kills.length}: ${locked} left locks; their keys were usable after ${median.toFixed(1)} election timeouts (median), and at most ${longest.toFixed(1)}`,

@@ -45,7 +45,9 @@ export const buildKey = (n: number): string => `k${n % KEYS}`;
 
 /** Returns the value of write `n`: its number plus padding. Some values span several pages. */
 export function buildValue(n: number): string {
-  const length = n % 9 === 0 ? 9000 : n % 5 === 0 ? 1500 : 200;
+  let length = 200;
+  if (n % 9 === 0) length = 9000;
+  else if (n % 5 === 0) length = 1500;
   return `${n} ${'x'.repeat(length)}`;
 }
 

@@ -29,7 +29,8 @@ describe('npm run bench', () => {
     for (const { scenario, figure, ours, theirs } of rows) {
       if (figure === 'memory' || figure === 'anonymous') continue;
       const both = `${scenario} ${figure}: ${ours.median} and ${theirs.median}`;
-      expect([both, ours.median > 0 && theirs.median > 0]).toEqual([both, true]);
+      const isMeasured = ours.median > 0 && theirs.median > 0;
+      expect({ both, isMeasured }).toEqual({ both, isMeasured: true });
     }
     expect(await readdir(folder)).toEqual([]);
   }, 120_000);

@@ -100,7 +100,10 @@ describe('on a terminal', () => {
   beforeEach(() => {
     written = '';
     stderr.isTTY = true;
-    jest.spyOn(stderr, 'write').mockImplementation((text) => Boolean((written += String(text))));
+    jest.spyOn(stderr, 'write').mockImplementation((text) => {
+      written += String(text);
+      return true;
+    });
   });
 
   afterEach(() => {

@@ -27,7 +27,8 @@ describe('the config reference', () => {
     const rows = (await docs('reference/config.md')).split('\n').filter((line) => line.startsWith('| `'));
     for (const [path, field] of fields(configJsonSchema())) {
       const row = rows.find((line) => line.startsWith(`| \`${path}\` |`));
-      expect([path, field.description, row]).toEqual([path, expect.any(String), expect.any(String)]);
+      expect({ path, description: field.description }).toEqual({ path, description: expect.any(String) });
+      expect({ path, row }).toEqual({ path, row: expect.any(String) });
       const isSection = field.properties !== undefined || path === 'buckets';
       if (!isSection && field.default !== undefined) {
         const shown = JSON.stringify(field.default).replaceAll(',', ', ');

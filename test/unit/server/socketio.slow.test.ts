@@ -241,7 +241,12 @@ describe('limits', () => {
       seen.push(...rows.map(({ key }) => key));
       sizes.push(rows.length);
       ({ after } = page);
-      expect([page.more, after]).toEqual(after === undefined ? [undefined, undefined] : [true, seen.at(-1)]);
+      if (after === undefined) {
+        expect(page.more).toBeUndefined();
+      } else {
+        expect(page.more).toBe(true);
+        expect(after).toBe(seen.at(-1));
+      }
     } while (after !== undefined);
     expect(seen).toEqual([...names, 'z']);
     expect(sizes).toEqual([7, 7, 6, 1]);

@@ -72,7 +72,8 @@ export class WebhookReceiver {
     const headers = request.headers as Record<string, string>;
     this.lastBody = await text(request);
     const event = this.#verifier.verify(this.lastBody, headers) as WebhookEvent;
-    const [status, id = ''] = [this.respond(event, response), headers['webhook-id']];
+    const status = this.respond(event, response);
+    const id = headers['webhook-id'] ?? '';
     if (status === undefined) return;
     if (status < 300) this.accepted++;
     if (status < 300 && !this.events.has(id)) this.events.set(id, event);

@@ -8,7 +8,10 @@ import { SecurePeers } from '../../../tools/secure-peers.js';
 jest.setTimeout(90_000);
 let peers: SecurePeers;
 let cluster: Cluster;
-beforeEach(() => void ([peers, cluster] = [new SecurePeers(), new Cluster()]));
+beforeEach(() => {
+  peers = new SecurePeers();
+  cluster = new Cluster();
+});
 afterEach(() => Promise.all([peers.close(), cluster.stop()]));
 
 test('only an admin token writes or locks in the state bucket, under any of its names', async () => {

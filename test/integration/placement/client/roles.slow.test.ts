@@ -65,7 +65,8 @@ test('an evicted key cannot evict the honest peers through a peer that was offli
   for (const key of [keyA, keyB]) await thief.removePeer(key, { evict: true });
   off = await peers.open('off', at(2));
   await eventually('off has both evictions', () => peers.read(off, 'trustStore').split('evict').length === 3);
-  [a, b] = [await peers.open('a', at(0)), await peers.open('b', at(1))];
+  a = await peers.open('a', at(0));
+  b = await peers.open('b', at(1));
   await waitUntilLinked(a, b, off);
   await eventually('the thief has no link', async () => !(await isLinked(off, thief)));
   await a.set('after', 1, { acks: 3, timeoutMs: 20_000 });

@@ -51,7 +51,8 @@ function meet(
   more: Partial<HandshakeContext> = {},
   access?: PeerAccess,
 ): void {
-  const changes = { clock: (clock += 1000), ...more };
+  clock += 1000;
+  const changes = { clock, ...more };
   const invited = access && { url: 'http://a:1', key: to.self, secret: 'invited', maxClockDriftMs: 0 };
   const redeemer = access ? { ...REDEEMER, getAccess: () => access } : REDEEMER;
   runHandshake(
@@ -71,8 +72,11 @@ function invite(
 }
 
 beforeEach(() => {
-  [clock, a] = [0, createTrustStore('a')];
-  [b, off, thief] = [invite('b', a), invite('off', a), invite('thief', a)];
+  clock = 0;
+  a = createTrustStore('a');
+  b = invite('b', a);
+  off = invite('off', a);
+  thief = invite('thief', a);
   shop = invite('shop', thief, LYON);
   for (const store of [a, b, off, thief, shop]) receive(store, a, b, off, thief, shop);
 });

@@ -9,7 +9,8 @@ import type { PlacementState } from '../../../../src/replica/placement/placement
 import type { StoreView } from '../../../../src/replica/state/store-interface.js';
 
 test('a member that keeps starting and ending its decommission causes few signed layouts', () => {
-  const [admin, member] = ['admin', 'member'] as [PeerId, PeerId];
+  const admin = 'admin' as PeerId;
+  const member = 'member' as PeerId;
   const definition = { kind: 'define', name: 'events', id: 'abc', revision: 1, on: [], shards: 1 };
   const catalog = new Catalog();
   catalog.add(definition as unknown as BucketDefinition);

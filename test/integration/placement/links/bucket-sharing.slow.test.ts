@@ -161,6 +161,7 @@ test('messages that cross a close and a reopening cause no violation, and corrup
     expect({ seed, vector: ours.vector.toText() }).toEqual({ seed, vector: theirs.vector.toText() });
     // Every write has its own key, so each version in the vector must be stored.
     const written = ours.vector.minus(past).count();
-    expect([seed, ours.keys, theirs.keys]).toEqual([seed, written, written]);
+    expect({ seed, keys: ours.keys }).toEqual({ seed, keys: written });
+    expect({ seed, keys: theirs.keys }).toEqual({ seed, keys: written });
   }
 }, 60_000);

@@ -117,7 +117,8 @@ test('lazy push and anti-entropy reach the one other holder among many neighbour
     cluster.add({ settings: { ...view, ...(i % 7 === 0 && LYON) } }),
   );
   cluster.run(10_000);
-  const [a, b] = [peers[0], peers[7]] as [SimPeer, SimPeer];
+  const a = peers[0] as SimPeer;
+  const b = peers[7] as SimPeer;
   const orders = createOrders(cluster, a);
   const link = findLink(a.replica.core, b.replica.peerId);
   const { counters } = a.replica.core;

@@ -51,7 +51,8 @@ class HeadOffice {
       buckets: { [BUCKET]: lww, [WRITERS_BUCKET]: lww, [CATALOG_BUCKET]: { policy: 'fww' } },
     });
     this.subject.advance(10);
-    [this.lyon, this.paris] = [this.#create('lyon'), this.#create('paris')];
+    this.lyon = this.#create('lyon');
+    this.paris = this.#create('paris');
   }
 
   admit(name: string, labels?: Record<string, string>, at = 1): void {

@@ -29,8 +29,8 @@ class ZonedCluster extends CatalogCluster {
     this.world.observer.delivered = (from, to, kind, bytes) => {
       if (getZone(from) === getZone(to) || (kind !== 'push' && kind !== 'chunk')) return;
       const message = decodeMessage(bytes);
-      const frames =
-        message.type === 'push' ? [message.frame] : message.type === 'chunk' ? message.frames : [];
+      const pulled = message.type === 'chunk' ? message.frames : [];
+      const frames = message.type === 'push' ? [message.frame] : pulled;
       for (const { count } of frames) this.crossings.push(...Array<SimPeer>(count).fill(to));
     };
   }

@@ -22,7 +22,8 @@ async function createSharded(
 
 beforeAll(async () => {
   a = await cluster.open('a');
-  [b, c] = [await cluster.open('b', [a]), await cluster.open('c', [a])];
+  b = await cluster.open('b', [a]);
+  c = await cluster.open('c', [a]);
   await Promise.all([a, b, c].map((peer) => waitForHolders(peer, 'default', 3)));
   await createSharded('events');
   await Promise.all(KEYS.map((key) => b.bucket('events').set(key, key)));

@@ -11,7 +11,8 @@ import { StoreModel, WRITER_IDS } from '../../compliance/store.model.js';
 import { eventually } from '../../../tools/eventually.js';
 import { EMPTY_BATCH } from '../../../unit/replica/store.js';
 
-const [GONE, KEPT] = ['orders@k3x9ab12', 'kept'] as [BucketName, BucketName];
+const GONE = 'orders@k3x9ab12' as BucketName;
+const KEPT = 'kept' as BucketName;
 const DROPPED: CopyRow = { bucket: GONE, state: 'dropped', policy: 'lww', epoch: 2 };
 
 let directory: string;

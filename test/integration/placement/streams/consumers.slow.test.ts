@@ -60,7 +60,8 @@ describe('a durable consumer', () => {
       await peer.delete('deleted');
       for (let i = 0; i < 2; i++) {
         await peer.close();
-        await runCollection((peer = await start(fixture, 10 * MINUTE_MS)));
+        peer = await start(fixture, 10 * MINUTE_MS);
+        await runCollection(peer);
       }
       const { db } = await fixture.connect(peer);
       const { keys, cursor } = await read(db, { since });

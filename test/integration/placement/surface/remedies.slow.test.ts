@@ -11,7 +11,10 @@ import { run, waitFor } from './run-cli.js';
 jest.setTimeout(120_000);
 let peers: SecurePeers;
 let cluster: Cluster;
-beforeEach(() => void ([peers, cluster] = [new SecurePeers(), new Cluster()]));
+beforeEach(() => {
+  peers = new SecurePeers();
+  cluster = new Cluster();
+});
 afterEach(() => Promise.all([peers.close(), cluster.stop()]));
 
 async function openChain(): Promise<[hq: Peer, shop: Peer]> {

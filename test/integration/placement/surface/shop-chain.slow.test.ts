@@ -57,7 +57,9 @@ beforeAll(async () => {
   const free = await findFreePorts(4);
   for (const [i, name] of ['hq', 'lyon', 'nice', 'metz'].entries()) ports.set(name, free[i] ?? 0);
   hq = configure('hq', { labels: { role: 'hq' } });
-  [lyon, nice, metz] = [configure('lyon'), configure('nice'), configure('metz')];
+  lyon = configure('lyon');
+  nice = configure('nice');
+  metz = configure('metz');
   await Promise.all([hq, lyon, nice, metz].map((peer) => peer.start()));
   await run(hq, 'bucket', 'create', 'catalogue');
   for (const shop of [lyon, nice, metz]) {
@@ -123,7 +125,7 @@ test(
       'set forged 1 --bucket orders-nice',
     ]) {
       const { stderr } = await lyon.cli(...command.split(' ').map((word) => word.replace('|', ' ')));
-      expect([command, stderr]).toEqual([command, expect.stringContaining('FORBIDDEN')]);
+      expect({ command, stderr }).toEqual({ command, stderr: expect.stringContaining('FORBIDDEN') });
     }
     // Whatever these commands return, they must not bring another shop's values to this shop.
     for (const command of ['status --cluster', 'export -', `backup create ${cluster.folder}/`]) {

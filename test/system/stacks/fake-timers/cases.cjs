@@ -91,12 +91,14 @@ exports.defineCases = ({ test, timers, Peer, connect, RateLimiter }) => {
       await other.whenSynced();
       await checkExpiry(peer);
       await peer.set('last', 1);
-      for await (const change of other.changes({ since: 'start' })) if (change.key === 'last') break;
+      for await (const change of other.changes({ since: 'start' })) {
+        if (change.key === 'last') break;
+      }
     },
   };
 
-  for (const order of ['before', 'after'])
-    for (const [name, run] of Object.entries({ ...cases, ...networkCases }))
+  for (const order of ['before', 'after']) {
+    for (const [name, run] of Object.entries({ ...cases, ...networkCases })) {
       test(`with timers faked ${order} Peer.open, ${name}`, async () => {
         const opened = [];
         const keep = (db) => {
@@ -114,4 +116,6 @@ exports.defineCases = ({ test, timers, Peer, connect, RateLimiter }) => {
           timers.restore();
         }
       });
+    }
+  }
 };

@@ -41,6 +41,9 @@ export const toMillis = (timestamp: string): number => Number.parseInt(timestamp
 /** Returns the value for `key`, and creates it if it is missing. */
 export function upsert<K, V>(map: Map<K, V>, key: K, make: () => V): V {
   let value = map.get(key);
-  if (value === undefined) map.set(key, (value = make()));
+  if (value === undefined) {
+    value = make();
+    map.set(key, value);
+  }
   return value;
 }

@@ -36,8 +36,9 @@ export class RoutedProcess extends PeerProcess {
 
   async #watch({ name, recorder }: RoutedProcessOptions): Promise<void> {
     const line = await this.firstLine;
-    if (line === undefined)
+    if (line === undefined) {
       throw new Error(`${name} did not start: exit code ${String(this.child.exitCode)}`);
+    }
     void this.exited.then(({ description }) => {
       if (!this.isStopRequested) recorder.fail(`crash: ${name} ${description}`);
     });

@@ -52,7 +52,7 @@ describe('intervals', () => {
       fc.property(ranges, ranges, fc.integer({ min: 0, max: 70 }), (listA, listB, from) => {
         const a = build(listA);
         const b = build(listB);
-        const copies = [a.set.slice(), b.set.slice()];
+        const before = { a: a.set.slice(), b: b.set.slice() };
         expectSame(intervals.union(a.set, b.set), new Set([...a.model, ...b.model]));
         expectSame(
           intervals.subtract(a.set, b.set),
@@ -62,7 +62,8 @@ describe('intervals', () => {
           intervals.atLeast(a.set, from),
           [...a.model].filter((n) => n >= from),
         );
-        expect([a.set, b.set]).toEqual(copies);
+        expect(a.set).toEqual(before.a);
+        expect(b.set).toEqual(before.b);
       }),
     );
   });

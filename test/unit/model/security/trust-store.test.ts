@@ -32,7 +32,10 @@ const token = (name: string) =>
   }) as const;
 
 beforeEach(() => {
-  [a, b, c, d] = [createTrustStore('a'), createTrustStore('b'), createTrustStore('c'), createTrustStore('d')];
+  a = createTrustStore('a');
+  b = createTrustStore('b');
+  c = createTrustStore('c');
+  d = createTrustStore('d');
   introduce(a, b);
   introduce(b, c);
   for (const store of [a, b, c]) receiveRecords(store, a, b, c);

@@ -129,7 +129,8 @@ describe('rosters', () => {
     receiveMembers(left, 1 as LinkId, member('B', left.skew));
     receiveMembers(right, 1 as LinkId, member('C', right.skew));
     right.skew = 0;
-    left.now = right.now = 1000;
+    left.now = 1000;
+    right.now = 1000;
     left.receive(1 as LinkId, buildRoster(right.replica.members.all()));
     let messages = 0;
     for (let more = exchange(); more > 0 && messages < 1000; more = exchange()) messages += more;

@@ -171,9 +171,10 @@ test('verify reports differences and changes nothing', () => {
   a.forceEntries('k', op('x', 1, 1, 'k'));
   b.loseEntry('l', 'z1');
   b.forceEntries('m', op('z', 2, 4, 'm', 'other'));
-  const before = [a.stored, b.stored];
+  const before = { a: a.stored, b: b.stored };
   repairBoth(a, b, 'verify');
-  expect([a.stored, b.stored]).toEqual(before);
+  expect(a.stored).toEqual(before.a);
+  expect(b.stored).toEqual(before.b);
   expect(a.lastReport).toMatchObject({
     mode: 'verify',
     outcome: 'done',

@@ -145,7 +145,8 @@ describe('a peer below the GC watermark of another peer', () => {
     expect(a.bucket.lastPurge).toBeUndefined();
     // The purge succeeds once the wall clock has advanced far enough for the peer to accept the tombstone's
     // timestamp.
-    a.now = b.now = 31_000;
+    a.now = 31_000;
+    b.now = 31_000;
     purge(a, b);
     expect(a.stored).toBe('m=-y2');
     expect(a.lastReport.outcome).toBe('done');

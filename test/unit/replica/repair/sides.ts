@@ -236,7 +236,8 @@ export function runUntilIdle(a: RepairPeer, b: RepairPeer, onMessage: OnMessage 
     }
     const next = Math.min(a.wakeAt, b.wakeAt);
     if (idle && next < a.now + STALL_MS) {
-      a.now = b.now = next;
+      a.now = next;
+      b.now = next;
       idle = false;
     }
   }

@@ -110,7 +110,7 @@ describe('verify', () => {
   test('lists an entry that only one side has, from either side, and changes nothing', () => {
     const { a, b } = createPair();
     b.lose('City');
-    const before = [a.data, b.data];
+    const before = { a: a.data, b: b.data };
     a.verify();
     runUntilIdle(a, b);
     b.verify();
@@ -118,7 +118,8 @@ describe('verify', () => {
     const getExamples = ({ comparisons: [one] }: RecordingReplica): unknown => one?.report?.examples;
     expect(getExamples(a)).toEqual([{ writerId: writerId('a'), seq: 1, key: 'City', kind: 'absent' }]);
     expect(getExamples(b)).toEqual([{ writerId: writerId('a'), seq: 1, key: 'City', kind: 'missing' }]);
-    expect([a.data, b.data]).toEqual(before);
+    expect(a.data).toEqual(before.a);
+    expect(b.data).toEqual(before.b);
     expect(a.comparisons[0]?.report?.roundTrips).toBeLessThanOrEqual(4);
   });
 
@@ -169,7 +170,8 @@ describe('verify', () => {
   });
 
   test('reports "refused" for different policies, and skips a bucket that the neighbour does not hold', () => {
-    const [mine, theirs] = ['mine', 'theirs'] as (typeof BUCKET)[];
+    const mine = 'mine' as typeof BUCKET;
+    const theirs = 'theirs' as typeof BUCKET;
     if (!mine || !theirs) throw new Error('no names');
     const a = new RecordingReplica('A', {
       buckets: { [mine]: { policy: 'lww' }, [theirs]: { policy: 'fww' } },

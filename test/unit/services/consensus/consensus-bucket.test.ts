@@ -16,7 +16,11 @@ function createInconsistentBucket(replies: number): {
   const engine = {
     state: { error: undefined },
     consensusState: () => state,
-    request: () => Promise.resolve((state.isConsistent = left-- <= 0)),
+    request: () => {
+      state.isConsistent = left <= 0;
+      left--;
+      return Promise.resolve(state.isConsistent);
+    },
   };
   return { bucket: new ConsensusBucket(DEFAULT_BUCKET, engine as unknown as Engine, 'one', 5000), state };
 }

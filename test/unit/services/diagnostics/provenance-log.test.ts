@@ -16,7 +16,8 @@ const FROM: ChangeSource = { peer: 'peer-0000000000000000' as PeerId, via: 'delt
 const write = (seq: number, value: string | null = `"${seq}"`, key = 'k'): Entry =>
   sealEntry({ writerId: WRITER_ID, seq, stamp: createStamp(seq), key, value });
 
-const collect = (setFlagsFromString('--expose-gc'), runInNewContext('gc')) as () => void;
+setFlagsFromString('--expose-gc');
+const collect = runInNewContext('gc') as () => void;
 
 /** Returns the live heap size in bytes. */
 function measureHeap(): number {
