@@ -46,7 +46,7 @@ export const isReadingPaused = (connection: Connection): boolean => PAUSED.has(c
 /**
  * Stops reading from the socket, so that TCP back-pressure slows the peer down. Returns a function that
  * resumes reading. An HTTP long-polling connection cannot be paused, so it is closed instead, and
- * `Failover` reconnects.
+ * `PooledConnection` reconnects.
  */
 export function pauseReading(connection: Connection): () => void {
   const { engine } = connection.socket.io;

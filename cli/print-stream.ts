@@ -21,7 +21,7 @@ export interface StreamOptions<N extends StreamName> {
   /** Appended to the message that reports a reconnection. */
   readonly reconnectNote: string;
   /** Returns whether an error ends the stream. After a non-fatal error, the command subscribes again. */
-  readonly isFatal?: (error: Error & { readonly code?: string }) => boolean;
+  readonly isFatal: (error: Error & { readonly code?: string }) => boolean;
 }
 
 /**
@@ -37,6 +37,7 @@ export async function printStream<N extends StreamName>(
   await new Promise<void>((resolve, reject) => {
     process.once('SIGINT', resolve);
     process.once('SIGTERM', resolve);
+    /** Present while the connection is paused. */
     let resume: (() => void) | undefined;
     let isSubscribeDeferred = false;
     const onEvent = (body: ItemOf<N, 'raw'>): void => {
@@ -64,23 +65,24 @@ export async function printStream<N extends StreamName>(
       });
     };
     const onFailed = (failure: unknown): void => {
-      const error = client.parseError(isRecord(failure) ? failure['error'] : failure);
-      if (options.isFatal?.(error) === false) trySubscribe();
-      else reject(error);
+      const body = isRecord(failure) ? failure['error'] : failure;
+      const error = client.parseError(body);
+      if (options.isFatal(error)) reject(error);
+      else trySubscribe();
     };
     const listen = (): void => {
       client.socket.on<string>(event, onEvent).on('failed', onFailed);
       trySubscribe();
     };
-    session.keepConnected(client, {
+    const started = session.keepConnected(client, {
       onLost: ({ url }) => printDiagnostic(`lost the connection to ${url}; reconnecting`),
-      onRestored: (restored) => {
-        client = restored;
+      onReconnected: (connection) => {
+        client = connection;
         printDiagnostic(`reconnected to ${client.url}; ${reconnectNote}`);
         listen();
       },
       onRefused: reject,
     });
-    listen();
+    started.then(listen, reject);
   });
 }

@@ -11,7 +11,7 @@ import {
   type TargetPeer,
 } from './target-peer.js';
 import type { CliEndpoint } from './connection.js';
-import type { Failover, ReconnectListener } from './failover.js';
+import type { PooledConnection, ReconnectListener } from './pooled-connection.js';
 import { PROGRAM_NAME } from './program-name.js';
 import { needsTls, type CredentialOptions, resolveCredentials } from './security/credentials.js';
 import { hasDefaultPeer, DEFAULT_CONFIG_FILE, findDefaultConfig } from './find-default-config.js';
@@ -32,8 +32,7 @@ export interface GlobalOptions extends CredentialOptions {
   readonly timeoutMs: number;
   /** One or more endpoints, separated by commas. */
   readonly url: string | undefined;
-  /** Set only for read commands. */
-  /** As the user typed it. The peer validates it. */
+  /** Set only for read commands. As the user typed it. The peer validates it. */
   readonly consistency?: Options['consistency'];
 }
 
@@ -43,7 +42,9 @@ export class CliSession {
   /** The config name or path, exactly as the user typed it. */
   readonly #config: string | undefined;
   readonly #defaultUrl: string | undefined;
-  #failover: Failover | undefined;
+  #endpoints: readonly CliEndpoint[] = [];
+  #connection: Connection | undefined;
+  #pooled: PooledConnection | undefined;
 
   constructor(config: string | undefined, options: GlobalOptions, defaultUrl: string | undefined) {
     this.#config = config;
@@ -56,7 +57,8 @@ export class CliSession {
   }
 
   get hasPeer(): boolean {
-    return (this.#config ?? this.options.url ?? this.#defaultUrl) !== undefined || hasDefaultPeer();
+    const namedPeer = this.#config ?? this.options.url ?? this.#defaultUrl;
+    return namedPeer !== undefined || hasDefaultPeer();
   }
 
   /** The start of a command line that targets the same peer, such as `rumeur config1`. Used in hints. */
@@ -78,10 +80,13 @@ export class CliSession {
     const { configFromEnv, loadConfig } = await import('../src/config/load-config.js');
     const { EnvironmentOverrides } = await import('../src/config/environment.js');
     const { env } = process;
-    const file = this.#config ?? (this.options.url === undefined ? findDefaultConfig() : undefined);
+    let file = this.#config;
+    if (this.options.url === undefined) file ??= findDefaultConfig();
     if (file !== undefined) return loadConfig(findConfig(file), undefined, env);
-    // Discard the warnings about misspelled environment variables. Only the `start` command prints them.
-    if (!new EnvironmentOverrides(env, true).isEmpty) return loadConfig(configFromEnv(env, () => undefined));
+    const overrides = new EnvironmentOverrides(env, true);
+    // Only the `start` command prints the warnings about misspelled environment variables.
+    const ignoreWarning = (): void => undefined;
+    if (!overrides.isEmpty) return loadConfig(configFromEnv(env, ignoreWarning));
     throw new RumeurError(
       'ARGUMENT_INVALID',
       'no config was given, and the environment does not define one',
@@ -100,24 +105,21 @@ export class CliSession {
     const [url] = this.#urls;
     if (url !== undefined) return resolveUrlTarget(url);
     const defaultConfig = findDefaultConfig();
-    return defaultConfig === undefined
-      ? toTarget(await this.config(), 'the environment')
-      : resolveConfigTarget(defaultConfig);
+    if (defaultConfig !== undefined) return resolveConfigTarget(defaultConfig);
+    return toTarget(await this.config(), 'the environment');
   }
 
   get #urls(): string[] {
-    const list = this.#config === undefined ? (this.options.url ?? this.#defaultUrl) : undefined;
+    if (this.#config !== undefined) return [];
+    const list = this.options.url ?? this.#defaultUrl;
     return list?.split(',').map((url) => url.trim()) ?? [];
   }
 
   /** Builds the options of an operation on a bucket. */
   eventOptions(more: OptionalFields<Options> = {}): OptionalFields<Options> {
     const { bucket, consistency } = this.options;
-    return {
-      ...(bucket === undefined ? {} : { bucket }),
-      ...(consistency === undefined ? {} : { consistency }),
-      ...more,
-    };
+    // The fields that are undefined are not sent.
+    return { bucket, consistency, ...more };
   }
 
   /** Like `eventOptions`, but transfers values as JSON text, so that numbers keep their precision. */
@@ -137,10 +139,12 @@ export class CliSession {
   }: { hasSecret?: boolean; onlyUrl?: string } = {}): Promise<Connection> {
     const target = await this.target();
     try {
-      this.#failover?.close();
-      const { Failover } = await import('./failover.js');
-      this.#failover = new Failover(await this.#listEndpoints(target, hasSecret), this.options.timeoutMs);
-      return await this.#failover.open(onlyUrl);
+      this.close();
+      const { openFirst } = await import('./open-first.js');
+      const all = await this.#listEndpoints(target, { hasSecret });
+      this.#endpoints = onlyUrl === undefined ? all : all.filter(({ url }) => url === onlyUrl);
+      this.#connection = await openFirst(this.#endpoints, this.options.timeoutMs);
+      return this.#connection;
     } catch (error) {
       throw await this.#addHint(error, target);
     }
@@ -154,7 +158,7 @@ export class CliSession {
     const target = await this.target();
     const { connect } = await import('../src/client/connect.js');
     try {
-      const endpoints = await this.#listEndpoints(target, false);
+      const endpoints = await this.#listEndpoints(target, { hasSecret: false });
       const access = endpoints[0]?.access;
       return await connect({
         endpoints: endpoints.map(({ url }) => url),
@@ -168,23 +172,28 @@ export class CliSession {
     }
   }
 
-  async #listEndpoints(target: TargetPeer, hasSecret: boolean): Promise<CliEndpoint[]> {
+  async #listEndpoints(target: TargetPeer, { hasSecret }: { hasSecret: boolean }): Promise<CliEndpoint[]> {
     const { timeoutMs } = this.options;
     const targets = [target, ...this.#urls.slice(1).map(resolveUrlTarget)];
     const credentials = resolveCredentials(target, this.options);
     // If one endpoint needs TLS, all use it, so that a failover never continues without encryption.
-    const access =
-      hasSecret || targets.some((one) => needsTls(one, credentials))
-        ? (await import('./security/secure-access.js')).buildSecureAccess(target, credentials, timeoutMs)
-        : undefined;
-    // Peers are listed with `http://` URLs, but a secure peer serves both protocols on the same port.
-    const urls = new Set(targets.map(({ url }) => (access ? url.replace(/^http:/, 'https:') : url)));
-    return [...urls].map((url) => ({ url, access }));
+    const usesTls = hasSecret || targets.some((peer) => needsTls(peer, credentials));
+    let urls = targets.map(({ url }) => url);
+    let access: CliEndpoint['access'];
+    if (usesTls) {
+      const { buildSecureAccess } = await import('./security/secure-access.js');
+      access = buildSecureAccess(target, credentials, timeoutMs);
+      // Peers are listed with `http://` URLs, but a secure peer serves both protocols on the same port.
+      urls = urls.map((url) => url.replace(/^http:/, 'https:'));
+    }
+    return [...new Set(urls)].map((url) => ({ url, access }));
   }
 
   /** Replaces the connection from `connect` whenever it is lost, until the command ends. */
-  keepConnected(connection: Connection, listener: ReconnectListener): void {
-    this.#failover?.keepConnected(connection, listener);
+  async keepConnected(connection: Connection, listener: ReconnectListener): Promise<void> {
+    const { PooledConnection } = await import('./pooled-connection.js');
+    this.#pooled = new PooledConnection(connection, this.#endpoints, this.options.timeoutMs);
+    await this.#pooled.start(listener);
   }
 
   /**
@@ -208,7 +217,8 @@ export class CliSession {
   }
 
   close(): void {
-    this.#failover?.close();
+    this.#pooled?.close();
+    this.#connection?.close();
   }
 
   /**

@@ -67,8 +67,10 @@ export const command: CommandModule = {
     });
     // A held lock is identified by its id and is not tied to the connection, so the holder can reconnect
     // to any peer of its cluster.
-    session.keepConnected(client, {
-      onRestored: (restored) => (client = restored),
+    await session.keepConnected(client, {
+      onReconnected: (connection) => {
+        client = connection;
+      },
       onRefused: (refusal) => {
         waiting.abort(refusal);
         holder.close(refusal.message);

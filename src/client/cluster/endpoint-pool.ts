@@ -96,18 +96,23 @@ export class EndpointPool {
    */
   async open(waitForReady = true): Promise<void> {
     const deadline = performance.now() + (waitForReady ? this.#options.timeoutMs : 0);
-    this.#timer = setInterval(() => this.#tick(), TICK_MS);
-    for (const endpoint of this.#endpoints) endpoint.probe();
+    this.startProbing();
     let lastTick = Infinity;
     while (this.#ticks < lastTick && this.#isOpening(deadline)) {
       await this.whenChanged();
       if (this.#available.length > 0) lastTick = Math.min(lastTick, this.#ticks + SUSPECT_AFTER_MS / TICK_MS);
     }
-    const mismatch = this.#listed.find(({ error }) => error?.code === 'CLUSTER_MISMATCH')?.error;
+    const mismatch = this.listed.find(({ error }) => error?.code === 'CLUSTER_MISMATCH')?.error;
     if (!mismatch && this.#endpoints.some(({ report }) => report)) return;
-    const error = mismatch ?? this.explainOutage(this.#listed[0]?.error?.hint);
+    const error = mismatch ?? this.explainOutage(this.listed[0]?.error?.hint);
     this.close();
     throw error;
+  }
+
+  /** Like `open`, but waits for nothing. From now on, `whenChanged` resolves at least once per tick. */
+  startProbing(): void {
+    this.#timer = setInterval(() => this.#tick(), TICK_MS);
+    for (const endpoint of this.#endpoints) endpoint.probe();
   }
 
   #isOpening(deadline: number): boolean {
@@ -117,7 +122,8 @@ export class EndpointPool {
     return this.#endpoints.every(({ error }) => error && isPeerNotReady(error));
   }
 
-  get #listed(): ClusterEndpoint[] {
+  /** The endpoints from the options, as opposed to the discovered ones. */
+  get listed(): ClusterEndpoint[] {
     return this.#endpoints.slice(0, this.#options.endpoints.length);
   }
 
@@ -306,14 +312,13 @@ export class EndpointPool {
   /** Whether every listed endpoint refuses this client, so that waiting is pointless. */
   get isRefused(): boolean {
     return (
-      this.#available.length === 0 &&
-      this.#listed.every(({ error }) => error && REFUSALS.includes(error.code))
+      this.#available.length === 0 && this.listed.every(({ error }) => error && REFUSALS.includes(error.code))
     );
   }
 
   /** Returns the error for a call that found no endpoint. */
   explainOutage(hint = this.#options.outageHint ?? OUTAGE_HINT): RumeurError {
-    const errors = this.#listed.flatMap(({ error, isUp }) => (error && !isUp ? error : []));
+    const errors = this.listed.flatMap(({ error, isUp }) => (error && !isUp ? error : []));
     const refusal = this.#available.length === 0 && errors.find(({ code }) => REFUSALS.includes(code));
     if (refusal) return refusal;
     const reasons = errors.slice(0, 3).map(({ message }) => message);

@@ -25,7 +25,7 @@ export class RumeurError extends Error {
   constructor(
     code: ErrorCode,
     message: string,
-    options: { hint?: string; cause?: unknown; details?: ErrorBody['details'] } = {},
+    options: { hint?: string | undefined; cause?: unknown; details?: ErrorBody['details'] } = {},
   ) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.name = 'RumeurError';

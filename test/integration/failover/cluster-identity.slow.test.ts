@@ -1,6 +1,7 @@
 /** All peers of these tests have the same cluster name, unless a test says otherwise. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { Failover } from '../../../cli/failover.js';
+import { openConnection } from '../../../cli/connection.js';
+import { PooledConnection } from '../../../cli/pooled-connection.js';
 import { connect, type Database } from '../../../src/client/connect.js';
 import { TestCluster } from '../placement/router/cluster.js';
 import { eventually } from '../../tools/eventually.js';
@@ -80,12 +81,16 @@ test('a command fails over within its cluster, and stops if only another cluster
   const b = await peers.open('b', [a]);
   const stranger = await peers.open('stranger');
   await waitUntilLinked(a, b);
-  const failover = new Failover([{ url: a.url }, { url: stranger.url }, { url: b.url }], 20_000);
+  const connection = await openConnection(a.url, 20_000);
+  const pooled = new PooledConnection(
+    connection,
+    [{ url: a.url }, { url: stranger.url }, { url: b.url }],
+    20_000,
+  );
   const outcomes: string[] = [];
   try {
-    const connection = await failover.open(a.url);
-    failover.keepConnected(connection, {
-      onRestored: ({ url }) => outcomes.push(url),
+    await pooled.start({
+      onReconnected: ({ url }) => outcomes.push(url),
       onRefused: ({ code }) => outcomes.push(code),
     });
     await connection.call('whoami', {});
@@ -95,6 +100,6 @@ test('a command fails over within its cluster, and stops if only another cluster
     await eventually('it stops', () => outcomes.length === 2);
     expect(outcomes).toEqual([b.url, 'CLUSTER_MISMATCH']);
   } finally {
-    failover.close();
+    pooled.close();
   }
 });
