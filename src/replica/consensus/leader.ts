@@ -5,7 +5,7 @@ import { canPush, type Link } from '../../protocol/link-state.js';
 import type { AppendAck } from '../../protocol/messages.js';
 import type { Turn } from '../core/turn.js';
 import { weighFrames, MAX_UNCOMMITTED_BYTES } from './limits.js';
-import { PendingState } from './proposals/uncommitted-view.js';
+import { PendingState } from './proposals/pending-state.js';
 import type { GroupContext } from './group-context.js';
 import { type VoterSets, getQuorumValue, listVoters } from './raft-log.js';
 import { LEADER_KEY, type LeaderRecord, VOTERS_KEY } from './system-keys.js';

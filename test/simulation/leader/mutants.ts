@@ -102,8 +102,8 @@ export const MUTANTS: readonly LeaderMutant[] = [
       'this.pending = new PendingState(log, core);',
       'this.pending = new PendingState(log, core); this.pending.wall = BigInt(turn.wall) << 16n;',
     ],
-    ['proposals/uncommitted-view', 'toIndexStamp(seq, false)', 'this.wall + toIndexStamp(seq, false)'],
-    ['proposals/uncommitted-view', 'toIndexStamp(one.seq, true)', 'this.wall + toIndexStamp(one.seq, true)'],
+    ['proposals/pending-state', 'toIndexStamp(seq, false)', 'this.wall + toIndexStamp(seq, false)'],
+    ['proposals/pending-state', 'toIndexStamp(one.seq, true)', 'this.wall + toIndexStamp(one.seq, true)'],
   ),
   mutant('gap-free reads: reads across a gap', /inconsistent read/, [
     'raft-log',
@@ -159,15 +159,15 @@ export const MUTANTS: readonly LeaderMutant[] = [
   mutant(
     'lease restart: locks expire by the wall clock',
     /lock exclusion/,
-    ['proposals/client-lock-table', '#grantAndExpire({ now }: Turn', '#grantAndExpire({ now, wall }: Turn'],
+    ['proposals/lock-table', '#grantAndExpire({ now }: Turn', '#grantAndExpire({ now, wall }: Turn'],
     [
-      'proposals/client-lock-table',
+      'proposals/lock-table',
       'until]) => until <= now',
       'until]) => until <= wall - 1_700_000_000_000',
     ],
   ),
   mutant('lease restart: a new leader does not restart the TTL', /lock exclusion/, [
-    'proposals/client-lock-table',
+    'proposals/lock-table',
     '[holder, now + holder.ttlMs]',
     '[holder, now]',
   ]),
@@ -182,17 +182,17 @@ export const MUTANTS: readonly LeaderMutant[] = [
     'false',
   ]),
   mutant('replicated outcomes: ignores idempotency keys', /duplicate write/, [
-    'proposals/transaction',
+    'proposals/execute-transaction',
     'if (recorded) return recorded.outcome;',
     '',
   ]),
   mutant('replicated outcomes: a rejection is not recorded', /inconsistent retry/, [
-    'proposals/transaction',
+    'proposals/execute-transaction',
     'if (isFinalRejection(error)) commit([], error);',
     '',
   ]),
   mutant('replicated outcomes: a no-op is not recorded', /inconsistent retry/, [
-    'proposals/transaction',
+    'proposals/execute-transaction',
     'commit(entries, rows);',
     'if (entries.length > 0) commit(entries, rows);',
   ]),

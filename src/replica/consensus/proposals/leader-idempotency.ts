@@ -12,7 +12,7 @@ import {
   type IdempotencyRecord,
 } from '../../state/idempotency-record.js';
 import type { IdempotencyTable } from '../../state/idempotency-table.js';
-import type { PendingState } from './uncommitted-view.js';
+import type { PendingState } from './pending-state.js';
 
 /**
  * Returns the record of an earlier attempt, whether or not it is committed yet.

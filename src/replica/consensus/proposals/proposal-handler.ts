@@ -6,12 +6,12 @@ import { getClockOffset } from '../../core/clock-offset.js';
 import type { Turn } from '../../core/turn.js';
 import type { GroupContext } from '../group-context.js';
 import type { Leader } from '../leader.js';
-import { LockTable } from './client-lock-table.js';
+import { LockTable } from './lock-table.js';
 import { isMajority } from '../raft-log.js';
 import { Participant } from '../transactions/participant.js';
 import { isUpToDate, maintainVoters } from '../voter-maintenance.js';
 import type { PendingProposal } from './proposal-queue.js';
-import { executeTransaction } from './transaction.js';
+import { executeTransaction } from './execute-transaction.js';
 
 /**
  * Executes commands on the leader, once the leader has committed a write in its own term. Each command is

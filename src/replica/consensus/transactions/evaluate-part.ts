@@ -5,8 +5,8 @@ import type { TransactionPart, TransactionVerdict } from '../../../model/transac
 import { filterVisible, getExpiry, type WallClock } from '../../../model/ttl.js';
 import { dotToText } from '../../../model/vector/dot.js';
 import type { Turn } from '../../core/turn.js';
-import { createReservedKeyError, dryRun } from '../proposals/transaction.js';
-import type { PendingState } from '../proposals/uncommitted-view.js';
+import { createReservedKeyError, dryRun } from '../proposals/execute-transaction.js';
+import type { PendingState } from '../proposals/pending-state.js';
 
 export interface EvaluatedPart {
   readonly verdict: TransactionVerdict;

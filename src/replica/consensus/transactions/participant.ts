@@ -17,7 +17,7 @@ import { createKeyReusedError } from '../../state/idempotency-record.js';
 import type { GroupContext } from '../group-context.js';
 import { checkRecordable, findRecord, withRecord } from '../proposals/leader-idempotency.js';
 import type { PendingProposal } from '../proposals/proposal-queue.js';
-import { checkAndWeigh, type PendingState } from '../proposals/uncommitted-view.js';
+import { checkAndWeigh, type PendingState } from '../proposals/pending-state.js';
 import { evaluatePart } from './evaluate-part.js';
 import { PrepareGate } from './prepare-gate.js';
 import { RecordTable } from './record-table.js';

@@ -4,7 +4,7 @@ import { parsePartners, PARTNERS_KEY } from '../../../model/transactions/partner
 import { MAX_BUCKETS } from '../../../protocol/limits.js';
 import type { Turn } from '../../core/turn.js';
 import type { GroupContext } from '../group-context.js';
-import type { PendingState } from '../proposals/uncommitted-view.js';
+import type { PendingState } from '../proposals/pending-state.js';
 
 /** The limit on concurrent pauses. At the limit, a new pause replaces the oldest one. */
 const MAX_PAUSES = 64;

@@ -11,7 +11,7 @@ import {
   roundDeadline,
 } from '../limits.js';
 import type { PendingProposal } from '../proposals/proposal-queue.js';
-import type { PendingState } from '../proposals/uncommitted-view.js';
+import type { PendingState } from '../proposals/pending-state.js';
 import {
   describeRecord,
   readRecords,
