@@ -17,6 +17,10 @@ const revision = z.int().positive();
 const selectors = z.array(z.string().regex(SELECTOR, `expected ${SELECTOR_FORMAT}`)).max(MAX_SELECTORS);
 const peer = z.custom<PeerId>(isId);
 
+/** A bucket id consists of digits and lowercase letters, and starts with a random prefix. */
+export const ID_RADIX = 36;
+export const ID_PREFIX_LENGTH = 6;
+
 /**
  * Returns the id of a definition. Its last three characters encode the policy and the shard count. No
  * revision can therefore change them, in whatever order the statements arrive.

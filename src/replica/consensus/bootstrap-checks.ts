@@ -93,7 +93,8 @@ export function explainSilentHolder(
     // The holder has connected since the poll began, and may be a candidate too.
     if (findLink(context.core, peer)) return STILL_CONNECTING;
     const record = context.core.members.get(peer);
-    if (!record || isAbsent(context, record)) return describeUnreachableHolder(record?.name ?? peer, peer);
+    if (!record) return describeUnreachableHolder(peer, peer);
+    if (isAbsent(context, record)) return describeUnreachableHolder(record.name, peer);
   }
   return undefined;
 }
@@ -106,7 +107,8 @@ export const describeDistantHolder = (name: string): string =>
 
 /** Every leader writes to the bucket. Restored writes prove no leader, but this peer has those too. */
 function announcesMissingWrites({ core, log }: GroupContext, peer: PeerId): boolean {
-  const announced = new Map(core.members.get(peer)?.vectors).get(log.bucket.name);
+  const vectors = new Map(core.members.get(peer)?.vectors);
+  const announced = vectors.get(log.bucket.name);
   return announced !== undefined && !announced.within(log.bucket.vector);
 }
 
@@ -114,8 +116,11 @@ function announcesMissingWrites({ core, log }: GroupContext, peer: PeerId): bool
 export function explainWaitingNeighbour({ peers, options }: GroupContext): string | undefined {
   // If the config lists the voters, the seeds of a non-voter must not block them.
   if (options.voterCount === undefined) return undefined;
-  const waiting = peers.listPermanent().find(({ peer }) => peers.getHello(peers.findLink(peer))?.awaitsSeed);
-  return waiting && `${waiting.name} has not reached all of its seeds`;
+  for (const { peer, name } of peers.listPermanent()) {
+    const hello = peers.getHello(peers.findLink(peer));
+    if (hello?.awaitsSeed) return `${name} has not reached all of its seeds`;
+  }
+  return undefined;
 }
 
 /** Lists the members that announce a copy of the bucket, and have not sent a `voterHello` to this peer. */
@@ -142,7 +147,8 @@ function hasLeft({ members }: ReplicaCore, peer: PeerId): boolean {
 
 function isReachable(core: ReplicaCore, peer: PeerId): boolean {
   if (peer === core.self.peer || findLink(core, peer)) return true;
-  // Outside a full mesh, most members never become neighbours.
   const isFullMesh = core.options.discovery && !core.isPartialView;
-  return !isFullMesh && core.members.get(peer) !== undefined && !core.members.isDown(peer);
+  if (isFullMesh) return false;
+  // Outside a full mesh, most members never become neighbours, so the failure detector decides.
+  return core.members.get(peer) !== undefined && !core.members.isDown(peer);
 }

@@ -61,7 +61,10 @@ export class BootstrapEcho {
     const reply: PollCallback = (later, result) =>
       trySend(later, link, { type: 'bootstrapReply', request, ...result });
     // The candidate also waits for the reply to the first visit.
-    if (!this.#recordVisit(query)) return reply(turn, NOTHING_TO_ADD);
+    if (!this.#recordVisit(query)) {
+      reply(turn, NOTHING_TO_ADD);
+      return;
+    }
     let objection = this.#answerLocally(turn, query);
     // The seeds of a peer that has only joined the candidate must not block it.
     if (viaSeeds) objection ??= explainUnknownSeed(this.#core);
@@ -74,20 +77,28 @@ export class BootstrapEcho {
     if (candidate === this.#core.self.peer) return false;
     const poll = `${session} ${round}`;
     const wasViaSeeds = this.#seen.get(poll);
-    if (wasViaSeeds === true || wasViaSeeds === viaSeeds) return false;
+    // A visit along the seeds makes every check.
+    if (wasViaSeeds) return false;
+    // Any other visit has left out only the check of the seeds.
+    if (wasViaSeeds !== undefined && !viaSeeds) return false;
     this.#seen.set(poll, viaSeeds);
     return true;
   }
 
   #ask(turn: Turn, question: PollQuestion, onResult: PollCallback, from?: Link): void {
     const core = this.#core;
+    const otherLinks = activeLinks(core).filter((link) => link !== from);
+    const holders = core.placement.listCopies(question.bucket).map(({ peer }) => peer);
     const visit: PollVisit = {
-      awaited: new Set(activeLinks(core).filter((link) => link !== from)),
+      awaited: new Set(otherLinks),
       answered: new Set([core.self.peer]),
-      holders: new Set(core.placement.listCopies(question.bucket).map(({ peer }) => peer)),
+      holders: new Set(holders),
       onResult,
     };
-    if (visit.awaited.size === 0) return endVisit(turn, visit, null);
+    if (visit.awaited.size === 0) {
+      endVisit(turn, visit, null);
+      return;
+    }
     const request = ++this.#lastRequest;
     this.#visits.set(request, visit);
     const seeds = question.viaSeeds ? listSeedPeers(core) : [];
@@ -99,7 +110,8 @@ export class BootstrapEcho {
 
   onReply(turn: Turn, link: Link, reply: BootstrapReply): void {
     const visit = this.#visits.get(reply.request);
-    if (!visit?.awaited.delete(link)) return;
+    if (!visit?.awaited.has(link)) return;
+    visit.awaited.delete(link);
     addPeers(visit.answered, reply.answered);
     addPeers(visit.holders, reply.holders);
     if (reply.objection !== null || visit.awaited.size === 0) endVisit(turn, visit, reply.objection);
@@ -132,5 +144,6 @@ function endVisit(turn: Turn, visit: PollVisit, objection: string | null): void 
 }
 
 function trySend(turn: Turn, link: Link, message: BootstrapQuery | BootstrapReply): void {
-  if (!link.closing && canPush(link) && trySpend(link.quotas.relayed, turn.now, 1)) turn.send(link, message);
+  if (link.closing || !canPush(link)) return;
+  if (trySpend(link.quotas.relayed, turn.now, 1)) turn.send(link, message);
 }

@@ -64,7 +64,8 @@ export class BootstrapPoll {
     if (!this.#running) return undefined;
     // The lower peer id wins, so that one of two concurrent polls succeeds.
     if (core.self.peer < candidate) return describeRival(core.options.name);
-    this.#retryLater(turn, describeRival(core.members.get(candidate)?.name ?? candidate));
+    const rivalName = core.members.get(candidate)?.name ?? candidate;
+    this.#retryLater(turn, describeRival(rivalName));
     return undefined;
   }
 

@@ -67,28 +67,33 @@ export class Bootstrapper {
     const { name } = log.bucket;
     const definition = core.placement.catalog.findOwner(name);
     // `bucket update --recover` removes `initialVoters`, because the restored data is lost.
-    if (definition?.voters && definition.epoch > 1 && !definition.initialVoters) return false;
-    return core.generation?.leaderBuckets.includes(name) === true;
+    if (definition?.voters) {
+      const wasRecovered = definition.epoch > 1 && !definition.initialVoters;
+      if (wasRecovered) return false;
+    }
+    return core.generation?.leaderBuckets.includes(name) ?? false;
   }
 
   sendHello(turn: Turn, link: Link): void {
     const { bucket, voterId, hardState } = this.#context.log;
     if (!link.hello || !link.shared.has(bucket.name)) return;
-    // A new bucket has no writes that could overtake the hello, which follows after the flush.
-    if (this.#isUnflushed && this.#context.options.initialHolder && bucket.vector.size === 0) return;
     if (this.#isUnflushed) {
-      turn.close(link, 'a leader bucket is being bootstrapped');
-    } else {
-      turn.send(link, {
-        type: 'voterHello',
-        bucket: bucket.name,
-        voterId,
-        proposedVoters: this.#proposedVoters,
-        bootstrapConfig: hardState.bootstrapConfig,
-        isLeader: this.#isLeader,
-        ...(this.#awaitsSeed && !hardState.bootstrapConfig && { awaitsSeed: true }),
-      });
+      // The hello must wait for the flush (rule "durable bootstrap"), and no write may overtake it. The link
+      // can stay open only if the bucket is new, and therefore has no writes.
+      const isNew = this.#context.options.initialHolder !== undefined && bucket.vector.size === 0;
+      if (!isNew) turn.close(link, 'a leader bucket is being bootstrapped');
+      return;
     }
+    const awaitsSeed = this.#awaitsSeed && !hardState.bootstrapConfig;
+    turn.send(link, {
+      type: 'voterHello',
+      bucket: bucket.name,
+      voterId,
+      proposedVoters: this.#proposedVoters,
+      bootstrapConfig: hardState.bootstrapConfig,
+      isLeader: this.#isLeader,
+      ...(awaitsSeed && { awaitsSeed }),
+    });
   }
 
   /**
@@ -111,12 +116,19 @@ export class Bootstrapper {
     const remote = hello.bootstrapConfig;
     // A peer may vote only under its own id (rule "authenticated votes" in docs/internals/consensus.md).
     if (!hello.voterId.startsWith(link.hello?.peer ?? '')) {
-      return turn.reportViolation(link, 'voter id belongs to another peer');
+      turn.reportViolation(link, 'voter id belongs to another peer');
+      return;
     }
     peers.add(link, hello);
-    if (!remote || (local && formatGroupId(local) === formatGroupId(remote))) return;
-    const conflict = local && findConflict(remote, local, highest(log.covered));
-    if (conflict) return this.#refuse(turn, link, conflict);
+    if (!remote) return;
+    if (local) {
+      if (formatGroupId(local) === formatGroupId(remote)) return;
+      const conflict = findConflict(remote, local, highest(log.covered));
+      if (conflict) {
+        this.#refuse(turn, link, conflict);
+        return;
+      }
+    }
     this.#adopt(turn, remote, []);
     this.#sendHelloToAll(turn);
   }
@@ -176,8 +188,9 @@ export class Bootstrapper {
   #chooseTokenOffset(turn: Turn, config: BootstrapConfig): number {
     const { core, log } = this.#context;
     const wall = Math.floor(turn.wall + getClockOffset(core, turn));
-    const lastKnownToken = log.toFencingToken(Math.max(log.lastIndex, highest(log.covered)));
-    return Math.max(0, chooseBaseIndex({ wall }, lastKnownToken) - getBaseIndex(config));
+    const lastKnownIndex = Math.max(log.lastIndex, highest(log.covered));
+    const baseToken = chooseBaseIndex({ wall }, log.toFencingToken(lastKnownIndex));
+    return Math.max(0, baseToken - getBaseIndex(config));
   }
 
   /** Bootstraps the group if this peer is the first of the agreed voters, and no connected peer objects. */
@@ -208,10 +221,11 @@ export class Bootstrapper {
     if (typeof voters === 'string') return voters;
     const getProposedVoters = ({ peer }: Voter): readonly PeerId[] =>
       peers.getHello(peers.findLink(peer))?.proposedVoters ?? proposedVoters;
-    const other = voters.find(
-      (voter) => getProposedVoters(voter).toSorted().join() !== proposedVoters.toSorted().join(),
-    );
-    if (other) return `${other.name} is configured with different voters, or is not connected to all of them`;
+    const ownProposal = proposedVoters.toSorted().join();
+    const dissenter = voters.find((voter) => getProposedVoters(voter).toSorted().join() !== ownProposal);
+    if (dissenter) {
+      return `${dissenter.name} is configured with different voters, or is not connected to all of them`;
+    }
     // The first voter listed in the config bootstraps the group. If the peers' configs disagree on which
     // voter is first, the voters are sorted by name and the first one bootstraps the group.
     const isAgreed = voters.every((voter) => getProposedVoters(voter)[0] === proposedVoters[0]);
@@ -231,24 +245,24 @@ export class Bootstrapper {
   #buildConfig(turn: Turn, voters: readonly Voter[]): BootstrapConfig {
     const { core, log } = this.#context;
     if (!core.generation) return { writerId: core.random.id() as WriterId, voters, recoveries: [] };
-    const [[writerId, covered] = [core.random.id() as WriterId, []]] = log.bucket.vector.entries();
-    const upTo = highest(covered);
+    const writerId = log.findStoredWriterId() ?? (core.random.id() as WriterId);
+    const upTo = highest(log.bucket.vector.get(writerId));
     const recoveries = [{ id: core.random.id(), upTo }];
     return { writerId, voters, recoveries, baseIndex: chooseBaseIndex(turn, upTo) };
   }
 
   /** Returns the configured voters or, if they cannot be resolved yet, a string that gives the reason. */
   #resolveVoters(turn: Turn): Voter[] | string {
-    const { core, options, log, peers } = this.#context;
+    const { core, options, log } = this.#context;
     if (core.options.temporary) return 'this peer is temporary, and waits for the voters';
     if (!core.isRecovered) return 'the store is recovering from corruption';
-    const { name, vector, gcWatermark } = log.bucket;
-    // A restored bucket has a GC watermark that equals its vector, and no leader record.
+    const { name, gcWatermark } = log.bucket;
+    // A restored bucket has a GC watermark that equals its vector.
     const isRestored = this.#isRestored;
     if (isRestored && (gcWatermark.size === 0 || log.isBehindGcWatermark)) {
       return 'this peer is still fetching the restored data';
     }
-    if (vector.size > 0 && (!isRestored || core.view.get(name, LEADER_KEY).length > 0)) {
+    if (this.#hasHadLeader()) {
       return (
         'the bootstrap config was lost when the store was corrupted; if no other peer has a copy, ' +
         `run \`rumeur <config> voters ${toUserName(log.bucket.name)} --recover-quorum\``
@@ -263,10 +277,26 @@ export class Bootstrapper {
     if (!options.hasExplicitVoters && core.options.usesDns) {
       return 'with DNS discovery, the config must set "voters" for the bucket, for example to 3';
     }
+    return this.#resolveVoterUrls();
+  }
+
+  /** Whether the store holds a write of a leader of this cluster. */
+  #hasHadLeader(): boolean {
+    const { core, log } = this.#context;
+    if (log.bucket.vector.size === 0) return false;
+    // A restored bucket has writes, but no leader record until its first election.
+    if (this.#isRestored) return core.view.get(log.bucket.name, LEADER_KEY).length > 0;
+    return true;
+  }
+
+  /** Returns the voters at the URLs of the config, or the reason to wait. */
+  #resolveVoterUrls(): Voter[] | string {
+    const { core, options, peers } = this.#context;
     const voters = new Map<PeerId, Voter>();
     if (!options.hasExplicitVoters) voters.set(core.self.peer, peers.toVoter(core.self.peer) as Voter);
     for (const url of options.initialVoters) {
-      const peer = core.addresses.get(url)?.self === true ? core.self.peer : resolvePeerId(core, url);
+      const isOwnUrl = core.addresses.get(url)?.self;
+      const peer = isOwnUrl ? core.self.peer : resolvePeerId(core, url);
       const voter = peer && peers.toVoter(peer);
       if (!voter) {
         return `all voters must be online to bootstrap, but ${url} is unreachable or does not have the bucket`;
@@ -283,8 +313,10 @@ export class Bootstrapper {
 }
 
 /** Formats the group id. Each quorum recovery appends to the id, so older ids are prefixes of newer ones. */
-const formatGroupId = ({ writerId, recoveries }: BootstrapConfig): string =>
-  [writerId, ...recoveries.map(({ id }) => id), ''].join('/');
+function formatGroupId({ writerId, recoveries }: BootstrapConfig): string {
+  const recoveryIds = recoveries.map(({ id }) => `${id}/`).join('');
+  return `${writerId}/${recoveryIds}`;
+}
 
 /**
  * Returns why this peer cannot adopt the remote config, or `undefined` if it can.
@@ -301,7 +333,8 @@ function findConflict(
   if (!formatGroupId(remote).startsWith(formatGroupId(local))) {
     return 'the bucket was bootstrapped twice, and the two copies cannot be merged: export one copy, then empty the data directories of the peers that hold that copy';
   }
-  const kept = Math.min(...remote.recoveries.slice(local.recoveries.length).map(({ upTo }) => upTo));
+  const missedRecoveries = remote.recoveries.slice(local.recoveries.length);
+  const kept = Math.min(...missedRecoveries.map(({ upTo }) => upTo));
   if (lastIndex <= kept) return undefined;
   return `a quorum recovery discarded the last ${lastIndex - kept} writes that this peer holds: export the bucket, then empty the data directory of this peer`;
 }

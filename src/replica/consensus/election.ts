@@ -6,6 +6,12 @@ import type { Turn } from '../core/turn.js';
 import type { GroupContext } from './group-context.js';
 import { isMajority, type VoterSets, listVoters } from './raft-log.js';
 
+/**
+ * The delay before a pre-vote that need not wait for a leader, in election timeouts. It can be short, because a
+ * pre-vote that fails disturbs no peer.
+ */
+export const PRE_VOTE_DELAY_TIMEOUTS = 1 / 8;
+
 /** An election that this peer has started, and the votes that it has received. */
 interface Campaign {
   readonly request: RequestVote;
@@ -53,15 +59,22 @@ export class Election {
   resetTimer({ now }: Turn, timeouts = 1): void {
     const { core, options } = this.#context;
     this.#campaign = undefined;
-    this.dueAt = now + options.electionTimeoutMs * (timeouts + core.random.float() / 2);
+    const jitter = core.random.float() / 2;
+    this.dueAt = now + options.electionTimeoutMs * (timeouts + jitter);
   }
 
   /** Starts an election. The first phase is a pre-vote, which changes no state (rule "pre-vote"). */
-  campaign(turn: Turn, preVote = true): void {
+  campaign(turn: Turn, { preVote = true } = {}): void {
     const { log, peers } = this.#context;
     const { voterSets, lastIndex, bucket, hardState } = log;
-    this.resetTimer(turn, preVote ? 1 / 8 : 1);
-    if (!listVoters(voterSets).some(peers.isSelf) || log.isBehindGcWatermark) return this.resetTimer(turn);
+    this.resetTimer(turn, preVote ? PRE_VOTE_DELAY_TIMEOUTS : 1);
+    const isVoter = listVoters(voterSets).some(peers.isSelf);
+    // A peer that has missed deletes must not lead, because committing its old entries could undo them.
+    const mayLead = isVoter && !log.isBehindGcWatermark;
+    if (!mayLead) {
+      this.resetTimer(turn);
+      return;
+    }
     const term = hardState.term + 1;
     const request: RequestVote = {
       type: 'requestVote',
@@ -71,12 +84,15 @@ export class Election {
       logTerm: hardState.logTerm,
       last: lastIndex,
     };
-    const campaign = (this.#campaign = { request, voterSets, granted: new Set([log.voterId]) });
+    const campaign = { request, voterSets, granted: new Set([log.voterId]) };
+    this.#campaign = campaign;
     if (!preVote) log.saveHardState(turn, { term, votedFor: log.voterId });
+    // After a crash, this peer must still know that it has voted for itself (rule "persist before reply").
     log.whenDurable(turn, (later) => {
       if (this.#campaign !== campaign) return;
-      for (const link of listVoters(voterSets).flatMap((voter) => peers.findVoterLink(voter) ?? [])) {
-        later.send(link, request);
+      for (const voter of listVoters(voterSets)) {
+        const link = peers.findVoterLink(voter);
+        if (link) later.send(link, request);
       }
       this.#countVotes(later, campaign);
     });
@@ -91,24 +107,37 @@ export class Election {
     const { log } = this.#context;
     const { term, votedFor } = log.hardState;
     const { bucket, preVote } = request;
+    // A committed write is on a majority, and a winner needs a vote from that majority. Refusing a candidate
+    // with an older log therefore gives every leader all committed writes (rule "election restriction").
     const isUpToDate = log.compareLog(request) >= 0;
-    const canVote = preVote
-      ? request.term > term
-      : request.term === term && (votedFor ?? voterId) === voterId;
+    const canVote = this.#canVote(voterId, request);
     const granted = isUpToDate && canVote;
     if (granted && !preVote) {
       if (votedFor !== voterId) log.saveHardState(turn, { votedFor: voterId });
       this.resetTimer(turn);
     }
+    // A refusal carries the local term, from which an outdated candidate learns it.
+    const replyTerm = granted ? request.term : term;
     log.whenDurable(turn, (later) =>
-      later.send(link, { type: 'vote', bucket, term: granted ? request.term : term, preVote, granted }),
+      later.send(link, { type: 'vote', bucket, term: replyTerm, preVote, granted }),
     );
+  }
+
+  #canVote(candidateId: string, request: RequestVote): boolean {
+    const { term, votedFor } = this.#context.log.hardState;
+    // A pre-vote promises nothing, so any number of candidates may get one for a future term.
+    if (request.preVote) return request.term > term;
+    if (request.term !== term) return false;
+    // Two majorities share a voter, so one vote per term allows one leader per term. A vote may be repeated.
+    return votedFor === null || votedFor === candidateId;
   }
 
   /** Counts a granted vote. */
   onVote(turn: Turn, link: Link, { term, preVote }: Vote): void {
     const campaign = this.#campaign;
-    if (campaign?.request.term !== term || campaign.request.preVote !== preVote) return;
+    if (!campaign) return;
+    // A late vote must not count for another term, and a pre-vote must not count as a vote.
+    if (campaign.request.term !== term || campaign.request.preVote !== preVote) return;
     for (const voter of listVoters(campaign.voterSets)) {
       if (this.#context.peers.isVoterLink(link, voter)) campaign.granted.add(voter.voterId);
     }
@@ -119,10 +148,17 @@ export class Election {
     const hasVoted = ({ voterId }: Voter): boolean => granted.has(voterId);
     // The first election must be unanimous, which proves that every voter has stored the bootstrap config.
     const isFirst = request.last <= this.#context.log.baseIndex;
-    if (!(isFirst ? listVoters(voterSets).every(hasVoted) : isMajority(voterSets, hasVoted))) return;
-    if (request.preVote) return this.campaign(turn, false);
+    const hasWon = isFirst ? listVoters(voterSets).every(hasVoted) : isMajority(voterSets, hasVoted);
+    if (!hasWon) return;
+    if (request.preVote) {
+      this.campaign(turn, { preVote: false });
+      return;
+    }
     // Give up if the log grew during the election. That means gossip delivered writes from a newer leader.
-    if (this.#context.log.lastIndex !== request.last) return this.resetTimer(turn);
+    if (this.#context.log.lastIndex !== request.last) {
+      this.resetTimer(turn);
+      return;
+    }
     this.#campaign = undefined;
     this.dueAt = Infinity;
     this.#onWon(turn, voterSets);

@@ -11,6 +11,9 @@ import { MAX_TRANSACTION_BYTES, weighFrames } from './limits.js';
 import type { GroupContext } from './group-context.js';
 import type { LeaderRecord } from './system-keys.js';
 
+/** A correct leader stays well below this, because it pauses once it has exceeded `MAX_UNCOMMITTED_BYTES`. */
+const MAX_BUFFERED_BYTES = 4 * MAX_TRANSACTION_BYTES;
+
 /**
  * The follower role for one term. The follower buffers the leader's uncommitted entries in memory, and
  * appends them to its log once it has all earlier entries. A lagging follower keeps buffering new entries
@@ -18,6 +21,7 @@ import type { LeaderRecord } from './system-keys.js';
  */
 export class Follower {
   readonly leaderRecord: LeaderRecord;
+  /** When the last append arrived. It is `-Infinity` while the leader is presumed dead. */
   heardAt = -Infinity;
   readonly #context: GroupContext;
   #received: readonly Frame[] = [];
@@ -47,10 +51,11 @@ export class Follower {
     // Ignore a delayed message from an older link. Nothing is lost, because the leader resends all
     // uncommitted entries on each new link.
     if (round <= this.#round) return;
-    const known = this.#received;
+    const buffered = this.#received;
     this.#receiveFrames(append);
     this.heardAt = turn.now;
-    this.#commit(turn, link, known, commitIndex);
+    this.#commit(turn, link, buffered, commitIndex);
+    // An ack covers all earlier indexes, so the log may take new entries only if no committed one is missing.
     if (log.commitIndex >= commitIndex) this.#accept(turn);
     else this.#fetch(turn, link, commitIndex);
     const last = this.#accepted;
@@ -77,21 +82,25 @@ export class Follower {
   #receiveFrames({ bucket, base, frames, commitIndex, round }: Append): void {
     checkBucket(frames, bucket);
     const isFullResend = base === commitIndex;
-    if (!isFullResend && (base !== this.#last || base < commitIndex)) {
+    const continuesPrevious = base === this.#last && base >= commitIndex;
+    if (!isFullResend && !continuesPrevious) {
       throw new MalformedMessage('append does not follow the previous append');
     }
     let last = base;
     for (const frame of frames) {
-      const follows = frame.first <= last + 1 && frame.last > last && frame.seqs.length === 2;
-      if (!follows || frame.writerId !== this.#context.log.writerId) {
+      const hasNextIndex = frame.first <= last + 1 && frame.last > last;
+      const isOneInterval = frame.seqs.length === 2;
+      if (!hasNextIndex || !isOneInterval || frame.writerId !== this.#context.log.writerId) {
         throw new MalformedMessage('append has gaps or a wrong writer id');
       }
-      ({ last } = frame);
+      last = frame.last;
     }
-    const received = isFullResend
-      ? frames
-      : [...this.#received.filter((frame) => frame.last > commitIndex), ...frames];
-    if (weighFrames(received) > 4 * MAX_TRANSACTION_BYTES) {
+    let received = frames;
+    if (!isFullResend) {
+      const stillUncommitted = this.#received.filter((frame) => frame.last > commitIndex);
+      received = [...stillUncommitted, ...frames];
+    }
+    if (weighFrames(received) > MAX_BUFFERED_BYTES) {
       throw new MalformedMessage('uncommitted entries exceed the size limit');
     }
     this.#received = received;
@@ -102,32 +111,43 @@ export class Follower {
   /**
    * Commits entries up to the leader's commit index. Only entries received from this leader are committed.
    */
-  #commit(turn: Turn, link: Link, known: readonly Frame[], upTo: number): void {
+  #commit(turn: Turn, link: Link, buffered: readonly Frame[], upTo: number): void {
     const { log, peers, core } = this.#context;
-    const own = log.hardState.logTerm === this.leaderRecord.term ? log.uncommitted : [];
-    const frames = [...new Set([...own, ...known])].filter(({ last }) => last <= upTo);
-    if (frames.length === 0 || log.isBehindGcWatermark || isReplicationPaused(core, log.bucket)) return;
+    // An entry from an earlier leader may differ from the one that this leader has committed at its index.
+    const isLogFromLeader = log.hardState.logTerm === this.leaderRecord.term;
+    const logged = isLogFromLeader ? log.uncommitted : [];
+    const fromLeader = new Set([...logged, ...buffered]);
+    const frames = [...fromLeader].filter(({ last }) => last <= upTo);
+    if (frames.length === 0) return;
+    // An old entry could bring back a key whose tombstone this peer has missed.
+    if (log.isBehindGcWatermark) return;
+    if (isReplicationPaused(core, log.bucket)) return;
     const voters = log.voters.flatMap((voter) => peers.findVoterLink(voter) ?? []);
     for (const frame of frames) log.commit(turn, frame, voters, link);
   }
 
+  /** Moves the buffered entries into the log. */
   #accept(turn: Turn): void {
     const { log } = this.#context;
     const { term } = this.leaderRecord;
     if (this.#accepted === this.#last) return;
     this.#accepted = this.#last;
-    if (log.hardState.logTerm !== term) return log.saveHardState(turn, { logTerm: term }, this.#received);
-    log.append(
-      turn,
-      this.#received.filter(({ last }) => last > log.lastIndex),
-    );
+    if (log.hardState.logTerm === term) {
+      const newFrames = this.#received.filter(({ last }) => last > log.lastIndex);
+      log.append(turn, newFrames);
+    } else {
+      // The log takes the leader's term together with all of the leader's entries. A partial log with that term
+      // could win an election against a complete one (rule "atomic log replacement").
+      log.saveHardState(turn, { logTerm: term }, this.#received);
+    }
   }
 
   /** Uses anti-entropy to request the committed entries that this peer lacks. */
   #fetch(turn: Turn, link: Link, upTo: number): void {
     const { bucket, writerId } = this.#context.log;
     if (bucket.activeSync) return;
-    mergeRemoteVector(link, bucket.name, new VersionVector([[writerId, [1, upTo]]]));
+    const committed = new VersionVector([[writerId, [1, upTo]]]);
+    mergeRemoteVector(link, bucket.name, committed);
     turn.emit({ kind: 'mayFetch' });
   }
 }

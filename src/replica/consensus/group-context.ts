@@ -118,7 +118,9 @@ export class GroupPeers {
   /** Whether this peer or a neighbour is temporary. Such a peer must never become a voter. */
   isTemporary(peer: PeerId): boolean {
     const { self, options } = this.#core;
-    return (peer === self.peer ? options : this.findLink(peer)?.hello)?.temporary === true;
+    if (peer === self.peer) return options.temporary ?? false;
+    const hello = this.findLink(peer)?.hello;
+    return hello?.temporary ?? false;
   }
 
   /** Lists the peers that could be voters: this peer and the neighbours with the bucket, unless temporary. */
@@ -134,16 +136,18 @@ export class GroupPeers {
     if (peer === self.peer) return { peer, voterId: this.#log.voterId, name: options.name, url: options.url };
     const link = this.findLink(peer);
     const hello = this.getHello(link);
-    return (
-      link?.hello && hello && { peer, voterId: hello.voterId, name: link.hello.name, url: this.findUrl(peer) }
-    );
+    if (!link?.hello || !hello) return undefined;
+    return { peer, voterId: hello.voterId, name: link.hello.name, url: this.findUrl(peer) };
   }
 
   /** Returns the URL that a peer advertises. Falls back to the address book, then to its `Voter` record. */
   findUrl(peer: PeerId): string | null {
     const { self, options, addresses } = this.#core;
     const advertised = peer === self.peer ? options.url : this.findLink(peer)?.hello?.url;
-    const found = advertised ?? [...addresses.active()].find(({ record }) => record.id === peer)?.record.url;
-    return found ?? this.#log.voters.find((voter) => voter.peer === peer)?.url ?? null;
+    if (typeof advertised === 'string') return advertised;
+    for (const { record } of addresses.active()) {
+      if (record.id === peer) return record.url;
+    }
+    return this.#log.findVoter(peer)?.url ?? null;
   }
 }

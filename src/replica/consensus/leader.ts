@@ -23,6 +23,13 @@ const MAX_ROUND_DELAY_MS = 10;
 /** A round for which no client waits starts this much later, so that the next request can share it. */
 const LAZY_ROUND_DELAY_MS = 2;
 
+/** A `whenConfirmed` callback, with the index that must be committed and the round that must be acknowledged. */
+interface Confirmation {
+  readonly upTo: number;
+  readonly round: number;
+  readonly then: (turn: Turn) => void;
+}
+
 /** The replication progress of one voter. */
 interface Progress {
   readonly voter: Voter;
@@ -60,11 +67,7 @@ export class Leader {
   #isRoundLazy = false;
   /** The time of the next round of appends. */
   dueAt = 0;
-  readonly #confirmations: {
-    readonly upTo: number;
-    readonly round: number;
-    readonly then: (turn: Turn) => void;
-  }[] = [];
+  readonly #confirmations: Confirmation[] = [];
 
   constructor(context: GroupContext, turn: Turn, voterSets: VoterSets) {
     const { core, log } = context;
@@ -74,7 +77,8 @@ export class Leader {
     this.#uncommitted = [...log.uncommitted];
     this.pending = new PendingState(log, core);
     this.pending.appendRecord(LEADER_KEY, this.leaderRecord);
-    this.firstIndex = this.#configChangeIndex = this.pending.lastIndex;
+    this.firstIndex = this.pending.lastIndex;
+    this.#configChangeIndex = this.firstIndex;
     this.#setVoters(turn, voterSets);
     log.saveHardState(turn, { logTerm: this.leaderRecord.term });
     this.replicate(turn);
@@ -90,7 +94,8 @@ export class Leader {
 
   /** Whether the latest voter change removes this leader. It then starts no further command. */
   get isResigning(): boolean {
-    return this.voterSets.at(-1)?.some(this.#context.peers.isSelf) === false;
+    const latestVoters = this.voterSets.at(-1);
+    return latestVoters !== undefined && !latestVoters.some(this.#context.peers.isSelf);
   }
 
   /** Whether this leader's removal is committed, and it has answered every command that it has executed. */
@@ -107,10 +112,13 @@ export class Leader {
    */
   checkQuorum({ now }: Turn): boolean {
     const { log, options } = this.#context;
-    const heardAt = this.#getQuorumValue(({ voter, heardAt: at }) =>
-      voter.voterId === log.voterId ? now : at,
-    );
-    return now - heardAt < 2 * options.electionTimeoutMs && this.#progress.has(log.voterId);
+    const isVoter = this.#progress.has(log.voterId);
+    if (!isVoter) return false;
+    const heardAt = this.#getQuorumValue((progress) => {
+      const isSelf = progress.voter.voterId === log.voterId;
+      return isSelf ? now : progress.heardAt;
+    });
+    return now - heardAt < 2 * options.electionTimeoutMs;
   }
 
   /** Returns when a voter last responded, or when this leader began to wait for it. */
@@ -125,12 +133,12 @@ export class Leader {
   #setVoters({ now }: Turn, voterSets: VoterSets): void {
     const initial = { link: undefined, sentIndex: 0, matchIndex: 0, round: 0, heardAt: now };
     this.voterSets = voterSets;
-    this.#progress = new Map(
-      listVoters(voterSets).map((voter) => [
-        voter.voterId,
-        this.#progress.get(voter.voterId) ?? { voter, ...initial },
-      ]),
-    );
+    const previous = this.#progress;
+    this.#progress = new Map();
+    for (const voter of listVoters(voterSets)) {
+      const progress = previous.get(voter.voterId) ?? { voter, ...initial };
+      this.#progress.set(voter.voterId, progress);
+    }
   }
 
   /**
@@ -151,16 +159,27 @@ export class Leader {
    * @param isLazy Whether no client waits for the result.
    */
   whenConfirmed(then: (turn: Turn) => void, isLazy = false): void {
-    this.#isRoundLazy =
-      isLazy && (this.#isRoundLazy || (this.#confirmations.at(-1)?.round ?? 0) <= this.#round);
+    // One waiting client is enough to start the round without delay.
+    if (this.#isRoundRequested) this.#isRoundLazy &&= isLazy;
+    else this.#isRoundLazy = isLazy;
     this.#confirmations.push({ upTo: this.pending.lastIndex, round: this.#round + 1, then });
   }
 
+  /** Whether a callback waits for a round that has not started yet. */
+  get #isRoundRequested(): boolean {
+    const latest = this.#confirmations.at(-1);
+    return latest !== undefined && latest.round > this.#round;
+  }
+
   onAppendAck({ now }: Turn, link: Link, { last, round }: AppendAck): void {
+    // A faulty voter must not acknowledge entries or rounds in advance.
+    const ackedIndex = Math.min(last, this.pending.lastIndex);
+    const ackedRound = Math.min(round, this.#round);
     for (const progress of this.#progress.values()) {
       if (!this.#context.peers.isVoterLink(link, progress.voter)) continue;
-      progress.matchIndex = Math.max(progress.matchIndex, Math.min(last, this.pending.lastIndex));
-      progress.round = Math.max(progress.round, Math.min(round, this.#round));
+      // A repeated or delayed ack never takes progress back.
+      progress.matchIndex = Math.max(progress.matchIndex, ackedIndex);
+      progress.round = Math.max(progress.round, ackedRound);
       progress.heardAt = now;
     }
   }
@@ -175,9 +194,8 @@ export class Leader {
    */
   replicate(turn: Turn, isUrgent = false): void {
     const { log, core } = this.#context;
-    if (this.pending.bytes > 0 || (this.#confirmations.at(-1)?.round ?? 0) > this.#round) {
-      const idleDelayMs = this.#isRoundLazy ? LAZY_ROUND_DELAY_MS : 0;
-      const delayMs = isUrgent ? 0 : this.#uncommitted.length === 0 ? idleDelayMs : MAX_ROUND_DELAY_MS;
+    if (this.pending.bytes > 0 || this.#isRoundRequested) {
+      const delayMs = isUrgent ? 0 : this.#getRoundDelayMs();
       this.dueAt = Math.min(this.dueAt, turn.now + delayMs);
     }
     if (turn.now < this.dueAt) return;
@@ -188,9 +206,17 @@ export class Leader {
       for (const { count } of frames) core.counters.writes += count;
       this.#uncommitted.push(...frames);
       log.append(turn, frames);
-      log.whenDurable(turn, () => own && (own.matchIndex = lastIndex));
+      // Like every voter, the leader counts towards a majority only with what it has on disk.
+      log.whenDurable(turn, () => {
+        if (own) own.matchIndex = lastIndex;
+      });
     }
     this.broadcastAppend(turn);
+  }
+
+  #getRoundDelayMs(): number {
+    if (this.#uncommitted.length > 0) return MAX_ROUND_DELAY_MS;
+    return this.#isRoundLazy ? LAZY_ROUND_DELAY_MS : 0;
   }
 
   /** Starts a round: sends each voter its unsent entries, or an empty append as a heartbeat. */
@@ -212,8 +238,10 @@ export class Leader {
       if (peers.isSelf(progress.voter)) progress.round = round;
       const link = peers.findVoterLink(progress.voter);
       if (!link || !canPush(link)) continue;
+      // An earlier link may have lost messages, so a new link gets all uncommitted entries again.
       const base = link === progress.link ? Math.max(progress.sentIndex, commitIndex) : commitIndex;
       const frames = this.#uncommitted.filter(({ last }) => last > base);
+      // The voters usually need the same message, which is then encoded once.
       if (encoded?.base !== base) encoded = { base, bytes: encodeMessage({ ...header, base, frames }) };
       turn.sendBytes(link, encoded.bytes);
       progress.link = link;
@@ -230,23 +258,30 @@ export class Leader {
     const firstPending = this.#confirmations.findIndex(
       (waiter) => waiter.upTo > this.#commitIndex || waiter.round > ackedRound,
     );
-    for (const { then } of this.#confirmations.splice(0, firstPending < 0 ? Infinity : firstPending)) {
-      then(turn);
-    }
+    const confirmedCount = firstPending < 0 ? this.#confirmations.length : firstPending;
+    const confirmed = this.#confirmations.splice(0, confirmedCount);
+    for (const { then } of confirmed) then(turn);
   }
 
   #commit(turn: Turn, upTo: number): void {
-    const voters = [...this.#progress.values()].flatMap(({ link, sentIndex }) =>
-      link && sentIndex >= upTo ? link : [],
-    );
-    while ((this.#uncommitted[0]?.last ?? Infinity) <= upTo) {
+    // Gossip need not send the entries to the voters that have them from an append.
+    const voters: Link[] = [];
+    for (const { link, sentIndex } of this.#progress.values()) {
+      if (link && sentIndex >= upTo) voters.push(link);
+    }
+    while (this.#uncommitted[0] && this.#uncommitted[0].last <= upTo) {
       const frame = this.#uncommitted.shift() as Frame;
       this.#context.log.commit(turn, frame, voters);
       this.pending.removeCommitted(frame);
       this.#commitIndex = frame.last;
     }
     this.dueAt = Math.min(this.dueAt, turn.now + COMMIT_NOTICE_MS);
-    if (this.voterSets.length === 1 || this.#commitIndex < this.#configChangeIndex) return;
+    const isJoint = this.voterSets.length > 1;
+    if (isJoint && this.#commitIndex >= this.#configChangeIndex) this.#leaveJointConsensus(turn);
+  }
+
+  /** A majority of the old voters has the change, so the old set alone can no longer elect a leader. */
+  #leaveJointConsensus(turn: Turn): void {
     // Notify the removed voters that the change has committed. They receive no further appends.
     this.broadcastAppend(turn);
     this.#setVoters(turn, this.voterSets.slice(-1));

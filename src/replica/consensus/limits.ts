@@ -29,8 +29,10 @@ export const MAX_LOCK_WAITERS = 1_000;
 export const MAX_PENDING_TRANSACTIONS = 1_000;
 export const MAX_PREPARED_BYTES = 32 * 2 ** 20;
 
-/** Rounds a deadline up to a multiple of 20 ms, so that nearby deadlines share one timer wake-up. */
-export const roundDeadline = (at: number): number => Math.ceil(at / 20) * 20;
+const DEADLINE_STEP_MS = 20;
+
+/** Rounds a deadline up, so that nearby deadlines share one timer wake-up. */
+export const roundDeadline = (at: number): number => Math.ceil(at / DEADLINE_STEP_MS) * DEADLINE_STEP_MS;
 
 /** Estimates the bytes that a write adds to its frame. Frames encode keys as JSON. */
 export const weighWrite = ({ key, value, meta }: Pick<Entry, 'key' | 'value' | 'meta'>): number =>

@@ -13,7 +13,7 @@ const PIN_MS = 60_000;
  */
 export class PinnedLinks {
   readonly #context: GroupContext;
-  readonly #recent = new Map<PeerId, { readonly other: Voter; until: number }>();
+  readonly #recent = new Map<PeerId, { readonly target: Voter; until: number }>();
   #published: readonly VoterCandidate[] = [];
 
   constructor(context: GroupContext) {
@@ -23,9 +23,8 @@ export class PinnedLinks {
   /** Keeps the link to `peer` open for `PIN_MS`. */
   pin({ now }: Turn, peer: PeerId): void {
     const { log, peers } = this.#context;
-    const other =
-      this.#recent.get(peer)?.other ?? log.voters.find((voter) => voter.peer === peer) ?? peers.toVoter(peer);
-    if (other) this.#recent.set(peer, { other, until: now + PIN_MS });
+    const target = this.#recent.get(peer)?.target ?? log.findVoter(peer) ?? peers.toVoter(peer);
+    if (target) this.#recent.set(peer, { target, until: now + PIN_MS });
   }
 
   /** Sends the list of pinned peers to the overlay component, if the list has changed. */
@@ -33,19 +32,17 @@ export class PinnedLinks {
     const { log, peers } = this.#context;
     const { voterSets, bucket } = log;
     const pinned: VoterCandidate[] = log.hardState.bootstrapConfig ? [] : [...peers.selected];
-    if (voterSets.some((list) => list.some(peers.isSelf))) {
+    const isVoter = voterSets.some((voters) => voters.some(peers.isSelf));
+    if (isVoter) {
       for (const list of voterSets) pinned.push(...list);
     }
-    for (const [peer, { other, until }] of this.#recent) {
-      if (until > turn.now) pinned.push(other);
+    for (const [peer, { target, until }] of this.#recent) {
+      if (until > turn.now) pinned.push(target);
       else this.#recent.delete(peer);
     }
-    if (
-      pinned.length === this.#published.length &&
-      pinned.every((voter, i) => voter === this.#published[i])
-    ) {
-      return;
-    }
+    const isUnchanged =
+      pinned.length === this.#published.length && pinned.every((voter, i) => voter === this.#published[i]);
+    if (isUnchanged) return;
     this.#published = pinned;
     turn.emit({ kind: 'linksPinned', bucket, peers: pinned });
   }

@@ -55,14 +55,17 @@ export class QuorumRecovery {
   finish(turn: Turn, bootstrapper: Bootstrapper, hearsLeader: boolean): void {
     const { log, peers } = this.#context;
     const error = this.#findError(hearsLeader);
-    if (error) return turn.reply(this.request, error);
+    if (error) {
+      turn.reply(this.request, error);
+      return;
+    }
     const config = this.#buildNextConfig(turn);
     const kept = this.#listUncommitted(turn);
     const { writerId } = config;
     const base = getBaseIndex(config);
-    const missing = listVoters(log.voterSets).flatMap((voter) =>
-      peers.isConnected(voter) ? [] : voter.name,
-    );
+    const missing = listVoters(log.voterSets)
+      .filter((voter) => !peers.isConnected(voter))
+      .map(({ name }) => name);
     const complete = log.hardState.bootstrapConfig ? log.isConsistent : base === 0;
     const result: QuorumRecoveryResult = {
       commitIndex: config.recoveries.at(-1)?.upTo ?? 0,
@@ -70,10 +73,14 @@ export class QuorumRecovery {
       complete,
       missing,
     };
-    if (this.#isDryRun) return turn.reply(this.request, { kind: 'quorumRecovered', result });
+    if (this.#isDryRun) {
+      turn.reply(this.request, { kind: 'quorumRecovered', result });
+      return;
+    }
     const entries = kept.map(({ key, value, meta }, i) => {
       const seq = base + 1 + i;
-      return sealEntry({ key, value, meta, writerId, seq, stamp: toIndexStamp(seq, i === kept.length - 1) });
+      const isLast = i === kept.length - 1;
+      return sealEntry({ key, value, meta, writerId, seq, stamp: toIndexStamp(seq, isLast) });
     });
     bootstrapper.bootstrap(turn, config, buildFrames(log.bucket.name, entries));
     log.whenDurable(turn, (later) => later.reply(this.request, { kind: 'quorumRecovered', result }));
@@ -86,17 +93,22 @@ export class QuorumRecovery {
   #buildNextConfig(turn: Turn): BootstrapConfig {
     const { core, log, peers } = this.#context;
     const previous = log.hardState.bootstrapConfig;
-    const [[stored, covered] = [undefined, NO_INTERVALS]] = log.bucket.vector.entries();
+    const stored = log.findStoredWriterId();
+    const covered = stored ? log.bucket.vector.get(stored) : NO_INTERVALS;
     const writerId = previous?.writerId ?? stored ?? (core.random.id() as WriterId);
     const recoveries = [...(previous?.recoveries ?? [])];
     const config = { writerId, recoveries, voters: [peers.toVoter(core.self.peer) as Voter] };
+    const addRecovery = (): void => {
+      recoveries.push({ id: core.random.id(), upTo: prefix(covered) });
+    };
     if (core.generation) {
-      recoveries.push({ id: core.random.id(), upTo: prefix(covered) });
-      return { ...config, baseIndex: chooseBaseIndex(turn, Math.max(highest(covered), log.baseIndex)) };
+      addRecovery();
+      const highestUsed = Math.max(highest(covered), log.baseIndex);
+      return { ...config, baseIndex: chooseBaseIndex(turn, highestUsed) };
     }
-    while (recoveries.length === previous?.recoveries.length || getBaseIndex(config) < highest(covered)) {
-      recoveries.push({ id: core.random.id(), upTo: prefix(covered) });
-    }
+    if (previous) addRecovery();
+    // Each recovery raises the base index. A lost config may have had several.
+    while (getBaseIndex(config) < highest(covered)) addRecovery();
     return config;
   }
 
@@ -105,33 +117,36 @@ export class QuorumRecovery {
    * them to clients. Entries that later writes have superseded are left out.
    */
   #listUncommitted(turn: Turn): Entry[] {
-    const {
-      bucket,
-      uncommitted,
-      lastLeader: leaderRecord,
-      hardState,
-      isBehindGcWatermark,
-    } = this.#context.log;
-    if (isBehindGcWatermark || (leaderRecord?.term ?? 0) > hardState.logTerm) return [];
-    return collectEntries(uncommitted)
-      .filter(
-        (entry) => !bucket.vector.covers(entry) && entry.seq > (turn.get(bucket, entry.key)[0]?.seq ?? 0),
-      )
-      .filter(({ key }) => key !== VOTERS_KEY && key !== LEADER_KEY);
+    const { bucket, uncommitted, lastLeader, hardState, isBehindGcWatermark } = this.#context.log;
+    // An old entry could bring back a key whose tombstone this peer has missed.
+    if (isBehindGcWatermark) return [];
+    // A later leader has either committed or discarded these entries.
+    if (lastLeader && lastLeader.term > hardState.logTerm) return [];
+    return collectEntries(uncommitted).filter((entry) => {
+      // The recovery replaces the voters and the leader.
+      if (entry.key === VOTERS_KEY || entry.key === LEADER_KEY) return false;
+      if (bucket.vector.covers(entry)) return false;
+      const [stored] = turn.get(bucket, entry.key);
+      return !stored || entry.seq > stored.seq;
+    });
+  }
+
+  /** Whether the connected voters suffice to elect a leader. */
+  #canElect(): boolean {
+    const { log, peers } = this.#context;
+    if (!log.hardState.bootstrapConfig) return false;
+    // The first election must be unanimous.
+    if (log.lastIndex <= log.baseIndex) return log.voters.every(peers.isConnected);
+    return isMajority(log.voterSets, peers.isConnected);
   }
 
   #findError(hearsLeader: boolean): RumeurError | undefined {
-    const { core, log, peers } = this.#context;
-    const { bucket, voterSets, hardState } = log;
+    const { core, log } = this.#context;
+    const { bucket, hardState } = log;
     if (core.options.temporary) {
       return createStateError('a temporary peer cannot be a voter', 'run the recovery at a permanent peer');
     }
-    // The first election must be unanimous. Later elections need only a majority.
-    const canElect =
-      log.lastIndex <= log.baseIndex
-        ? log.voters.every(peers.isConnected)
-        : isMajority(voterSets, peers.isConnected);
-    if (hearsLeader || (hardState.bootstrapConfig && canElect)) {
+    if (hearsLeader || this.#canElect()) {
       return createStateError(
         `a majority of the voters of '${bucket.name}' is reachable, so no recovery is needed`,
         `run \`rumeur <config> voters ${bucket.name} <peer>...\` instead; it changes the voters without losing writes`,
@@ -149,9 +164,8 @@ export class QuorumRecovery {
         'export the bucket, and import it under another name',
       );
     }
-    if (core.isRecovered && activeLinks(core).every((link) => findMissingDots(link, bucket).size === 0)) {
-      return undefined;
-    }
+    const isSynced = activeLinks(core).every((link) => findMissingDots(link, bucket).size === 0);
+    if (core.isRecovered && isSynced) return undefined;
     return new RumeurError(
       'CATCHING_UP',
       `this peer is still fetching the writes of bucket '${bucket.name}'`,

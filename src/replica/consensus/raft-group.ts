@@ -7,7 +7,7 @@ import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { AppendAck, RequestVote, Forward, Append, Vote } from '../../protocol/messages.js';
 import type { Turn } from '../core/turn.js';
 import { ProposalQueue } from './proposals/proposal-queue.js';
-import { Election } from './election.js';
+import { Election, PRE_VOTE_DELAY_TIMEOUTS } from './election.js';
 import { Follower } from './follower.js';
 import { Bootstrapper } from './bootstrapper.js';
 import type { GroupContext } from './group-context.js';
@@ -71,16 +71,16 @@ export class RaftGroup {
   }
 
   /**
-   * Only the leader knows whether it has just made a peer a voter. Without discovery, that peer may be unable to
-   * link to the leader, so a follower's knowledge must suffice.
+   * Whether a peer may drop its copy, because it is neither a voter nor about to become one.
    */
   #mayRelease(peer: PeerId): boolean {
     const { core, log } = this.context;
-    const isInformed = this.#leader?.hasCommittedInTerm === true || !core.options.discovery;
-    return (
-      isInformed &&
-      ![...log.voterSets, ...(this.#leader?.voterSets ?? [])].flat().some((voter) => voter.peer === peer)
-    );
+    // Only the leader knows whether it has just made a peer a voter. Without discovery, that peer may be unable
+    // to link to the leader, so a follower's knowledge must suffice.
+    if (core.options.discovery && !this.#leader?.hasCommittedInTerm) return false;
+    const leaderSets = this.#leader?.voterSets ?? [];
+    const voters = [...log.voterSets, ...leaderSets].flat();
+    return !voters.some((voter) => voter.peer === peer);
   }
 
   /** The number of held locks. Always 0 if this peer is not the leader. */
@@ -120,12 +120,15 @@ export class RaftGroup {
    */
   get knownLeader(): LeaderRecord | undefined {
     const { core, log, peers } = this.context;
-    const current = (this.#leader ?? this.#activeFollower)?.leaderRecord;
-    if (current ?? log.voters.some(peers.isSelf)) return current;
-    const { lastLeader: leaderRecord } = log;
-    return leaderRecord && leaderRecord.peer !== core.self.peer && !core.members.isDown(leaderRecord.peer)
-      ? leaderRecord
-      : undefined;
+    const role = this.#activeRole;
+    if (role) return role.leaderRecord;
+    // A voter would hear from a working leader.
+    if (log.voters.some(peers.isSelf)) return undefined;
+    const { lastLeader } = log;
+    if (!lastLeader) return undefined;
+    // This peer has stepped down since it wrote the record.
+    if (lastLeader.peer === core.self.peer) return undefined;
+    return core.members.isDown(lastLeader.peer) ? undefined : lastLeader;
   }
 
   /**
@@ -133,11 +136,15 @@ export class RaftGroup {
    * office, and `undefined` otherwise.
    */
   get confirmedLeader(): LeaderRecord | undefined {
-    const { knownLeader: leaderRecord } = this;
-    return leaderRecord &&
-      ((this.#leader ?? this.#activeFollower) || isStillLeader(this.context, leaderRecord))
-      ? leaderRecord
-      : undefined;
+    const { knownLeader } = this;
+    if (!knownLeader) return undefined;
+    if (this.#activeRole) return knownLeader;
+    return isStillLeader(this.context, knownLeader) ? knownLeader : undefined;
+  }
+
+  /** The current role, if this peer is the leader or is in contact with one. */
+  get #activeRole(): Leader | Follower | undefined {
+    return this.#leader ?? this.#activeFollower;
   }
 
   /** The follower role, or `undefined` if the current leader is presumed dead. */
@@ -147,8 +154,9 @@ export class RaftGroup {
 
   /** Whether this peer is a voter, or is about to become one, and cannot help to commit writes yet. */
   get isCatchingUp(): boolean {
-    const hasCaughtUp = this.#leader?.hasCommittedInTerm ?? this.#activeFollower?.hasCaughtUp;
-    return hasCaughtUp === false || awaitsVote(this.context);
+    if (this.#leader && !this.#leader.hasCommittedInTerm) return true;
+    if (this.#activeFollower && !this.#activeFollower.hasCaughtUp) return true;
+    return awaitsVote(this.context);
   }
 
   get leadership(): Leadership {
@@ -159,16 +167,21 @@ export class RaftGroup {
   }
 
   onVoteRequest(turn: Turn, link: Link, request: RequestVote): void {
-    const { peers, options } = this.context;
-    const voterId = peers.getHello(link)?.voterId;
+    const voterId = this.context.peers.getHello(link)?.voterId;
     this.#quorumRecovery?.onVoteRequest(link, request);
-    // Ignore candidates while a leader is active (rule "leader stickiness").
-    const hearsLeader =
-      this.#leader !== undefined ||
-      turn.now - (this.#follower?.heardAt ?? -Infinity) < options.electionTimeoutMs;
-    if (voterId === undefined || hearsLeader) return;
+    if (voterId === undefined) return;
+    // A candidate that cannot hear a healthy leader must not depose it, so even its term is ignored (rule
+    // "leader stickiness"). Ignoring a request is always safe, because the network could have lost it.
+    if (this.#hearsLeader(turn)) return;
+    // A pre-vote only proposes a term, which no peer may have entered (rule "pre-vote").
     if (!request.preVote) this.#observeTerm(turn, request.term);
     this.#election.onVoteRequest(turn, link, voterId, request);
+  }
+
+  #hearsLeader({ now }: Turn): boolean {
+    if (this.#leader) return true;
+    if (!this.#follower) return false;
+    return now - this.#follower.heardAt < this.context.options.electionTimeoutMs;
   }
 
   onVote(turn: Turn, link: Link, vote: Vote): void {
@@ -181,12 +194,16 @@ export class RaftGroup {
     const { bucket, term } = append;
     this.#observeTerm(turn, term);
     const localTerm = this.context.log.hardState.term;
+    // The sender is a deposed leader. The reply acknowledges nothing, and its term makes the sender step down.
     if (term < localTerm || !link.hello) {
-      return turn.send(link, { type: 'appendAck', bucket, term: localTerm, last: 0, round: 0 });
+      turn.send(link, { type: 'appendAck', bucket, term: localTerm, last: 0, round: 0 });
+      return;
     }
     const { peer, name } = link.hello;
     if (this.#follower?.leaderRecord.term !== term) this.#follower = undefined;
-    if (((this.#leader ?? this.#follower)?.leaderRecord.peer ?? peer) !== peer) {
+    // A voter votes once per term, so only a faulty peer can claim a term that already has a leader.
+    const role = this.#leader ?? this.#follower;
+    if (role && role.leaderRecord.peer !== peer) {
       throw new MalformedMessage('two leaders in the same term');
     }
     if (!this.#follower) {
@@ -194,21 +211,21 @@ export class RaftGroup {
         peer,
         term,
       });
+      this.#follower = new Follower(this.context, { term, peer, name });
     }
-    this.#follower ??= new Follower(this.context, { term, peer, name });
     this.#follower.onAppend(turn, link, append);
     this.#election.resetTimer(turn);
   }
 
   onAppendAck(turn: Turn, link: Link, ack: AppendAck): void {
+    // An ack from another term may refer to other entries at the same indexes.
     if (ack.term === this.#leader?.leaderRecord.term) this.#leader.onAppendAck(turn, link, ack);
     else if (this.#isVoterLink(link)) this.#observeTerm(turn, ack.term);
   }
 
   #isVoterLink(link: Link): boolean {
-    return listVoters(this.context.log.voterSets).some((voter) =>
-      this.context.peers.isVoterLink(link, voter),
-    );
+    const { log, peers } = this.context;
+    return listVoters(log.voterSets).some((voter) => peers.isVoterLink(link, voter));
   }
 
   /**
@@ -222,7 +239,7 @@ export class RaftGroup {
     const follower = this.#activeFollower;
     if (!follower || peers.findLink(follower.leaderRecord.peer)) return;
     follower.heardAt = -Infinity;
-    this.#election.resetTimer(turn, 1 / 8);
+    this.#election.resetTimer(turn, PRE_VOTE_DELAY_TIMEOUTS);
   }
 
   /** If `term` is higher than the local term, adopts it and steps down. */
@@ -254,7 +271,9 @@ export class RaftGroup {
   /** Becomes a follower without a leader, and restarts the election timer. */
   stepDown(turn: Turn): void {
     const leader = this.#leader;
-    this.#leader = this.#follower = this.#handler = undefined;
+    this.#leader = undefined;
+    this.#follower = undefined;
+    this.#handler = undefined;
     this.#election.resetTimer(turn);
     // Fail the in-flight requests only if this peer was the leader. This method also runs when a new voter
     // first learns the leader's term. The requests that such a voter has forwarded are still valid.
@@ -302,15 +321,18 @@ export class RaftGroup {
   /** Handles timeouts, role changes and queued requests. Runs at the end of each `Replica.handle` call. */
   advance(turn: Turn): void {
     const { log, options } = this.context;
-    if (!this.isDirty && turn.now < this.dueAt && log.covered === this.#lastCovered) return;
+    const hasChanged = this.isDirty || log.covered !== this.#lastCovered;
+    if (!hasChanged && turn.now < this.dueAt) return;
     this.isDirty = false;
     // If this method throws, wait for one heartbeat interval before retrying.
     this.dueAt = turn.now + options.heartbeatMs;
+    // Every save includes the voter id, so an empty change stores a new one.
     if (log.hardState.voterId !== log.voterId) log.saveHardState(turn, {});
     if (!log.hardState.bootstrapConfig) this.bootstrapper.tryBootstrap(turn);
     this.#readSystemKeys(turn);
     if (!turn.hasWritten) this.#finishQuorumRecovery(turn);
     this.queue.wake(turn, this.#leader !== undefined);
+    // Each of these steps can change the role, so the next one tests it again.
     if (!this.#leader) this.#checkElectionTimeout(turn);
     if (this.#leader) this.#runLeader(turn, this.#leader);
     if (!this.#leader) this.#forwardRequests(turn);
@@ -321,10 +343,8 @@ export class RaftGroup {
     this.#pinnedLinks.publish(turn);
     this.bootstrapper.announceRole(turn, this.#leader !== undefined);
     this.readBarrier.advance(turn);
-    const workAt = this.#handler?.dueAt ?? (this.#leader?.hasCommittedInTerm === true ? turn.now : Infinity);
     this.dueAt = Math.min(
-      workAt,
-      (this.#leader ?? this.#election).dueAt,
+      this.#getRoleDueAt(turn),
       this.bootstrapper.poll.dueAt,
       this.queue.dueAt,
       this.readBarrier.dueAt,
@@ -332,11 +352,21 @@ export class RaftGroup {
     );
   }
 
+  #getRoleDueAt({ now }: Turn): number {
+    const leader = this.#leader;
+    if (!leader) return this.#election.dueAt;
+    if (this.#handler) return Math.min(leader.dueAt, this.#handler.dueAt);
+    // The next turn can create the handler.
+    if (leader.hasCommittedInTerm) return Math.min(leader.dueAt, now);
+    return leader.dueAt;
+  }
+
   #finishQuorumRecovery(turn: Turn): void {
     const quorumRecovery = this.#quorumRecovery;
     if (!quorumRecovery || turn.now < quorumRecovery.dueAt) return;
     this.#quorumRecovery = undefined;
-    quorumRecovery.finish(turn, this.bootstrapper, (this.#leader ?? this.#activeFollower) !== undefined);
+    const hearsLeader = this.#activeRole !== undefined;
+    quorumRecovery.finish(turn, this.bootstrapper, hearsLeader);
   }
 
   #checkElectionTimeout(turn: Turn): void {
@@ -349,13 +379,13 @@ export class RaftGroup {
   #forwardRequests(turn: Turn): void {
     // This peer may have committed its own removal in this turn.
     this.#readSystemKeys(turn);
-    const { knownLeader: leaderRecord } = this;
-    const link = leaderRecord && this.context.peers.findLink(leaderRecord.peer);
-    this.queue.forward(turn, link, leaderRecord !== undefined && this.#isRemoved(leaderRecord));
+    const { knownLeader } = this;
+    const link = knownLeader && this.context.peers.findLink(knownLeader.peer);
+    const isLeaderRemoved = knownLeader !== undefined && this.#isRemoved(knownLeader);
+    this.queue.forward(turn, link, isLeaderRemoved);
     // A leaving copy needs the leader's confirmation.
-    if (leaderRecord && (!this.queue.isEmpty || this.context.log.bucket.copy === 'leaving')) {
-      this.#pinnedLinks.pin(turn, leaderRecord.peer);
-    }
+    const needsLeader = !this.queue.isEmpty || this.context.log.bucket.copy === 'leaving';
+    if (knownLeader && needsLeader) this.#pinnedLinks.pin(turn, knownLeader.peer);
   }
 
   #isRemoved({ term, peer }: LeaderRecord): boolean {
@@ -365,9 +395,19 @@ export class RaftGroup {
   }
 
   #runLeader(turn: Turn, leader: Leader): void {
-    if (this.context.log.isBehindGcWatermark) return this.stepDown(turn);
+    // This peer has missed deletes, which its uncommitted entries could undo.
+    if (this.context.log.isBehindGcWatermark) {
+      this.stepDown(turn);
+      return;
+    }
     leader.advance(turn);
-    if (!leader.checkQuorum(turn)) return this.stepDown(turn);
+    // A leader that can send but not receive would prevent elections forever (rule "check quorum").
+    if (!leader.checkQuorum(turn)) {
+      this.stepDown(turn);
+      return;
+    }
+    // The handler loads its state from the store, which must hold all writes of earlier leaders (rule "leader
+    // record first"). The writes of this turn reach the store only when the turn ends.
     if (leader.hasCommittedInTerm && !turn.hasWritten) {
       this.#handler ??= new ProposalHandler(this.context, leader, turn);
     }
@@ -387,12 +427,14 @@ export class RaftGroup {
     const assigned = listAssigned(this.context);
     // A joining copy replays old changes, which the current placement cannot explain.
     for (const { peer } of before) {
-      this.context.peers.pastVoters.set(peer, !this.#wasJoining && assigned?.includes(peer) !== false);
+      const isMisplaced = assigned !== undefined && !assigned.includes(peer);
+      const mayReturn = this.#wasJoining || isMisplaced;
+      this.context.peers.pastVoters.set(peer, !mayReturn);
     }
     for (const { peer } of voters) this.context.peers.pastVoters.set(peer, true);
     const isGrowing = voters.length < (this.context.options.voterCount ?? 0);
-    const warning =
-      voters.length === before.length || isGrowing ? undefined : describeEvenVoters(voters.length);
+    if (voters.length === before.length || isGrowing) return;
+    const warning = describeEvenVoters(voters.length);
     if (warning !== undefined) turn.log('warn', 'even-voters', `bucket '${bucket.name}': ${warning}`);
   }
 }

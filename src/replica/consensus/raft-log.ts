@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import type { Voter, BootstrapConfig } from '../../protocol/raft-bootstrap-config.js';
-import type { WriterId } from '../../model/base/ids.js';
+import type { PeerId, WriterId } from '../../model/base/ids.js';
 import {
   equal,
   has,
@@ -27,6 +27,9 @@ import type { RequestVote, RepairStart } from '../../protocol/messages.js';
  */
 export type VoterSets = readonly (readonly Voter[])[];
 
+/** Returns the size of the smallest majority. */
+export const countQuorum = (voters: readonly unknown[]): number => Math.floor(voters.length / 2) + 1;
+
 /**
  * Returns the highest value that a majority of the voters in every set has reached. The majority is based on
  * all voters of a set, including unreachable ones (rule "configured majority").
@@ -34,19 +37,23 @@ export type VoterSets = readonly (readonly Voter[])[];
 export function getQuorumValue(voterSets: VoterSets, getValue: (voter: Voter) => number): number {
   let lowest = Infinity;
   for (const list of voterSets) {
-    const values = list.map(getValue).sort((a, b) => b - a);
-    lowest = Math.min(lowest, values[values.length >> 1] ?? 0);
+    const descending = list.map(getValue).sort((a, b) => b - a);
+    const reachedByMajority = descending[countQuorum(list) - 1] ?? 0;
+    lowest = Math.min(lowest, reachedByMajority);
   }
   return lowest;
 }
 
+/** Whether the voters that `counts` accepts are a majority of every set. */
 export const isMajority = (voterSets: VoterSets, counts: (voter: Voter) => boolean): boolean =>
-  getQuorumValue(voterSets, (voter) => Number(counts(voter))) > 0;
+  voterSets.every((voters) => voters.filter(counts).length >= countQuorum(voters));
 
 /** Returns the voters of all sets, without duplicates. */
-export const listVoters = (voterSets: VoterSets): Voter[] => [
-  ...new Map(voterSets.flat().map((voter) => [voter.voterId, voter])).values(),
-];
+export function listVoters(voterSets: VoterSets): Voter[] {
+  const byId = new Map<string, Voter>();
+  for (const voter of voterSets.flat()) byId.set(voter.voterId, voter);
+  return [...byId.values()];
+}
 
 /**
  * Each quorum recovery starts a new range of this many log indexes. This ensures that no index is reused, no
@@ -58,28 +65,52 @@ export const INDEXES_PER_EPOCH = 2 ** 40;
 export const getBaseIndex = ({ recoveries, baseIndex }: BootstrapConfig): number =>
   baseIndex ?? recoveries.length * INDEXES_PER_EPOCH;
 
+/** A new base index exceeds the highest known index by at least this much, even if the clock is behind. */
+const BASE_INDEX_MARGIN = 2 ** 20;
+
 /**
  * Returns a base index for a rebuilt cluster, which cannot know the last index of the lost cluster. The time
  * in microseconds exceeds every index of `INDEXES_PER_EPOCH` ranges, and is a safe integer until 2255. It
  * also exceeds the indexes after an earlier such base, up to an average of a million writes per second.
- * @param known the highest index that is known to be used. The margin covers a clock that is behind.
+ * @param highestUsed the highest index that is known to be used
  */
-export const chooseBaseIndex = ({ wall }: Pick<Turn, 'wall'>, known: number): number =>
-  Math.max(wall * 1000, known + 2 ** 20);
+export const chooseBaseIndex = ({ wall }: Pick<Turn, 'wall'>, highestUsed: number): number =>
+  Math.max(wall * 1000, highestUsed + BASE_INDEX_MARGIN);
 
 interface VoterChange {
   readonly seq: number;
   readonly voters: readonly Voter[];
 }
 
-const findVoterChanges = (frames: readonly Frame[]): VoterChange[] =>
-  frames
-    .filter((frame) => frame.keys().includes(VOTERS_KEY))
-    .flatMap(({ entries }) => entries)
-    .flatMap((entry) => {
-      const voters = entry.key === VOTERS_KEY ? parseVoters(entry) : undefined;
-      return voters ? { seq: entry.seq, voters } : [];
-    });
+function findVoterChanges(frames: readonly Frame[]): VoterChange[] {
+  const changes: VoterChange[] = [];
+  for (const frame of frames) {
+    // Testing the keys first avoids decoding the entries.
+    if (!frame.keys().includes(VOTERS_KEY)) continue;
+    for (const entry of frame.entries) {
+      if (entry.key !== VOTERS_KEY) continue;
+      const voters = parseVoters(entry);
+      if (voters) changes.push({ seq: entry.seq, voters });
+    }
+  }
+  return changes;
+}
+
+/**
+ * A peer that may have forgotten a vote needs a new voter id. With the old one, it could vote twice in one term
+ * (rule "voter identity").
+ */
+function chooseVoterId(core: ReplicaCore, bucket: BucketState, stored: StoredRaftLog | undefined): string {
+  const { peer } = core.self;
+  const storedId = stored?.hardState.voterId;
+  // In a copy of another peer's store, the id starts with the id of that peer.
+  if (storedId?.startsWith(peer)) return storedId;
+  const isCopiedOrCorrupt = stored !== undefined || !core.isRecovered;
+  // This peer may have voted with an earlier copy of a bucket from the catalog.
+  const isInCatalog = core.placement.catalog.findOwner(bucket.name) !== undefined;
+  if (isCopiedOrCorrupt || isInCatalog) return `${peer}/${core.random.id()}`;
+  return peer;
+}
 
 /**
  * The Raft log of one bucket: the hard state and the uncommitted entries. Committed entries are in the store.
@@ -112,18 +143,10 @@ export class RaftLog {
     this.#core = core;
     this.bucket = bucket;
     this.#hardState = stored?.hardState ?? EMPTY_HARD_STATE;
-    this.#uncommitted =
-      stored?.uncommitted.map(([, frame]) => Frame.open(Buffer.from(frame, 'base64'))) ?? [];
+    const storedFrames = stored?.uncommitted ?? [];
+    this.#uncommitted = storedFrames.map(([, frame]) => Frame.open(Buffer.from(frame, 'base64')));
     this.#changes = findVoterChanges(this.#uncommitted);
-    // Use a new voter id if this peer may have lost the record of a vote, or if its store is a copy of
-    // another peer's store. With the old id, this peer could vote twice in one term (rule "voter identity").
-    const { voterId } = this.#hardState;
-    const { peer } = core.self;
-    // A peer may also have voted with an earlier copy of a bucket from the catalog.
-    const isDefined = core.placement.catalog.findOwner(bucket.name) !== undefined;
-    const mayHaveForgotten = stored !== undefined || !core.isRecovered || isDefined;
-    this.voterId =
-      voterId?.startsWith(peer) === true ? voterId : mayHaveForgotten ? `${peer}/${core.random.id()}` : peer;
+    this.voterId = chooseVoterId(core, bucket, stored);
   }
 
   get hardState(): HardState {
@@ -133,6 +156,16 @@ export class RaftLog {
   /** The writer id of all writes in the bucket. Requires a bootstrapped group. */
   get writerId(): WriterId {
     return (this.#hardState.bootstrapConfig as BootstrapConfig).writerId;
+  }
+
+  /** Returns the writer id of the stored writes, if any. It needs no bootstrap config. */
+  findStoredWriterId(): WriterId | undefined {
+    for (const [writerId] of this.bucket.vector.entries()) return writerId;
+    return undefined;
+  }
+
+  findVoter(peer: PeerId): Voter | undefined {
+    return this.voters.find((voter) => voter.peer === peer);
   }
 
   /** The indexes of the committed writes that the local store has received. */
@@ -175,7 +208,8 @@ export class RaftLog {
    * Compares the term first, then the last index (rules "election restriction" and "term before length").
    */
   compareLog({ logTerm, last }: RequestVote): number {
-    return logTerm - this.#hardState.logTerm || last - this.lastIndex;
+    if (logTerm !== this.#hardState.logTerm) return logTerm - this.#hardState.logTerm;
+    return last - this.lastIndex;
   }
 
   /**
@@ -192,7 +226,11 @@ export class RaftLog {
    */
   get isConsistent(): boolean {
     const { covered, commitIndex } = this;
-    if (commitIndex !== (covered.at(-1) ?? 0) || this.isBehindGcWatermark) return false;
+    // A write beyond a gap would be read together with values that the missing writes have replaced.
+    if (commitIndex !== highest(covered)) return false;
+    // The store may still hold deleted keys.
+    if (this.isBehindGcWatermark) return false;
+    // A repair has removed values, and the writes that replaced them may not have arrived.
     if (commitIndex < this.bucket.consistentFrom) return false;
     if (commitIndex === this.#transactionEnd) return true;
     const [newest] = this.#core.view.dots(
@@ -202,19 +240,20 @@ export class RaftLog {
       commitIndex,
       'rising',
     );
+    // The store holds only a part of the last transaction.
     if (newest && !endsTransaction(newest.stamp)) return false;
     this.#transactionEnd = commitIndex;
     return true;
   }
 
   /**
-   * Called when a repair session removes values from the store. Blocks reads until the local store has caught
-   * up with that session's remote peer.
+   * Called when a repair round removes values from the store. Blocks reads until the local store has caught
+   * up with that round's remote peer.
    */
   onPurged(turn: Turn, remote: RepairStart): void {
-    const consistentFrom = this.#hardState.bootstrapConfig
-      ? Math.max(highest(remote.vector.get(this.writerId)), remote.consistentFrom ?? 0)
-      : 0;
+    if (!this.#hardState.bootstrapConfig) return;
+    const remoteIndex = highest(remote.vector.get(this.writerId));
+    const consistentFrom = Math.max(remoteIndex, remote.consistentFrom ?? 0);
     if (consistentFrom <= this.bucket.consistentFrom) return;
     this.bucket.consistentFrom = consistentFrom;
     this.saveHardState(turn, { consistentFrom });
@@ -225,9 +264,10 @@ export class RaftLog {
     const { bootstrapConfig } = this.#hardState;
     if (!bootstrapConfig) return false;
     const base = getBaseIndex(bootstrapConfig);
-    const [voters, leaderRecord] = [VOTERS_KEY, LEADER_KEY].map((key) =>
-      turn.get(this.bucket, key).find(({ seq }) => seq > base),
-    );
+    // Records from before the last quorum recovery no longer apply.
+    const isCurrent = ({ seq }: { readonly seq: number }): boolean => seq > base;
+    const voters = turn.get(this.bucket, VOTERS_KEY).find(isCurrent);
+    const leaderRecord = turn.get(this.bucket, LEADER_KEY).find(isCurrent);
     const readFrom = `${base} ${voters?.seq} ${leaderRecord?.seq}`;
     if (readFrom === this.#readFrom) return false;
     this.#readFrom = readFrom;
@@ -244,14 +284,18 @@ export class RaftLog {
   saveHardState(turn: Turn, change: Partial<HardState>, entries?: readonly Frame[]): void {
     const isNewId = this.#hardState.voterId !== this.voterId;
     this.#hardState = { ...this.#hardState, voterId: this.voterId, ...change };
-    if (entries) [this.#uncommitted, this.#changes] = [entries, findVoterChanges(entries)];
-    this.#store(turn, entries ?? [], {
-      hardState: this.#hardState,
-      keepAfterSeq: entries ? null : this.commitIndex,
-    });
+    if (entries) {
+      this.#uncommitted = entries;
+      this.#changes = findVoterChanges(entries);
+      this.#store(turn, entries, { hardState: this.#hardState, keepAfterSeq: null });
+    } else {
+      this.#store(turn, [], { hardState: this.#hardState, keepAfterSeq: this.commitIndex });
+    }
     if (!isNewId) return;
     this.bucket.hasUnflushedVoterId = true;
-    this.whenDurable(turn, () => (this.bucket.hasUnflushedVoterId = false));
+    this.whenDurable(turn, () => {
+      this.bucket.hasUnflushedVoterId = false;
+    });
   }
 
   append(turn: Turn, frames: readonly Frame[]): void {
@@ -286,7 +330,10 @@ export class RaftLog {
 
   onFlushed(turn: Turn, mark: number): void {
     this.#flushedMark = mark;
-    while ((this.#waiting[0]?.mark ?? Infinity) <= mark) this.#waiting.shift()?.then(turn);
+    while (this.#waiting[0] && this.#waiting[0].mark <= mark) {
+      const waiter = this.#waiting.shift();
+      waiter?.then(turn);
+    }
   }
 
   /**

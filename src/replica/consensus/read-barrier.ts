@@ -45,7 +45,8 @@ export class ReadBarrier {
 
   wait(turn: Turn, request: number, withinMs: number): void {
     if (this.#waiting.length >= MAX_PENDING_REQUESTS) {
-      return turn.reply(request, this.#createCatchingUpError());
+      turn.reply(request, this.#createCatchingUpError());
+      return;
     }
     this.#waiting.push({ request, upTo: this.#readIndex, until: turn.now + withinMs });
   }
@@ -57,17 +58,23 @@ export class ReadBarrier {
   advance(turn: Turn): void {
     const { core, log } = this.#context;
     if (this.#waiting.length > 0 && !turn.hasWritten) this.#releaseReads(turn);
-    if (this.#waiting.length === 0 && log.commitIndex === highest(log.covered)) {
-      this.dueAt = this.#fetchAt = Infinity;
+    const hasGap = log.commitIndex !== highest(log.covered);
+    if (this.#waiting.length === 0 && !hasGap) {
+      this.dueAt = Infinity;
+      this.#fetchAt = Infinity;
       return;
     }
     // Fetch the missing writes from a neighbour. A write that has already been overwritten is never sent in a
     // push message, so without this fetch the read could wait until the next anti-entropy round.
     const isLate = turn.now >= this.#fetchAt;
-    const link = isLate && !log.bucket.activeSync ? core.random.pick(activeLinks(core)) : undefined;
-    if (link) turn.emit({ kind: 'behind', link });
+    if (isLate && !log.bucket.activeSync) {
+      const link = core.random.pick(activeLinks(core));
+      if (link) turn.emit({ kind: 'behind', link });
+    }
     if (isLate || this.#fetchAt === Infinity) this.#fetchAt = turn.now + FETCH_DELAY_MS;
-    this.dueAt = turn.hasWritten && this.#waiting.length > 0 ? turn.now : this.#fetchAt;
+    // The writes of this turn may release reads, but only the next turn finds them in the store.
+    const mustCheckAgain = turn.hasWritten && this.#waiting.length > 0;
+    this.dueAt = mustCheckAgain ? turn.now : this.#fetchAt;
   }
 
   failAll(turn: Turn, error: RumeurError): void {
@@ -76,12 +83,13 @@ export class ReadBarrier {
 
   #releaseReads(turn: Turn): void {
     const { commitIndex, isConsistent } = this.#context.log;
-    this.#waiting = this.#waiting.filter(({ request, upTo, until }) => {
-      const isReady = isConsistent && commitIndex >= upTo;
-      if (!isReady && turn.now < until) return true;
-      turn.reply(request, isReady ? { kind: 'done' } : this.#createCatchingUpError());
-      return false;
-    });
+    const reads = this.#waiting;
+    this.#waiting = [];
+    for (const read of reads) {
+      if (isConsistent && commitIndex >= read.upTo) turn.reply(read.request, { kind: 'done' });
+      else if (turn.now >= read.until) turn.reply(read.request, this.#createCatchingUpError());
+      else this.#waiting.push(read);
+    }
   }
 
   #createCatchingUpError(): RumeurError {

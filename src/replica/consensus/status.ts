@@ -24,7 +24,7 @@ export function buildLeadership(
   leaderRecord: LeaderRecord | undefined,
   blockedReason: string,
 ): Leadership {
-  const { core, log, peers } = context;
+  const { log, peers } = context;
   const toVoterInfo = (voter: Voter): VoterInfo => ({
     id: voter.peer,
     name: voter.name,
@@ -36,12 +36,8 @@ export function buildLeadership(
   const voterSets = log.voterSets.map((list) => list.map(toVoterInfo));
   const [voters = [], nextVoters] = voterSets;
   const votedFor = log.voters.find(({ voterId }) => voterId === log.hardState.votedFor);
-  const isInMemoryVoter = !core.options.durable && log.voters.some(peers.isSelf);
   const warning = log.hardState.bootstrapConfig
-    ? (describeMissingVoters(toUserName(log.bucket.name), voters) ??
-      describeVacancies(context) ??
-      describeEvenVoters(voters.length) ??
-      (isInMemoryVoter ? IN_MEMORY_VOTER_WARNING : undefined))
+    ? findWarning(context, voters)
     : `it is not bootstrapped yet: ${blockedReason}`;
   return {
     role,
@@ -49,12 +45,23 @@ export function buildLeadership(
     ...describeLeader(context, leaderRecord),
     voters,
     failureTolerance: countFailureTolerance(voterSets),
-    ...(nextVoters ? { nextVoters } : {}),
-    ...(votedFor ? { votedFor: votedFor.name } : {}),
+    ...(nextVoters && { nextVoters }),
+    ...(votedFor && { votedFor: votedFor.name }),
     commitIndex: log.commitIndex,
     uncommitted: log.lastIndex - log.commitIndex,
-    ...(warning === undefined ? {} : { warning }),
+    ...(warning !== undefined && { warning }),
   };
+}
+
+/** Returns the most urgent warning about a bootstrapped group. */
+function findWarning(context: GroupContext, voters: readonly VoterInfo[]): string | undefined {
+  const { core, log, peers } = context;
+  const bucket = toUserName(log.bucket.name);
+  const warning =
+    describeMissingVoters(bucket, voters) ?? describeVacancies(context) ?? describeEvenVoters(voters.length);
+  if (warning !== undefined) return warning;
+  const isInMemoryVoter = !core.options.durable && log.voters.some(peers.isSelf);
+  return isInMemoryVoter ? IN_MEMORY_VOTER_WARNING : undefined;
 }
 
 function describeLeader(
@@ -92,8 +99,9 @@ export function createNotLeaderError(bucket: string, leadership: Leadership): Ru
 
 function buildHint(bucket: string, leadership: Leadership): string {
   const leader = leadership.leader ?? leadership.presumedLeader;
-  if (leader) return `ask ${leader.name}${leader.url === null ? '' : ` at ${leader.url}`}`;
-  return explainMissingLeader(bucket, leadership);
+  if (!leader) return explainMissingLeader(bucket, leadership);
+  if (leader.url === null) return `ask ${leader.name}`;
+  return `ask ${leader.name} at ${leader.url}`;
 }
 
 /** Explains why a bucket has no working leader, and suggests a command to run. */

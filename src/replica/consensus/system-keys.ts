@@ -38,7 +38,9 @@ export function createParser<T>(
   let schema: z.ZodType<T> | undefined;
   return (entry) => {
     const value = entry?.value ?? null;
-    return value === null ? undefined : (schema ??= createSchema()).safeParse(JSON.parse(value)).data;
+    if (value === null) return undefined;
+    schema ??= createSchema();
+    return schema.safeParse(JSON.parse(value)).data;
   };
 }
 

@@ -8,9 +8,8 @@ import type { Voter } from '../../protocol/raft-bootstrap-config.js';
 import { activeLinks } from '../core/replica-core.js';
 import { isReplaced } from '../../protocol/member-records.js';
 import type { GroupContext } from './group-context.js';
+import { countQuorum } from './raft-log.js';
 import type { LeaderRecord } from './system-keys.js';
-
-const countQuorum = (voters: readonly unknown[]): number => (voters.length >> 1) + 1;
 
 /** Returns the state of a voter as this peer sees it. */
 export function getVoterState(context: GroupContext, voter: Voter): VoterState {
@@ -19,8 +18,9 @@ export function getVoterState(context: GroupContext, voter: Voter): VoterState {
   if (peers.findVoterLink(voter)) return context.isSuspect(voter.peer) ? 'down' : 'up';
   // If the peer id is the same but the voter id has changed, the peer's store was corrupted.
   if (peers.toVoter(voter.peer) || hasSuccessor(context, voter)) return 'replaced';
+  if (expectsLink(context, voter.peer)) return 'down';
   const isGone = core.members.isDown(voter.peer) || core.members.isBanned(voter.peer);
-  return expectsLink(context, voter.peer) || isGone ? 'down' : 'up';
+  return isGone ? 'down' : 'up';
 }
 
 /**
@@ -31,22 +31,23 @@ export function getVoterState(context: GroupContext, voter: Voter): VoterState {
 function expectsLink({ core, log, peers }: GroupContext, peer: PeerId): boolean {
   if (log.voters.some(peers.isSelf)) return true;
   if (core.isPartialView) return false;
-  // If this peer has no links at all, it receives no failure reports, so it must not assume that the voter is
-  // up.
-  if (core.options.discovery || activeLinks(core).length === 0) return true;
+  if (core.options.discovery) return true;
+  // Without any link, this peer receives no failure reports, so it must not assume that the voter is up.
+  if (activeLinks(core).length === 0) return true;
   const url = peers.findUrl(peer);
   return url !== null && core.addresses.get(url) !== undefined;
 }
 
 function hasSuccessor({ core, log, peers }: GroupContext, voter: Voter): boolean {
-  const ids = new Set([core.self.peer, ...activeLinks(core).flatMap(({ hello }) => hello?.peer ?? [])]);
+  const neighbours = activeLinks(core).flatMap(({ hello }) => hello?.peer ?? []);
+  const ids = new Set([core.self.peer, ...neighbours]);
   const running = [...ids].flatMap((peer) => peers.toVoter(peer) ?? []);
   // If a running peer has this voter's name or address, it has normally replaced the voter. However, the
   // match proves nothing if another voter has the same name or address.
-  const isAmbiguous = log.voters.some(
-    (other) => other.voterId !== voter.voterId && peers.isConnected(other) && isReplaced(voter, [other]),
-  );
-  return !isAmbiguous && isReplaced({ name: voter.name, url: peers.findUrl(voter.peer) }, running);
+  const otherVoters = log.voters.filter(({ voterId }) => voterId !== voter.voterId);
+  const isAmbiguous = otherVoters.some((other) => peers.isConnected(other) && isReplaced(voter, [other]));
+  if (isAmbiguous) return false;
+  return isReplaced({ name: voter.name, url: peers.findUrl(voter.peer) }, running);
 }
 
 /** Used by non-voters. Returns whether the peer named in the stored leader record is still the leader. */
@@ -61,7 +62,12 @@ export function isStillLeader(context: GroupContext, { peer }: LeaderRecord): bo
 
 /** Returns how many more voters may fail. During a voter change, both voter sets need a quorum. */
 export const countFailureTolerance = (voterSets: readonly (readonly VoterInfo[])[]): number =>
-  Math.min(...voterSets.map((list) => list.filter(({ state }) => state === 'up').length - countQuorum(list)));
+  Math.min(...voterSets.map(countSpareVoters));
+
+function countSpareVoters(voters: readonly VoterInfo[]): number {
+  const up = voters.filter(({ state }) => state === 'up');
+  return up.length - countQuorum(voters);
+}
 
 /** Describes the missing voters and suggests a fix. Returns `undefined` if all voters are up. */
 export function describeMissingVoters(bucket: string, voters: readonly VoterInfo[]): string | undefined {
@@ -75,7 +81,7 @@ export function describeMissingVoters(bucket: string, voters: readonly VoterInfo
   const recover = `run \`${command} --recover-quorum\` at the peer with the latest data`;
   const lost = `${replaced.join(', ')} came back with an empty or copied data directory and cannot vote`;
   if (voters.length - replaced.length < quorum) return `${lost}. No leader can be elected: ${recover}`;
-  if (countFailureTolerance([voters]) < 0) {
+  if (countSpareVoters(voters) < 0) {
     return (
       `a leader needs ${quorum} of the ${voters.length} voters: bring back ${down.join(' or ')}. ` +
       `If the voters are lost for good, ${recover}`

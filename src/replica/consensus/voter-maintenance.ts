@@ -2,7 +2,7 @@
  * The voter changes that a leader starts without an operator. They use joint consensus like any other change,
  * so a wrong decision cannot lose a write. The rules named below are in docs/internals/consensus.md.
  */
-import { count, prefix } from '../../model/base/intervals.js';
+import { count, type Intervals, NO_INTERVALS, prefix } from '../../model/base/intervals.js';
 import { isEvicted, isSuccessor } from '../../protocol/member-records.js';
 import type { Voter } from '../../protocol/raft-bootstrap-config.js';
 import type { Turn } from '../core/turn.js';
@@ -17,58 +17,87 @@ import type { CopyState } from '../../model/placement/copy-state.js';
 const MAX_VOTER_LAG = 10_000;
 
 /** Whether a voter is this peer, or a neighbour that is at most `MAX_VOTER_LAG` writes behind. */
-export function isUpToDate({ log, peers }: GroupContext, voter: Voter): boolean {
-  const link = peers.findVoterLink(voter);
-  if (!link) return peers.isSelf(voter);
-  return log.commitIndex - count(link.vectors.get(log.bucket.name)?.get(log.writerId) ?? []) <= MAX_VOTER_LAG;
+export function isUpToDate(context: GroupContext, voter: Voter): boolean {
+  const { log, peers } = context;
+  if (!peers.findVoterLink(voter)) return peers.isSelf(voter);
+  const lag = log.commitIndex - count(getRemoteIndexes(context, voter));
+  return lag <= MAX_VOTER_LAG;
+}
+
+/** Returns the log indexes that a neighbour is known to have in its store. */
+function getRemoteIndexes({ log, peers }: GroupContext, voter: Voter): Intervals {
+  const vector = peers.findVoterLink(voter)?.vectors.get(log.bucket.name);
+  return vector ? vector.get(log.writerId) : NO_INTERVALS;
 }
 
 /** Lists the peers that may be voters of a placed bucket. Returns `undefined` for any other bucket. */
-export const listAssigned = ({
-  core: { placement },
-  log: { bucket },
-}: GroupContext): readonly PeerId[] | undefined =>
-  placement.isPlaced(bucket.name) ? placement.listAssigned(bucket.name) : undefined;
+export function listAssigned({ core, log }: GroupContext): readonly PeerId[] | undefined {
+  const { name } = log.bucket;
+  return core.placement.isPlaced(name) ? core.placement.listAssigned(name) : undefined;
+}
+
+const includesVoter = (voters: readonly Voter[], { voterId }: Voter): boolean =>
+  voters.some((voter) => voter.voterId === voterId);
 
 /** Starts at most one voter change, which replaces a lost or misplaced voter or adds a missing voter. */
 export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn): void {
-  const { core, log, peers, options } = context;
+  const { log, peers, options } = context;
   const [current = [], next] = leader.voterSets;
+  // One change runs at a time (rule "joint consensus").
+  if (next) return;
   const hasVacancy = current.length < (options.voterCount ?? 0);
   const assigned = listAssigned(context);
-  const unassigned = current.filter(({ peer }) => assigned?.includes(peer) === false);
+  const isAssigned = ({ peer }: Voter): boolean => !assigned || assigned.includes(peer);
+  const unassigned = current.filter((voter) => !isAssigned(voter));
   // The leader leaves last, so that a move needs at most one election.
   const misplaced = unassigned.find((voter) => !peers.isSelf(voter)) ?? unassigned[0];
-  if (next || (!hasVacancy && !misplaced && current.every(peers.isConnected))) return;
-  if (!isMajority([current], (voter) => peers.isConnected(voter) && !context.isSuspect(voter.peer))) return;
-  const isVoter = ({ voterId }: Voter): boolean => current.some((voter) => voter.voterId === voterId);
+  const mayNeedChange = hasVacancy || misplaced !== undefined || !current.every(peers.isConnected);
+  if (!mayNeedChange) return;
+  // Without a majority, the change could not commit (rule "cautious changes").
+  const isResponding = (voter: Voter): boolean => peers.isConnected(voter) && !context.isSuspect(voter.peer);
+  if (!isMajority([current], isResponding)) return;
+
   const candidates = peers.listPermanent().filter((voter) => hasCaughtUp(context, leader, voter));
   for (const old of current) {
-    const successor = candidates.find((one) => mayReplace(context, leader, turn, old, one));
-    if (!successor) continue;
-    const replacement = isVoter(successor) ? [] : [{ ...successor, replaces: old.voterId }];
-    const voters = current.flatMap((voter) => (voter === old ? replacement : [voter]));
-    leader.changeVoters(turn, voters);
-    const message = `${successor.name} has replaced the voter ${old.voterId} of bucket '${log.bucket.name}', which lost its store`;
-    return leader.whenConfirmed((later) =>
-      later.log('info', 'voter-replaced', message, { peer: successor.peer }),
-    );
+    const successor = candidates.find((candidate) => mayReplace(context, leader, turn, old, candidate));
+    if (successor) {
+      replaceVoter(context, leader, turn, old, successor);
+      return;
+    }
   }
-  // A former voter or an evicted member was removed on purpose, for example by a decommission.
-  const isWanted = ({ peer }: Voter): boolean => {
-    const record = core.members.get(peer);
-    return !(record && isEvicted(record)) && !peers.pastVoters.get(peer);
-  };
-  const isEligible = (one: Voter): boolean =>
-    assigned?.includes(one.peer) !== false &&
-    (misplaced !== undefined || isWanted(one)) &&
-    getCopyState(context, one) === 'serving';
-  const [spare] = sortVoters(candidates).filter((one) => !isVoter(one) && isEligible(one));
-  if (assigned && misplaced) return moveVote(context, leader, turn, { assigned, misplaced, spare });
+
+  const spare = sortVoters(candidates).find((candidate) => {
+    if (includesVoter(current, candidate) || !isAssigned(candidate)) return false;
+    // Filling a vacancy must not undo an operator's change.
+    if (!misplaced && wasRemoved(context, candidate)) return false;
+    return getCopyState(context, candidate) === 'serving';
+  });
+  if (assigned && misplaced) {
+    moveVote(context, leader, turn, { assigned, misplaced, spare });
+    return;
+  }
   if (!hasVacancy || !spare) return;
   leader.changeVoters(turn, [...current, spare]);
   const message = `${spare.name} has filled a vacant place among the voters of bucket '${log.bucket.name}'`;
   leader.whenConfirmed((later) => later.log('info', 'voter-added', message, { peer: spare.peer }));
+}
+
+/** Whether a peer that is not a voter was removed on purpose, for example by a decommission. */
+function wasRemoved({ core, peers }: GroupContext, { peer }: Voter): boolean {
+  const record = core.members.get(peer);
+  if (record && isEvicted(record)) return true;
+  return peers.pastVoters.get(peer) ?? false;
+}
+
+/** Replaces a voter that has lost its store. If the successor is a voter already, `old` is only removed. */
+function replaceVoter({ log }: GroupContext, leader: Leader, turn: Turn, old: Voter, successor: Voter): void {
+  const [current = []] = leader.voterSets;
+  const voters = includesVoter(current, successor)
+    ? current.filter((voter) => voter !== old)
+    : current.with(current.indexOf(old), { ...successor, replaces: old.voterId });
+  leader.changeVoters(turn, voters);
+  const message = `${successor.name} has replaced the voter ${old.voterId} of bucket '${log.bucket.name}', which lost its store`;
+  leader.whenConfirmed((later) => later.log('info', 'voter-replaced', message, { peer: successor.peer }));
 }
 
 /**
@@ -82,10 +111,14 @@ function moveVote(
   { assigned, misplaced, spare }: { assigned: readonly PeerId[]; misplaced: Voter; spare: Voter | undefined },
 ): void {
   const [current = []] = leader.voterSets;
-  const isComplete = assigned.length > 0 && assigned.every((id) => current.some(({ peer }) => peer === id));
-  const voters = [...current.filter((voter) => voter !== misplaced), ...(spare ? [spare] : [])];
+  const isVoter = (id: PeerId): boolean => current.some(({ peer }) => peer === id);
+  const areAllAssignedVoters = assigned.length > 0 && assigned.every(isVoter);
+  if (!spare && !areAllAssignedVoters) return;
+  const voters = current.filter((voter) => voter !== misplaced);
+  if (spare) voters.push(spare);
   const isReady = (voter: Voter): boolean => isUpToDate(context, voter) && !context.isSuspect(voter.peer);
-  if (!(spare ?? isComplete) || !isMajority([voters], isReady)) return;
+  // From now on, every commit would also need a majority of the new voters.
+  if (!isMajority([voters], isReady)) return;
   leader.changeVoters(turn, voters);
   const message = `${misplaced.name} has left the voters of bucket '${context.log.bucket.name}', which is not placed on it`;
   leader.whenConfirmed((later) => later.log('info', 'voter-moved', message, { peer: misplaced.peer }));
@@ -98,16 +131,19 @@ const getCopyState = ({ log, peers }: GroupContext, voter: Voter): CopyState | u
 export function awaitsVote({ core, log, peers }: GroupContext): boolean {
   const self = peers.toVoter(core.self.peer) as Voter;
   if (core.options.temporary || log.voters.some(peers.isSelf)) return false;
-  return log.voters.some(
-    (old) => old.peer === self.peer || isSuccessor(core.members.get(old.peer) ?? old, self),
-  );
+  return log.voters.some((old) => {
+    if (old.peer === self.peer) return true;
+    const oldIdentity = core.members.get(old.peer) ?? old;
+    return isSuccessor(oldIdentity, self);
+  });
 }
 
 /** Whether the peer is up to date, and has every write that precedes this term (rule "catch up first"). */
 function hasCaughtUp(context: GroupContext, leader: Leader, voter: Voter): boolean {
-  const { log, peers } = context;
-  const covered = peers.findVoterLink(voter)?.vectors.get(log.bucket.name)?.get(log.writerId) ?? [];
-  return peers.isSelf(voter) || (prefix(covered) >= leader.firstIndex && isUpToDate(context, voter));
+  if (context.peers.isSelf(voter)) return true;
+  const covered = getRemoteIndexes(context, voter);
+  const hasEarlierTerms = prefix(covered) >= leader.firstIndex;
+  return hasEarlierTerms && isUpToDate(context, voter);
 }
 
 /** Whether `candidate` is `old` with a new store, and `old` is gone (rule "replace only the dead"). */
@@ -122,6 +158,12 @@ function mayReplace(
   // A corrupted store keeps its peer id, and one peer id has only one process.
   if (candidate.peer === old.peer) return candidate.voterId !== old.voterId;
   const record = core.members.get(old.peer);
-  const isSilent = !peers.toVoter(old.peer) && now - leader.getHeardAt(old) >= core.options.pingTimeoutMs;
-  return isSuccessor(record ?? old, candidate) && isSilent && (!record || isEvicted(record));
+  if (!isSuccessor(record ?? old, candidate)) return false;
+  // A peer with a copied config also looks like a successor, so the old voter must show no sign of life.
+  const isConnected = peers.toVoter(old.peer) !== undefined;
+  if (isConnected) return false;
+  const silentMs = now - leader.getHeardAt(old);
+  if (silentMs < core.options.pingTimeoutMs) return false;
+  // Other peers may still reach it. It then stays a member.
+  return !record || isEvicted(record);
 }

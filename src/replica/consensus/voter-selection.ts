@@ -4,9 +4,11 @@ import { isAbsent, listUnmetHolders } from './bootstrap-checks.js';
 import type { GroupContext, VoterCandidate } from './group-context.js';
 import type { PeerId } from '../../model/base/ids.js';
 
+const toSortKey = ({ name, peer }: VoterCandidate): string => `${name} ${peer}`;
+
 /** Sorts voters by name. All peers compute the same order, because the peer id breaks ties. */
 export const sortVoters = <T extends VoterCandidate>(voters: readonly T[]): T[] =>
-  voters.toSorted((a, b) => (`${a.name} ${a.peer}` < `${b.name} ${b.peer}` ? -1 : 1));
+  voters.toSorted((a, b) => (toSortKey(a) < toSortKey(b) ? -1 : 1));
 
 /**
  * Selects the only initial voter of a bucket that was created at run time, or returns the reason to wait. The
@@ -21,7 +23,8 @@ export function selectInitialHolder(
   if (initialHolder === core.self.peer && log.bucket.copy === 'serving') {
     return [peers.toVoter(initialHolder) as Voter];
   }
-  return `waiting for a holder, or for the initial holder ${core.members.get(initialHolder)?.name ?? initialHolder}`;
+  const name = core.members.get(initialHolder)?.name ?? initialHolder;
+  return `waiting for a holder, or for the initial holder ${name}`;
 }
 
 /**
@@ -33,21 +36,22 @@ export function selectInitialHolder(
  */
 export function selectVoters(context: GroupContext, turn: Turn, count: number): Voter[] | string {
   const { core, log, peers } = context;
-  const { selectedVoters: before = [] } = log.hardState;
+  const before = log.hardState.selectedVoters ?? [];
   const absent = before.filter((voter) => isAbsent(context, voter));
-  const known = [...peers.listPermanent(), ...absent, ...listUnmetHolders(context)];
-  const candidates = new Map(known.map((candidate) => [candidate.peer, candidate]));
+  const knownPeers = [...peers.listPermanent(), ...absent, ...listUnmetHolders(context)];
+  const candidates = new Map(knownPeers.map((candidate) => [candidate.peer, candidate]));
   const selected = sortVoters([...candidates.values()]).slice(0, count);
-  peers.selected = selected.some(({ peer }) => peer === core.self.peer) ? selected : [];
+  const isSelfSelected = selected.some(({ peer }) => peer === core.self.peer);
+  peers.selected = isSelfSelected ? selected : [];
   if (selected.length < count) return `it needs ${count} permanent peers, and has found ${selected.length}`;
   const missing = selected.find(({ peer }) => !peers.toVoter(peer));
   if (missing) {
     return `${missing.name} was selected as a voter, but is unreachable: start it, or evict it with \`rumeur <config> removePeer --evict -- ${missing.peer}\``;
   }
   const voters = selected.flatMap(({ peer }) => peers.toVoter(peer) ?? []);
-  if (voters.some(({ peer }, i) => peer !== before[i]?.peer)) {
-    log.saveHardState(turn, { selectedVoters: voters });
-  }
+  const hasChanged = voters.some(({ peer }, i) => peer !== before[i]?.peer);
+  if (hasChanged) log.saveHardState(turn, { selectedVoters: voters });
+  // After a crash, this peer must still know which selection it has proposed.
   if (!log.isDurable) return 'this peer is saving its selection of voters';
   return voters;
 }

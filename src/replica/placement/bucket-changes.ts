@@ -10,6 +10,8 @@ import {
   catalogStatement,
   createBucketId,
   DEFAULT_REPLICAS,
+  ID_PREFIX_LENGTH,
+  ID_RADIX,
 } from '../../model/placement/statements.js';
 import { type BucketRef, CONFIG_ID, listStoredNames } from '../../model/placement/stored-names.js';
 import { getPolicy } from '../../model/policies/registry.js';
@@ -21,7 +23,6 @@ import { actsAsMember, findLink, type ReplicaCore } from '../core/replica-core.j
  * config buckets, and for definitions that other peers create at the same time.
  */
 export const MAX_DEFINED_BUCKETS = (MAX_BUCKETS * 3) / 4;
-const ID_PREFIX_LENGTH = 6;
 
 type Change<K extends BucketChange['do']> = Extract<BucketChange, { do: K }>;
 
@@ -65,7 +66,8 @@ function planCreate(core: ReplicaCore, wall: number, change: Change<'create'>): 
       hint: `choose another name, or change the bucket with \`bucket update ${name}\``,
     });
   }
-  const count = placement.catalog.list().reduce((sum, other) => sum + (other.shards ?? 1), shards ?? 1);
+  let count = shards ?? 1;
+  for (const existing of placement.catalog.list()) count += existing.shards ?? 1;
   if (count > MAX_DEFINED_BUCKETS) {
     throw new RumeurError(
       'INVALID_STATE',
@@ -73,7 +75,8 @@ function planCreate(core: ReplicaCore, wall: number, change: Change<'create'>): 
       { hint: 'delete a bucket, or use fewer shards' },
     );
   }
-  const prefix = Array.from({ length: ID_PREFIX_LENGTH }, () => random.integer(0, 35).toString(36)).join('');
+  const pickDigit = (): string => random.integer(0, ID_RADIX - 1).toString(ID_RADIX);
+  const prefix = Array.from({ length: ID_PREFIX_LENGTH }, pickDigit).join('');
   return createDefinition(core, wall, { ...change, id: createBucketId(prefix, policy, shards) });
 }
 
@@ -81,21 +84,22 @@ function planCreate(core: ReplicaCore, wall: number, change: Change<'create'>): 
 export function createDefinition(
   core: ReplicaCore,
   wall: number,
-  {
+  bucket: BucketRef & ConfigBucket & { readonly voters?: number | undefined },
+): BucketDefinition {
+  const { name, id, policy, voters, forward, on = [], shards, replicas } = bucket;
+  const defaultReplicas = shards === undefined ? undefined : DEFAULT_REPLICAS;
+  return {
+    kind: 'define',
     name,
     id,
+    revision: 1,
+    createdAt: wall,
     policy,
     voters,
     forward,
-    on = [],
+    on: [...on],
     shards,
-    replicas,
-  }: BucketRef & ConfigBucket & { readonly voters?: number | undefined },
-): BucketDefinition {
-  return {
-    kind: 'define',
-    ...{ name, id, revision: 1, createdAt: wall, policy, voters, forward, on: [...on], shards },
-    replicas: replicas ?? (shards && DEFAULT_REPLICAS),
+    replicas: replicas ?? defaultReplicas,
     initialHolder: pickInitialHolder(core, name, on),
     epoch: 1,
   };
@@ -105,8 +109,9 @@ function planUpdate(core: ReplicaCore, wall: number, change: Change<'update'>): 
   const current = defineConfigBucket(core, wall, change) ?? getDefinition(core, change);
   const { on = current.on, replicas = current.replicas } = change;
   // No peer with the role `member` holds a plain config bucket, so it has no former holders.
-  const formerOn =
-    core.options.trustStore && core.placement.catalog.get(change) ? listFormer(current, on) : undefined;
+  const tracksFormerHolders =
+    core.options.trustStore !== undefined && core.placement.catalog.get(change) !== undefined;
+  const formerOn = tracksFormerHolders ? listFormer(current, on) : undefined;
   const policy = choosePolicy(core, current);
   const next = {
     ...current,
@@ -139,17 +144,19 @@ function planUpdate(core: ReplicaCore, wall: number, change: Change<'update'>): 
  * data corrects that, because `default` cannot be deleted.
  */
 function choosePolicy({ buckets }: ReplicaCore, current: BucketDefinition): BucketDefinition['policy'] {
-  const copy = current.id === CONFIG_ID ? buckets.get(current.name as BucketName) : undefined;
-  return copy && copy.vector.size > 0 ? copy.policy.name : current.policy;
+  if (current.id !== CONFIG_ID) return current.policy;
+  const copy = buckets.get(current.name as BucketName);
+  const hasData = copy !== undefined && copy.vector.size > 0;
+  return hasData ? copy.policy.name : current.policy;
 }
 
 /** Returns the selectors of all peers that may still have a copy. An empty list selects every peer. */
 function listFormer(current: BucketDefinition, on: readonly string[]): string[] | undefined {
   if (on.length === 0) return undefined;
   if (current.on.length === 0 || current.formerOn?.length === 0) return [];
-  const former = [...new Set([...current.on, ...(current.formerOn ?? [])])].filter(
-    (one) => !on.includes(one),
-  );
+  const { formerOn = [] } = current;
+  const earlier = new Set([...current.on, ...formerOn]);
+  const former = [...earlier].filter((selector) => !on.includes(selector));
   return former.length > 0 ? former.slice(0, MAX_SELECTORS) : undefined;
 }
 
@@ -160,8 +167,10 @@ function defineConfigBucket(
   { name, id }: BucketRef,
 ): BucketDefinition | undefined {
   const isPlain = id === CONFIG_ID && !core.placement.catalog.get({ name, id });
-  const policy = isPlain ? core.buckets.get(name as BucketName)?.policy.name : undefined;
-  return policy && createDefinition(core, wall, { name, id, policy });
+  if (!isPlain) return undefined;
+  const copy = core.buckets.get(name as BucketName);
+  if (!copy) return undefined;
+  return createDefinition(core, wall, { name, id, policy: copy.policy.name });
 }
 
 function getDefinition({ placement }: ReplicaCore, bucket: BucketRef): BucketDefinition {
@@ -186,20 +195,20 @@ function pickInitialHolder(core: ReplicaCore, name: string, on: readonly string[
   const { self, members, options, placement } = core;
   const others = members
     .listActive()
-    .flatMap(({ peer }) => (peer === self.peer || members.isDown(peer) ? [] : peer));
-  const up = [
-    ...(actsAsMember(core) ? [self.peer] : []),
-    ...others.filter((peer) => findLink(core, peer)),
-    ...others,
-  ];
+    .map(({ peer }) => peer)
+    .filter((peer) => peer !== self.peer && !members.isDown(peer));
+  const neighbours = others.filter((peer) => findLink(core, peer));
+  const candidates = [...neighbours, ...others];
+  if (actsAsMember(core)) candidates.unshift(self.peer);
   const isSelected = (peer: PeerId): boolean => {
     const labels = placement.getLabels(peer);
     return placement.getRole(peer) === 'member'
       ? selectsMember(name, on, labels)
       : matchesSelectors(on, labels);
   };
-  const member = up.find(isSelected) ?? up.find((peer) => placement.getRole(peer) !== 'member');
-  if (member) return member;
+  const mayHoldAnyBucket = (peer: PeerId): boolean => placement.getRole(peer) !== 'member';
+  const holder = candidates.find(isSelected) ?? candidates.find(mayHoldAnyBucket);
+  if (holder) return holder;
   if (!options.temporary) return self.peer;
   throw new RumeurError('INVALID_STATE', 'no running member can hold the first copy of the bucket', {
     hint: 'repeat the call at a peer that has a data directory, and is not temporary',
@@ -212,7 +221,9 @@ function validate(definition: BucketDefinition): void {
   const fail = (message: string, hint: string): never => {
     throw new RumeurError('ARGUMENT_INVALID', message, { hint });
   };
-  for (const { path, message } of error?.issues ?? []) {
+  const issue = error?.issues[0];
+  if (issue) {
+    const { path, message } = issue;
     fail(`invalid bucket definition: "${String(path[0])}": ${message}`, 'see `bucket --help`');
   }
   if (shards !== undefined && getPolicy(policy).usesConsensus) {

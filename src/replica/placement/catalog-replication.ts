@@ -75,6 +75,7 @@ export class CatalogReplication {
         this.#state.catalog.add(statement);
       } else {
         this.#stored.push(statement);
+        // Makes `#loadSigned` rebuild the catalog.
         this.#loadedRecords = -1;
       }
     }
@@ -90,9 +91,16 @@ export class CatalogReplication {
     for (const statement of trustStore.state.catalog) catalog.add(statement);
     this.#unsigned = [];
     if (trustStore.state.isRestricted) return;
-    this.#unsigned = this.#stored.filter((one) => catalog.add(one));
-    const orphaned = this.#listOrphaned(before, trustStore.state);
-    this.#unsigned.push(...orphaned.filter((one) => catalog.add(one)));
+    this.#addUnsigned(this.#stored);
+    this.#addUnsigned(this.#listOrphaned(before, trustStore.state));
+  }
+
+  /** Adds statements to the catalog. Those that change it need a signature. */
+  #addUnsigned(statements: readonly CatalogStatement[]): void {
+    for (const statement of statements) {
+      const hasChanged = this.#state.catalog.add(statement);
+      if (hasChanged) this.#unsigned.push(statement);
+    }
   }
 
   /**
@@ -103,16 +111,20 @@ export class CatalogReplication {
   #listOrphaned(before: readonly BucketDefinition[], trust: TrustState): BucketDefinition[] {
     const { catalog } = this.#state;
     const isOrphaned = (definition: BucketDefinition): boolean => {
-      // A config bucket keeps its name anyway, and a thief could define it to share it with a `member`.
+      // A config bucket keeps its name anyway, and a stolen key could define it to share it with a `member`.
       if (definition.id === CONFIG_ID) return false;
       return !catalog.get(definition) && !catalog.isDeleted(definition);
     };
-    // After a restart, only a local copy shows that this peer has used a definition.
-    const held = trust.all('catalog').flatMap(({ by, statement: { subject } }) => {
-      if (subject.kind !== 'define' || !trust.wasAdmin(by) || !isOrphaned(subject)) return [];
-      return listStoredNames(subject).some((stored) => this.#core.buckets.has(stored)) ? subject : [];
-    });
-    return [...before.filter(isOrphaned), ...held];
+    const orphaned = before.filter(isOrphaned);
+    for (const { by, statement } of trust.all('catalog')) {
+      const { subject } = statement;
+      if (subject.kind !== 'define' || !trust.wasAdmin(by)) continue;
+      if (!isOrphaned(subject)) continue;
+      // After a restart, only a local copy shows that this peer has used a definition.
+      const hasCopy = listStoredNames(subject).some((stored) => this.#core.buckets.has(stored));
+      if (hasCopy) orphaned.push(subject);
+    }
+    return orphaned;
   }
 
   #signStored(): void {
@@ -126,7 +138,8 @@ export class CatalogReplication {
 
   #hasRoomFor({ kind }: CatalogStatement): boolean {
     const signed = this.#core.options.trustStore?.records.length ?? 0;
-    return kind === 'delete' || (this.#bucket.keys < MAX_STATEMENTS && signed < MAX_TRUST_RECORDS);
+    if (kind === 'delete') return true;
+    return this.#bucket.keys < MAX_STATEMENTS && signed < MAX_TRUST_RECORDS;
   }
 
   /**
@@ -141,7 +154,8 @@ export class CatalogReplication {
     }
     const entry = toCatalogEntry(statement);
     turn.emit({ kind: 'internalWrite', write: { bucket: CATALOG_BUCKET, ops: [entry] } });
-    if (turn.get(this.#bucket, entry.key).length > 0) return undefined;
+    const isStored = turn.get(this.#bucket, entry.key).length > 0;
+    if (isStored) return undefined;
     return findClockError(this.#core, turn) ?? new RumeurError('INTERNAL', 'cannot store the statement');
   }
 }

@@ -1,8 +1,11 @@
+import type { PeerId } from '../../model/base/ids.js';
 import { computeLayout } from '../../model/placement/layout.js';
 import {
   type BucketDefinition,
   type CatalogStatement,
   DEFAULT_REPLICAS,
+  ID_PREFIX_LENGTH,
+  ID_RADIX,
   type ShardLayout,
 } from '../../model/placement/statements.js';
 import { type BucketRef, listStoredNames, toQualifiedName } from '../../model/placement/stored-names.js';
@@ -67,9 +70,14 @@ export class CatalogUpkeep {
     const { options, isRecovered } = this.#core;
     if (this.#version === this.#state.version || !isRecovered) return;
     this.#version = this.#state.version;
-    const isAdmin = options.durable && options.trustStore?.state.isRestricted !== true;
-    const definitions = isAdmin ? this.#state.catalog.list().filter((one) => one.shards ?? one.formerOn) : [];
-    this.#checks = new Map(definitions.map((one) => [toQualifiedName(one), this.#schedule(now, one)]));
+    const isAdmin = options.durable && !options.trustStore?.state.isRestricted;
+    const definitions = isAdmin ? this.#state.catalog.list() : [];
+    const checks = new Map<string, Check>();
+    for (const definition of definitions) {
+      const needsUpkeep = definition.shards !== undefined || definition.formerOn !== undefined;
+      if (needsUpkeep) checks.set(toQualifiedName(definition), this.#schedule(now, definition));
+    }
+    this.#checks = checks;
     this.#changed = undefined;
     this.#updateWakeAt();
   }
@@ -82,33 +90,35 @@ export class CatalogUpkeep {
     const candidates = definition.shards && state.listShardCandidates(definition);
     const inputs = JSON.stringify([definition.revision, candidates, this.#maySettle(definition)]);
     const layout = JSON.stringify(current ?? null);
-    if (last?.inputs === inputs && last.layout === layout) return last;
+    const hasSameInputs = last?.inputs === inputs;
+    const hasSameLayout = last?.layout === layout;
+    if (hasSameInputs && hasSameLayout) return last;
+
+    const published = hasSameInputs ? last.published : 0;
+    let usedUntil = Math.max(last?.usedUntil ?? now, now);
+    if (this.#core.options.trustStore && !hasSameLayout) usedUntil += LAYOUT_INTERVAL_MS;
+    const check = { inputs, layout, published, usedUntil, dueAt: now };
     // A peer without a record or a role may still be a member. This peer then lets the others decide first.
-    const isInformed = current?.peers.every((peer) => state.isKnown(peer)) ?? true;
-    const published = last?.inputs === inputs ? last.published : 0;
-    const hasCause = isInformed && (!current || (last !== undefined && last.inputs !== inputs));
-    const isCharged = this.#core.options.trustStore !== undefined && last?.layout !== layout;
-    const usedUntil = Math.max(last?.usedUntil ?? now, now) + (isCharged ? LAYOUT_INTERVAL_MS : 0);
-    const delayMs =
-      Math.max(0, usedUntil - now - LAYOUT_BURST * LAYOUT_INTERVAL_MS) +
-      (hasCause ? FIRST_DELAY_MS : getCorrectionDelayMs(published)) +
-      FALLBACK_DELAY_MS * this.#getRank();
-    const earlier = last?.layout === layout ? last.dueAt : Infinity;
-    return {
-      inputs,
-      layout,
-      published,
-      usedUntil,
-      dueAt: key === this.#changed && isInformed ? now : Math.min(earlier, now + delayMs),
-    };
+    const isInformed = !current || current.peers.every((peer) => state.isKnown(peer));
+    if (key === this.#changed && isInformed) return check;
+
+    const hasSeenChange = last !== undefined && !hasSameInputs;
+    const hasCause = !current || hasSeenChange;
+    const ownDelayMs = isInformed && hasCause ? FIRST_DELAY_MS : getCorrectionDelayMs(published);
+    const rateLimitDelayMs = Math.max(0, usedUntil - now - LAYOUT_BURST * LAYOUT_INTERVAL_MS);
+    check.dueAt += rateLimitDelayMs + ownDelayMs + FALLBACK_DELAY_MS * this.#getRank();
+    // Inputs that keep changing must not postpone the check forever.
+    if (hasSameLayout) check.dueAt = Math.min(check.dueAt, last.dueAt);
+    return check;
   }
 
   /** Counts the running admins that go before this peer. */
   #getRank(): number {
     const { self, members } = this.#core;
-    const before = this.#state
-      .listMatching([])
-      .filter((peer) => peer < self.peer && !members.isDown(peer) && this.#state.getRole(peer) !== 'member');
+    const isRunningAdmin = (peer: PeerId): boolean =>
+      !members.isDown(peer) && this.#state.getRole(peer) !== 'member';
+    const allMembers = this.#state.listMatching([]);
+    const before = allMembers.filter((peer) => peer < self.peer && isRunningAdmin(peer));
     return Math.min(before.length, MAX_FALLBACKS);
   }
 
@@ -130,7 +140,8 @@ export class CatalogUpkeep {
   }
 
   #updateWakeAt(): void {
-    this.nextWakeAt = Math.min(...[...this.#checks.values()].map(({ dueAt }) => dueAt));
+    this.nextWakeAt = Infinity;
+    for (const { dueAt } of this.#checks.values()) this.nextWakeAt = Math.min(this.nextWakeAt, dueAt);
   }
 
   /** Returns the next layout, unless the current one is right. Without candidates, the current one stays. */
@@ -139,7 +150,8 @@ export class CatalogUpkeep {
     const candidates = this.#state.listShardCandidates(definition);
     if (shards === undefined || candidates.length === 0) return [];
     const previous = listStoredNames(definition).map((stored) => this.#state.listAssigned(stored));
-    const next = computeLayout({ previous, candidates, replicas, seed: parseInt(id.slice(0, 6), 36) });
+    const seed = parseInt(id.slice(0, ID_PREFIX_LENGTH), ID_RADIX);
+    const next = computeLayout({ previous, candidates, replicas, seed });
     if (JSON.stringify(next) === JSON.stringify(previous)) return [];
     const peers = [...new Set(next.flat())].sort();
     const revision = (this.#state.catalog.getLayout(definition)?.revision ?? 0) + 1;
@@ -150,15 +162,15 @@ export class CatalogUpkeep {
   /** Whether the bucket is served, and no peer needs its `formerOn` any more. */
   #maySettle(definition: BucketDefinition): boolean {
     const state = this.#state;
-    return (
-      definition.formerOn !== undefined &&
-      !state.listFormerHolders(definition).some(({ hasAccess }) => hasAccess) &&
-      listStoredNames(definition).every((stored) =>
-        state.listCopies(stored).some((copy) => copy.state === 'serving'),
-      )
+    if (definition.formerOn === undefined) return false;
+    if (state.listFormerHolders(definition).some(({ hasAccess }) => hasAccess)) return false;
+    return listStoredNames(definition).every((stored) =>
+      state.listCopies(stored).some((copy) => copy.state === 'serving'),
     );
   }
 }
 
-const getCorrectionDelayMs = (published: number): number =>
-  DISAGREEMENT_DELAY_MS * 2 ** Math.min(Math.max(0, published - 1), MAX_DOUBLINGS);
+function getCorrectionDelayMs(published: number): number {
+  const corrections = Math.max(0, published - 1);
+  return DISAGREEMENT_DELAY_MS * 2 ** Math.min(corrections, MAX_DOUBLINGS);
+}

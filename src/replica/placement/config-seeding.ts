@@ -45,33 +45,38 @@ export class ConfigSeeding {
   takeDue(turn: Turn): BucketDefinition[] {
     if (turn.now < this.nextWakeAt) return [];
     const core = this.#core;
-    const { catalog, configured } = this.#state;
-    const missing = [...configured].filter(
-      ([name, bucket]) =>
-        needsDefinition(bucket) &&
-        !this.#refused.has(name) &&
-        catalog.find(name).length === 0 &&
-        !catalog.isDeleted(toConfigRef(name, bucket)),
-    );
-    const { temporary, trustStore } = core.options;
-    const due = missing.filter(([, { on = [] }]) => this.#maySeed(on));
+    const missing = [...this.#state.configured].filter(([name, bucket]) => this.#isMissing(name, bucket));
+    const due = missing.filter(([, bucket]) => this.#maySeed(bucket.on ?? []));
     // In a secure cluster, a member that matches may join later.
-    const isDone =
-      (trustStore ? missing : due).length === 0 ||
-      temporary === true ||
-      trustStore?.state.isRestricted === true ||
-      core.isRetiring;
-    this.nextWakeAt = isDone ? Infinity : turn.now + (due.length > 0 ? CHECK_MS : IDLE_CHECK_MS);
-    if (isDone || !this.#knowsCluster(turn)) return [];
+    const awaited = core.options.trustStore ? missing : due;
+    if (awaited.length === 0 || !this.#mayDefineBuckets()) {
+      this.nextWakeAt = Infinity;
+      return [];
+    }
+    const delayMs = due.length > 0 ? CHECK_MS : IDLE_CHECK_MS;
+    this.nextWakeAt = turn.now + delayMs;
+    if (!this.#knowsCluster(turn)) return [];
     for (const [name, bucket] of due) this.#refuseContradiction(turn, name, bucket);
     const accepted = due.filter(([name]) => !this.#refused.has(name));
-    return accepted.map(([name, { voters, ...bucket }]) =>
-      createDefinition(core, turn.wall, {
-        ...bucket,
-        ...toConfigRef(name, bucket),
-        voters: typeof voters === 'number' ? voters : undefined,
-      }),
-    );
+    return accepted.map(([name, bucket]) => {
+      const voters = typeof bucket.voters === 'number' ? bucket.voters : undefined;
+      return createDefinition(core, turn.wall, { ...bucket, ...toConfigRef(name, bucket), voters });
+    });
+  }
+
+  /** Whether a config bucket still waits for its definition. */
+  #isMissing(name: string, bucket: ConfigBucket): boolean {
+    const { catalog } = this.#state;
+    if (!needsDefinition(bucket) || this.#refused.has(name)) return false;
+    if (catalog.find(name).length > 0) return false;
+    // A delete is permanent, even if the config still lists the bucket.
+    return !catalog.isDeleted(toConfigRef(name, bucket));
+  }
+
+  #mayDefineBuckets(): boolean {
+    const { options, isRetiring } = this.#core;
+    if (options.temporary || isRetiring) return false;
+    return !options.trustStore?.state.isRestricted;
   }
 
   /** A definition is permanent. One that contradicts an existing bucket would disable it at every peer. */
@@ -94,11 +99,15 @@ export class ConfigSeeding {
   /** Whether this peer has the catalog and the members of a neighbour, or has no neighbour to wait for. */
   #knowsCluster({ now }: Turn): boolean {
     const { isRecovered, members, addresses } = this.#core;
-    const hasWaited = now - (this.#startedAt ??= now) >= CONNECT_WAIT_MS;
+    this.#startedAt ??= now;
+    const hasWaited = now - this.#startedAt >= CONNECT_WAIT_MS;
     const { name } = this.#source;
     const links = activeLinks(this.#core).filter(({ shared }) => shared.has(name));
     if (!isRecovered) return false;
-    if (links.length === 0) return hasWaited || (!members.hasOthers && [...addresses.active()].length === 0);
+    if (links.length === 0) {
+      const isAlone = !members.hasOthers && [...addresses.active()].length === 0;
+      return hasWaited || isAlone;
+    }
     const isSynced = links.some(
       (link) => link.completeVectors.has(name) && findMissingDots(link, this.#source).size === 0,
     );

@@ -53,7 +53,8 @@ export class CopyLifecycle {
 
   end(turn: Turn): void {
     const { version } = this.#core.placement;
-    if (version !== this.#version || (this.#freeSlots < 0 && turn.now >= this.#pollAt)) {
+    const isShardRetryDue = this.#freeSlots < 0 && turn.now >= this.#pollAt;
+    if (version !== this.#version || isShardRetryDue) {
       this.#version = version;
       this.#reconcile(turn);
     }
@@ -68,7 +69,8 @@ export class CopyLifecycle {
 
   nextWakeAt(now: number): number {
     if (this.#core.placement.version !== this.#version) return now;
-    return this.#joining.length + this.#unassigned.length > 0 ? this.#pollAt : Infinity;
+    const isMoving = this.#joining.length + this.#unassigned.length > 0;
+    return isMoving ? this.#pollAt : Infinity;
   }
 
   /**
@@ -77,7 +79,8 @@ export class CopyLifecycle {
    */
   onRecovered(turn: Turn): void {
     for (const bucket of this.#salvaged.splice(0)) {
-      if (this.#core.buckets.get(bucket.name) === bucket && !this.#isCompleteAnywhere(bucket.name)) {
+      const isStillOpen = this.#core.buckets.get(bucket.name) === bucket;
+      if (isStillOpen && !this.#isCompleteAnywhere(bucket.name)) {
         this.#copies.update(turn, bucket, 'serving');
       }
     }
@@ -92,9 +95,8 @@ export class CopyLifecycle {
         if (catalog.isDeleted(parseStoredName(name))) this.#copies.delete(turn, name);
       }
     }
-    const isActive = (bucket: BucketState): boolean =>
-      bucket.copy === 'joining' && turn.now < (this.#activeAt.get(bucket) ?? -Infinity) + SOURCE_WAIT_MS;
-    this.#freeSlots = Math.max(0, MAX_JOINING_SHARDS - [...buckets.values()].filter(isActive).length);
+    const fetching = [...buckets.values()].filter((bucket) => this.#occupiesSlot(turn, bucket));
+    this.#freeSlots = Math.max(0, MAX_JOINING_SHARDS - fetching.length);
     for (const definition of catalog.list()) {
       for (const name of listStoredNames(definition)) this.#reconcileCopy(turn, definition, name);
     }
@@ -103,31 +105,54 @@ export class CopyLifecycle {
     this.#unassigned = open.filter(({ name, copy }) => copy !== 'joining' && !placement.wantsCopy(name));
   }
 
+  /** Whether a copy counts towards `MAX_JOINING_SHARDS`. */
+  #occupiesSlot({ now }: Turn, bucket: BucketState): boolean {
+    if (bucket.copy !== 'joining') return false;
+    const activeAt = this.#activeAt.get(bucket);
+    return activeAt !== undefined && now < activeAt + SOURCE_WAIT_MS;
+  }
+
+  /** Returns whether a copy may start to join now. Only shards are limited. */
+  #takeSlot({ shards }: BucketDefinition): boolean {
+    if (shards === undefined) return true;
+    this.#freeSlots--;
+    return this.#freeSlots >= 0;
+  }
+
   #reconcileCopy(turn: Turn, definition: BucketDefinition, name: BucketName): void {
     const { buckets, self, isRecovered, placement } = this.#core;
     const bucket = buckets.get(name);
     const lastEpoch = this.#copies.getEpoch(name);
     const isInitialHolder = definition.initialHolder === self.peer && lastEpoch < definition.epoch;
     // The initial holder decides once per epoch. While it recovers its store, it knows too little to decide.
-    const epoch = isInitialHolder && !isRecovered ? lastEpoch : Math.max(lastEpoch, definition.epoch);
+    const isUndecided = isInitialHolder && !isRecovered;
+    const epoch = isUndecided ? lastEpoch : Math.max(lastEpoch, definition.epoch);
+    // Only the first copy may serve without catching up, because no complete copy exists to catch up with.
     const isFirst = isInitialHolder && isRecovered && !this.#isCompleteAnywhere(name);
     const isWanted = placement.wantsCopy(name);
     const { policy } = definition;
     if (!bucket) {
-      const isThrottled = isWanted && !isFirst && definition.shards !== undefined && --this.#freeSlots < 0;
-      if ((isFirst || isWanted) && !isThrottled && this.#hasRoom(turn, name)) {
-        this.#copies.open(turn, name, policy, isFirst ? 'serving' : 'joining', epoch);
-      } else if (isRecovered && (isInitialHolder || definition.id === CONFIG_ID)) {
+      let mayOpen = isFirst || isWanted;
+      if (isWanted && !isFirst) mayOpen = this.#takeSlot(definition);
+      // A marker records the initial holder's decision, and keeps a config bucket closed after a restart.
+      const needsMarker = isInitialHolder || definition.id === CONFIG_ID;
+      if (mayOpen && this.#hasRoom(turn, name)) {
+        const initialState = isFirst ? 'serving' : 'joining';
+        this.#copies.open(turn, name, policy, initialState, epoch);
+      } else if (isRecovered && needsMarker) {
         this.#copies.putMarker(turn, name, policy, epoch);
       }
       return;
     }
-    const serves = isFirst || (isWanted && bucket.copy === 'leaving');
-    this.#copies.update(turn, bucket, serves ? 'serving' : bucket.copy, epoch);
+    const isAssignedAgain = isWanted && bucket.copy === 'leaving';
+    const state = isFirst || isAssignedAgain ? 'serving' : bucket.copy;
+    this.#copies.update(turn, bucket, state, epoch);
+    // `Handover` drops the complete copies.
+    if (isWanted || bucket.copy !== 'joining') return;
     // A joining copy with writes may have acknowledged them. It finishes joining, and is then handed over.
     // So does a copy of a leader bucket: it may have served before a crash, and been proposed as a voter.
     const isEmpty = bucket.vector.size === 0 && !bucket.policy.usesConsensus;
-    if (!isWanted && isRecovered && bucket.copy === 'joining' && isEmpty) this.#copies.drop(turn, bucket);
+    if (isRecovered && isEmpty) this.#copies.drop(turn, bucket);
   }
 
   #isCompleteAnywhere(name: BucketName): boolean {
@@ -153,8 +178,12 @@ export class CopyLifecycle {
       if (!common) return turn.now >= firstAskedAt + REPORT_TIMEOUT_MS;
       // No peer can apply a deferred write before its timestamp is reached.
       const deferred = bucket.deferred.get(link.id)?.dots;
-      return (deferred ? common.minus(deferred) : common).within(bucket.vector);
+      const required = deferred ? common.minus(deferred) : common;
+      return required.within(bucket.vector);
     };
-    return sources.some(({ common }) => common) && sources.every(isDone) && !hasUncoveredDeletes(bucket);
+    // Timeouts alone do not show that this copy is complete.
+    const hasReport = sources.some(({ common }) => common !== undefined);
+    if (!hasReport) return false;
+    return sources.every(isDone) && !hasUncoveredDeletes(bucket);
   }
 }

@@ -52,11 +52,16 @@ export class CopyQueries {
   /** Sends the queries that are due, and lists the neighbours that have a complete copy. */
   poll(turn: Turn, bucket: BucketState): CopySource[] {
     let round = this.#rounds.get(bucket);
-    if (!round) this.#rounds.set(bucket, (round = { id: ++this.#lastRound, sources: new WeakMap() }));
+    if (!round) {
+      this.#lastRound++;
+      round = { id: this.#lastRound, sources: new WeakMap() };
+      this.#rounds.set(bucket, round);
+    }
     const { id, sources } = round;
-    const links = activeLinks(this.#core).filter(
-      ({ shared }) => (shared.get(bucket.name) ?? 'joining') !== 'joining',
-    );
+    const links = activeLinks(this.#core).filter(({ shared }) => {
+      const remoteState = shared.get(bucket.name);
+      return remoteState !== undefined && remoteState !== 'joining';
+    });
     return links.map((link) => {
       const source = sources.get(link) ?? createSource(link, turn.now);
       sources.set(link, source);
@@ -70,9 +75,12 @@ export class CopyQueries {
 
   onReport(turn: Turn, link: Link, report: CopyReport): void {
     const bucket = getSharedBucket(this.#core, link, report.bucket);
-    const round = bucket && this.#rounds.get(bucket);
-    const source = round?.id === report.round ? round.sources.get(link) : undefined;
-    if (!bucket || !source) return;
+    if (!bucket) return;
+    const round = this.#rounds.get(bucket);
+    // A report from an earlier round may be older than the last state change of the local copy.
+    if (round?.id !== report.round) return;
+    const source = round.sources.get(link);
+    if (!source) return;
     source.latest = report;
     source.common = source.common?.intersect(report.vector) ?? report.vector;
     if (!source.common.within(bucket.vector) && !bucket.activeSync) turn.emit({ kind: 'behind', link });
@@ -81,19 +89,29 @@ export class CopyQueries {
   onQuery(turn: Turn, link: Link, { bucket: name, round }: CopyQuery): void {
     const core = this.#core;
     const bucket = getSharedBucket(core, link, name);
-    if (!bucket || bucket.copy === 'joining' || !core.isRecovered || !canPush(link)) return;
+    if (!bucket) return;
+    // An incomplete copy must not report, because a copy that caught up with it would serve too early.
+    if (bucket.copy === 'joining' || !core.isRecovered) return;
+    // The neighbour repeats its query.
+    if (!canPush(link)) return;
     const pending = getOrCreate(this.#pending, link, () => new Map<BucketState, PendingReport>());
     if (pending.has(bucket)) return;
-    // No peer may drop its copy because of a peer that is temporary or is being decommissioned.
-    const isServing =
-      bucket.copy === 'serving' &&
-      actsAsMember(core) &&
-      (!link.hello || bucket.mayRelease?.(link.hello.peer) !== false);
+    const isServing = this.#mayConfirmHandover(link, bucket);
     pending.set(bucket, {
       mark: turn.requestFlush(core),
       vectorRollbacks: core.counters.vectorRollbacks,
       report: { type: 'copyReport', bucket: name, round, isServing, vector: bucket.vector.clone() },
     });
+  }
+
+  /** Whether the neighbour may rely on the local copy, and drop its own. */
+  #mayConfirmHandover(link: Link, bucket: BucketState): boolean {
+    if (bucket.copy !== 'serving') return false;
+    // No peer may drop its copy because of a peer that is temporary or is being decommissioned.
+    if (!actsAsMember(this.#core)) return false;
+    // A leader bucket may need the neighbour as a voter.
+    if (bucket.mayRelease && link.hello) return bucket.mayRelease(link.hello.peer);
+    return true;
   }
 
   onFlushed(turn: Turn, upTo: number): void {

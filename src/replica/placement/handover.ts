@@ -33,11 +33,15 @@ export class Handover {
     // No link replicates a copy that this peer may not hold. It must not serve, and its writes must stay.
     const isForbidden = !this.#state.mayPeerHold(this.#core.self.peer, bucket.name);
     // Even an empty copy must stay while it is the only complete one, because new copies need it to join.
-    if (isForbidden && bucket.vector.size === 0 && !bucket.isVoter && this.#isReplaced(bucket.name)) {
-      return this.#copies.drop(turn, bucket);
+    const isNeeded = bucket.isVoter || !this.#isReplaced(bucket.name);
+    if (isNeeded && !isForbidden) {
+      this.#copies.update(turn, bucket, 'serving');
+      return;
     }
-    if (!isForbidden && (bucket.isVoter || !this.#isReplaced(bucket.name))) {
-      return this.#copies.update(turn, bucket, 'serving');
+    const isEmpty = bucket.vector.size === 0;
+    if (isForbidden && isEmpty && !isNeeded) {
+      this.#copies.drop(turn, bucket);
+      return;
     }
     if (bucket.copy === 'serving') {
       this.#vectors.set(bucket, bucket.vector.clone());
@@ -48,12 +52,16 @@ export class Handover {
     // Announcements may be outdated, so two peers could each rely on the other. A report is newer than the
     // start of this handover. Of two such peers, the one that started leaving later therefore gets no
     // confirmation.
-    const isConfirmed = this.#queries
-      .poll(turn, bucket)
-      .some(({ latest }) => latest?.isServing && dots.within(latest.vector));
+    const sources = this.#queries.poll(turn, bucket);
+    const isConfirmed = sources.some(({ latest }) => latest?.isServing && dots.within(latest.vector));
+    if (!isConfirmed) return;
+    if (isForbidden) return;
     // A call that the copy has accepted would end with an unknown outcome.
-    if (turn.now < Math.max(bucket.idleSince, this.#flush.completedAt) + REPLY_GRACE_MS) return;
-    if (isConfirmed && !isForbidden && this.#isAnnounced(bucket.name, dots)) this.#copies.drop(turn, bucket);
+    const lastReplyAt = Math.max(bucket.idleSince, this.#flush.completedAt);
+    if (turn.now < lastReplyAt + REPLY_GRACE_MS) return;
+    // Every assigned peer must have the writes, or the drop would leave them with too few copies.
+    if (!this.#isAnnounced(bucket.name, dots)) return;
+    this.#copies.drop(turn, bucket);
   }
 
   onFlushed({ now }: Turn, mark: number): void {
@@ -64,9 +72,8 @@ export class Handover {
   #isReplaced(name: BucketName): boolean {
     const { placement, isRecovered } = this.#core;
     const assigned = placement.listAssigned(name);
-    const serving = new Set(
-      placement.listCopies(name).flatMap(({ peer, state }) => (state === 'serving' ? peer : [])),
-    );
+    const servingCopies = placement.listCopies(name).filter(({ state }) => state === 'serving');
+    const serving = new Set(servingCopies.map(({ peer }) => peer));
     // A layout may still list this peer after a new invitation has changed its labels.
     serving.delete(this.#core.self.peer);
     return isRecovered && assigned.length > 0 && assigned.every((peer) => serving.has(peer));
@@ -75,17 +82,17 @@ export class Handover {
   /** After the reuse of a writer id, this peer's writes have new versions, and the former ones are void. */
   #listWrites(bucket: BucketState): VersionVector {
     const { writerId } = this.#core;
-    const dots = bucket.vector.intersect(this.#vectors.get(bucket) ?? bucket.vector);
+    const whenLeaving = this.#vectors.get(bucket) ?? bucket.vector;
+    const dots = bucket.vector.intersect(whenLeaving);
     if (bucket.ownSeq > 0) dots.addAll(writerId, bucket.vector.get(writerId));
     return dots;
   }
 
   #isAnnounced(name: BucketName, dots: VersionVector): boolean {
     const { placement, members } = this.#core;
-    return placement
-      .listAssigned(name)
-      .every((peer) =>
-        members.get(peer)?.vectors.some(([bucket, vector]) => bucket === name && dots.within(vector)),
-      );
+    return placement.listAssigned(name).every((peer) => {
+      const announced = members.get(peer)?.vectors ?? [];
+      return announced.some(([bucket, vector]) => bucket === name && dots.within(vector));
+    });
   }
 }

@@ -46,13 +46,15 @@ export class LocalCopies {
     }
     // An empty copy must not serve before the catalog says whether the bucket has data elsewhere.
     for (const [name, bucket] of state.configured as ReadonlyMap<BucketName, ConfigBucket>) {
-      const stored = buckets.get(name);
+      if (!needsDefinition(bucket) || this.#records.has(name)) continue;
       // A store that is being recovered looks empty. Its records show whether the bucket was defined.
-      const mayHaveData = isPartial
-        ? ![...this.#records.keys()].some((one) => toUserName(one) === name)
-        : Boolean(stored?.vector.size) || stored?.raftLog;
-      if (needsDefinition(bucket) && !this.#records.has(name) && !mayHaveData) core.buckets.delete(name);
+      const mayHaveData = isPartial ? !this.#hasRecordOf(name) : hasData(buckets.get(name));
+      if (!mayHaveData) core.buckets.delete(name);
     }
+  }
+
+  #hasRecordOf(userName: string): boolean {
+    return [...this.#records.keys()].some((stored) => toUserName(stored) === userName);
   }
 
   /** Lists the buckets of which the store has data or a record. */
@@ -69,7 +71,8 @@ export class LocalCopies {
     const bucket = openBucket(name, policy, this.#closed.get(name));
     this.#closed.delete(name);
     bucket.copy = copy;
-    bucket.ownSeq = bucket.ownSeqAtOpen = highest(bucket.vector.get(this.#core.writerId));
+    bucket.ownSeq = highest(bucket.vector.get(this.#core.writerId));
+    bucket.ownSeqAtOpen = bucket.ownSeq;
     this.#record(turn, name, { policy, state: toStoredState(copy), epoch });
     addBucket(this.#core, turn, bucket);
     if (this.#wiped.get(name) === this.#core.writerId) turn.emit({ kind: 'ownWritesWiped' });
@@ -121,10 +124,16 @@ export class LocalCopies {
 
   #report(turn: Turn, bucket: BucketName, before: CopyState | undefined, after: CopyState | undefined): void {
     this.#state.copyChanges++;
-    (turn.copyChanges ??= []).push({ bucket, before, after });
+    turn.copyChanges ??= [];
+    turn.copyChanges.push({ bucket, before, after });
     const state = after ?? 'wiped';
     turn.log('info', 'copy-changed', `the local copy of '${bucket}' is now ${state}`, { bucket, state });
   }
+}
+
+function hasData(stored: StoredBucket | undefined): boolean {
+  if (!stored) return false;
+  return stored.vector.size > 0 || stored.raftLog !== undefined;
 }
 
 const toStoredState = (copy: CopyState): StoredCopy['state'] => (copy === 'joining' ? copy : 'complete');

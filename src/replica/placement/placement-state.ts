@@ -42,19 +42,22 @@ export class PlacementState implements PlacementView {
 
   get version(): number {
     const { members, options } = this.#getCore();
-    return (
-      this.catalog.version + this.copyChanges + members.version + (options.trustStore?.records.length ?? 0)
-    );
+    const trustVersion = options.trustStore?.records.length ?? 0;
+    // Each counter only grows, so the sum changes whenever one of them does.
+    return this.catalog.version + this.copyChanges + members.version + trustVersion;
   }
 
   findBuckets(name: string): readonly BucketRef[] {
     const defined = this.catalog.find(name);
     const configured = this.configured.get(name);
     const plain = { name, id: CONFIG_ID };
-    if (!configured || this.catalog.get(plain) || this.catalog.isDeleted(plain)) return defined;
+    if (!configured) return defined;
+    // The catalog overrides the config.
+    if (this.catalog.get(plain) || this.catalog.isDeleted(plain)) return defined;
     // A config bucket that needs a definition is unavailable until it has one.
     const isPending = defined.length === 0 && !this.catalog.isDeleted(toConfigRef(name, configured));
-    return isPending || this.#getCore().buckets.has(name as BucketName) ? [plain, ...defined] : defined;
+    const isOpen = this.#getCore().buckets.has(name as BucketName);
+    return isPending || isOpen ? [plain, ...defined] : defined;
   }
 
   isPlain(name: string): boolean {
@@ -79,7 +82,8 @@ export class PlacementState implements PlacementView {
 
   isPlaced(stored: BucketName): boolean {
     const definition = this.catalog.findOwner(stored);
-    return definition !== undefined && (definition.on.length > 0 || definition.shards !== undefined);
+    if (!definition) return false;
+    return definition.on.length > 0 || definition.shards !== undefined;
   }
 
   getCopyState(stored: BucketName): CopyState | undefined {
@@ -94,28 +98,41 @@ export class PlacementState implements PlacementView {
       return this.listMatching(definition.on).filter((peer) => this.mayPeerHold(peer, stored));
     }
     const layout = this.catalog.getLayout(definition);
-    return layout?.holders[shard]?.flatMap((index) => layout.peers[index] ?? []) ?? [];
+    if (!layout) return [];
+    const peerIndexes = layout.holders[shard] ?? [];
+    return peerIndexes.flatMap((index) => layout.peers[index] ?? []);
   }
 
   listShardCandidates({ on }: BucketDefinition): readonly ShardCandidate[] {
-    const { self, members, isVacating } = this.#getCore();
     return this.listMatching(on)
-      .filter((peer) => !(peer === self.peer ? isVacating : members.get(peer)?.isVacating))
+      .filter((peer) => !this.#isVacating(peer))
       .map((peer) => ({ peer, zone: this.getLabels(peer)['zone'] }));
+  }
+
+  #isVacating(peer: PeerId): boolean {
+    const { self, members, isVacating } = this.#getCore();
+    if (peer === self.peer) return isVacating;
+    return Boolean(members.get(peer)?.isVacating);
   }
 
   /** Whether this peer has the records that decide if another peer is a candidate for shards. */
   isKnown(peer: PeerId): boolean {
     const { self, members, options } = this.#getCore();
     const record = members.get(peer);
-    if (peer === self.peer || (record && isEvicted(record))) return true;
-    return record !== undefined && (!options.trustStore || this.#findKey(peer) !== undefined);
+    if (peer === self.peer) return true;
+    if (!record) return false;
+    if (isEvicted(record)) return true;
+    // In a secure cluster, the role and the labels come from the trust store.
+    return !options.trustStore || this.#findKey(peer) !== undefined;
   }
 
   /** Lists the members that match the selectors, sorted by id. */
   listMatching(on: readonly string[]): PeerId[] {
     const core = this.#getCore();
-    const peers = core.members.listActive().flatMap(({ peer }) => (peer === core.self.peer ? [] : peer));
+    const peers = core.members
+      .listActive()
+      .map(({ peer }) => peer)
+      .filter((peer) => peer !== core.self.peer);
     if (actsAsMember(core)) peers.push(core.self.peer);
     return peers.filter((peer) => matchesSelectors(on, this.getLabels(peer))).sort();
   }
@@ -168,13 +185,18 @@ export class PlacementState implements PlacementView {
     // Authenticated peers exchange only signed statements.
     if (!access || stored === CATALOG_BUCKET) return false;
     if (access.role === 'admin') return true;
-    const { name = '', on, formerOn } = this.catalog.findOwner(stored) ?? {};
-    return [on, formerOn].some((selectors) => selectors && selectsMember(name, selectors, access.labels));
+    const definition = this.catalog.findOwner(stored);
+    if (!definition) return false;
+    const { name, on, formerOn } = definition;
+    if (selectsMember(name, on, access.labels)) return true;
+    // A former holder keeps its access, so that it can hand over its writes.
+    return formerOn !== undefined && selectsMember(name, formerOn, access.labels);
   }
 
   mayPeerHold(peer: PeerId, stored: BucketName): boolean {
     const key = this.#findKey(peer);
-    return key === undefined || this.getRole(peer) !== 'member' || this.mayHold({ key }, stored);
+    if (key === undefined || this.getRole(peer) !== 'member') return true;
+    return this.mayHold({ key }, stored);
   }
 
   listFormerHolders(definition: BucketDefinition): readonly FormerHolder[] {
@@ -187,15 +209,17 @@ export class PlacementState implements PlacementView {
       const labels = this.getLabels(peer);
       if (this.getRole(peer) !== 'member' || matchesSelectors(on, labels)) return [];
       const hasAccess = formerOn !== undefined && selectsMember(definition.name, formerOn, labels);
+      const announcesCopy = vectors.some(([bucket]) => stored.has(bucket));
       // A member that is down may have opened a copy since its last announcement.
-      const mayHaveCopy = vectors.some(([bucket]) => stored.has(bucket)) || (hasAccess && isDown(record));
-      return mayHaveCopy ? { peer, name, hasAccess } : [];
+      const mayHaveNewCopy = hasAccess && isDown(record);
+      return announcesCopy || mayHaveNewCopy ? { peer, name, hasAccess } : [];
     });
   }
 
   getRole(peer: PeerId): PeerRole | undefined {
     const key = this.#findKey(peer);
-    return key === undefined ? undefined : this.#getCore().options.trustStore?.state.getRole(key);
+    if (key === undefined) return undefined;
+    return this.#getCore().options.trustStore?.state.getRole(key);
   }
 
   #findKey(peer: PeerId): string | undefined {
@@ -210,7 +234,8 @@ export class PlacementState implements PlacementView {
     const key = this.#findKey(peer);
     const role = this.getRole(peer);
     if (key === undefined || !role) return {};
-    return { ...(role === 'admin' && this.#getConfiguredLabels(peer)), ...trust.getLabels(key) };
+    const configured = role === 'admin' ? this.#getConfiguredLabels(peer) : undefined;
+    return { ...configured, ...trust.getLabels(key) };
   }
 
   #getConfiguredLabels(peer: PeerId): Labels {

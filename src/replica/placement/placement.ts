@@ -78,7 +78,8 @@ export class Placement implements Component {
     try {
       const { statement, definition } = planChange(this.#core, turn.wall, change);
       if (change.do === 'delete' && change.dryRun) {
-        return turn.reply(request, { kind: 'bucketChanged', definition });
+        turn.reply(request, { kind: 'bucketChanged', definition });
+        return;
       }
       const error = this.#catalog.add(turn, statement);
       if (error) throw error;
@@ -113,19 +114,20 @@ export class Placement implements Component {
   #logWarnings(turn: Turn): void {
     const state = this.#state;
     const warnings = new Set<string>();
-    const isNew = (message: string): boolean => {
-      warnings.add(message);
-      return !this.#warnings.has(message);
-    };
-    for (const bucket of new Set(state.catalog.list().map(({ name }) => name))) {
+
+    const names = new Set(state.catalog.list().map(({ name }) => name));
+    for (const bucket of names) {
       const named = state.findBuckets(bucket);
       if (named.length < 2) continue;
       const { message, hint = '' } = createConflictError(bucket, named);
-      if (isNew(hint)) turn.log('warn', 'bucket-conflict', `${message}: ${hint}`, { bucket });
+      warnings.add(hint);
+      if (!this.#warnings.has(hint)) turn.log('warn', 'bucket-conflict', `${message}: ${hint}`, { bucket });
     }
     for (const [bucket, configured] of state.configured) {
       const message = describeConfigDifference(state, bucket, configured);
-      if (message && isNew(message)) turn.log('warn', 'bucket-config-ignored', message, { bucket });
+      if (!message) continue;
+      warnings.add(message);
+      if (!this.#warnings.has(message)) turn.log('warn', 'bucket-config-ignored', message, { bucket });
     }
     this.#warnings = warnings;
     this.#catalogVersion = state.catalog.version;

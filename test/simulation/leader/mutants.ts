@@ -91,8 +91,8 @@ export const MUTANTS: readonly LeaderMutant[] = [
   ]),
   mutant('confirmed rejection: rejects immediately', /conditions/, [
     'proposals/proposal-handler',
-    'else leader.whenConfirmed(respond);',
-    'else if (outcome instanceof Error) respond(turn); else leader.whenConfirmed(respond);',
+    'leader.whenConfirmed(respond, isLazy);',
+    'if (!isLazy && outcome instanceof Error) respond(turn); else leader.whenConfirmed(respond, isLazy);',
   ]),
   mutant(
     'logical timestamps: uses wall-clock timestamps',
@@ -103,12 +103,16 @@ export const MUTANTS: readonly LeaderMutant[] = [
       'this.pending = new PendingState(log, core); this.pending.wall = BigInt(turn.wall) << 16n;',
     ],
     ['proposals/pending-state', 'toIndexStamp(seq, false)', 'this.wall + toIndexStamp(seq, false)'],
-    ['proposals/pending-state', 'toIndexStamp(one.seq, true)', 'this.wall + toIndexStamp(one.seq, true)'],
+    [
+      'proposals/pending-state',
+      'toIndexStamp(entry.seq, isLast)',
+      'this.wall + toIndexStamp(entry.seq, isLast)',
+    ],
   ),
   mutant('gap-free reads: reads across a gap', /inconsistent read/, [
     'raft-log',
-    'commitIndex !== (covered.at(-1) ?? 0) || ',
-    '',
+    'commitIndex !== highest(covered)',
+    'false',
   ]),
   mutant('gap-free reads: reads part of a transaction', /partial transaction/, [
     'raft-log',
@@ -143,8 +147,8 @@ export const MUTANTS: readonly LeaderMutant[] = [
   ]),
   mutant('leader stickiness: votes despite a live leader', /healthy leader lost/, [
     'raft-group',
-    ' || hearsLeader',
-    '',
+    'this.#hearsLeader(turn)',
+    'false',
   ]),
   mutant('check quorum: never steps down', /isolated leader stays/, [
     'leader',
@@ -160,11 +164,7 @@ export const MUTANTS: readonly LeaderMutant[] = [
     'lease restart: locks expire by the wall clock',
     /lock exclusion/,
     ['proposals/lock-table', '#grantAndExpire({ now }: Turn', '#grantAndExpire({ now, wall }: Turn'],
-    [
-      'proposals/lock-table',
-      'until]) => until <= now',
-      'until]) => until <= wall - 1_700_000_000_000',
-    ],
+    ['proposals/lock-table', 'until]) => until <= now', 'until]) => until <= wall - 1_700_000_000_000'],
   ),
   mutant('lease restart: a new leader does not restart the TTL', /lock exclusion/, [
     'proposals/lock-table',
@@ -246,7 +246,7 @@ export const MUTANTS: readonly LeaderMutant[] = [
   ]),
   mutant('replace only the dead: does not wait for the eviction', /live voter replaced/, [
     'voter-maintenance',
-    '(!record || isEvicted(record))',
+    '!record || isEvicted(record)',
     'true',
   ]),
   mutant('replace only the dead: ignores a refutation', /live voter replaced/, [
@@ -261,8 +261,8 @@ export const MUTANTS: readonly LeaderMutant[] = [
   ]),
   mutant('cautious changes: starts a second change', /overlapping voter changes/, [
     'voter-maintenance',
-    'if (next || ',
-    'if (',
+    'if (next) return;',
+    '',
   ]),
   mutant('cautious changes: starts without a majority', /without a majority/, [
     'voter-maintenance',
@@ -276,12 +276,12 @@ export const MUTANTS: readonly LeaderMutant[] = [
   ]),
   mutant('cautious changes: adds a removed voter again', /removed voter added again/, [
     'voter-maintenance',
-    ' && !peers.pastVoters.get(peer)',
-    '',
+    'peers.pastVoters.get(peer) ?? false',
+    'false',
   ]),
   mutant('outside the fault model: a voter votes twice', /two leaders/, [
     'election',
-    '(votedFor ?? voterId) === voterId',
+    'votedFor === null || votedFor === candidateId',
     'true',
   ]),
 ];

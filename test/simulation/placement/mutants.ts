@@ -40,7 +40,7 @@ const NO_FRESH_PURGE: SourcePatch = [
 export const MUTANTS: readonly PlacementMutant[] = [
   mutant('unique ids: two definitions of a name get the same id', /mixed/, 3, [
     'replica/placement/bucket-changes',
-    'random.integer(0, 35)',
+    'random.integer(0, ID_RADIX - 1)',
     '(0)',
   ]),
   mutant('durable catalog: a change is acknowledged before the flush', /lost|deleted bucket/, 60, [
@@ -74,7 +74,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'complete source: a copy catches up with a joining copy',
     /not found/,
     39,
-    [QUERIES, "(shared.get(bucket.name) ?? 'joining') !== 'joining'", 'shared.has(bucket.name)'],
+    [QUERIES, " && remoteState !== 'joining'", ''],
     [QUERIES, "bucket.copy === 'joining' || ", ''],
   ),
   mutant('stored state: a joining copy serves after a restart', /not found/, 41, [
@@ -88,7 +88,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
     37,
     [LIFECYCLE, ' && lastEpoch < definition.epoch', ''],
   ),
-  mutant('selectors: every peer opens a copy', /leak/, 2, [LIFECYCLE, '(isFirst || isWanted) && ', '']),
+  mutant('selectors: every peer opens a copy', /leak/, 2, [LIFECYCLE, 'isFirst || isWanted', 'true']),
   mutant('shared buckets: a write is pushed to every neighbour', /leak/, 2, [
     'replica/broadcast/eager-push',
     'link.closing || !link.shared.has(bucket.name)) continue;',
@@ -106,8 +106,8 @@ export const MUTANTS: readonly PlacementMutant[] = [
   ]),
   mutant('all holders: a copy is dropped when one holder has its writes', /early drop/, 133, [
     HANDOVER,
-    ' && this.#isAnnounced(bucket.name, dots)',
-    '',
+    '!this.#isAnnounced(bucket.name, dots)',
+    'false',
   ]),
   mutant('all writes: a copy is dropped whatever the holders lack', /early drop|lost/, 133, [
     HANDOVER,
@@ -116,7 +116,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
   ]),
   mutant('fresh confirmation: a copy is dropped because of announcements alone', /lost|not converged/, 1, [
     HANDOVER,
-    'isConfirmed && ',
+    'if (!isConfirmed) return;',
     '',
   ]),
   mutant('serving confirmation: a leaving copy confirms a handover', /lost|not converged/, 25, [
@@ -166,8 +166,8 @@ export const MUTANTS: readonly PlacementMutant[] = [
   ]),
   mutant('former holders: a member cannot hand over after an update', /not converged/, 43, [
     STATE,
-    '[on, formerOn].some',
-    '[on].some',
+    'selectsMember(name, formerOn, access.labels)',
+    'false',
   ]),
   mutant('claimed copies: a copy counts although the member may not hold it', /not converged|quorum/, 11, [
     STATE,
@@ -265,7 +265,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'next voters: any holder confirms the handover of a leader bucket',
     /unavailable|not converged/,
     97,
-    [QUERIES, 'bucket.mayRelease?.(link.hello.peer) !== false', 'true'],
+    [QUERIES, 'bucket.mayRelease(link.hello.peer)', 'true'],
   ),
   mutant('next voters: a copy serves before its voter id is on disk', /unavailable|not converged/, 109, [
     LIFECYCLE,

@@ -53,8 +53,8 @@ export const MUTANTS: readonly TransactionMutant[] = [
   ]),
   mutant('first decision: commits after an abort', ANOMALY, [
     PARTICIPANT,
-    'if (!record) {\n      return {};',
-    'if (!record) {\n      return { verdict };',
+    'if (!record) return {};',
+    'if (!record) return { verdict };',
   ]),
   mutant('first decision: aborts after a commit', ANOMALY, [
     PARTICIPANT,
@@ -69,7 +69,7 @@ export const MUTANTS: readonly TransactionMutant[] = [
   mutant('fence: accepts a prepare after the abort', ANOMALY, [RECORDS, 'attempt.id === id', 'false']),
   mutant('watermark: accepts a prepare whose abort was forgotten', ANOMALY, [
     RECORDS,
-    'startedAt <= (watermark ?? -Infinity)',
+    'startedAt <= watermark',
     'false',
   ]),
   mutant('durable locks: a new leader loads the records without their locks', ANOMALY, [

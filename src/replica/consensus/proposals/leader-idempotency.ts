@@ -24,7 +24,8 @@ export function findRecord(
   recordId: string,
   fingerprint: string,
 ): IdempotencyRecord | undefined {
-  const record = decodeRecord(pending.get(turn, recordId)[0]);
+  const [entry] = pending.get(turn, recordId);
+  const record = decodeRecord(entry);
   if (record && record.fingerprint !== fingerprint) throw createKeyReusedError();
   return record;
 }
@@ -44,5 +45,6 @@ export function withRecord(
   record: IdempotencyRecord,
   now: number,
 ): Entry[] {
-  return [...entries, pending.createEntry(entries.length, recordId, encodeRecord(record, now))];
+  const recordEntry = pending.createEntry(entries.length, recordId, encodeRecord(record, now));
+  return [...entries, recordEntry];
 }

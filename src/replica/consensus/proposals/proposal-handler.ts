@@ -40,14 +40,19 @@ export class ProposalHandler {
 
   get dueAt(): number {
     if (this.#leader.isResigning) return Infinity;
-    return Math.min(this.#leader.hasCapacity ? this.#locks.dueAt : Infinity, this.participant.records.dueAt);
+    // The expiry of a lease is a write, so it must wait for capacity.
+    const locksDueAt = this.#leader.hasCapacity ? this.#locks.dueAt : Infinity;
+    return Math.min(locksDueAt, this.participant.records.dueAt);
   }
 
   /** Executes queued proposals while the leader has capacity, and replicates the resulting writes. */
   drain(turn: Turn, next: () => PendingProposal | undefined): void {
     const leader = this.#leader;
     // The leader would step down before it learns the outcome of a write that follows its own removal.
-    if (leader.isResigning) return leader.replicate(turn);
+    if (leader.isResigning) {
+      leader.replicate(turn);
+      return;
+    }
     const leaderOnlyAcks: ((turn: Turn) => void)[] = [];
     this.#locks.wake(turn);
     this.participant.records.wake(turn);
@@ -71,12 +76,14 @@ export class ProposalHandler {
       // committed.
       const hasWritten = leader.pending.lastIndex > lastIndex && !(outcome instanceof RumeurError);
       if (command.do === 'write' && command.leaderOnlyAck && hasWritten) leaderOnlyAcks.push(respond);
+      const isLazy = command.do === 'forget' || 'lazy' in command;
+      // A rejection waits too, because the write that caused it may still be lost (rule "confirmed rejection").
       // The commit also answers a leader-only ack, because it can precede the local flush.
-      if (command.do === 'forget' || 'lazy' in command) leader.whenConfirmed(respond, true);
-      else leader.whenConfirmed(respond);
+      leader.whenConfirmed(respond, isLazy);
     }
     // A leader-only ack waits for the local flush, so its write must be in the log first.
-    leader.replicate(turn, leaderOnlyAcks.length > 0);
+    const isUrgent = leaderOnlyAcks.length > 0;
+    leader.replicate(turn, isUrgent);
     for (const respond of leaderOnlyAcks) this.#context.log.whenDurable(turn, respond);
   }
 
@@ -97,8 +104,10 @@ export class ProposalHandler {
   #execute(turn: Turn, proposal: PendingProposal): CommandResult | undefined {
     const { command } = proposal;
     switch (command.do) {
-      case 'read':
-        return this.participant.records.defer(proposal, command.keys) ? undefined : {};
+      case 'read': {
+        const mustWait = this.participant.records.defer(proposal, command.keys);
+        return mustWait ? undefined : {};
+      }
       case 'commit':
       case 'prepare':
       case 'decide':
@@ -109,16 +118,12 @@ export class ProposalHandler {
       case 'seal':
       case 'inquire':
         return this.participant.execute(turn, command, proposal);
-      case 'write':
-        return {
-          rows: executeTransaction(
-            turn,
-            this.#leader.pending,
-            this.#context.core.idempotency,
-            command.ops,
-            () => turn.wall + getClockOffset(this.#context.core, turn),
-          ),
-        };
+      case 'write': {
+        const { core } = this.#context;
+        const readClock = (): number => turn.wall + getClockOffset(core, turn);
+        const rows = executeTransaction(turn, this.#leader.pending, core.idempotency, command.ops, readClock);
+        return { rows };
+      }
       case 'lock':
         this.#locks.acquire(turn, command, proposal);
         return undefined;
@@ -156,7 +161,7 @@ export class ProposalHandler {
       if (this.#context.peers.isTemporary(peer)) {
         throw new RumeurError('ARGUMENT_INVALID', `peer ${peer} is temporary, so it cannot be a voter`);
       }
-      const voter = this.#context.peers.toVoter(peer) ?? current.find((one) => one.peer === peer);
+      const voter = this.#context.peers.toVoter(peer) ?? current.find((existing) => existing.peer === peer);
       if (voter) return voter;
       throw new RumeurError(
         'PEER_UNREACHABLE',
@@ -166,6 +171,7 @@ export class ProposalHandler {
         },
       );
     });
+    // Otherwise the change, and every write after it, would wait until the new voters have caught up.
     if (isMajority([voters], (voter) => isUpToDate(this.#context, voter))) return voters;
     throw new RumeurError('CATCHING_UP', 'a majority of the new voters must be connected and up to date', {
       hint: 'try again when they are in sync',

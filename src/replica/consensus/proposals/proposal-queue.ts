@@ -66,12 +66,10 @@ export class ProposalQueue {
 
   /** Queues a command from a local caller. */
   submit(turn: Turn, request: number, command: LeaderCommand, withinMs: number): void {
-    this.#enqueue(turn, { command, request, withinMs }, (later, outcome) =>
-      later.reply(
-        request,
-        outcome instanceof RumeurError ? outcome : { kind: 'commandResult', result: outcome },
-      ),
-    );
+    this.#enqueue(turn, { command, request, withinMs }, (later, outcome) => {
+      if (outcome instanceof RumeurError) later.reply(request, outcome);
+      else later.reply(request, { kind: 'commandResult', result: outcome });
+    });
   }
 
   /** Queues a command that a neighbour has forwarded. */
@@ -96,15 +94,13 @@ export class ProposalQueue {
     const { command, request, from, withinMs } = proposal;
     const bytes = measureCommand(command);
     if (bytes > MAX_TRANSACTION_BYTES) {
-      return respond(turn, createTooLargeError('transaction', bytes, MAX_TRANSACTION_BYTES));
+      respond(turn, createTooLargeError('transaction', bytes, MAX_TRANSACTION_BYTES));
+      return;
     }
-    if (
-      this.#queued.size + this.#inFlight.size >= getQueueLimit(command) ||
-      this.#bytes + bytes > MAX_PENDING_BYTES
-    ) {
-      return respond(turn, createOverloadedError());
+    if (!this.#hasRoom(command, bytes, from)) {
+      respond(turn, createOverloadedError());
+      return;
     }
-    if (from && command.do === 'locks' && !canPush(from)) return respond(turn, createOverloadedError());
     const pending: QueuedProposal = {
       command,
       from,
@@ -113,7 +109,8 @@ export class ProposalQueue {
       isDeclined: false,
       isPending: () => this.#inFlight.has(pending),
       respond: (later, outcome) => {
-        if (!this.#inFlight.delete(pending) && !this.#queued.delete(pending)) return;
+        const wasUnanswered = this.#inFlight.delete(pending) || this.#queued.delete(pending);
+        if (!wasUnanswered) return;
         if (request !== undefined) this.#forwarded.delete(request);
         this.#bytes -= bytes;
         respond(later, outcome);
@@ -122,6 +119,14 @@ export class ProposalQueue {
     this.#bytes += bytes;
     this.#queued.add(pending);
     this.dueAt = Math.min(this.dueAt, roundDeadline(pending.deadline));
+  }
+
+  #hasRoom(command: LeaderCommand, bytes: number, from: Link | undefined): boolean {
+    if (this.#queued.size + this.#inFlight.size >= getQueueLimit(command)) return false;
+    if (this.#bytes + bytes > MAX_PENDING_BYTES) return false;
+    // A list of locks can be large, so a congested link gets none.
+    if (from && command.do === 'locks') return canPush(from);
+    return true;
   }
 
   /** Dequeues the oldest proposal, for execution when this peer is the leader. */
@@ -142,44 +147,49 @@ export class ProposalQueue {
    * @param isLeaderRemoved Whether that leader is no longer a voter. Its last responses may still arrive.
    */
   forward(turn: Turn, leaderLink: Link | undefined, isLeaderRemoved: boolean): void {
-    const { log, options, peers } = this.#context;
+    const { log, peers } = this.#context;
     if (leaderLink !== this.#leaderLink) this.failInFlight(turn);
     this.#leaderLink = leaderLink;
     for (const pending of this.#queued) {
       const { command, request, deadline } = pending;
-      if (request === undefined && !log.voters.some(peers.isSelf)) {
-        pending.respond(turn, createDeclinedError());
-      } else if (request === undefined || (command.do === 'write' && !(command.forward ?? options.forward))) {
-        pending.respond(turn, this.#createNotLeaderError());
-      } else if (leaderLink && !isLeaderRemoved) {
-        this.#markInFlight(pending);
-        this.#forwarded.set(request, pending);
-        const withinMs = Math.max(0, Math.ceil(deadline - turn.now));
-        turn.send(leaderLink, {
-          type: 'forward',
-          bucket: log.bucket.name,
-          request,
-          withinMs,
-          command,
-        });
+      // The command comes from a neighbour. It is never forwarded a second time, so it cannot loop.
+      if (request === undefined) {
+        const isVoter = log.voters.some(peers.isSelf);
+        const error = isVoter ? this.#createNotLeaderError() : createDeclinedError();
+        pending.respond(turn, error);
+        continue;
       }
+      if (!this.#mayForward(command)) {
+        pending.respond(turn, this.#createNotLeaderError());
+        continue;
+      }
+      // The command stays queued until there is a leader that can execute it.
+      if (!leaderLink || isLeaderRemoved) continue;
+      this.#markInFlight(pending);
+      this.#forwarded.set(request, pending);
+      const withinMs = Math.max(0, Math.ceil(deadline - turn.now));
+      turn.send(leaderLink, { type: 'forward', bucket: log.bucket.name, request, withinMs, command });
     }
+  }
+
+  #mayForward(command: LeaderCommand): boolean {
+    if (command.do !== 'write') return true;
+    return command.forward ?? this.#context.options.forward;
   }
 
   /**
    * Passes the leader's response to the caller. Later reads on this peer wait until the store has reached the
    * commit index in that response.
    */
-  onForwardResult(
-    turn: Turn,
-    link: Link,
-    { request, upTo, response: { error, ...result } }: ForwardResult,
-  ): void {
-    const pending = link === this.#leaderLink ? this.#forwarded.get(request) : undefined;
+  onForwardResult(turn: Turn, link: Link, { request, upTo, response }: ForwardResult): void {
+    if (link !== this.#leaderLink) return;
+    const pending = this.#forwarded.get(request);
     if (!pending) return;
     this.#readBarrier.raiseReadIndex(upTo);
-    if (error?.code === DECLINED) return this.#decline(turn, pending);
-    pending.respond(turn, error ? new RumeurError(error.code, error.message, error) : result);
+    const { error, ...result } = response;
+    if (!error) pending.respond(turn, result);
+    else if (error.code === DECLINED) this.#decline(turn, pending);
+    else pending.respond(turn, new RumeurError(error.code, error.message, error));
   }
 
   /** Leaves the in-flight proposals to the next leader. The caller must know that none has had an effect. */
@@ -203,18 +213,17 @@ export class ProposalQueue {
     const repeated: QueuedProposal[] = [];
     for (const pending of this.#inFlight) {
       const wasForwarded = pending.request !== undefined && this.#forwarded.delete(pending.request);
-      if (pending.isDeclined || (wasForwarded && isRead(pending))) {
+      const isForwardedRead = wasForwarded && isRead(pending);
+      if (pending.isDeclined || isForwardedRead) {
         pending.isDeclined = false;
         this.#inFlight.delete(pending);
         repeated.push(pending);
         continue;
       }
-      pending.respond(
-        turn,
-        mayHaveChanged(pending)
-          ? createOutcomeUnknownError('the leader stepped down or the connection to it was lost')
-          : this.#createNotLeaderError(),
-      );
+      const failure = mayHaveChanged(pending)
+        ? createOutcomeUnknownError('the leader stepped down or the connection to it was lost')
+        : this.#createNotLeaderError();
+      pending.respond(turn, failure);
     }
     if (repeated.length > 0) this.#queued = new Set([...repeated, ...this.#queued]);
   }
@@ -222,7 +231,8 @@ export class ProposalQueue {
   /** Fails all proposals. Other voters may still commit those that are in flight. */
   failAll(turn: Turn, error: RumeurError): void {
     for (const pending of this.#inFlight) {
-      pending.respond(turn, mayHaveChanged(pending) ? createOutcomeUnknownError(error.message) : error);
+      const failure = mayHaveChanged(pending) ? createOutcomeUnknownError(error.message) : error;
+      pending.respond(turn, failure);
     }
     for (const pending of this.#queued) pending.respond(turn, error);
   }
@@ -239,12 +249,10 @@ export class ProposalQueue {
     for (const pending of [...this.#queued, ...this.#inFlight]) {
       if (pending.from !== link) continue;
       const mayCommit = this.#inFlight.has(pending) && mayHaveChanged(pending);
-      pending.respond(
-        turn,
-        mayCommit
-          ? createOutcomeUnknownError('the bucket was deleted or moved')
-          : this.#createNotLeaderError(),
-      );
+      const failure = mayCommit
+        ? createOutcomeUnknownError('the bucket was deleted or moved')
+        : this.#createNotLeaderError();
+      pending.respond(turn, failure);
     }
   }
 
@@ -256,14 +264,13 @@ export class ProposalQueue {
       if (pending.deadline > turn.now) {
         this.dueAt = Math.min(this.dueAt, roundDeadline(pending.deadline));
       } else if (this.#queued.has(pending) || pending.isDeclined) {
-        pending.respond(turn, isLeader ? createOverloadedError() : this.#createNotLeaderError());
+        const failure = isLeader ? createOverloadedError() : this.#createNotLeaderError();
+        pending.respond(turn, failure);
       } else {
-        pending.respond(
-          turn,
-          mayHaveChanged(pending)
-            ? createOutcomeUnknownError('a majority of the voters did not respond in time')
-            : createTimeoutError(),
-        );
+        const failure = mayHaveChanged(pending)
+          ? createOutcomeUnknownError('a majority of the voters did not respond in time')
+          : createTimeoutError();
+        pending.respond(turn, failure);
       }
     }
   }
@@ -271,8 +278,9 @@ export class ProposalQueue {
 
 /** Estimates the memory that a queued command or its response needs, in bytes. */
 function measureCommand(command: LeaderCommand): number {
-  if (command.do === 'read') return command.keys?.reduce((sum, key) => sum + key.length, 0) ?? 0;
-  if (!('ops' in command)) return command.do === 'locks' ? MAX_TRANSACTION_BYTES : 0;
+  if (command.do === 'read' && command.keys) return command.keys.reduce((sum, key) => sum + key.length, 0);
+  if (command.do === 'locks') return MAX_TRANSACTION_BYTES;
+  if (!('ops' in command)) return 0;
   let bytes = 'checks' in command ? JSON.stringify(command.checks).length : 0;
   for (const op of command.ops) {
     const { value = null, ...options } = op as { readonly value?: string | null };
@@ -281,13 +289,14 @@ function measureCommand(command: LeaderCommand): number {
   return bytes;
 }
 
-/**
- * Returns the queue length at which this kind of command is rejected. Lock requests may fill only half of the
- * queue, which leaves room for writes. Renewals and releases are accepted up to twice the normal queue limit,
- * so that a holder never loses its lock because the queue is full. So are the steps that unlock keys.
- */
-const getQueueLimit = (command: LeaderCommand): number =>
-  MAX_PENDING_REQUESTS * (command.do === 'lock' ? 1 / 2 : PRIORITY_REQUESTS.includes(command.do) ? 2 : 1);
+/** Returns the queue length at which this kind of command is rejected. */
+function getQueueLimit(command: LeaderCommand): number {
+  // Lock requests leave room for writes.
+  if (command.do === 'lock') return MAX_PENDING_REQUESTS / 2;
+  // A full queue must not cost a holder its lock, or keep keys locked.
+  if (PRIORITY_REQUESTS.includes(command.do)) return 2 * MAX_PENDING_REQUESTS;
+  return MAX_PENDING_REQUESTS;
+}
 
 const PRIORITY_REQUESTS: readonly LeaderCommand['do'][] = [
   'renew',

@@ -32,14 +32,16 @@ export function evaluatePart(
     if (key < FIRST_USER_KEY) throw createReservedKeyError();
     pending.locks.checkReadable(key);
     const [current] = filterVisible(pending.get(turn, key), now);
-    if ((current ? dotToText(current) : null) !== version) failed.push(index);
+    const currentVersion = current ? dotToText(current) : null;
+    if (currentVersion !== version) failed.push(index);
     if (current && getExpiry(current) < Infinity) expiring.push(key);
   }
   if (failed.length > 0) return { verdict: { failed }, entries: [], expiring };
   try {
     const { entries, rowsUpTo } = dryRun(turn, pending, ops, now);
     // With an idempotency key, the last write is the idempotency record.
-    const rows = rowsUpTo(idempotency ? Infinity : pending.lastIndex + entries.length);
+    const lastIndex = idempotency ? Infinity : pending.lastIndex + entries.length;
+    const rows = rowsUpTo(lastIndex);
     return { verdict: { rows }, entries, expiring };
   } catch (error) {
     // This error depends on the stored data, like a failed check, so a retry must get it too.

@@ -39,7 +39,12 @@ export class KeyLocks {
   /** Whether one of `keys` (default: any key) has an exclusive lock from the log index `upTo` or earlier. */
   isLockedSince(upTo: number, keys: readonly string[] | undefined): boolean {
     if (this.#exclusive.size === 0) return false;
-    if (keys) return keys.some((key) => (this.#exclusive.get(key) ?? Infinity) <= upTo);
+    if (keys) {
+      return keys.some((key) => {
+        const lockedAt = this.#exclusive.get(key);
+        return lockedAt !== undefined && lockedAt <= upTo;
+      });
+    }
     const [oldest = Infinity] = this.#exclusive.values();
     return oldest <= upTo;
   }

@@ -34,6 +34,12 @@ import { WaitingWriters } from './waiting-writers.js';
 
 type CommandOf<K> = Extract<TransactionCommand, { do: K }>;
 
+interface DecidedAttempt {
+  readonly id: string;
+  readonly verdict: TransactionVerdict;
+  readonly idempotency?: TransactionIdempotency;
+}
+
 /**
  * Executes the commands of transactions at a leader. Like every command, each one is evaluated against the
  * pending state, and the caller responds once a majority has confirmed that state. The rules in comments are
@@ -61,7 +67,8 @@ export class Participant {
       const recorded = this.#findOutcome(turn, command.idempotency);
       if (recorded) return recorded;
       // A prepared attempt has already locked the idempotency key, and has passed the capacity check.
-      if (command.do !== 'decide' || !this.records.get(command.id)) {
+      const isPrepared = command.do === 'decide' && this.records.get(command.id) !== undefined;
+      if (!isPrepared) {
         const key = toRecordId(command.idempotency.key);
         if (this.records.defer(proposal, [key])) return undefined;
         checkRecordable(this.#pending, this.#context.core.idempotency, key);
@@ -90,7 +97,8 @@ export class Participant {
       case 'finish': {
         const record = this.records.get(command.id);
         if (record?.state === 'prepared') {
-          this.records.remove(command.id, command.commit ? this.#createEntries(record) : []);
+          const entries = command.commit ? this.#createEntries(record) : [];
+          this.records.remove(command.id, entries);
         }
         return {};
       }
@@ -99,7 +107,9 @@ export class Participant {
 
   #commit(turn: Turn, part: TransactionPart): StepResult {
     const { verdict, entries } = evaluatePart(turn, this.#pending, part, () => this.#readClock(turn));
-    this.#pending.appendTransaction(this.#addReceipt(turn, entries, { ...part, id: '', verdict }));
+    // A transaction in one bucket is never prepared, so it has no id.
+    const outcome = { ...part, id: '', verdict };
+    this.#pending.appendTransaction(this.#addReceipt(turn, entries, outcome));
     return { verdict };
   }
 
@@ -110,6 +120,7 @@ export class Participant {
       this.#readClock(turn),
     );
     if (!('rows' in verdict)) return { verdict };
+    // The commit must not fail, so the writes are validated now.
     for (const entry of entries) checkAndWeigh(entry);
     const written = new Set(ops.map(({ key }) => key));
     // Rule "expiring checks": a checked value may expire before the decision. An exclusive lock keeps other
@@ -117,8 +128,9 @@ export class Participant {
     const exclusive = new Set([...written, ...expiring]);
     if (idempotency) exclusive.add(toRecordId(idempotency.key));
     for (const key of expiring) this.#pending.locks.checkWritable(key);
-    const shared = new Set(checks.flatMap(({ key }) => (exclusive.has(key) ? [] : key)));
+    const shared = new Set<string>();
     for (const { key } of checks) {
+      if (!exclusive.has(key)) shared.add(key);
       if (!written.has(key)) this.writers.admitCheck(turn, key);
     }
     const writes = entries.map(({ key, value, meta }) => ({
@@ -136,14 +148,14 @@ export class Participant {
     });
     this.#gate.onPrepared(header.buckets);
     // The writes get their versions only when they are applied.
-    return {
-      verdict: { rows: verdict.rows.map(({ found, sum }) => ({ found, ...(sum !== undefined && { sum }) })) },
-    };
+    const rows = verdict.rows.map(({ found, sum }) => (sum === undefined ? { found } : { found, sum }));
+    return { verdict: { rows } };
   }
 
   /** @throws RumeurError `BUCKET_UNKNOWN`, `TRANSACTION_ABORTED`, `CLOCK_DRIFT` */
   #checkAttempt(turn: Turn, header: TransactionHeader): void {
-    if (this.#pending.get(turn, SEAL_KEY).length > 0) {
+    const isSealed = this.#pending.get(turn, SEAL_KEY).length > 0;
+    if (isSealed) {
       throw new RumeurError(
         'BUCKET_UNKNOWN',
         `bucket '${toUserName(this.#context.log.bucket.name)}' is being deleted`,
@@ -152,7 +164,9 @@ export class Participant {
         },
       );
     }
-    if (this.records.get(header.id) || isFenced(this.#readFence(turn), header)) {
+    const isDuplicate = this.records.get(header.id) !== undefined;
+    // Recovery may have reported an abort to other buckets before this prepare arrived (rule "fence").
+    if (isDuplicate || isFenced(this.#readFence(turn), header)) {
       throw new RumeurError(
         'TRANSACTION_ABORTED',
         'the transaction was aborted, because it arrived too late',
@@ -172,14 +186,17 @@ export class Participant {
   #decide(turn: Turn, command: CommandOf<'decide'>): StepResult {
     const { id, verdict } = command;
     const record = this.records.get(id);
+    // A rejection writes nothing but its idempotency record.
     if (!('rows' in verdict)) {
       this.#pending.appendTransaction(this.#addReceipt(turn, [], command));
+      return { verdict };
     }
-    // Rule "first decision": an abort has removed the prepare record.
-    else if (!record) {
-      return {};
-    } else if (record.state === 'prepared') {
-      this.records.markCommitted(turn, id, this.#addReceipt(turn, this.#createEntries(record), command));
+    // Rule "first decision": an abort has removed the prepare record, and other buckets may have followed it.
+    if (!record) return {};
+    // A repeated decision finds the record committed, and changes nothing.
+    if (record.state === 'prepared') {
+      const entries = this.#addReceipt(turn, this.#createEntries(record), command);
+      this.records.markCommitted(turn, id, entries);
     }
     return { verdict };
   }
@@ -189,13 +206,18 @@ export class Participant {
     const record = this.records.get(attempt.id);
     if (record?.state === 'committed') return true;
     // Only the decider knows the outcome. An abort elsewhere could drop a part of a committed transaction.
-    if (record && record.header.buckets[0] !== this.#context.log.bucket.name) {
+    if (record && !this.#isDecider(record.header)) {
       throw new RumeurError('FORBIDDEN', 'only the bucket that decides a transaction can resolve it');
     }
     const fence = this.#readFence(turn);
     if (record) this.records.remove(attempt.id, []);
     else if (!isFenced(fence, attempt)) this.#writeFence(turn, extendFence(fence, attempt));
     return false;
+  }
+
+  /** The first bucket of a transaction decides it. */
+  #isDecider({ buckets }: TransactionHeader): boolean {
+    return buckets[0] === this.#context.log.bucket.name;
   }
 
   /** @throws RumeurError `OVERLOADED` */
@@ -212,8 +234,8 @@ export class Participant {
 
   /** Rule "seal before delete". Returns the ids of the decisions that prevent the seal. */
   #seal(turn: Turn, { dryRun }: CommandOf<'seal'>): string[] {
-    const { log, options } = this.#context;
-    const own = this.records.list().filter(({ header }) => header.buckets[0] === log.bucket.name);
+    const { options } = this.#context;
+    const own = this.records.list().filter(({ header }) => this.#isDecider(header));
     const decisions = own.filter(({ state }) => state === 'committed').map(({ header }) => header.id);
     if (dryRun) return decisions;
     if (decisions.length > 0) {
@@ -240,11 +262,7 @@ export class Participant {
   #addReceipt(
     turn: Turn,
     entries: readonly Entry[],
-    {
-      id,
-      verdict,
-      idempotency,
-    }: { id: string; verdict: TransactionVerdict; idempotency?: TransactionIdempotency },
+    { id, verdict, idempotency }: DecidedAttempt,
   ): readonly Entry[] {
     if (!idempotency) return entries;
     const { key, fingerprint } = idempotency;
@@ -259,7 +277,8 @@ export class Participant {
   }
 
   #readFence(turn: Turn): TransactionFence {
-    return parseFence(this.#pending.get(turn, FENCE_KEY)[0]) ?? { attempts: [] };
+    const [entry] = this.#pending.get(turn, FENCE_KEY);
+    return parseFence(entry) ?? { attempts: [] };
   }
 
   #readClock(turn: Turn): number {

@@ -36,8 +36,10 @@ export class PrepareGate {
   pause({ now }: Turn, id: string, durationMs: number): number {
     if (durationMs === 0) this.#pauses.delete(id);
     else this.#pauses.set(id, now + durationMs);
-    const [oldest = id] = this.#pauses.keys();
-    if (this.#pauses.size > MAX_PAUSES) this.#pauses.delete(oldest);
+    if (this.#pauses.size > MAX_PAUSES) {
+      const [oldest] = this.#pauses.keys();
+      this.#pauses.delete(oldest as string);
+    }
     return this.#prepareIndex;
   }
 

@@ -119,14 +119,17 @@ export class RecordTable {
    */
   defer(proposal: PendingProposal, keys: readonly string[] | undefined): boolean {
     const { locks, lastIndex: upTo } = this.#pending;
-    if (proposal === this.#lastResumed || !locks.isLockedSince(upTo, keys)) return false;
+    // The command has already waited for the locks that preceded it.
+    if (proposal === this.#lastResumed) return false;
+    if (!locks.isLockedSince(upTo, keys)) return false;
     this.#deferred.push({ proposal, keys, upTo });
     return true;
   }
 
   /** Returns a deferred command that can run now. The caller must execute it at once. */
   takeResumed(): PendingProposal | undefined {
-    return (this.#lastResumed = this.#resumed.shift());
+    this.#lastResumed = this.#resumed.shift();
+    return this.#lastResumed;
   }
 
   /** Reports the overdue records (rule "recovery"). */
@@ -145,16 +148,19 @@ export class RecordTable {
 
   /** Resumes the commands that need not wait any longer, and drops those that have timed out. */
   #resume(): void {
-    this.#deferred = this.#deferred.filter(({ proposal, keys, upTo }) => {
-      if (!proposal.isPending()) return false;
-      if (this.#pending.locks.isLockedSince(upTo, keys)) return true;
-      this.#resumed.push(proposal);
-      return false;
-    });
+    const stillDeferred: DeferredProposal[] = [];
+    for (const deferred of this.#deferred) {
+      const { proposal, keys, upTo } = deferred;
+      if (!proposal.isPending()) continue;
+      if (this.#pending.locks.isLockedSince(upTo, keys)) stillDeferred.push(deferred);
+      else this.#resumed.push(proposal);
+    }
+    this.#deferred = stillDeferred;
   }
 
   #append(entries: readonly Entry[], slot: string, value: string | null): void {
-    this.#pending.appendTransaction([...entries, this.#pending.createEntry(entries.length, slot, { value })]);
+    const recordEntry = this.#pending.createEntry(entries.length, slot, { value });
+    this.#pending.appendTransaction([...entries, recordEntry]);
   }
 
   #insert(turn: Turn, stored: StoredTransaction, timeouts: number): void {

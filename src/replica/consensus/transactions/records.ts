@@ -46,6 +46,7 @@ export interface StoredTransaction {
 }
 
 const parseRecord = createParser<TransactionRecord>(() => {
+  // The keys of the checks and of the ops, and the idempotency key.
   const keys = boundedList(z.string(), 2 * MAX_TRANSACTION_ITEMS + 1);
   const write = z.object({
     key: z.string(),
@@ -63,11 +64,15 @@ const parseRecord = createParser<TransactionRecord>(() => {
 });
 
 /** Returns the committed records in the local store. */
-export const readRecords = ({ core, log }: GroupContext): StoredTransaction[] =>
-  [...core.view.cells(log.bucket.name, { prefix: SLOT_PREFIX })].flatMap(([entry]) => {
+export function readRecords({ core, log }: GroupContext): StoredTransaction[] {
+  const stored: StoredTransaction[] = [];
+  for (const [entry] of core.view.cells(log.bucket.name, { prefix: SLOT_PREFIX })) {
+    if (!entry?.value) continue;
     const record = parseRecord(entry);
-    return entry && record ? { slot: entry.key, bytes: entry.value?.length ?? 0, record } : [];
-  });
+    if (record) stored.push({ slot: entry.key, bytes: entry.value.length, record });
+  }
+  return stored;
+}
 
 /** Returns the index of the last write that has added, changed or deleted a record in the local store. */
 export function readLastRecordIndex({ core, log }: GroupContext): number {
@@ -101,14 +106,19 @@ export const parseFence = createParser<TransactionFence>(() =>
   }),
 );
 
-export const isFenced = (
+export function isFenced(
   { attempts, watermark }: TransactionFence,
   { id, startedAt }: FencedAttempt,
-): boolean => startedAt <= (watermark ?? -Infinity) || attempts.some((attempt) => attempt.id === id);
+): boolean {
+  // The attempt may have been dropped from the list. Refusing a prepare is always safe.
+  if (watermark !== undefined && startedAt <= watermark) return true;
+  return attempts.some((attempt) => attempt.id === id);
+}
 
 /** Adds an attempt that is not fenced yet. All listed attempts therefore start at or after the watermark. */
 export function extendFence(fence: TransactionFence, { id, startedAt }: FencedAttempt): TransactionFence {
   const attempts = [...fence.attempts, { id, startedAt }].sort((a, b) => a.startedAt - b.startedAt);
-  const dropped = attempts.length > MAX_FENCED_IDS ? attempts.shift() : undefined;
-  return dropped ? { attempts, watermark: dropped.startedAt } : { ...fence, attempts };
+  if (attempts.length <= MAX_FENCED_IDS) return { ...fence, attempts };
+  const oldest = attempts.shift() as FencedAttempt;
+  return { attempts, watermark: oldest.startedAt };
 }

@@ -13,6 +13,7 @@ interface WaitingWriter {
   readonly index: number;
   /** Whether a check has locked the key since the first refusal. */
   isOvertaken: boolean;
+  /** Whether the writer was refused again after it was overtaken. */
   readonly isStarving: boolean;
 }
 
@@ -55,6 +56,7 @@ export class WaitingWriters {
     const writer = this.#byKey.get(key);
     if (!writer || turn.now >= writer.until) return undefined;
     const [current] = this.#pending.get(turn, key);
-    return current && current.seq > writer.index ? undefined : writer;
+    const isWritten = current !== undefined && current.seq > writer.index;
+    return isWritten ? undefined : writer;
   }
 }
